@@ -49,7 +49,7 @@ struct RunningBuild {
 pub(crate) async fn compare(options: &VersusOptions, baseline: &Path) -> Result<(), String> {
     let contenders = options.contenders.iter().copied();
     let contenders: Vec<Contender> = contenders
-        .filter(|it| it.kind() == BrokerKind::Ottla)
+        .filter(|it| it.kind() == Some(BrokerKind::Ottla))
         .collect();
     if contenders.is_empty() {
         return Err("--baseline compares builds of Ottla: choose such a contender".to_owned());

@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 use ottla_client::{Address, Client, ClientConfig};
 use ottla_tests::folders::key_store;
 use ottla_tests::process::ResourceUsage;
-use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, wait};
+use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, wait};
 
+use crate::VersusOptions;
 use crate::contender::Contender;
+use crate::peer::PeerBroker;
 use crate::scenario::VersusScenario;
 
 /// How long the last replica may take to have all acknowledged records.
@@ -18,6 +20,8 @@ const REPLICATED_WITHIN: Duration = Duration::from_secs(120);
 /// The brokers for one measurement, started for it.
 pub(crate) struct ContenderBrokers {
     brokers: Vec<BrokerProcess>,
+    /// Instead of them.
+    peer: Option<PeerBroker>,
     /// The security protocol that clients use, if not PLAINTEXT.
     protocol: Option<&'static str>,
 }
@@ -36,9 +40,19 @@ impl ContenderBrokers {
     pub(crate) fn start(
         contender: Contender,
         scenario: VersusScenario,
-        folder: Option<&Path>,
+        options: &VersusOptions,
     ) -> Result<ContenderBrokers, String> {
-        let mut settings = settings(contender, folder);
+        let Some(kind) = contender.kind() else {
+            return Ok(ContenderBrokers {
+                brokers: Vec::new(),
+                peer: options.peer(),
+                protocol: None,
+            });
+        };
+        let mut settings = settings(contender, options.folder.as_deref());
+        if matches!(contender, Contender::BeforeAsync | Contender::BeforeFsync) {
+            settings.launch.program.clone_from(&options.before);
+        }
         for (key, value) in scenario.settings() {
             settings = settings.with(key, value);
         }
@@ -52,15 +66,23 @@ impl ContenderBrokers {
         }
         let count = scenario.brokers();
         if count <= 1 {
-            let brokers = vec![BrokerProcess::start(contender.kind(), settings)?];
-            return Ok(ContenderBrokers { brokers, protocol });
+            let brokers = vec![BrokerProcess::start(kind, settings)?];
+            return Ok(ContenderBrokers {
+                brokers,
+                peer: None,
+                protocol,
+            });
         }
         let settings = settings
             .with("default.replication.factor", &count.to_string())
             .with("auto.leader.rebalance.enable", "false");
-        let cluster = ClusterProcesses::start_kind(contender.kind(), count, settings)?;
+        let cluster = ClusterProcesses::start_kind(kind, count, settings)?;
         let brokers = cluster.into_brokers();
-        Ok(ContenderBrokers { brokers, protocol })
+        Ok(ContenderBrokers {
+            brokers,
+            peer: None,
+            protocol,
+        })
     }
 
     /// Starts a broker of another build, or of this one.
@@ -72,7 +94,8 @@ impl ContenderBrokers {
         let mut settings = settings(contender, folder);
         settings.launch.program = program.map(Path::to_path_buf);
         Ok(ContenderBrokers {
-            brokers: vec![BrokerProcess::start(contender.kind(), settings)?],
+            brokers: vec![BrokerProcess::start(BrokerKind::Ottla, settings)?],
+            peer: None,
             protocol: None,
         })
     }
@@ -95,7 +118,8 @@ impl ContenderBrokers {
             Some(protocol) => broker.bootstrap_with(protocol),
             None => broker.bootstrap(),
         };
-        let all: Vec<String> = self.brokers.iter().map(bootstrap).collect();
+        let peer = self.peer.iter().map(|peer| peer.address.clone());
+        let all: Vec<String> = self.brokers.iter().map(bootstrap).chain(peer).collect();
         let addresses = Address::parse_list(&all.join(",")).expect("they are addresses");
         let mut config = ClientConfig::new(addresses);
         if let Some(protocol) = self.protocol {
@@ -121,6 +145,9 @@ impl ContenderBrokers {
 
     /// The resource usage of all brokers.
     pub(crate) fn usage(&self) -> Result<ResourceUsage, String> {
+        if let Some(peer) = &self.peer {
+            return peer.usage();
+        }
         let mut sum = ResourceUsage::default();
         for broker in &self.brokers {
             let usage = broker.usage()?;

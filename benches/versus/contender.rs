@@ -15,6 +15,15 @@ pub(crate) enum Contender {
     OttlaAsync,
     /// Ottla with its defaults: acknowledged records are on disk
     OttlaFsync,
+    /// The program of `--before`, with ottla.flush=async
+    #[value(skip)]
+    BeforeAsync,
+    /// The program of `--before`, with its defaults
+    #[value(skip)]
+    BeforeFsync,
+    /// The broker of `--peer`
+    #[value(skip)]
+    Peer,
 }
 
 impl Contender {
@@ -25,20 +34,35 @@ impl Contender {
         Contender::OttlaFsync,
     ];
 
-    pub(crate) fn kind(self) -> BrokerKind {
+    /// The kind of its brokers; `None` if they are not started for a measurement.
+    pub(crate) fn kind(self) -> Option<BrokerKind> {
         match self {
-            Contender::Kafka | Contender::KafkaFsync => BrokerKind::Kafka,
-            Contender::OttlaAsync | Contender::OttlaFsync => BrokerKind::Ottla,
+            Contender::Kafka | Contender::KafkaFsync => Some(BrokerKind::Kafka),
+            Contender::Peer => None,
+            _ => Some(BrokerKind::Ottla),
+        }
+    }
+
+    /// The same settings with the program of `--before`, if this is Ottla.
+    pub(crate) fn before(self) -> Option<Contender> {
+        match self {
+            Contender::OttlaAsync => Some(Contender::BeforeAsync),
+            Contender::OttlaFsync => Some(Contender::BeforeFsync),
+            _ => None,
         }
     }
 
     pub(crate) fn settings(self) -> BrokerSettings {
         match self {
-            Contender::Kafka | Contender::OttlaFsync => BrokerSettings::default(),
+            Contender::Kafka | Contender::OttlaFsync | Contender::BeforeFsync | Contender::Peer => {
+                BrokerSettings::default()
+            }
             Contender::KafkaFsync => {
                 BrokerSettings::default().with("log.flush.interval.messages", "1")
             }
-            Contender::OttlaAsync => BrokerSettings::default().with("ottla.flush", "async"),
+            Contender::OttlaAsync | Contender::BeforeAsync => {
+                BrokerSettings::default().with("ottla.flush", "async")
+            }
         }
     }
 }
@@ -50,6 +74,9 @@ impl std::fmt::Display for Contender {
             Contender::KafkaFsync => "kafka (fsync)",
             Contender::OttlaAsync => "ottla (async)",
             Contender::OttlaFsync => "ottla (fsync)",
+            Contender::BeforeAsync => "before (async)",
+            Contender::BeforeFsync => "before (fsync)",
+            Contender::Peer => "peer",
         })
     }
 }

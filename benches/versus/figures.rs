@@ -110,8 +110,27 @@ impl FigureRow {
     /// The ratio of the medians, by which the contender is better than the other one; `None`
     /// without a meaningful ratio.
     pub(crate) fn times_better(&self, contender: Contender, than: Contender) -> Option<f64> {
-        let ours = self.median(contender)?;
-        let theirs = self.median(than)?;
+        self.ratio(self.median(contender)?, self.median(than)?)
+    }
+
+    /// The lowest and the highest such ratio within a round; `None` for a single round.
+    pub(crate) fn times_better_range(
+        &self,
+        contender: Contender,
+        than: Contender,
+    ) -> Option<(f64, f64)> {
+        let rounds = self.values(contender).iter().zip(self.values(than));
+        let mut ratios: Vec<f64> = rounds
+            .filter_map(|(ours, theirs)| self.ratio(*ours, *theirs))
+            .collect();
+        ratios.sort_by(f64::total_cmp);
+        match ratios[..] {
+            [lowest, .., highest] => Some((lowest, highest)),
+            _ => None,
+        }
+    }
+
+    fn ratio(&self, ours: f64, theirs: f64) -> Option<f64> {
         let (better, worse) = match self.figure.better {
             Direction::Less => (theirs, ours),
             Direction::More => (ours, theirs),

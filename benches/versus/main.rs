@@ -17,6 +17,7 @@ mod figures;
 mod latencies;
 mod load;
 mod machine;
+mod peer;
 mod report;
 mod scenario;
 mod scenarios;
@@ -30,6 +31,7 @@ use clap::{Parser, ValueEnum as _};
 use contender::Contender;
 use figures::{MeasuredFigures, VersusResults};
 use ottla_tests::process::kill_all_on_panic;
+use peer::PeerBroker;
 use scenario::VersusScenario;
 
 /// Ottla side by side with Apache Kafka, in the same run: throughput, latency, CPU and memory of
@@ -42,6 +44,16 @@ struct VersusOptions {
     /// The contenders
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = Contender::USUAL)]
     contenders: Vec<Contender>,
+    /// Also measure this Kafka-compatible broker, which runs on this machine, in the scenarios that need no
+    /// settings, files or restarts. The topics `warm-up` and `measured` are created and deleted there
+    #[arg(long, value_name = "HOST:PORT", requires = "peer_pid")]
+    peer: Option<String>,
+    /// The process id of that broker, for its CPU time and memory
+    #[arg(long, value_name = "PID", requires = "peer")]
+    peer_pid: Option<u32>,
+    /// Also measure this other `ottla` program, with the settings of each contender that is Ottla
+    #[arg(long, value_name = "PROGRAM")]
+    before: Option<PathBuf>,
     /// How often each contender is measured
     #[arg(long, default_value_t = 3)]
     rounds: u32,
@@ -53,8 +65,28 @@ struct VersusOptions {
     json: Option<PathBuf>,
     /// Instead, compare with this other `ottla` program: both run at the same time and take turns.
     /// Kafka takes no part, and an odd number of rounds is raised by one
-    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["scenarios", "json"])]
+    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["scenarios", "json", "peer", "before"])]
     baseline: Option<PathBuf>,
+}
+
+impl VersusOptions {
+    fn peer(&self) -> Option<PeerBroker> {
+        Some(PeerBroker {
+            address: self.peer.clone()?,
+            process_id: self.peer_pid?,
+        })
+    }
+
+    /// The chosen contenders, and those that other options add.
+    fn all_contenders(&self) -> Vec<Contender> {
+        let mut all = Vec::new();
+        for &contender in &self.contenders {
+            all.extend(contender.before().filter(|_| self.before.is_some()));
+            all.push(contender);
+        }
+        all.extend(self.peer().map(|_| Contender::Peer));
+        all
+    }
 }
 
 fn main() -> ExitCode {
@@ -76,10 +108,17 @@ fn run(options: &VersusOptions) -> Result<(), String> {
         [] => VersusScenario::value_variants(),
         some => some,
     };
+    if let Some(peer) = options.peer() {
+        runtime()?.block_on(peer.check())?;
+    }
+    let contenders = options.all_contenders();
     let mut results = VersusResults::default();
     for round in 1..=options.rounds {
         for &scenario in scenarios {
-            for &contender in &options.contenders {
+            for &contender in &contenders {
+                if contender == Contender::Peer && !scenario.suits_peer() {
+                    continue;
+                }
                 let begun = Instant::now();
                 let figures = measure(scenario, contender, options)?;
                 let took = begun.elapsed().as_secs();
@@ -89,7 +128,7 @@ fn run(options: &VersusOptions) -> Result<(), String> {
         }
     }
     println!("\n{}", machine::description(options));
-    println!("{}", report::table(&results, &options.contenders));
+    println!("{}", report::table(&results, &contenders));
     if let Some(path) = &options.json {
         let text = report::json(&results, options);
         std::fs::write(path, text)
@@ -105,11 +144,12 @@ fn measure(
     options: &VersusOptions,
 ) -> Result<MeasuredFigures, String> {
     let runtime = runtime()?;
-    let folder = options.folder.as_deref();
-    let mut brokers = ContenderBrokers::start(contender, scenario, folder)?;
-    runtime
-        .block_on(scenario.measure(&mut brokers))
-        .map_err(|error| format!("{contender}, {}: {error}", scenario.title()))
+    let mut brokers = ContenderBrokers::start(contender, scenario, options)?;
+    let figures = runtime.block_on(scenario.measure(&mut brokers));
+    if let (Contender::Peer, Some(peer)) = (contender, options.peer()) {
+        runtime.block_on(peer.delete_topics())?;
+    }
+    figures.map_err(|error| format!("{contender}, {}: {error}", scenario.title()))
 }
 
 fn runtime() -> Result<tokio::runtime::Runtime, String> {

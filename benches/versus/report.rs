@@ -17,7 +17,7 @@ pub(crate) fn table(results: &VersusResults, contenders: &[Contender]) -> String
     let mut line = |first: &str, cells: Vec<String>| {
         write!(text, "{first:<44}").expect("a string takes all that is written");
         for cell in cells {
-            write!(text, " {cell:>22}").expect("a string takes all that is written");
+            write!(text, " {cell:>32}").expect("a string takes all that is written");
         }
         text.push('\n');
     };
@@ -27,10 +27,18 @@ pub(crate) fn table(results: &VersusResults, contenders: &[Contender]) -> String
         for row in rows {
             let cells = contenders.iter().map(|contender| cell(row, *contender));
             line(&format!("  {}", row.figure.label), cells.collect());
+            if row.median(Contender::Peer).is_some() {
+                let cells = contenders.iter().map(|it| ratio(row, *it, Contender::Peer));
+                line(
+                    "    times better than the peer",
+                    cells.map(Option::unwrap_or_default).collect(),
+                );
+            }
         }
     }
     text.push_str(
-        "± the farthest value from the median; in brackets: how many times better than kafka\n",
+        "± the farthest value from the median; in brackets: how many times better than kafka, \
+         and the worst and the best round\n",
     );
     text
 }
@@ -43,10 +51,22 @@ fn cell(row: &FigureRow, contender: Contender) -> String {
     if let Some(spread) = row.spread_percent(contender) {
         write!(text, " ±{spread:.0}%").expect("a string takes all that is written");
     }
-    match row.times_better(contender, BASE) {
-        Some(times) if contender != BASE => format!("{text} ({}×)", significant(times)),
-        _ => text,
+    match ratio(row, contender, BASE) {
+        Some(ratio) => format!("{text} ({ratio})"),
+        None => text,
     }
+}
+
+/// How many times a contender is better than another one, with the spread of that.
+fn ratio(row: &FigureRow, contender: Contender, than: Contender) -> Option<String> {
+    let times = significant(
+        row.times_better(contender, than)
+            .filter(|_| contender != than)?,
+    );
+    Some(match row.times_better_range(contender, than) {
+        Some((worst, best)) => format!("{times}× {}–{}", significant(worst), significant(best)),
+        None => format!("{times}×"),
+    })
 }
 
 /// Formats a number with three significant digits.
@@ -68,9 +88,10 @@ pub(crate) fn json(results: &VersusResults, options: &VersusOptions) -> String {
                 "median": row.median(contender),
                 "values": row.values(contender),
                 "times_better_than_kafka": row.times_better(contender, BASE),
+                "times_better_than_peer": row.times_better(contender, Contender::Peer),
             })
         };
-        let contenders: Vec<Value> = options.contenders.iter().map(of_contender).collect();
+        let contenders: Vec<Value> = options.all_contenders().iter().map(of_contender).collect();
         json!({ "figure": row.figure.label, "contenders": contenders })
     };
     let scenarios = results.scenarios().map(|(scenario, rows)| {
@@ -87,6 +108,25 @@ mod tests {
     use super::*;
     use crate::figures::lower_is_better;
     use crate::scenario::VersusScenario;
+
+    #[test]
+    fn ratios_to_kafka_and_to_the_peer_have_their_worst_and_best_round() {
+        let mut results = VersusResults::default();
+        let contenders = [BASE, Contender::OttlaFsync, Contender::Peer];
+        for round in [[8.0, 2.0, 3.0], [9.0, 1.0, 2.0], [6.0, 3.0, 3.0]] {
+            for (contender, value) in contenders.into_iter().zip(round) {
+                results.add(
+                    VersusScenario::Bulk,
+                    contender,
+                    vec![(lower_is_better("s"), value)],
+                );
+            }
+        }
+        let table = table(&results, &contenders);
+        assert!(table.contains("2.00 ±50% (4.00× 2.00–9.00)"), "{table}");
+        let to_peer = table.lines().find(|line| line.contains("than the peer"));
+        assert!(to_peer.unwrap().contains("1.50× 1.00–2.00"), "{table}");
+    }
 
     #[test]
     fn a_cell_has_the_median_the_spread_and_the_ratio() {

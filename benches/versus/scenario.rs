@@ -41,6 +41,8 @@ pub(crate) enum VersusScenario {
     Topics,
     /// 1,000 connections that ask for nothing, and 10,000
     Connections,
+    /// 1 KiB records that the page cache holds, read after a restart of the broker
+    OldReads,
     /// A paced producer, alone and while a consumer reads what no memory holds
     ColdReads,
     /// 500 segments of 1 MiB, of which all but the last 8 MiB may be deleted
@@ -85,6 +87,23 @@ impl VersusScenario {
         matches!(self, VersusScenario::Tls | VersusScenario::Handshakes).then_some("SSL")
     }
 
+    /// Whether it needs only the address and the process id of one broker.
+    pub(crate) fn suits_peer(self) -> bool {
+        matches!(
+            self,
+            Self::Bulk
+                | Self::Tiny
+                | Self::Lz4
+                | Self::Zstd
+                | Self::Single
+                | Self::Paced
+                | Self::EndToEnd
+                | Self::Transactions
+                | Self::TransactionsPaced
+                | Self::Rolls
+        )
+    }
+
     /// Additional settings for the brokers of all contenders.
     pub(crate) fn settings(self) -> &'static [(&'static str, &'static str)] {
         match self {
@@ -116,6 +135,7 @@ impl VersusScenario {
             }
             VersusScenario::Topics => idle::topics(brokers).await,
             VersusScenario::Connections => idle::connections(brokers).await,
+            VersusScenario::OldReads => bulk::after_restart(brokers).await,
             VersusScenario::ColdReads => cold::measure(brokers).await,
             VersusScenario::Cleaning => cleaning::measure(brokers).await,
             VersusScenario::Rolls => bulk::rolls(brokers).await,

@@ -45,6 +45,18 @@ pub struct ResourceUsage {
     pub anonymous_bytes: u64,
 }
 
+impl ResourceUsage {
+    /// What the process with this id has used so far.
+    pub fn of(id: u32) -> io::Result<ResourceUsage> {
+        let status = std::fs::read_to_string(format!("/proc/{id}/status"))?;
+        Ok(ResourceUsage {
+            cpu: cpu_time(id)?,
+            resident_bytes: kibibytes(&status, "VmRSS:").ok_or(io::ErrorKind::InvalidData)?,
+            anonymous_bytes: kibibytes(&status, "RssAnon:").ok_or(io::ErrorKind::InvalidData)?,
+        })
+    }
+}
+
 /// The files and memory mappings that a process has open.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OpenResources {
@@ -126,13 +138,7 @@ impl ChildProcess {
 
     /// The resource usage so far.
     pub fn usage(&self) -> io::Result<ResourceUsage> {
-        let folder = Path::new("/proc").join(self.child.id().to_string());
-        let status = std::fs::read_to_string(folder.join("status"))?;
-        Ok(ResourceUsage {
-            cpu: cpu_time(self.child.id())?,
-            resident_bytes: kibibytes(&status, "VmRSS:").ok_or(io::ErrorKind::InvalidData)?,
-            anonymous_bytes: kibibytes(&status, "RssAnon:").ok_or(io::ErrorKind::InvalidData)?,
-        })
+        ResourceUsage::of(self.child.id())
     }
 
     /// The open files and mappings, from /proc.

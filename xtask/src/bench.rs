@@ -21,6 +21,12 @@ enum Measurement {
         #[arg(last = true)]
         options: Vec<String>,
     },
+    /// The least that producing, consuming and a synced append cost on this machine, without a broker
+    Floors {
+        /// Options of the program; see `-- --help`
+        #[arg(last = true)]
+        options: Vec<String>,
+    },
     /// Instructions that the broker runs for one request of a kind, counted by callgrind
     Instructions {
         /// Options of the program; see `-- --help`
@@ -39,6 +45,7 @@ enum Measurement {
 pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
     let (program, options) = match &arguments.measurement {
         Measurement::Cluster { options } => ("cluster", options),
+        Measurement::Floors { options } => ("floors", options),
         Measurement::Instructions { options } => ("instructions", options),
         Measurement::Versus { options } => ("versus", options),
     };

@@ -44,6 +44,24 @@ pub(crate) async fn kibibytes(brokers: &ContenderBrokers) -> Result<MeasuredFigu
     Ok(turn)
 }
 
+/// Records of 1 KiB that another process has written: Ottla verifies their checksums.
+pub(crate) async fn after_restart(
+    brokers: &mut ContenderBrokers,
+) -> Result<MeasuredFigures, String> {
+    let load = BulkLoad::of_gib(1.0);
+    let client = brokers.connect().await;
+    warmed_up(brokers, &client, load, NO_CONFIGS).await?;
+    Client::close(&client);
+    brokers.by_id(1).restart()?;
+    let client = brokers.connect().await;
+    read_all(&client, WARM_UP, load.partitions).await;
+    let mut turn = MeasuredFigures::new();
+    consume(brokers, &client, load, &mut turn).await?;
+    turn.push((LOADED, mib(brokers.usage()?.resident_bytes)));
+    Client::close(&client);
+    Ok(turn)
+}
+
 /// Records of 100 B.
 pub(crate) async fn tiny(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {
     let load = BulkLoad {

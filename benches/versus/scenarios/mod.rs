@@ -13,9 +13,9 @@ use crate::figures::{Figure, MeasuredFigures, lower_is_better};
 use crate::latencies::Latencies;
 
 /// The topic for the warm-up.
-const WARM_UP: &str = "warm-up";
+pub(crate) const WARM_UP: &str = "warm-up";
 /// The topic that is measured.
-const TOPIC: &str = "measured";
+pub(crate) const TOPIC: &str = "measured";
 
 const P50: Figure = lower_is_better("p50, ms");
 const P99: Figure = lower_is_better("p99, ms");

@@ -1,0 +1,53 @@
+//! What the machine allows: a thread that makes only the system calls that a broker cannot do without.
+//!
+//! As in `versus`, its client runs on the same cores and talks to it over loopback, and only the server's CPU time
+//! counts.
+#![allow(
+    clippy::print_stdout,
+    reason = "a command line tool talks to its terminal"
+)]
+
+mod bulk;
+mod loopback;
+mod requests;
+
+use std::io;
+use std::path::PathBuf;
+
+use clap::Parser;
+use requests::SyncCall;
+
+/// The least that producing, consuming and a synced append cost on this machine
+#[derive(Debug, Parser)]
+struct FloorsOptions {
+    /// How often each is measured
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
+    rounds: u32,
+    /// The folder for the files; the system's temporary folder by default
+    #[arg(long)]
+    folder: Option<PathBuf>,
+}
+
+fn main() -> io::Result<()> {
+    let options = FloorsOptions::parse();
+    let parent = options.folder.unwrap_or_else(std::env::temp_dir);
+    let mut rounds = Vec::new();
+    for round in 1..=options.rounds {
+        let folder = tempfile::tempdir_in(&parent)?;
+        let mut figures = Vec::new();
+        for call in SyncCall::ALL {
+            figures.extend(requests::measure(folder.path(), call)?);
+        }
+        figures.extend(bulk::measure(folder.path())?);
+        rounds.push(figures);
+        println!("round {round} of {}", options.rounds);
+    }
+    println!("\n{:<60} {:>8} {:>8} {:>8}", "", "median", "least", "most");
+    for (row, (title, _)) in rounds[0].iter().enumerate() {
+        let mut values: Vec<f64> = rounds.iter().map(|figures| figures[row].1).collect();
+        values.sort_by(f64::total_cmp);
+        let [median, least, most] = [values.len() / 2, 0, values.len() - 1].map(|at| values[at]);
+        println!("{title:<60} {median:>8.3} {least:>8.3} {most:>8.3}");
+    }
+    Ok(())
+}
