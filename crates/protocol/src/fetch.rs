@@ -22,6 +22,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use crate::frame_part::FramePart;
 use crate::frame_writer::FrameWriter;
 use crate::response::EncodeError;
 use crate::types::{LeaderEpoch, Offset, TopicId};
@@ -143,18 +144,18 @@ pub struct NodeEndpoint {
 
 /// Complete record batches, as consecutive slices of the log.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct RecordSlices(pub Vec<Bytes>);
+pub struct RecordSlices(pub Vec<FramePart>);
 
 impl RecordSlices {
     /// Bytes of all slices.
     pub fn size_bytes(&self) -> usize {
-        self.0.iter().map(Bytes::len).sum()
+        self.0.iter().map(FramePart::len).sum()
     }
 }
 
 impl From<Bytes> for RecordSlices {
     fn from(slice: Bytes) -> Self {
-        RecordSlices(vec![slice])
+        RecordSlices(vec![slice.into()])
     }
 }
 

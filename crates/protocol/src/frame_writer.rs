@@ -3,23 +3,24 @@
 use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::frame::SIZE_BYTES;
+use crate::frame_part::FramePart;
 
 /// A complete frame: size, header and body.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ResponseFrame {
     /// To be written in order. None of them is empty.
-    pub parts: Vec<Bytes>,
+    pub parts: Vec<FramePart>,
 }
 
 impl ResponseFrame {
     pub fn size_bytes(&self) -> usize {
-        self.parts.iter().map(Bytes::len).sum()
+        self.parts.iter().map(FramePart::len).sum()
     }
 
     /// All parts in one buffer. This copies if there is more than one.
     pub fn to_bytes(&self) -> Bytes {
         match self.parts.as_slice() {
-            [only] => only.clone(),
+            [only] => only.bytes.clone(),
             parts => parts.concat().into(),
         }
     }
@@ -32,7 +33,7 @@ pub(crate) struct FrameWriter {
     /// The encoded bytes, the size field first.
     written: BytesMut,
     /// Inserted slices, each with its position in `written`, in order.
-    inserted: Vec<(usize, Bytes)>,
+    inserted: Vec<(usize, FramePart)>,
     inserted_bytes: usize,
 }
 
@@ -55,9 +56,9 @@ impl FrameWriter {
     }
 
     /// Appends a slice, without a copy if it is large.
-    pub(crate) fn insert(&mut self, slice: Bytes) {
+    pub(crate) fn insert(&mut self, slice: FramePart) {
         if slice.len() < COPIED_BYTES_MAX {
-            self.written.put_slice(&slice);
+            self.written.put_slice(&slice.bytes);
         } else {
             self.inserted_bytes += slice.len();
             self.inserted.push((self.written.len(), slice));
@@ -74,13 +75,13 @@ impl FrameWriter {
         let mut split_at = 0;
         for (position, slice) in self.inserted {
             if position > split_at {
-                parts.push(rest.split_to(position - split_at));
+                parts.push(rest.split_to(position - split_at).into());
                 split_at = position;
             }
             parts.push(slice);
         }
         if !rest.is_empty() {
-            parts.push(rest);
+            parts.push(rest.into());
         }
         Ok(ResponseFrame { parts })
     }
@@ -97,12 +98,16 @@ pub struct FrameTooLarge {
 mod tests {
     use super::*;
 
+    fn memory(bytes: &[u8]) -> FramePart {
+        Bytes::copy_from_slice(bytes).into()
+    }
+
     #[test]
     fn a_frame_without_slices_is_one_part() {
         let mut frame = FrameWriter::new(2);
         frame.buffer().put_slice(b"ab");
         let frame = frame.finish().expect("a small frame");
-        assert_eq!(frame.parts, [&b"\0\0\0\x02ab"[..]]);
+        assert_eq!(frame.parts, [memory(b"\0\0\0\x02ab")]);
     }
 
     #[test]
@@ -110,17 +115,18 @@ mod tests {
         let large = Bytes::from(vec![b'L'; COPIED_BYTES_MAX]);
         let mut frame = FrameWriter::new(0);
         frame.buffer().put_slice(b"a");
-        frame.insert(large.clone());
-        frame.insert(large.clone());
+        frame.insert(large.clone().into());
+        frame.insert(large.clone().into());
         frame.buffer().put_slice(b"b");
-        frame.insert(Bytes::from_static(b"small"));
-        frame.insert(large.clone());
+        frame.insert(memory(b"small"));
+        frame.insert(large.clone().into());
         let frame = frame.finish().expect("a small frame");
         let size = (3 * COPIED_BYTES_MAX + 7) as u32;
         let head = [&size.to_be_bytes()[..], b"a"].concat();
-        assert_eq!(frame.parts, [&head[..], &large, &large, b"bsmall", &large]);
+        let expected = [&head[..], &large, &large, b"bsmall", &large].map(memory);
+        assert_eq!(frame.parts, expected);
         assert_eq!(frame.size_bytes(), size as usize + SIZE_BYTES);
-        assert_eq!(frame.parts[1].as_ptr(), large.as_ptr(), "not copied");
+        assert_eq!(frame.parts[1].bytes.as_ptr(), large.as_ptr(), "not copied");
         assert_eq!(frame.to_bytes().len(), frame.size_bytes());
     }
 }

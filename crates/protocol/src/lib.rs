@@ -25,6 +25,7 @@ pub mod error;
 pub mod fetch;
 pub mod fields;
 pub mod frame;
+pub mod frame_part;
 mod frame_writer;
 pub mod header;
 pub mod limits;

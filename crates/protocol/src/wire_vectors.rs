@@ -377,7 +377,7 @@ fn to_fetch_partition(known: fetch_response::PartitionData) -> fetch::FetchParti
             end_offset: Offset(snapshot.end_offset),
             epoch: LeaderEpoch(snapshot.epoch),
         }),
-        records: fetch::RecordSlices(vec![first_half, records]),
+        records: fetch::RecordSlices(vec![first_half.into(), records.into()]),
     }
 }
 

@@ -217,11 +217,38 @@ impl Partition {
         min_one: bool,
         isolation: FetchIsolation,
     ) -> Result<ReadData, ReadError> {
+        self.read_visible(isolation, |log, below| {
+            log.read(offset, max_bytes, min_one, below)
+        })
+    }
+
+    /// Like [`Partition::read`], for a thread that must not block.
+    ///
+    /// # Errors
+    /// See [`Log::read_cached`].
+    pub fn read_cached(
+        &self,
+        offset: Offset,
+        max_bytes: usize,
+        min_one: bool,
+        isolation: FetchIsolation,
+    ) -> Result<ReadData, ReadError> {
+        self.read_visible(isolation, |log, below| {
+            log.read_cached(offset, max_bytes, min_one, below)
+        })
+    }
+
+    /// `read` gets the offset below which records are visible.
+    fn read_visible(
+        &self,
+        isolation: FetchIsolation,
+        read: impl Fn(&Log, Offset) -> Result<ReadSlices, ReadError>,
+    ) -> Result<ReadData, ReadError> {
         let watermarks = self.watermarks();
         let below = watermarks.readable_end(isolation);
         let log = &self.state.log;
         let read = || {
-            let records = log.read(offset, max_bytes, min_one, below)?;
+            let records = read(log, below)?;
             let aborted = match isolation {
                 FetchIsolation::ReadCommitted if !records.slices.is_empty() => {
                     log.aborted_transactions(records.first_offset, records.next_offset)?

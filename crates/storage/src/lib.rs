@@ -17,6 +17,7 @@ mod ids;
 pub mod inspect;
 mod log;
 mod producer_states;
+mod recent_writes;
 mod segment;
 mod segment_snapshot;
 mod small_file;

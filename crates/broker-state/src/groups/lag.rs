@@ -195,7 +195,7 @@ fn written_at(log: &Partition, offset: Offset) -> Option<i64> {
     let read = log
         .read(offset, 1, true, FetchIsolation::ReadUncommitted)
         .ok()?;
-    let batch = Batches(read.records.slices.into_iter().next()?).next()?;
+    let batch = Batches(read.records.slices.into_iter().next()?.bytes).next()?;
     let BatchHeader {
         attributes,
         base_timestamp,

@@ -87,7 +87,7 @@ fn replay_log<M: LoggedStateMachine>(
             return Ok(());
         }
         for slice in records.slices {
-            for batch in Batches(slice) {
+            for batch in Batches(slice.bytes) {
                 let offset = replay.next_offset();
                 let batch = batch.map_err(|source| ShardLogError::Batch { offset, source })?;
                 load_batch(&batch, replay)?;

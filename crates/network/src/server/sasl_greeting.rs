@@ -126,7 +126,7 @@ impl SaslGreeting<'_> {
                 // A newer client asks again with an older version.
                 let response = unsupported_version_response(&header)
                     .ok_or(DecodeRequestError::UnsupportedVersion { header })?;
-                self.frames.send(&response.parts).await?;
+                self.frames.send(&[response.to_bytes()]).await?;
                 return Ok(None);
             }
             Err(error) => return Err(error.into()),
@@ -204,7 +204,7 @@ impl SaslGreeting<'_> {
         response: impl Into<Response>,
     ) -> Result<(), SaslError> {
         let frame = encode_response(header, response.into())?;
-        Ok(self.frames.send(&frame.parts).await?)
+        Ok(self.frames.send(&[frame.to_bytes()]).await?)
     }
 }
 

@@ -14,8 +14,9 @@
 
 use std::fmt::Debug;
 use std::io::{self, IoSlice};
+use std::os::fd::AsFd;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use rustix::io::Errno;
@@ -197,6 +198,15 @@ pub trait DiskFile: Send + Sync + Debug {
     fn is_empty(&self) -> io::Result<bool> {
         self.len().map(|len| len == 0)
     }
+
+    /// The descriptor from which the kernel can send the file while it is open; a simulated file has none.
+    fn descriptor(&self) -> Option<Weak<dyn AsFd + Send + Sync>>;
+
+    /// Whether these bytes are in the page cache. Does not block, and does not load them.
+    fn is_cached(&self, offset: u64, len: usize) -> bool;
+
+    /// Hints that the page cache need not keep these bytes.
+    fn evict(&self, offset: u64, len: usize);
 
     /// Maps the first `len` bytes for reading; `len` may be beyond the end of the file, and bytes appended
     /// later become visible. The mapping stays valid after the file is closed or removed.

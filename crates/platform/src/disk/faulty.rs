@@ -2,8 +2,9 @@
 //! and everything that frees space, always works.
 
 use std::io::{self, IoSlice};
+use std::os::fd::AsFd;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use super::{DirEntry, DirLock, Disk, DiskFile, FileSystemSync, Mapping, OpenMode, RealDisk};
 use crate::faults::Faults;
@@ -128,6 +129,18 @@ impl DiskFile for FaultyFile {
 
     fn len(&self) -> io::Result<u64> {
         self.file.len()
+    }
+
+    fn descriptor(&self) -> Option<Weak<dyn AsFd + Send + Sync>> {
+        self.file.descriptor()
+    }
+
+    fn is_cached(&self, offset: u64, len: usize) -> bool {
+        self.file.is_cached(offset, len)
+    }
+
+    fn evict(&self, offset: u64, len: usize) {
+        self.file.evict(offset, len);
     }
 
     fn map(&self, len: u64) -> io::Result<Arc<dyn Mapping>> {

@@ -4,21 +4,37 @@
 //! written, is never written again, and is not truncated while a view exists. A read error of the disk
 //! under a mapping ends the process (SIGBUS): data that may not be in memory is fetched before it is
 //! accessed, from Linux 5.14 on.
+//!
+//! Pages that were read through a mapping count as memory of the process. So they are unmapped again once their
+//! views are gone; the page cache keeps them.
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use memmap2::{Advice, MmapOptions, MmapRaw};
+use memmap2::{Advice, MmapOptions, MmapRaw, UncheckedAdvice};
+use parking_lot::Mutex;
 use rustix::io::Errno;
 
-use super::Mapping;
+use super::{Mapping, page_cache};
 
-/// A whole mapping, shared by its views.
+/// Pages are unmapped once dropped views span this many bytes.
+const UNMAP_BYTES: usize = 1 << 20;
+/// A page fault also maps pages before its own, but not beyond its page table.
+const PAGE_TABLE_BYTES: usize = 2 << 20;
+
+/// A whole mapping.
 #[derive(Debug)]
-pub(super) struct MappedFile {
-    raw: Arc<MmapRaw>,
+pub(super) struct MappedFile(Arc<MappedPages>);
+
+/// What a mapping shares with its views.
+#[derive(Debug)]
+struct MappedPages {
+    raw: MmapRaw,
+    /// Covers the dropped views whose pages may still be mapped.
+    viewed: Mutex<Option<Range<usize>>>,
 }
 
 impl MappedFile {
@@ -26,24 +42,39 @@ impl MappedFile {
     pub(super) fn new(file: &File, len: u64) -> io::Result<MappedFile> {
         let len = usize::try_from(len).map_err(|_| io::Error::from(io::ErrorKind::OutOfMemory))?;
         let raw = MmapOptions::new().len(len).map_raw_read_only(file)?;
-        Ok(MappedFile { raw: Arc::new(raw) })
+        let viewed = Mutex::default();
+        Ok(MappedFile(Arc::new(MappedPages { raw, viewed })))
+    }
+}
+
+impl MappedPages {
+    /// Notes that a view was dropped.
+    fn release(&self, view: Range<usize>) {
+        let mut viewed = self.viewed.lock();
+        let earlier = viewed.take().unwrap_or_else(|| view.clone());
+        let both = earlier.start.min(view.start)..earlier.end.max(view.end);
+        if both.len() < UNMAP_BYTES {
+            *viewed = Some(both);
+            return;
+        }
+        drop(viewed);
+        if both.len() <= earlier.len() + view.len() + UNMAP_BYTES {
+            self.unmap(both);
+        } else {
+            self.unmap(earlier);
+            self.unmap(view);
+        }
     }
 
-    /// Whether all of these bytes, which must lie inside the mapping, are in memory. Fetching bytes that
-    /// already are costs several times more than this check.
-    fn is_in_memory(&self, offset: usize, len: usize) -> bool {
-        let page = rustix::param::page_size();
-        let start = offset - offset % page;
-        let len = offset + len - start;
-        let mut pages = vec![0; len.div_ceil(page)];
-        // SAFETY: `start` is the start of a page, and `start + len` lies inside the mapping, which
-        // `self.raw` keeps alive; the call writes one byte for each page, of which `pages` has as many, and
-        // accesses nothing else.
-        let told = unsafe {
-            let at = self.raw.as_mut_ptr().add(start).cast();
-            libc::mincore(at, len, pages.as_mut_ptr())
+    fn unmap(&self, range: Range<usize>) {
+        let in_page_table = (self.raw.as_ptr().addr() + range.start) % PAGE_TABLE_BYTES;
+        let start = range.start.saturating_sub(in_page_table);
+        // SAFETY: the mapping is shared and read-only, so no content is lost: other views of these pages get the
+        // same bytes from the file again.
+        let _ = unsafe {
+            self.raw
+                .unchecked_advise_range(UncheckedAdvice::DontNeed, start, range.end - start)
         };
-        told == 0 && pages.iter().all(|page| page & 1 == 1)
     }
 }
 
@@ -52,14 +83,14 @@ impl Mapping for MappedFile {
         let outside = || io::Error::from(io::ErrorKind::UnexpectedEof);
         let start = usize::try_from(offset).map_err(|_| outside())?;
         let end = start.checked_add(len).ok_or_else(outside)?;
-        if end > self.raw.len() {
+        if end > self.0.raw.len() {
             return Err(outside());
         }
         if len == 0 {
             return Ok(Bytes::new());
         }
         Ok(Bytes::from_owner(MappedSlice {
-            raw: Arc::clone(&self.raw),
+            pages: Arc::clone(&self.0),
             start,
             len,
         }))
@@ -73,13 +104,14 @@ impl Mapping for MappedFile {
         let Ok(offset) = usize::try_from(offset) else {
             return Ok(());
         };
-        let len = len.min(self.raw.len().saturating_sub(offset));
-        if len == 0 || self.is_in_memory(offset, len) {
+        let len = len.min(self.0.raw.len().saturating_sub(offset));
+        // Fetching bytes that are in memory costs several times more than this check.
+        if len == 0 || page_cache::holds_mapped(&self.0.raw, offset, len) {
             return Ok(());
         }
         // Only a hint: it does not matter if the kernel rejects it.
-        let _ = self.raw.advise_range(Advice::WillNeed, offset, len);
-        let populated = self.raw.advise_range(Advice::PopulateRead, offset, len);
+        let _ = self.0.raw.advise_range(Advice::WillNeed, offset, len);
+        let populated = self.0.raw.advise_range(Advice::PopulateRead, offset, len);
         let is_lost = |error: &io::Error| {
             let lost = [Errno::FAULT, Errno::HWPOISON, Errno::IO].map(Errno::raw_os_error);
             error
@@ -96,18 +128,24 @@ impl Mapping for MappedFile {
 
 /// Part of a mapping that had been written when the view was created.
 struct MappedSlice {
-    raw: Arc<MmapRaw>,
+    pages: Arc<MappedPages>,
     start: usize,
     len: usize,
 }
 
 impl AsRef<[u8]> for MappedSlice {
     fn as_ref(&self) -> &[u8] {
-        // SAFETY: `start + len` was checked to lie inside the mapping, which `raw` keeps alive as long as
+        // SAFETY: `start + len` was checked to lie inside the mapping, which `pages` keeps alive as long as
         // the view. The reference covers only bytes that the caller of `slice` guarantees to have been
         // written before, and never to be written or truncated while it exists (see `Mapping`); the
         // directory lock keeps other brokers out.
-        unsafe { std::slice::from_raw_parts(self.raw.as_ptr().add(self.start), self.len) }
+        unsafe { std::slice::from_raw_parts(self.pages.raw.as_ptr().add(self.start), self.len) }
+    }
+}
+
+impl Drop for MappedSlice {
+    fn drop(&mut self) {
+        self.pages.release(self.start..self.start + self.len);
     }
 }
 
@@ -115,6 +153,35 @@ impl AsRef<[u8]> for MappedSlice {
 mod tests {
     use super::*;
     use crate::disk::is_unreadable;
+
+    /// What the process is charged for a mapping.
+    #[cfg(target_os = "linux")]
+    fn resident_kib(mapped: &MappedFile) -> usize {
+        let maps = std::fs::read_to_string("/proc/self/smaps").unwrap();
+        let start = format!("{:x}-", mapped.0.raw.as_ptr().addr());
+        let mut lines = maps.lines().skip_while(|line| !line.starts_with(&start));
+        let resident = lines.find_map(|line| line.strip_prefix("Rss:")).unwrap();
+        resident.trim_end_matches("kB").trim().parse().unwrap()
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn pages_that_were_read_do_not_stay_in_the_process() {
+        let file = tempfile::tempfile().unwrap();
+        std::os::unix::fs::FileExt::write_all_at(&file, &vec![7; 32 << 20], 0).unwrap();
+        let mapped = MappedFile::new(&file, 32 << 20).unwrap();
+        let kept = mapped.slice(5, 10).unwrap();
+        let expected = vec![7; 10_000];
+        for readers in [&[0][..], &[0, 16 << 20]] {
+            for offset in (0..16_000_000).step_by(expected.len()) {
+                for start in readers {
+                    assert!(mapped.slice(start + offset, expected.len()).unwrap() == expected);
+                }
+            }
+            assert!(resident_kib(&mapped) <= 6 << 10);
+        }
+        assert_eq!(kept, [7; 10][..]);
+    }
 
     #[test]
     fn any_range_may_be_fetched_but_views_must_be_inside_the_mapping() {

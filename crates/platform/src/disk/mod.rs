@@ -1,7 +1,8 @@
 //! Files and directories: two traits and their implementation on the real file system.
 //!
-//! In reading order: the traits with the guarantees of each call, the real disk, mapped files. With the
-//! feature `faults`, the real disk can be made slow or fail. The simulated disk is [`crate::sim`].
+//! In reading order: the traits with the guarantees of each call, the real disk, mapped files, the page
+//! cache. With the feature `faults`, the real disk can be made slow or fail. The simulated disk is
+//! [`crate::sim`].
 
 mod api;
 #[cfg(feature = "faults")]
@@ -11,6 +12,8 @@ mod faulty;
     reason = "a view of mapped memory cannot be made without it"
 )]
 mod mapped;
+#[allow(unsafe_code, reason = "no library has these system calls")]
+mod page_cache;
 mod real;
 
 pub use api::{

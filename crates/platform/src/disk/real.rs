@@ -2,9 +2,10 @@
 
 use std::fs::{self, File};
 use std::io::{self, IoSlice};
+use std::os::fd::AsFd;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use rustix::fs::FlockOperation;
@@ -13,6 +14,7 @@ use rustix::io::retry_on_intr;
 use super::mapped::MappedFile;
 use super::{
     DirEntry, DirLock, Disk, DiskFile, FileSystemSync, Mapping, OpenMode, is_out_of_descriptors,
+    page_cache,
 };
 
 /// The operating system's file systems.
@@ -44,9 +46,8 @@ impl Disk for RealDisk {
         options.create(matches!(mode, OpenMode::Create | OpenMode::Truncate));
         options.truncate(mode == OpenMode::Truncate);
         let opened = options.open(path);
-        Ok(Arc::new(RealFile(
-            opened.map_err(|it| with_path(path, it))?,
-        )))
+        let file = opened.map_err(|it| with_path(path, it))?;
+        Ok(Arc::new(RealFile(Arc::new(file))))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
@@ -192,7 +193,7 @@ struct FileLock {
 impl DirLock for FileLock {}
 
 #[derive(Debug)]
-struct RealFile(File);
+struct RealFile(Arc<File>);
 
 impl DiskFile for RealFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
@@ -239,6 +240,18 @@ impl DiskFile for RealFile {
 
     fn len(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
+    }
+
+    fn descriptor(&self) -> Option<Weak<dyn AsFd + Send + Sync>> {
+        Some(Arc::<File>::downgrade(&self.0))
+    }
+
+    fn is_cached(&self, offset: u64, len: usize) -> bool {
+        page_cache::holds(&self.0, offset, len)
+    }
+
+    fn evict(&self, offset: u64, len: usize) {
+        page_cache::evict(&self.0, offset, len);
     }
 
     fn map(&self, len: u64) -> io::Result<Arc<dyn Mapping>> {

@@ -1,7 +1,8 @@
 //! An open simulated file, and its mapping.
 
 use std::io::{self, IoSlice};
-use std::sync::Arc;
+use std::os::fd::AsFd;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use rustix::io::Errno;
@@ -89,6 +90,17 @@ impl DiskFile for SimFile {
     fn len(&self) -> io::Result<u64> {
         self.read(|inode| inode.bytes.len() as u64)
     }
+
+    fn descriptor(&self) -> Option<Weak<dyn AsFd + Send + Sync>> {
+        None
+    }
+
+    fn is_cached(&self, offset: u64, len: usize) -> bool {
+        let range = offset as usize..offset as usize + len;
+        self.read(|inode| inode.is_readable(range)).unwrap_or(false)
+    }
+
+    fn evict(&self, _offset: u64, _len: usize) {}
 
     fn map(&self, len: u64) -> io::Result<Arc<dyn Mapping>> {
         self.read(|_| ())?;

@@ -344,7 +344,7 @@ fn values(partition: &Partition) -> Vec<String> {
         }
         offset = read.records.next_offset;
         for slice in read.records.slices {
-            for batch in ottla_protocol::records::Batches(slice) {
+            for batch in ottla_protocol::records::Batches(slice.bytes) {
                 for record in batch.unwrap().records(1 << 20).unwrap() {
                     let value = record.unwrap().value.unwrap();
                     values.push(String::from_utf8(value.to_vec()).unwrap());

@@ -122,7 +122,11 @@ fn table(broker: i32, log: &Log) -> Result<CompactedReplica, Box<dyn Error>> {
             return Ok(table);
         }
         from = read.next_offset;
-        for batch in read.slices.into_iter().flat_map(Batches) {
+        for batch in read
+            .slices
+            .into_iter()
+            .flat_map(|slice| Batches(slice.bytes))
+        {
             let batch = batch?;
             batch.verify_crc()?;
             for record in batch.records(INFLATED_BYTES_MAX)? {

@@ -1,6 +1,7 @@
 //! One partition's log.
 //!
-//! In reading order: the types of its API; the handle, with appends; the state under the lock; entries for Raft; reads for clients; lookups by
+//! In reading order: the types of its API; the handle, with appends; the state under the lock;
+//! entries for Raft; reads for clients, and how their batches are located; lookups by
 //! timestamp; segment snapshots and retention; truncation, purge and reset; compaction, and how a
 //! rewritten segment replaces the old ones; opening and crash recovery; how corrupt frames and
 //! indexes are detected and repaired; whether a learner has caught up; closing and deletion.
@@ -12,6 +13,7 @@ mod entries;
 mod expected_frame;
 mod handle;
 mod index_check;
+mod locate;
 mod open;
 pub(crate) mod partition_file;
 mod read;

@@ -20,6 +20,7 @@ use super::types::{LogOpenError, OnCorruption, RecoveryReport};
 use crate::config::LogConfig;
 use crate::derived_state::DerivedState;
 use crate::dir::{DirShared, JournaledState, LogDir, LogSlot};
+use crate::recent_writes::RecentWrites;
 use crate::segment::{Segment, SegmentFiles, SegmentHeader};
 use crate::tail::Tail;
 use crate::write_path::{WriteProgress, create_segment};
@@ -140,7 +141,7 @@ impl LogInner {
             config,
             segments,
             tail: Tail::default(),
-            opened_at_offset: history.next_offset,
+            recent_writes: RecentWrites::default(),
             derived: history,
             log_start_offset,
             purged: first.previous_id(),

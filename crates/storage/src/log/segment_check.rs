@@ -115,6 +115,10 @@ impl SegmentCheck {
                 break CheckProgress::InProgress;
             }
             let Some(frame) = reader.next(&self.expected)? else {
+                self.log
+                    .inner
+                    .lock()
+                    .distrust_segment(self.files.base_offset);
                 break match reader.is_unreadable
                     && self.log.is_closed_and_durable(self.segment_start.index)
                 {

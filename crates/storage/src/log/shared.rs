@@ -21,6 +21,7 @@ use crate::dir::{DirShared, JournaledState};
 use crate::entry::{EntryKind, EntryMeta};
 use crate::frame::RaftOnlyError;
 use crate::producer_states::PRODUCERS_WARNING;
+use crate::recent_writes::RecentWrites;
 use crate::segment::{Segment, SegmentFiles, SegmentHeader};
 use crate::tail::{RecentEntry, Tail, UnwrittenFrame};
 use crate::write_path::{SegmentRoll, WriteProgress};
@@ -46,9 +47,7 @@ pub(crate) struct LogInner {
     pub(crate) tail: Tail,
     pub(crate) derived: DerivedState,
     pub(crate) log_start_offset: Offset,
-    /// Log end offset when the log was opened: records below it were not written by this process
-    /// and may not be in the page cache.
-    pub(crate) opened_at_offset: Offset,
+    pub(crate) recent_writes: RecentWrites,
     /// The last purged frame, which may still exist in a file.
     pub(crate) purged: Option<LogId>,
     pub(crate) committed: Option<LogId>,
@@ -88,6 +87,8 @@ impl LogShared {
         if inner.roll_is_due(&unwritten.frame.header, self.identity.group_id, now_ms) {
             self.roll(inner, now_ms);
         }
+        let now = self.dir.clock.monotonic();
+        inner.recent_writes.append(inner.derived.next_offset, now);
         let producers = inner.derived.producers.len();
         let pushed = inner.push(unwritten);
         self.warn_about_producers(producers, inner.derived.producers.len());
@@ -167,6 +168,13 @@ impl LogInner {
             .segments
             .partition_point(|s| s.header.base_offset <= offset);
         self.segments.get(after.checked_sub(1)?)
+    }
+
+    /// Has reads verify what the segment with this offset holds so far, and all before it.
+    pub(crate) fn distrust_segment(&mut self, offset: Offset) {
+        if let Some(end) = self.segment_of_offset(offset).map(|it| it.next_offset) {
+            self.recent_writes.forget_below(end);
+        }
     }
 
     /// The state of this log that is saved in the journal.

@@ -140,7 +140,7 @@ impl Log {
     fn walk(&self, segment: &Segment, offset: Offset) -> io::Result<FrameCursor> {
         let full_len = self.shared.inner.lock().config.segment_bytes.into();
         let view = SegmentView::for_offset(segment, full_len, offset);
-        view.seek_offset(&self.shared.dir.mappings, offset)
+        view.seek_offset(&view.bytes(&self.shared.dir.mappings)?, offset, |_| {})
     }
 }
 

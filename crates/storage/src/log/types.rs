@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use bytes::Bytes;
+use ottla_protocol::frame_part::FramePart;
 use ottla_protocol::{LeaderEpoch, Offset};
 
 use crate::{LogId, LogIndex, PartitionIdentity};
@@ -106,7 +106,7 @@ pub enum LogOpenError {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ReadSlices {
     /// Adjacent batches share a slice.
-    pub slices: Vec<Bytes>,
+    pub slices: Vec<FramePart>,
     /// Base offset of the first batch, at or below the requested offset.
     pub first_offset: Offset,
     /// Where to continue reading; equal to the requested offset if the result is empty.

@@ -11,6 +11,8 @@ use ottla_platform::disk::{DiskFile, Mapping, is_unreadable};
 pub(crate) enum LogBytes {
     Mapped(Arc<dyn Mapping>),
     File(Arc<dyn DiskFile>),
+    /// Only what the page cache holds of the file: fetching anything else fails with `WouldBlock`.
+    Cached(Arc<dyn DiskFile>),
 }
 
 impl LogBytes {
@@ -22,7 +24,7 @@ impl LogBytes {
     pub(crate) fn view(&self, position: u32, len: usize) -> io::Result<Bytes> {
         let view = match self {
             LogBytes::Mapped(mapping) => mapping.slice(position.into(), len),
-            LogBytes::File(file) => {
+            LogBytes::File(file) | LogBytes::Cached(file) => {
                 let mut buffer = BytesMut::zeroed(len);
                 let read = file.read_exact_at(&mut buffer, position.into());
                 read.map(|()| buffer.freeze())
@@ -37,7 +39,10 @@ impl LogBytes {
             LogBytes::Mapped(mapping) => mapping
                 .prefetch(position.into(), len)
                 .map_err(|error| corrupt_if_unreadable(error, position)),
-            LogBytes::File(_) => Ok(()),
+            LogBytes::Cached(file) if !file.is_cached(position.into(), len) => {
+                Err(io::ErrorKind::WouldBlock.into())
+            }
+            LogBytes::File(_) | LogBytes::Cached(_) => Ok(()),
         }
     }
 
@@ -45,7 +50,7 @@ impl LogBytes {
     pub(crate) fn is_zero_copy(&self) -> bool {
         match self {
             LogBytes::Mapped(mapping) => mapping.is_zero_copy(),
-            LogBytes::File(_) => false,
+            LogBytes::File(_) | LogBytes::Cached(_) => false,
         }
     }
 }

@@ -141,6 +141,25 @@ impl FrameCursor {
         self.fetched_to = self.end;
     }
 
+    /// Announces that this many bytes from here are in the page cache.
+    pub(crate) fn assume_fetched(&mut self, bytes: u32) {
+        self.fetched_to = self.fetched_to.max(self.position + bytes);
+    }
+
+    /// A cursor at a later frame. It fetches the frames in between, too.
+    pub(crate) fn skipped_to(&self, start: CursorStart) -> FrameCursor {
+        FrameCursor {
+            fetched_to: self.fetched_to,
+            fetch_bytes: self.fetch_bytes,
+            ..FrameCursor::new(self.bytes.clone(), start, self.end)
+        }
+    }
+
+    /// Position of the next frame.
+    pub(crate) fn position(&self) -> u32 {
+        self.position
+    }
+
     /// The first frame for which `wanted` is true.
     pub(crate) fn find(
         &mut self,
@@ -158,9 +177,13 @@ impl FrameCursor {
     pub(crate) fn frame(&self, step: &FrameLocation) -> io::Result<Frame> {
         let payload = step.position + HEADER_LEN as u32;
         let len = step.header.size_bytes() - HEADER_LEN;
+        let payload = match payload.checked_sub(self.ahead_at).map(|at| at as usize) {
+            Some(at) if at + len <= self.ahead.len() => self.ahead.slice(at..at + len),
+            _ => self.bytes.view(payload, len)?,
+        };
         Ok(Frame {
             header: step.header,
-            payload: self.bytes.view(payload, len)?,
+            payload,
         })
     }
 
@@ -184,9 +207,10 @@ impl FrameCursor {
         }
         let left = (self.end - self.position) as usize;
         self.fetch_through(self.position + left.min(HEADER_LEN) as u32)?;
-        let view = |len: usize| self.bytes.view(self.position, left.min(len));
+        let fetched = (self.fetched_to - self.position) as usize;
+        let view = |len: usize| self.bytes.view(self.position, fetched.min(len));
         self.ahead = match self.bytes.is_zero_copy() {
-            true => view(left)?,
+            true => view(AHEAD_BYTES)?,
             // corrupt bytes may follow the header
             false => view(READ_AHEAD).or_else(|_| view(HEADER_LEN))?,
         };

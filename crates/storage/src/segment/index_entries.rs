@@ -12,6 +12,9 @@ use std::sync::Arc;
 
 use ottla_platform::disk::DiskFile;
 
+/// A search reads its last candidates at once if they fit in this.
+const SEARCH_BLOCK_BYTES: usize = 4096;
+
 /// An entry of an index file.
 pub(crate) trait FixedSizeEntry: Copy {
     const LEN: usize;
@@ -185,22 +188,38 @@ impl<E: FixedSizeEntry> IndexFileReader<E> {
 
     /// Number of entries before the first one for which `beyond` is true.
     pub(crate) fn count_before(&self, beyond: impl Fn(&E) -> bool) -> io::Result<u32> {
-        let (mut low, mut high) = (0, self.count);
-        while low < high {
-            let middle = low + (high - low) / 2;
-            if beyond(&self.get(middle)?) {
-                high = middle;
-            } else {
-                low = middle + 1;
-            }
-        }
-        Ok(low)
+        Ok(self.search(beyond)?.0)
     }
 
     /// The last entry before the first one for which `beyond` is true.
     pub(crate) fn floor(&self, beyond: impl Fn(&E) -> bool) -> io::Result<Option<E>> {
-        let before = self.count_before(beyond)?;
-        before.checked_sub(1).map(|n| self.get(n)).transpose()
+        Ok(self.search(beyond)?.1)
+    }
+
+    /// Number of entries before the first one for which `beyond` is true, and the last of them.
+    fn search(&self, beyond: impl Fn(&E) -> bool) -> io::Result<(u32, Option<E>)> {
+        let (mut low, mut high, mut floor) = (0, self.count, None);
+        let (mut block, mut first_in_block) = ([0; SEARCH_BLOCK_BYTES], None);
+        while low < high {
+            if first_in_block.is_none()
+                && let Some(block) = block.get_mut(..(high - low) as usize * E::LEN)
+            {
+                self.file
+                    .read_exact_at(block, self.start + u64::from(low) * E::LEN as u64)?;
+                first_in_block = Some(low);
+            }
+            let middle = low + (high - low) / 2;
+            let entry = match first_in_block {
+                Some(first) => E::get(&block[(middle - first) as usize * E::LEN..]),
+                None => self.get(middle)?,
+            };
+            if beyond(&entry) {
+                high = middle;
+            } else {
+                (low, floor) = (middle + 1, Some(entry));
+            }
+        }
+        Ok((low, floor))
     }
 }
 

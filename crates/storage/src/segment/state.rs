@@ -12,6 +12,7 @@ use super::{
 };
 use crate::LogIndex;
 use crate::derived_state::AppliedFrame;
+use crate::entry::EntryKind;
 use crate::transactions::{ABORTED_TXN_LEN, AbortedTxn};
 
 /// A segment. Positions are in bytes from the start of its log.
@@ -23,6 +24,8 @@ pub(crate) struct Segment {
     pub(crate) len: u32,
     /// End of the frames written to the file.
     pub(crate) written: u32,
+    /// No raft-only frame that this process has written lies after this position.
+    pub(crate) raft_only_end: u32,
     pub(crate) next_index: LogIndex,
     pub(crate) next_offset: Offset,
     /// `None` if they are only in the time index, as for a closed segment.
@@ -51,6 +54,7 @@ impl Segment {
             files,
             len: 0,
             written: 0,
+            raft_only_end: 0,
             next_index: head.first_index,
             next_offset: head.base_offset,
             timestamps: Some(SegmentTimestamps::EMPTY),
@@ -73,6 +77,7 @@ impl Segment {
         Segment {
             len,
             written: len,
+            raft_only_end: len,
             next_index: next.first_index,
             next_offset: next.base_offset,
             timestamps: None,
@@ -112,6 +117,9 @@ impl Segment {
         self.len = position
             .checked_add(noted.meta.size_bytes)
             .expect("a segment is rolled before it exceeds 31 bits");
+        if matches!(noted.meta.kind, EntryKind::RaftOnly(_)) {
+            self.raft_only_end = self.len;
+        }
         self.next_index = noted.meta.next_index();
         self.next_offset = noted.meta.next_offset;
         if let (Some(entry), AbortedIndex::InMemory { all, .. }) =

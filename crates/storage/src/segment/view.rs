@@ -8,13 +8,14 @@
 use std::io;
 use std::sync::Arc;
 
+use ottla_platform::disk::DiskFile;
 use ottla_protocol::Offset;
 
 use super::cursor::CursorStart;
 use super::index_entries::IndexFileReader;
 use super::{
-    FrameCursor, LogBytes, MappingCache, OffsetEntry, RaftEntry, Segment, SegmentFileKind,
-    SegmentFiles, SegmentHeader,
+    FrameCursor, FrameLocation, LogBytes, MappingCache, OffsetEntry, RaftEntry, Segment,
+    SegmentFileKind, SegmentFiles, SegmentHeader,
 };
 use crate::LogIndex;
 
@@ -24,6 +25,7 @@ use crate::LogIndex;
 pub(crate) struct SegmentView {
     pub(crate) header: SegmentHeader,
     pub(crate) end: u32,
+    raft_only_end: u32,
     files: Arc<SegmentFiles>,
     /// Length that the log file may reach, which limits how much is mapped at once.
     full_len: u64,
@@ -38,6 +40,7 @@ impl SegmentView {
         SegmentView {
             header: segment.header,
             end: segment.written,
+            raft_only_end: segment.raft_only_end,
             files: Arc::clone(&segment.files),
             full_len,
             offsets_in_file: segment.indexes.offsets.in_file,
@@ -95,22 +98,60 @@ impl SegmentView {
         self.files.bytes(maps, self.end.into(), self.full_len)
     }
 
+    pub(crate) fn log_file(&self) -> io::Result<Arc<dyn DiskFile>> {
+        self.files.open(SegmentFileKind::Log)
+    }
+
     /// A cursor that starts at or before the batch that contains `offset`. Its Raft indexes are
-    /// invalid.
+    /// invalid. `prepare` gets it before it has read anything.
     pub(crate) fn seek_offset(
         &self,
-        maps: &MappingCache,
+        bytes: &LogBytes,
         offset: Offset,
+        mut prepare: impl FnMut(&mut FrameCursor),
     ) -> io::Result<FrameCursor> {
-        let bytes = self.bytes(maps)?;
-        let begin = match self.hint {
-            Some(hint) => hint,
-            None => self.start_from(
-                SegmentFileKind::OffsetIndex,
-                self.offset_floor(&bytes, offset),
-            ),
+        let mut cursor_at = |begin| {
+            let mut cursor = FrameCursor::new(bytes.clone(), begin, self.end);
+            prepare(&mut cursor);
+            cursor
         };
-        Ok(FrameCursor::new(bytes, begin, self.end))
+        if let Some(hint) = self.hint {
+            return Ok(cursor_at(hint));
+        }
+        let after_floor = self.offset_floor(offset, self.end).and_then(|floor| {
+            let Some(mut cursor) = floor.map(&mut cursor_at) else {
+                return Ok(None);
+            };
+            // checks that a batch with this last offset is at the position
+            cursor.next()?;
+            Ok(Some(cursor))
+        });
+        let after_floor = match after_floor {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(error),
+            found => self.unless_invalid(SegmentFileKind::OffsetIndex, found),
+        };
+        Ok(after_floor.unwrap_or_else(|| cursor_at(self.first())))
+    }
+
+    /// Moves a cursor over recently written batches without reading them, and returns the next one: the last in
+    /// the index that begins at most `bytes` further and ends before offset `below`. `None`, with the cursor
+    /// unchanged, if raft-only frames may lie in between or the index does not help.
+    pub(crate) fn skip_batches(
+        &self,
+        cursor: &mut FrameCursor,
+        bytes: usize,
+        below: Offset,
+    ) -> Option<FrameLocation> {
+        let from = cursor.position();
+        if from < self.raft_only_end {
+            return None;
+        }
+        let end = from + bytes.min((self.end - from) as usize) as u32;
+        let floor = self.offset_floor(below, end).ok()?;
+        let mut skipped = cursor.skipped_to(floor.filter(|floor| floor.position > from)?);
+        let batch = skipped.next().ok()??;
+        *cursor = skipped;
+        Some(batch)
     }
 
     /// A cursor that starts at or before the frame with this Raft index, or at a frame whose
@@ -123,42 +164,32 @@ impl SegmentView {
         let bytes = self.bytes(maps)?;
         let begin = match self.hint {
             Some(hint) => hint,
-            None => self.start_from(SegmentFileKind::RaftIndex, self.index_floor(&bytes, index)),
+            None => self
+                .unless_invalid(SegmentFileKind::RaftIndex, self.index_floor(&bytes, index))
+                .unwrap_or(self.first()),
         };
         Ok(FrameCursor::new(bytes, begin, self.end))
     }
 
-    /// The entry found in an index, or the start of the segment if there is none or the index is
-    /// invalid.
-    fn start_from(
-        &self,
-        kind: SegmentFileKind,
-        floor: io::Result<Option<CursorStart>>,
-    ) -> CursorStart {
-        match floor {
-            Ok(floor) => floor.unwrap_or(self.first()),
-            Err(error) => {
-                let index = self.files.path(kind);
-                let index = index.display();
-                tracing::warn!(%index, %error, "An index cannot be used; the segment is searched from its start");
-                self.first()
-            }
-        }
+    /// What was found in an index, unless the index is invalid.
+    fn unless_invalid<T>(&self, kind: SegmentFileKind, found: io::Result<Option<T>>) -> Option<T> {
+        found.unwrap_or_else(|error| {
+            let index = self.files.path(kind);
+            let index = index.display();
+            tracing::warn!(%index, %error, "An index cannot be used; the segment is searched from its start");
+            None
+        })
     }
 
-    fn offset_floor(&self, bytes: &LogBytes, offset: Offset) -> io::Result<Option<CursorStart>> {
+    /// The last batch in the index file that ends before `offset` and begins before position `end`.
+    fn offset_floor(&self, offset: Offset, end: u32) -> io::Result<Option<CursorStart>> {
         let relative = offset - self.header.base_offset;
         let entries: IndexFileReader<OffsetEntry> = self
             .files
             .entries(SegmentFileKind::OffsetIndex, self.offsets_in_file)?;
-        let floor = entries.floor(|e| i64::from(e.relative_offset) >= relative)?;
-        let begin = floor.map(|entry| start_at(&self.header, entry));
-        if let Some(begin) = begin {
-            // check that a batch with this last offset is at the position
-            let batch = FrameCursor::new(bytes.clone(), begin, self.end).next()?;
-            batch.ok_or_else(|| mismatch("there is no frame at the position of an entry"))?;
-        }
-        Ok(begin)
+        let floor =
+            entries.floor(|e| i64::from(e.relative_offset) >= relative || e.position >= end)?;
+        Ok(floor.map(|entry| start_at(&self.header, entry)))
     }
 
     fn index_floor(&self, bytes: &LogBytes, index: LogIndex) -> io::Result<Option<CursorStart>> {

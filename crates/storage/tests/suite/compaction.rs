@@ -349,7 +349,7 @@ fn read_below(log: &Log, end: i64) -> Vec<u8> {
         if slices.next_offset == Offset(offset) {
             return bytes;
         }
-        bytes.extend(slices.slices.iter().flatten());
+        bytes.extend(slices.slices.concat());
         offset = slices.next_offset.0;
     }
 }

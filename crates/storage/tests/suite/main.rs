@@ -9,6 +9,8 @@ mod deletion;
 mod faults;
 mod flush;
 mod formats;
+#[cfg(target_os = "linux")]
+mod page_cache;
 mod producers;
 mod reads;
 mod retention;

@@ -120,6 +120,45 @@ impl Sample {
     }
 }
 
+#[test]
+fn large_reads_of_recent_batches_are_as_long_as_their_limits_allow() {
+    let step = |n: usize| match n {
+        0 | 90 | 400 => AppendStep::Private,
+        n => AppendStep::Batch {
+            records: 2,
+            bytes: n * 37 % 300,
+            timestamp: NOW,
+            codec: 0,
+        },
+    };
+    // More than the tail keeps.
+    let steps: Vec<AppendStep> = (0..2_500).map(step).collect();
+    let sample = sample(&steps, 1 << 30, false, true);
+    for offset in (0..5_000).step_by(97) {
+        for (max_bytes, below) in [
+            (33_000, i64::MAX),
+            (200_000, offset + 301),
+            (usize::MAX, offset + 3),
+            (usize::MAX, i64::MAX),
+        ] {
+            let read = sample
+                .log
+                .read_cached(Offset(offset), max_bytes, true, Offset(below))
+                .unwrap();
+            let expected = sample.expected(offset, max_bytes, true, below);
+            let bytes: Vec<_> = expected.iter().map(|batch| batch.to_bytes()).collect();
+            assert!(
+                read.slices.concat() == bytes.concat(),
+                "{offset} {max_bytes} {below}"
+            );
+            assert_eq!(
+                read.next_offset,
+                expected.last().unwrap().header.next_offset()
+            );
+        }
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
 

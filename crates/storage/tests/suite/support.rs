@@ -240,7 +240,7 @@ pub(crate) fn read_all(log: &Log, mut offset: i64, max_bytes: usize) -> Vec<u8> 
         if slices.next_offset == Offset(offset) {
             return bytes;
         }
-        bytes.extend(slices.slices.iter().flatten());
+        bytes.extend(slices.slices.concat());
         offset = slices.next_offset.0;
     }
 }

@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 use crate::support::*;
 
-fn open_dir(path: &Path, mapped_files_max: usize) -> Result<LogDir, LogDirError> {
+pub(crate) fn open_dir(path: &Path, mapped_files_max: usize) -> Result<LogDir, LogDirError> {
     let options = LogDirOptions {
         clock: Arc::new(SystemClock::default()),
         io_driver: IoDriver::Workers,
@@ -31,7 +31,7 @@ fn open_dir(path: &Path, mapped_files_max: usize) -> Result<LogDir, LogDirError>
     LogDir::open(Arc::new(RealDisk), path, options)
 }
 
-fn format(path: &Path) {
+pub(crate) fn format(path: &Path) {
     let meta = DirectoryMeta {
         format: DirectoryMeta::FIRST_FORMAT,
         starts: 1,
@@ -43,7 +43,7 @@ fn format(path: &Path) {
     meta.write(&RealDisk, path).unwrap();
 }
 
-fn open_log(dir: &LogDir, n: u64, config: &LogConfig) -> (Log, RecoveryReport) {
+pub(crate) fn open_log(dir: &LogDir, n: u64, config: &LogConfig) -> (Log, RecoveryReport) {
     let name = format!("topic-{n}");
     Log::open(
         dir,
@@ -55,7 +55,7 @@ fn open_log(dir: &LogDir, n: u64, config: &LogConfig) -> (Log, RecoveryReport) {
     .unwrap()
 }
 
-fn wait(log: &Log) {
+pub(crate) fn wait(log: &Log) {
     let (done, answer) = mpsc::channel();
     log.submit(Box::new(move |result| done.send(result).unwrap()));
     answer.recv().unwrap().unwrap();

@@ -50,7 +50,11 @@ fn records(partition: &Partition) -> BTreeMap<i64, (Vec<u8>, Option<Vec<u8>>)> {
         if records.next_offset <= from {
             return found;
         }
-        for batch in records.slices.into_iter().flat_map(Batches) {
+        for batch in records
+            .slices
+            .into_iter()
+            .flat_map(|slice| Batches(slice.bytes))
+        {
             for record in batch.unwrap().records(1 << 20).unwrap() {
                 let record = record.unwrap();
                 let value = record.value.map(|value| value.to_vec());

@@ -1,7 +1,7 @@
 //! Handles one request, from its session to its reply.
 //!
-//! A read with too little data is repeated when one of the partitions changes. Data that may not be in memory is read
-//! on a thread that may block, before it goes to the socket.
+//! A read with too little data is repeated when one of the partitions changes. Data that is not recent or not in
+//! memory is read on a thread that may block, before it goes to the socket.
 
 use std::time::Duration;
 
@@ -40,10 +40,9 @@ pub(crate) fn handle(call: RequestContext<'_>, request: FetchRequest) -> Reply {
     }
     let (access, reading) = PendingFetch::new(call, &image, targets, limits, nearest);
     let deadline = Instant::now() + max_wait;
-    if !reading.is_cached() {
+    let Some(round) = reading.read_cached() else {
         return access.later(finish_cold(reading, context, deadline));
-    }
-    let round = reading.read_once();
+    };
     if max_wait.is_zero() || round.is_enough(&reading) {
         return access.now(response::finish(reading, round, context));
     }

@@ -23,7 +23,7 @@ use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_protocol::messages::FetchRequest;
 use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicId};
 use ottla_replication::{FetchIsolation, Partition, ReadData, Watermarks};
-use ottla_storage::EpochEnd;
+use ottla_storage::{EpochEnd, ReadError};
 
 use super::super::replica_lookup::{check_epoch, compare_epochs, isolation};
 use super::replica_selection::RackAwareSelection;
@@ -118,7 +118,12 @@ pub(super) struct ReadPass {
     bytes: usize,
     /// A result has to be returned immediately.
     is_urgent: bool,
+    has_storage_error: bool,
 }
+
+/// [`Partition::read`] or [`Partition::read_cached`].
+type ReadFunction =
+    fn(&Partition, Offset, usize, bool, FetchIsolation) -> Result<ReadData, ReadError>;
 
 impl PendingFetch {
     pub(super) fn new(
@@ -161,30 +166,29 @@ impl PendingFetch {
         replicas.map(|replica| replica.partition).collect()
     }
 
-    /// Whether a read is unlikely to wait for the disk.
-    pub(super) fn is_cached(&self) -> bool {
-        self.requested.iter().all(|wanted| {
-            let key = &wanted.target.key;
-            let topic_id = wanted.topic.ok();
-            let replica = topic_id.and_then(|id| self.find(id, key.partition).ok());
-            replica.is_none_or(|it| {
-                let log = it.partition.log();
-                log.is_likely_cached(wanted.target.request.fetch_offset)
-            })
-        })
+    /// Reads without blocking; `None` if a partition needs its disk.
+    pub(super) fn read_cached(&self) -> Option<ReadPass> {
+        Some(self.read_with(Partition::read_cached)).filter(|round| !round.has_storage_error)
     }
 
     pub(super) fn read_once(&self) -> ReadPass {
+        self.read_with(Partition::read)
+    }
+
+    fn read_with(&self, read: ReadFunction) -> ReadPass {
         let mut round = ReadPass {
             results: Vec::with_capacity(self.requested.len()),
             bytes: 0,
             is_urgent: false,
+            has_storage_error: false,
         };
         for wanted in &self.requested {
             let found = match wanted.topic {
                 Err(code) => ReadResult::Rejected(code),
                 Ok(topic_id) => {
-                    let found = self.read(wanted, topic_id, round.bytes);
+                    let found = self.try_read(read, wanted, topic_id, round.bytes);
+                    round.has_storage_error |= matches!(found, Err(ErrorCode::KafkaStorageError));
+                    let found = found.unwrap_or_else(|code| self.failure(code));
                     round.is_urgent |= !matches!(found, ReadResult::Data { .. });
                     found
                 }
@@ -197,24 +201,19 @@ impl PendingFetch {
         round
     }
 
-    fn read(
-        &self,
-        wanted: &RequestedPartition,
-        topic_id: TopicId,
-        bytes_before: usize,
-    ) -> ReadResult {
-        let read = self.try_read(wanted, topic_id, bytes_before);
-        read.unwrap_or_else(|code| match code {
+    fn failure(&self, code: ErrorCode) -> ReadResult {
+        match code {
             // Retriable, unlike a code that the client does not know.
             ErrorCode::KafkaStorageError if !self.limits.knows_storage_errors => {
                 ReadResult::Failed(ErrorCode::NotLeaderOrFollower)
             }
             code => ReadResult::Failed(code),
-        })
+        }
     }
 
     fn try_read(
         &self,
+        read: ReadFunction,
         wanted: &RequestedPartition,
         topic_id: TopicId,
         bytes_before: usize,
@@ -252,7 +251,8 @@ impl PendingFetch {
         let left = self.limits.bytes_max.saturating_sub(bytes_before);
         let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(left);
         let min_one = bytes_before == 0;
-        let read = replica.partition.read(
+        let read = read(
+            &replica.partition,
             request.fetch_offset,
             bytes_max,
             min_one,

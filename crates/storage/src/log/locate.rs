@@ -1,0 +1,308 @@
+//! Finds the batches of a read in their segment: by the tail, in the page cache, or on the disk.
+//!
+//! The first two do not touch the records, and are only for [recent ones](crate::recent_writes). The last verifies
+//! all checksums.
+
+use std::io;
+use std::ops::Range;
+
+use ottla_protocol::Offset;
+
+use super::shared::{LogInner, LogShared};
+use super::types::ReadError;
+use crate::LogIndex;
+use crate::entry::EntryKind;
+use crate::segment::{FrameCursor, LogBytes, SegmentView};
+use crate::tail::{RecentEntry, UnwrittenFrame};
+
+/// From this size on, a read is worth some system calls: to ask the page cache about batches in the tail, to look up
+/// its end in the index, and to have the kernel send it.
+pub(super) const LARGE_READ_BYTES: usize = 32 << 10;
+
+/// A reader that waits for the disk evicts what lies this far behind it, so that it does not push recent records out
+/// of the page cache. Readers that follow it closely still find their records there.
+const EVICT_BEHIND_BYTES: u32 = 32 << 20;
+/// Evicted ranges overlap by this much: the kernel keeps a group of pages that a range covers only in part.
+const EVICT_OVERLAP_BYTES: usize = 4 << 20;
+
+/// What a read may return, and do.
+pub(super) struct ReadLimits {
+    pub(super) max_bytes: usize,
+    pub(super) min_one: bool,
+    pub(super) below: Offset,
+    pub(super) may_block: bool,
+}
+
+/// Positions of the batches of a read; adjacent batches form one range.
+#[derive(Debug, Default)]
+pub(super) struct BatchRanges {
+    pub(super) ranges: Vec<Range<u32>>,
+    /// Following batches that are not written yet.
+    pub(super) in_memory: Vec<UnwrittenFrame>,
+    pub(super) first_offset: Option<Offset>,
+    pub(super) next_offset: Offset,
+    pub(super) size_bytes: usize,
+    /// Set if no batch was found: there is none before this offset.
+    pub(super) gap_end: Offset,
+}
+
+impl LogShared {
+    /// The batches from `offset` on in its segment; `None` at the end of what may be read.
+    pub(super) fn locate(
+        &self,
+        offset: Offset,
+        limits: &ReadLimits,
+    ) -> Result<Option<(SegmentView, BatchRanges)>, ReadError> {
+        let inner = self.inner.lock();
+        let Some(view) = inner.view_to_read(offset, limits.below)? else {
+            return Ok(None);
+        };
+        let in_tail = inner.locate_in_tail(&view, offset, limits);
+        let is_recent = inner
+            .recent_writes
+            .contains(offset, self.dir.clock.monotonic());
+        drop(inner);
+        let cached = match in_tail {
+            Some(found) if found.ranges.is_empty() => Ok(found),
+            _ if !is_recent => Err(io::ErrorKind::WouldBlock.into()),
+            Some(found) => check_cached(&view, found),
+            None => search_cached(&view, offset, limits),
+        };
+        let found = match cached {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                if is_recent {
+                    self.inner.lock().distrust_segment(offset);
+                }
+                if !limits.may_block {
+                    return Err(error.into());
+                }
+                self.search_verified(&view, offset, limits)?
+            }
+            found => found?,
+        };
+        Ok(Some((view, found)))
+    }
+
+    fn search_verified(
+        &self,
+        view: &SegmentView,
+        offset: Offset,
+        limits: &ReadLimits,
+    ) -> io::Result<BatchRanges> {
+        let (file, bytes) = (view.log_file()?, view.bytes(&self.dir.mappings)?);
+        let walk = view.seek_offset(&bytes, offset, |walk| {
+            let start = walk.position();
+            let len = limits
+                .max_bytes
+                .max(LARGE_READ_BYTES)
+                .min(view.end.saturating_sub(start) as usize);
+            if file.is_cached(start.into(), len) {
+                return walk.assume_fetched(len as u32);
+            }
+            // Readahead may bring back recent records of the segment, too.
+            self.inner.lock().distrust_segment(offset);
+            walk.set_read_ahead(limits.max_bytes);
+            let end = start.saturating_sub(EVICT_BEHIND_BYTES) as usize;
+            let from = end.saturating_sub(len + EVICT_OVERLAP_BYTES);
+            file.evict(from as u64, end - from);
+        })?;
+        collect(view, walk, offset, limits, Checksums::Verified)
+    }
+}
+
+impl LogInner {
+    fn view_to_read(
+        &self,
+        offset: Offset,
+        below: Offset,
+    ) -> Result<Option<SegmentView>, ReadError> {
+        let log_end_offset = self.derived.next_offset;
+        if offset < self.log_start_offset || offset > log_end_offset {
+            return Err(ReadError::OffsetOutOfRange {
+                log_start_offset: self.log_start_offset,
+                log_end_offset,
+            });
+        }
+        if offset >= below || offset == log_end_offset {
+            return Ok(None);
+        }
+        let full_len = self.config.segment_bytes.into();
+        let segment = self.segment_of_offset(offset);
+        Ok(segment.map(|segment| SegmentView::for_offset(segment, full_len, offset)))
+    }
+
+    fn locate_in_tail(
+        &self,
+        view: &SegmentView,
+        offset: Offset,
+        limits: &ReadLimits,
+    ) -> Option<BatchRanges> {
+        let entries = self.tail.entries_from(offset)?;
+        let mut found = BatchRanges::default();
+        let unwritten = self.tail.first_unwritten().unwrap_or(LogIndex::MAX);
+        let mut next_index = unwritten;
+        for recent in entries {
+            let meta = &recent.meta;
+            next_index = meta.id.index;
+            let is_written_here =
+                recent.segment_first_index == view.header.first_index && next_index < unwritten;
+            if !is_written_here || !found.take_written(recent, limits) {
+                break;
+            }
+            next_index = meta.next_index();
+        }
+        if next_index >= unwritten {
+            for (recent, unwritten) in self.tail.unwritten_from(next_index) {
+                if !found.take_unwritten(recent, unwritten, limits) {
+                    break;
+                }
+            }
+        }
+        Some(found)
+    }
+}
+
+impl BatchRanges {
+    fn take_written(&mut self, recent: &RecentEntry, limits: &ReadLimits) -> bool {
+        let meta = &recent.meta;
+        if matches!(meta.kind, EntryKind::RaftOnly(_)) {
+            return self.skip(meta.next_offset);
+        }
+        let range = recent.position..recent.position + meta.size_bytes;
+        self.take(range, meta.base_offset..meta.next_offset, limits)
+    }
+
+    /// Adds a written batch if the limits allow.
+    fn take(&mut self, range: Range<u32>, offsets: Range<Offset>, limits: &ReadLimits) -> bool {
+        if !self.admit((range.end - range.start) as usize, offsets, limits) {
+            return false;
+        }
+        match self.ranges.last_mut() {
+            Some(last) if last.end == range.start => last.end = range.end,
+            _ => self.ranges.push(range),
+        }
+        true
+    }
+
+    fn take_unwritten(
+        &mut self,
+        recent: &RecentEntry,
+        frame: &UnwrittenFrame,
+        limits: &ReadLimits,
+    ) -> bool {
+        let meta = &recent.meta;
+        if matches!(meta.kind, EntryKind::RaftOnly(_)) {
+            return self.skip(meta.next_offset);
+        }
+        let offsets = meta.base_offset..meta.next_offset;
+        let admitted = self.admit(meta.size_bytes as usize, offsets, limits);
+        if admitted {
+            self.in_memory.push(frame.clone());
+        }
+        admitted
+    }
+
+    /// Skips a raft-only frame.
+    fn skip(&mut self, next_offset: Offset) -> bool {
+        if self.first_offset.is_none() {
+            self.gap_end = next_offset;
+        }
+        true
+    }
+
+    /// Counts a batch if the limits allow.
+    fn admit(&mut self, size: usize, offsets: Range<Offset>, limits: &ReadLimits) -> bool {
+        let fits = self.size_bytes + size <= limits.max_bytes
+            || limits.min_one && self.first_offset.is_none();
+        if !fits || offsets.end > limits.below {
+            return false;
+        }
+        self.first_offset.get_or_insert(offsets.start);
+        self.next_offset = offsets.end;
+        self.size_bytes += size;
+        true
+    }
+}
+
+/// Fails with `WouldBlock` unless the page cache holds the batches, or they are small.
+fn check_cached(view: &SegmentView, found: BatchRanges) -> io::Result<BatchRanges> {
+    if found.size_bytes >= LARGE_READ_BYTES
+        && let Some((first, last)) = found.ranges.first().zip(found.ranges.last())
+    {
+        LogBytes::Cached(view.log_file()?).fetch(first.start, (last.end - first.start) as usize)?;
+    }
+    Ok(found)
+}
+
+/// Fails with `WouldBlock` unless the page cache holds the batches.
+fn search_cached(
+    view: &SegmentView,
+    offset: Offset,
+    limits: &ReadLimits,
+) -> io::Result<BatchRanges> {
+    // Reading a header costs less than mapping its page.
+    let bytes = LogBytes::Cached(view.log_file()?);
+    let walk = view.seek_offset(&bytes, offset, |walk| walk.set_read_ahead(limits.max_bytes))?;
+    collect(view, walk, offset, limits, Checksums::Trusted)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Checksums {
+    Trusted,
+    Verified,
+}
+
+/// The batches from `offset` on, for a cursor that is not beyond it.
+fn collect(
+    view: &SegmentView,
+    mut walk: FrameCursor,
+    offset: Offset,
+    limits: &ReadLimits,
+    checksums: Checksums,
+) -> io::Result<BatchRanges> {
+    let mut found = BatchRanges::default();
+    let mut may_skip = checksums == Checksums::Trusted && limits.max_bytes >= LARGE_READ_BYTES;
+    let mut next = walk.find(|step| step.header.next_offset() > offset)?;
+    while let Some(step) = next.take() {
+        let offsets = step.header.base_offset..step.header.next_offset();
+        let verify = || walk.frame(&step)?.verify_crc().map_err(corrupt);
+        if step.is_raft_only() {
+            found.skip(offsets.end);
+        } else if !found.take(step.position..step.end(), offsets.clone(), limits) {
+            if found.first_offset.is_none() && checksums == Checksums::Verified {
+                // the size in its header may be corrupt
+                verify()?;
+            }
+            return Ok(found);
+        }
+        if checksums == Checksums::Verified {
+            verify()?;
+        }
+        let room = limits.max_bytes.saturating_sub(found.size_bytes);
+        if std::mem::take(&mut may_skip)
+            && let Some(batch) = view.skip_batches(&mut walk, room, limits.below)
+        {
+            if !found.take(
+                step.end()..batch.position,
+                offsets.end..batch.header.base_offset,
+                limits,
+            ) {
+                return Err(corrupt(format!(
+                    "the batch at position {} has wrong offsets",
+                    batch.position
+                )));
+            }
+            next = Some(batch);
+        } else {
+            next = walk.next()?;
+        }
+    }
+    if found.first_offset.is_none() && found.gap_end <= offset {
+        return Err(corrupt(format!("no batch contains offset {offset}")));
+    }
+    Ok(found)
+}
+
+fn corrupt(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, error)
+}
