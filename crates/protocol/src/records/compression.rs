@@ -9,6 +9,7 @@ use flate2::write::GzEncoder;
 
 use super::lz4_frame;
 use super::snappy::{SnappyReader, SnappyWriter};
+use super::zstd_reader::ZstdReader;
 
 /// A compression codec, with its id in the batch attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -77,7 +78,7 @@ impl Compression {
             Compression::Gzip => buffered(GzipReader(GzDecoder::new(data))),
             Compression::Snappy => Box::new(SnappyReader::new(data)),
             Compression::Lz4 => buffered(lz4::Decoder::new(data)?),
-            Compression::Zstd => buffered(zstd::stream::read::Decoder::with_buffer(data)?),
+            Compression::Zstd => buffered(ZstdReader::new(data)),
         })
     }
 

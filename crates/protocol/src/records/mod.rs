@@ -17,6 +17,7 @@ mod retain;
 mod rewrite;
 mod snappy;
 mod varint;
+mod zstd_reader;
 
 pub use attributes::{Attributes, TimestampType};
 pub use batch::{Batch, BatchError, Batches};
