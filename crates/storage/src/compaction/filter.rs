@@ -204,10 +204,7 @@ impl CompactionFilter {
         let Some(key) = record.key else {
             return false;
         };
-        let is_newest = self
-            .offset_map
-            .get(key)
-            .is_none_or(|newest| offset >= newest);
+        let is_newest = !self.offset_map.is_superseded(key, offset);
         is_newest && (record.has_value || tombstones_stay || offset >= self.deletable_below)
     }
 }

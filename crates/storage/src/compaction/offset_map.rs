@@ -3,6 +3,9 @@
 //! Only a 128-bit hash of each key is stored, computed by two hashers with secret random keys, so
 //! that collisions do not occur, not even intentionally. Kafka's `SkimpyOffsetMap` does the same
 //! with MD5.
+//!
+//! Hashing a key and finding its slot is the dearest step for a record. So the map also marks the
+//! offsets that it has replaced: these records are removed without a second lookup.
 
 use std::hash::{BuildHasher, Hasher};
 
@@ -15,6 +18,9 @@ pub(crate) struct OffsetMap {
     slots: Vec<KeySlot>,
     len: usize,
     len_max: usize,
+    /// A bit for each offset from the first one that was put, in as many bytes as there are slots.
+    superseded: Vec<u8>,
+    first_offset: Option<Offset>,
 }
 
 #[derive(Clone, Copy)]
@@ -25,7 +31,7 @@ struct KeySlot {
 }
 
 /// Memory per key.
-pub(crate) const SLOT_BYTES: usize = size_of::<KeySlot>();
+pub(crate) const SLOT_BYTES: usize = size_of::<KeySlot>() + 1;
 /// A lower load factor does not make the table faster.
 const LOAD_MIN: f64 = 0.1;
 const EMPTY: KeySlot = KeySlot {
@@ -43,6 +49,8 @@ impl OffsetMap {
             slots: vec![EMPTY; slots],
             len: 0,
             len_max: keys,
+            superseded: vec![0; slots],
+            first_offset: None,
         }
     }
 
@@ -57,12 +65,30 @@ impl OffsetMap {
             }
             self.len += 1;
         }
-        *slot = KeySlot { key, offset };
+        let replaced = std::mem::replace(slot, KeySlot { key, offset }).offset;
+        self.first_offset.get_or_insert(offset);
+        if replaced < offset
+            && let Some((byte, bit)) = self.superseded_bit(replaced)
+        {
+            self.superseded[byte] |= bit;
+        }
         true
     }
 
+    /// Whether the key of the record at `offset` has a newer one.
+    pub(crate) fn is_superseded(&self, key: &[u8], offset: Offset) -> bool {
+        let is_marked = |(byte, bit): (usize, u8)| self.superseded[byte] & bit != 0;
+        self.superseded_bit(offset).is_some_and(is_marked)
+            || self.get(key).is_some_and(|newest| offset < newest)
+    }
+
+    fn superseded_bit(&self, offset: Offset) -> Option<(usize, u8)> {
+        let number = usize::try_from(offset - self.first_offset?).ok()?;
+        (number / 8 < self.superseded.len()).then_some((number / 8, 1 << (number % 8)))
+    }
+
     /// The offset of a key.
-    pub(crate) fn get(&self, key: &[u8]) -> Option<Offset> {
+    fn get(&self, key: &[u8]) -> Option<Offset> {
         let slot = self.slots[self.find(self.hash(key))];
         (slot.offset >= Offset::ZERO).then_some(slot.offset)
     }
@@ -103,6 +129,22 @@ mod tests {
     use super::*;
 
     proptest! {
+        #[test]
+        fn all_records_of_a_key_but_the_last_are_superseded(
+            keys in proptest::collection::vec(0u8..8, 1..200),
+            first in 0i64..100,
+        ) {
+            // The marks end after 72 offsets.
+            let mut map = OffsetMap::with_capacity(8, 1.0);
+            for (offset, key) in (first..).zip(&keys) {
+                prop_assert!(map.put(&[*key], Offset(offset)));
+            }
+            for (at, key) in keys.iter().enumerate() {
+                let offset = Offset(first + at as i64);
+                prop_assert_eq!(map.is_superseded(&[*key], offset), keys[at + 1..].contains(key));
+            }
+        }
+
         #[test]
         fn the_offset_map_behaves_like_a_map_of_bounded_size(
             notes in proptest::collection::vec((0u16..60, 0i64..1_000), 0..200),

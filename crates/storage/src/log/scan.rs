@@ -17,8 +17,8 @@ use crate::derived_state::DerivedState;
 use crate::frame::Frame;
 use crate::segment::{Segment, SegmentFileKind, SegmentFiles, SegmentHeader};
 
-/// Bytes read at once, unless a frame is larger.
-const CHUNK: usize = 1 << 20;
+/// Bytes read at once, unless a frame is larger: they are still in the processor's cache when they are checked.
+const CHUNK: usize = 256 << 10;
 
 pub(super) struct ScanResult {
     /// The segment up to the last valid frame, with all index entries in memory.
@@ -144,9 +144,16 @@ impl FrameScanner {
         let start = (self.position - self.chunk_at) as usize;
         if start + len > self.chunk.len() {
             let left = usize::try_from(self.limit - self.position).unwrap_or(usize::MAX);
+            // keep what was read of the frame
+            let kept = self.chunk.len().saturating_sub(start);
+            let kept_at = self.chunk.len() - kept;
+            self.chunk.copy_within(kept_at.., 0);
             self.chunk.resize(len.max(CHUNK).min(left), 0);
             self.chunk_at = self.position;
-            match self.file.read_exact_at(&mut self.chunk, self.position) {
+            match self
+                .file
+                .read_exact_at(&mut self.chunk[kept..], self.position + kept as u64)
+            {
                 // unreadable bytes may follow the requested ones
                 Err(error) if is_unreadable(&error) => {
                     self.chunk.truncate(len);
