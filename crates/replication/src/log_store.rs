@@ -12,6 +12,7 @@ use futures::Stream;
 use openraft::OptionalSend;
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
+use ottla_platform::work::may_block_here;
 use ottla_storage::{EntryKind, EntryMeta, FollowerAppendError, Log, LogId, LogIndex, RaftOnly};
 use tokio::sync::oneshot;
 
@@ -167,8 +168,9 @@ impl RaftLogReader<TypeConfig> for LogStore {
             }
             entries => entries,
         };
-        let mut all = Vec::new();
-        for meta in entries? {
+        let entries = entries?;
+        let mut all = Vec::with_capacity(entries.len());
+        for meta in entries {
             header_entries(meta, &mut all)?;
         }
         Ok(all)
@@ -194,7 +196,12 @@ impl RaftLogReader<TypeConfig> for LogStore {
         }
         let end = LogIndex(end.min(start.saturating_add(READ_INDEXES_MAX)));
         let read = move |log: &Log| log.frames(LogIndex(start), end, READ_BYTES_MAX);
-        let frames = self.0.log_failures.retry_until_repaired(read).await?;
+        // For a follower that keeps up, waking another thread would cost more than the read.
+        let is_quick = self.0.log.is_recent(LogIndex(start)) && may_block_here();
+        let frames = match is_quick.then(|| read(&self.0.log)) {
+            Some(Ok(frames)) => frames,
+            Some(Err(_)) | None => self.0.log_failures.retry_until_repaired(read).await?,
+        };
         let mut entries = Vec::new();
         for (meta, frame) in frames {
             match meta.kind {

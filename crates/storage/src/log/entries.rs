@@ -2,6 +2,7 @@
 
 use std::io;
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_protocol::Offset;
@@ -46,6 +47,9 @@ impl Log {
             let terms = inner.terms_if(!views.is_empty());
             (views, terms, range, from_tail)
         };
+        if views.is_empty() {
+            return Ok(from_tail);
+        }
         let mut entries = Vec::new();
         for view in views {
             let mut walk = view.seek_index(
@@ -75,6 +79,12 @@ impl Log {
         }
         let last = inner.tail.get(next_index.previous()?)?;
         Some(last.meta.next_offset)
+    }
+
+    /// Whether the frames from this index on were just appended, so that [`Log::frames`] finds them in memory.
+    pub fn is_recent(&self, index: LogIndex) -> bool {
+        let now = self.shared.dir.clock.monotonic();
+        self.shared.inner.lock().is_recent(index, now)
     }
 
     /// Frames from exactly `start` to before `end`, as many as fit in `max_bytes` but at least one.
@@ -115,7 +125,8 @@ impl Log {
                 .min(end);
             let views = inner.views_of(start..disk_end);
             let terms = inner.terms_if(!views.is_empty());
-            (views, terms, inner.tail.get(start).is_some(), in_memory)
+            let is_recent = inner.is_recent(start, self.shared.dir.clock.monotonic());
+            (views, terms, is_recent, in_memory)
         };
         let mut frames = Vec::new();
         let mut left = max_bytes;
@@ -211,6 +222,11 @@ fn check_term(terms: &TermTable, meta: &EntryMeta) -> io::Result<()> {
 }
 
 impl LogInner {
+    fn is_recent(&self, index: LogIndex, now: Duration) -> bool {
+        let entry = self.tail.get(index);
+        entry.is_some_and(|entry| self.recent_writes.contains(entry.meta.base_offset, now))
+    }
+
     /// The terms of all indexes if `needed`, else an empty table.
     fn terms_if(&self, needed: bool) -> TermTable {
         match needed {
