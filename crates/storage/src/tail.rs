@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use ottla_protocol::Offset;
+use ottla_protocol::records::BatchHeader;
 
 use crate::LogIndex;
 use crate::entry::EntryMeta;
@@ -33,10 +34,16 @@ pub(crate) struct UnwrittenFrame {
 impl UnwrittenFrame {
     /// The frame with its CRC, ready to be written.
     pub(crate) fn with_crc(mut self) -> Frame {
-        if self.crc_pending {
-            self.frame.header.crc = self.frame.header.crc_with(&self.frame.payload);
-        }
+        self.frame.header = self.header_with_crc();
         self.frame
+    }
+
+    pub(crate) fn header_with_crc(&self) -> BatchHeader {
+        let mut header = self.frame.header;
+        if self.crc_pending {
+            header.crc = header.crc_with(&self.frame.payload);
+        }
+        header
     }
 }
 
@@ -67,6 +74,14 @@ impl Tail {
 
     /// Position in `recent` of the first entry that covers this index or a later one.
     fn position_of(&self, index: LogIndex) -> usize {
+        // Without gaps it follows from the distance to the end, and the search would miss the processor's cache.
+        if let Some(last) = self.recent.back()
+            && let Some(distance) = last.meta.id.index.0.checked_sub(index.0)
+            && let Some(position) = (self.recent.len() - 1).checked_sub(distance as usize)
+            && self.recent[position].meta.id.index == index
+        {
+            return position;
+        }
         let before = |recent: &RecentEntry| recent.meta.next_index() <= index;
         self.recent.partition_point(before)
     }

@@ -108,7 +108,7 @@ impl LogDir {
             logs: Mutex::default(),
             descriptor_shortage_lock: Mutex::default(),
             manual_run_lock: Mutex::default(),
-            write_lock: writer::WriteLock::default(),
+            inline_writes: writer::InlineWriteBackoff::default(),
             writer: WorkQueue::default(),
             flusher: WorkQueue::default(),
             timers: Mutex::default(),

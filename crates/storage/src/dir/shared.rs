@@ -25,7 +25,7 @@ use super::trash::Trash;
 use crate::PartitionIdentity;
 use crate::log::LogShared;
 use crate::segment::MappingCache;
-use crate::write_path::{WorkQueue, WriteLock, flusher, writer};
+use crate::write_path::{InlineWriteBackoff, WorkQueue, flusher, writer};
 
 /// Files and folders that were written to and not yet synced.
 #[derive(Default)]
@@ -65,7 +65,7 @@ pub(crate) struct DirShared {
     pub(crate) descriptor_shortage_lock: Mutex<()>,
     /// Held while a caller writes and flushes in place of the threads.
     pub(crate) manual_run_lock: Mutex<()>,
-    pub(crate) write_lock: WriteLock,
+    pub(crate) inline_writes: InlineWriteBackoff,
     pub(crate) writer: WorkQueue,
     pub(crate) flusher: WorkQueue,
     /// Logs to be flushed at a time of the monotonic clock.

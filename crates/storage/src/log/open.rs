@@ -109,6 +109,7 @@ impl Log {
             folder,
             inner: Mutex::new(LogInner::new(recovered_log, saved, config.clone())),
             progress: Condvar::new(),
+            write_lock: Mutex::new(()),
             rewrite_lock: Mutex::new(()),
             rewrite_in_progress: AtomicBool::new(false),
         });

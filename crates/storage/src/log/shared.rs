@@ -35,6 +35,9 @@ pub(crate) struct LogShared {
     pub(crate) inner: Mutex<LogInner>,
     /// Notified when writes or flushes of this log have ended.
     pub(crate) progress: Condvar,
+    /// Held while frames are written and their submissions called back. Only the writer waits for it, and holds no
+    /// other lock meanwhile.
+    pub(crate) write_lock: Mutex<()>,
     /// Held while a segment is being rewritten in separate files. Taken before `inner`.
     pub(crate) rewrite_lock: Mutex<()>,
     /// Set as long as somebody is rewriting segments of this log.

@@ -23,4 +23,4 @@ pub(crate) use progress::{Stage, WriteProgress};
 pub(crate) use submit::log_closed_error;
 pub(crate) use work_queue::WorkQueue;
 pub(crate) use write_work::SegmentRoll;
-pub(crate) use writer::{WriteLock, create_segment};
+pub(crate) use writer::{InlineWriteBackoff, create_segment};

@@ -59,10 +59,12 @@ impl LogShared {
         });
         if inner.fits_inline_write() && self.dir.io_driver == IoDriver::Workers {
             let now = self.dir.clock.monotonic();
-            if let Some(_write_lock) = self.dir.write_lock.try_lock_inline(now) {
+            if self.dir.inline_writes.allows(now)
+                && let Some(_writing) = self.write_lock.try_lock()
+            {
                 inner.writes.writer.request();
                 drop(inner);
-                return write_inline(&self.dir, Arc::clone(self), now);
+                return write_inline(&self.dir, self, now);
             }
         }
         self.queue_write(&mut inner);

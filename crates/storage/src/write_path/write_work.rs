@@ -9,12 +9,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_platform::disk::DiskFile;
 use ottla_platform::planted::PlantedBug;
+use smallvec::SmallVec;
 
 use super::progress::WorkerState;
 use super::submit::Submission;
 use crate::LogIndex;
 use crate::config::FlushPolicy;
-use crate::frame::Frame;
 use crate::log::{LogInner, LogShared};
 use crate::segment::{
     AbortedIndex, SEGMENT_HEADER_LEN, Segment, SegmentFileKind, SegmentFiles, SegmentHeader,
@@ -24,6 +24,11 @@ use crate::transactions::ABORTED_TXN_LEN;
 
 /// Most index entries kept in memory before they are written.
 const INDEX_ENTRIES_PENDING: usize = 256;
+
+/// The files that a write has changed.
+pub(super) type WrittenFiles = SmallVec<[Arc<dyn DiskFile>; 1]>;
+type WriteSteps = SmallVec<[WriteStep; 1]>;
+type Submissions = SmallVec<[Submission; 1]>;
 
 /// Closes a segment and creates the next one.
 pub(crate) struct SegmentRoll {
@@ -38,7 +43,7 @@ pub(crate) struct SegmentRoll {
 
 /// The writer's work for one log, in order.
 pub(crate) struct WriteWork {
-    pub(crate) steps: Vec<WriteStep>,
+    pub(crate) steps: WriteSteps,
     pub(super) frames: usize,
     pub(super) rolls: usize,
     pub(super) next_index: LogIndex,
@@ -56,7 +61,7 @@ pub(crate) struct WriteFrames {
     pub(crate) position: u32,
     pub(crate) len: u32,
     pub(crate) segment_bytes: u64,
-    pub(crate) frames: Vec<Frame>,
+    pub(crate) frames: SmallVec<[UnwrittenFrame; 1]>,
     segment: LogIndex,
 }
 
@@ -70,26 +75,11 @@ pub(crate) struct WriteIndex {
 }
 
 impl LogShared {
-    /// Takes the work for the writer. Missing checksums are computed here.
+    /// Takes the work for the writer.
     pub(super) fn begin_write(&self) -> WriteWork {
-        let (mut work, frames) = {
-            let mut inner = self.inner.lock();
-            inner.writes.writer.begin();
-            collect_writes(&mut inner)
-        };
-        let mut frames = frames.into_iter();
-        for step in &mut work.steps {
-            if let WriteStep::Frames(step) = step {
-                step.frames.extend(
-                    frames
-                        .next()
-                        .into_iter()
-                        .flatten()
-                        .map(UnwrittenFrame::with_crc),
-                );
-            }
-        }
-        work
+        let mut inner = self.inner.lock();
+        inner.writes.writer.begin();
+        collect_writes(&mut inner)
     }
 
     /// Takes back work that failed for lack of space; the writer will retry it.
@@ -107,7 +97,7 @@ impl LogShared {
     }
 
     /// Records what was written and advances submissions.
-    pub(super) fn end_write(self: &Arc<Self>, work: WriteWork, dirty: Vec<Arc<dyn DiskFile>>) {
+    pub(super) fn end_write(self: &Arc<Self>, work: WriteWork, dirty: WrittenFiles) {
         let mut inner = self.inner.lock();
         inner.tail.mark_written(work.frames);
         for step in &work.steps {
@@ -131,7 +121,7 @@ impl LogShared {
         let written = writes
             .awaiting_write
             .partition_point(|submission| submission.next_index <= work.next_index);
-        let ready: VecDeque<_> = writes.awaiting_write.drain(..written).collect();
+        let ready = writes.awaiting_write.drain(..written).collect();
         let done = self.advance_submissions(&mut inner, ready, work.rolls > 0);
         drop(inner);
         self.progress.notify_all();
@@ -144,9 +134,9 @@ impl LogShared {
     fn advance_submissions(
         self: &Arc<Self>,
         inner: &mut LogInner,
-        ready: VecDeque<Submission>,
+        ready: Submissions,
         rolled: bool,
-    ) -> VecDeque<Submission> {
+    ) -> Submissions {
         let (config, writes) = (&inner.config, &mut inner.writes);
         let is_async = config.flush == FlushPolicy::Async || PlantedBug::AckBeforeFsync.is_active();
         let skips_sync = is_async
@@ -159,7 +149,7 @@ impl LogShared {
             if any || rolled {
                 self.queue_flush(inner);
             }
-            return VecDeque::new();
+            return Submissions::new();
         }
         if rolled || writes.unsynced_records >= config.flush_messages {
             self.queue_flush(inner);
@@ -176,18 +166,17 @@ impl LogShared {
     }
 }
 
-/// The steps that write everything appended, and the frames of each [`WriteStep::Frames`].
-fn collect_writes(inner: &mut LogInner) -> (WriteWork, Vec<Vec<UnwrittenFrame>>) {
+/// The steps that write everything appended.
+fn collect_writes(inner: &mut LogInner) -> WriteWork {
     let mut rolls = std::mem::take(&mut inner.writes.rolls);
     let mut work = WriteWork {
-        steps: Vec::new(),
+        steps: WriteSteps::new(),
         frames: 0,
         rolls: rolls.len(),
         next_index: inner.derived.next_index(),
     };
-    let mut contents: Vec<Vec<UnwrittenFrame>> = Vec::new();
     if inner.writes.is_abandoned {
-        return (work, contents);
+        return work;
     }
     for (recent, unwritten) in inner.tail.unwritten() {
         let is_same_segment = matches!(work.steps.last(), Some(WriteStep::Frames(last)) if last.segment == recent.segment_first_index);
@@ -204,16 +193,13 @@ fn collect_writes(inner: &mut LogInner) -> (WriteWork, Vec<Vec<UnwrittenFrame>>)
                 position: recent.position,
                 len: 0,
                 segment_bytes: inner.config.segment_bytes.into(),
-                frames: Vec::new(),
+                frames: SmallVec::new(),
                 segment: recent.segment_first_index,
             }));
-            contents.push(Vec::new());
         }
-        if let (Some(WriteStep::Frames(step)), Some(frames)) =
-            (work.steps.last_mut(), contents.last_mut())
-        {
+        if let Some(WriteStep::Frames(step)) = work.steps.last_mut() {
             step.len += recent.meta.size_bytes;
-            frames.push(unwritten.clone());
+            step.frames.push(unwritten.clone());
         }
         work.frames += 1;
     }
@@ -221,13 +207,13 @@ fn collect_writes(inner: &mut LogInner) -> (WriteWork, Vec<Vec<UnwrittenFrame>>)
     let active = inner.segments.last().expect("a log always has a segment");
     let is_requested = std::mem::take(&mut inner.writes.index_write_requested);
     work.steps.extend(index_step(active, is_requested));
-    (work, contents)
+    work
 }
 
 /// Adds the steps that create segments up to the one that begins at `first_index`.
 fn add_rolls(
     inner: &LogInner,
-    steps: &mut Vec<WriteStep>,
+    steps: &mut WriteSteps,
     rolls: &mut VecDeque<SegmentRoll>,
     first_index: LogIndex,
 ) {

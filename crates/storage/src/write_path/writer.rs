@@ -10,19 +10,19 @@
 
 use std::io::{self, IoSlice};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ottla_platform::disk::{DiskFile, is_out_of_descriptors, is_resource_exhausted};
 use ottla_platform::work::{WorkerAction, may_block_here};
 use ottla_protocol::records::HEADER_LEN;
-use parking_lot::{Mutex, MutexGuard};
+use smallvec::SmallVec;
 
-use super::write_work::{SegmentRoll, WriteFrames, WriteIndex, WriteStep};
+use super::write_work::{SegmentRoll, WriteFrames, WriteIndex, WriteStep, WrittenFiles};
 use crate::dir::{DirShared, DirectoryMeta};
-use crate::frame::Frame;
 use crate::log::LogShared;
 use crate::segment::{SegmentFileKind, SegmentFiles};
+use crate::tail::UnwrittenFrame;
 
 /// Space is allocated in steps as large as what was allocated so far, within these limits.
 const STEP_BYTES_MIN: u64 = 64 << 10;
@@ -34,37 +34,33 @@ const SLOW_WRITE: Duration = Duration::from_millis(2);
 /// ... all writes are left to the writer for this long.
 const SLOW_WRITE_PAUSE: Duration = Duration::from_secs(1);
 
-/// Held while writing to files of the directory. Only the writer waits for it, and holds no other
-/// lock meanwhile.
+/// Leaves all writes to the writer while the disk is slow.
 #[derive(Default)]
-pub(crate) struct WriteLock {
-    held: Mutex<()>,
-    /// Until this time of the monotonic clock only the writer writes.
-    slow_until: Mutex<Duration>,
+pub(crate) struct InlineWriteBackoff {
+    /// A time of the monotonic clock, in microseconds.
+    until_micros: AtomicU64,
 }
 
-impl WriteLock {
-    /// Takes the lock for a small write by the appending thread, unless it is taken or the disk is
-    /// slow.
-    pub(crate) fn try_lock_inline(&self, now: Duration) -> Option<MutexGuard<'_, ()>> {
-        if now < *self.slow_until.lock() || !may_block_here() {
-            return None;
-        }
-        self.held.try_lock()
+impl InlineWriteBackoff {
+    /// Whether an appending thread may write itself.
+    pub(crate) fn allows(&self, now: Duration) -> bool {
+        now >= Duration::from_micros(self.until_micros.load(Ordering::Relaxed)) && may_block_here()
     }
 
     fn record_duration(&self, started: Duration, ended: Duration) {
         if ended.saturating_sub(started) > SLOW_WRITE {
-            *self.slow_until.lock() = ended + SLOW_WRITE_PAUSE;
+            let until = (ended + SLOW_WRITE_PAUSE).as_micros() as u64;
+            self.until_micros.store(until, Ordering::Relaxed);
         }
     }
 }
 
-/// Writes a log's frames on the thread that has appended them.
-pub(crate) fn write_inline(dir: &DirShared, log: Arc<LogShared>, begun: Duration) {
-    write_log(dir, log);
-    dir.write_lock.record_duration(begun, dir.clock.monotonic());
-    if dir.writer.has_stalled() {
+/// Writes a log's frames on the thread that has appended them, which holds its write lock.
+pub(crate) fn write_inline(dir: &DirShared, log: &Arc<LogShared>, begun: Duration) {
+    let is_stalled = write_log(dir, log);
+    dir.inline_writes
+        .record_duration(begun, dir.clock.monotonic());
+    if is_stalled {
         dir.writer.notify();
     }
 }
@@ -81,18 +77,19 @@ pub(crate) fn write_pending(dir: &DirShared) -> bool {
     if dir.writer.has_stalled() {
         dir.writer.retry();
     }
-    let _write_lock = dir.write_lock.held.lock();
     let logs = dir.writer.take();
     let any = !logs.is_empty();
     for log in logs {
-        write_log(dir, log);
+        let _writing = log.write_lock.lock();
+        write_log(dir, &log);
     }
     any
 }
 
-fn write_log(dir: &DirShared, log: Arc<LogShared>) {
+/// Returns whether the write has to be retried.
+fn write_log(dir: &DirShared, log: &Arc<LogShared>) -> bool {
     let work = log.begin_write();
-    let mut dirty = Vec::new();
+    let mut dirty = WrittenFiles::new();
     let mut write = || {
         dirty.clear();
         dir.check()?;
@@ -113,20 +110,18 @@ fn write_log(dir: &DirShared, log: Arc<LogShared>) {
                 dir.full.store(true, Ordering::Relaxed);
             }
             log.retry_write_later(work);
-            dir.writer.stall(log);
+            dir.writer.stall(Arc::clone(log));
+            return true;
         }
         Err(error) => {
             dir.fail("write a segment", &error);
             log.fail_submissions();
         }
     }
+    false
 }
 
-fn run_step(
-    dir: &DirShared,
-    step: &WriteStep,
-    dirty: &mut Vec<Arc<dyn DiskFile>>,
-) -> io::Result<()> {
+fn run_step(dir: &DirShared, step: &WriteStep, dirty: &mut WrittenFiles) -> io::Result<()> {
     match step {
         WriteStep::Frames(frames) => write_frames(dir, frames, dirty),
         WriteStep::Index(index) => write_index(index),
@@ -134,22 +129,19 @@ fn run_step(
     }
 }
 
-fn write_frames(
-    dir: &DirShared,
-    work: &WriteFrames,
-    dirty: &mut Vec<Arc<dyn DiskFile>>,
-) -> io::Result<()> {
+fn write_frames(dir: &DirShared, work: &WriteFrames, dirty: &mut WrittenFiles) -> io::Result<()> {
     let file = work.files.open(SegmentFileKind::Log)?;
     let start = u64::from(work.position);
     let end = start + u64::from(work.len);
-    if work.frames.iter().any(Frame::is_gap) {
+    if work.frames.iter().any(|it| it.frame.is_gap()) {
         dir.raise_format(DirectoryMeta::WITH_GAPS)?;
     }
     reserve(dir, &*file, &work.files, end, work.segment_bytes)?;
-    let headers: Vec<[u8; HEADER_LEN]> = work.frames.iter().map(|f| f.header.encode()).collect();
+    let headers = work.frames.iter().map(UnwrittenFrame::header_with_crc);
+    let headers: SmallVec<[[u8; HEADER_LEN]; 8]> = headers.map(|header| header.encode()).collect();
     let pairs = headers.iter().zip(&work.frames);
-    let mut slices: Vec<IoSlice<'_>> = pairs
-        .flat_map(|(header, frame)| [IoSlice::new(header), IoSlice::new(&frame.payload)])
+    let mut slices: SmallVec<[IoSlice<'_>; 16]> = pairs
+        .flat_map(|(header, it)| [IoSlice::new(header), IoSlice::new(&it.frame.payload)])
         .collect();
     file.write_vectored_at(&mut slices, start)?;
     dir.counters.record_write(work.frames.len(), end - start);
@@ -196,7 +188,7 @@ fn write_index(index: &WriteIndex) -> io::Result<()> {
 }
 
 /// Truncates the closed segment to its length and creates the files of the new one.
-fn write_roll(roll: &SegmentRoll, dirty: &mut Vec<Arc<dyn DiskFile>>) -> io::Result<()> {
+fn write_roll(roll: &SegmentRoll, dirty: &mut WrittenFiles) -> io::Result<()> {
     let closed = roll.closed.open(SegmentFileKind::Log)?;
     closed.set_len(u64::from(roll.closed_len))?;
     dirty.push(closed);
@@ -245,23 +237,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn appending_threads_do_not_wait_for_the_writer() {
-        let lock = WriteLock::default();
-        let held = lock.try_lock_inline(Duration::ZERO);
-        assert!(held.is_some());
-        assert!(lock.try_lock_inline(Duration::ZERO).is_none());
-        drop(held);
-        assert!(lock.try_lock_inline(Duration::ZERO).is_some());
-    }
-
-    #[test]
     fn a_slow_disk_is_left_to_the_writer_for_a_while() {
-        let (lock, begun) = (WriteLock::default(), Duration::from_secs(7));
-        lock.record_duration(begun, begun + SLOW_WRITE);
-        assert!(lock.try_lock_inline(begun + SLOW_WRITE).is_some());
+        let (backoff, begun) = (InlineWriteBackoff::default(), Duration::from_secs(7));
+        backoff.record_duration(begun, begun + SLOW_WRITE);
+        assert!(backoff.allows(begun + SLOW_WRITE));
         let ended = begun + SLOW_WRITE + Duration::from_micros(1);
-        lock.record_duration(begun, ended);
-        assert!(lock.try_lock_inline(ended).is_none());
-        assert!(lock.try_lock_inline(ended + SLOW_WRITE_PAUSE).is_some());
+        backoff.record_duration(begun, ended);
+        assert!(!backoff.allows(ended));
+        assert!(backoff.allows(ended + SLOW_WRITE_PAUSE));
     }
 }

@@ -13,8 +13,8 @@ use ottla_platform::disk::RealDisk;
 use ottla_protocol::Offset;
 use ottla_protocol::records::Batches;
 use ottla_storage::{
-    DirectoryMeta, FlushPolicy, IoDriver, Log, LogConfig, LogDir, LogDirError, LogDirOptions,
-    LogIndex, OnCorruption, RecoveryReport,
+    CompletionCallback, DirectoryMeta, FlushPolicy, IoDriver, Log, LogConfig, LogDir, LogDirError,
+    LogDirOptions, LogIndex, OnCorruption, RecoveryReport,
 };
 use uuid::Uuid;
 
@@ -98,6 +98,39 @@ fn small_writes_are_made_by_the_appending_thread_and_large_ones_by_the_writer() 
     accepted(append(&log, batch(1, 100_000, NOW)));
     assert_ne!(callback_thread(&log), me);
     check(&log);
+}
+
+#[test]
+fn an_appending_thread_waits_for_no_other_write() {
+    let scratch = tempfile::tempdir().unwrap();
+    format(scratch.path());
+    let config = LogConfig {
+        flush: FlushPolicy::Async,
+        ..LogConfig::default()
+    };
+    let dir = open_dir(scratch.path(), 10).unwrap();
+    let [busy, other] = [0, 1].map(|n| open_log(&dir, n, &config).0);
+    let (events, happened) = mpsc::channel();
+    let report = |event: &'static str| -> CompletionCallback {
+        let events = events.clone();
+        Box::new(move |result| events.send(result.map(|()| event).unwrap()).unwrap())
+    };
+    // Keeps the writer inside its work for one log.
+    let (release, released) = mpsc::channel::<()>();
+    let large = report("large");
+    accepted(append(&busy, batch(1, 100_000, NOW)));
+    busy.submit(Box::new(move |result| {
+        large(result);
+        let _ = released.recv();
+    }));
+    assert_eq!(happened.recv(), Ok("large"));
+    for (log, event) in [(&busy, "same log"), (&other, "other log")] {
+        accepted(append(log, batch(1, 10, NOW)));
+        log.submit(report(event));
+    }
+    assert_eq!(happened.try_iter().collect::<Vec<_>>(), ["other log"]);
+    drop(release);
+    assert_eq!(happened.recv(), Ok("same log"));
 }
 
 #[test]
