@@ -1,7 +1,7 @@
-//! Counts the instructions that the broker executes for a request: a number that does not depend on
-//! the load of the machine.
+//! Counts the instructions, allocations and system calls of the broker for a request: numbers that hardly
+//! depend on the load of the machine.
 //!
-//! The broker runs under callgrind, once with `count` requests and once with twice as many; the
+//! The broker runs under each tool once with `count` requests and once with twice as many; the
 //! difference between the two runs is the cost of the requests. Only one request is in flight at a
 //! time, so that requests are never combined.
 #![allow(
@@ -11,17 +11,20 @@
 
 mod acls;
 mod requests;
+mod tool;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{Parser, ValueEnum as _};
 use ottla_tests::broker::LaunchOptions;
 use ottla_tests::process::kill_all_on_panic;
-use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings};
+use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, wait};
 use requests::CountedRequest;
+use tool::{CountingTool, allocations};
 
-/// How many instructions the broker runs for one request of a kind, counted by callgrind (of valgrind)
+/// How many instructions and allocations the broker needs for one request of a kind, counted by callgrind (of valgrind)
 #[derive(Debug, Parser)]
 struct InstructionsOptions {
     /// Which kinds; all by default
@@ -36,6 +39,9 @@ struct InstructionsOptions {
     /// Ask for permission with this many ACLs, each for another topic; without authorization by default
     #[arg(long)]
     acls: Option<usize>,
+    /// Also count system calls, by strace
+    #[arg(long)]
+    system_calls: bool,
     /// Keep the profile of each kind's longer run in this folder, for callgrind_annotate
     #[arg(long)]
     keep: Option<PathBuf>,
@@ -61,30 +67,49 @@ fn run(options: &InstructionsOptions) -> Result<(), String> {
     for request in all {
         let folder = tempfile::tempdir();
         let folder = folder.map_err(|error| format!("no temporary folder: {error}"))?;
-        let few = instructions(*request, options.count, &folder.path().join("few"), options)?;
         let kept = options.keep.as_deref().unwrap_or(folder.path());
-        let long = kept.join(request.name());
-        let many = instructions(*request, 2 * options.count, &long, options)?;
-        let each = many.saturating_sub(few) / u64::from(options.count);
-        println!("{each:>10}  {}", request.title());
+        let reports = |tool, name: String| -> Result<[String; 2], String> {
+            let (few, many) = (folder.path().join(format!("few-{name}")), kept.join(name));
+            Ok([
+                report(tool, *request, options.count, &few, options)?,
+                report(tool, *request, 2 * options.count, &many, options)?,
+            ])
+        };
+        let each =
+            |[few, many]: [u64; 2]| many.saturating_sub(few) as f64 / f64::from(options.count);
+        let total = |tool: CountingTool, reports: [String; 2]| {
+            each(reports.map(|it| tool.total(&it).unwrap_or(0)))
+        };
+        let profiles = reports(CountingTool::Callgrind, request.name())?;
+        let allocated = each(profiles.each_ref().map(|it| allocations(it)));
+        println!(
+            "{:>10.0}  {}",
+            total(CountingTool::Callgrind, profiles),
+            request.title()
+        );
+        println!("{allocated:>10.1}    allocations");
+        if options.system_calls {
+            let calls = reports(CountingTool::Strace, request.name() + ".strace")?;
+            println!(
+                "{:>10.1}    system calls",
+                total(CountingTool::Strace, calls)
+            );
+        }
     }
     Ok(())
 }
 
-/// The instructions of a broker process that handles `count` requests.
-fn instructions(
+/// A tool's report on a broker process that handles `count` requests.
+fn report(
+    tool: CountingTool,
     request: CountedRequest,
     count: u32,
     profile: &Path,
     options: &InstructionsOptions,
-) -> Result<u64, String> {
+) -> Result<String, String> {
     let settings = BrokerSettings {
         launch: LaunchOptions {
-            command_prefix: vec![
-                "valgrind".to_owned(),
-                "--tool=callgrind".to_owned(),
-                format!("--callgrind-out-file={}", profile.display()),
-            ],
+            command_prefix: tool.command_prefix(profile),
             ..LaunchOptions::default()
         },
         ..BrokerSettings::default()
@@ -112,16 +137,12 @@ fn instructions(
             broker.log_tail()
         ));
     }
-    total(profile)
-}
-
-/// The total at the end of a profile.
-fn total(profile: &Path) -> Result<u64, String> {
-    let text = std::fs::read_to_string(profile)
-        .map_err(|error| format!("cannot read {}: {error}", profile.display()))?;
-    let sum = text.lines().find_map(|line| line.strip_prefix("totals: "));
-    let sum = sum.ok_or_else(|| format!("{} has no sum", profile.display()))?;
-    sum.trim()
-        .parse()
-        .map_err(|error| format!("the sum {sum} is not a number: {error}"))
+    // strace outlives the broker
+    let complete = || {
+        std::fs::read_to_string(profile)
+            .ok()
+            .filter(|it| tool.total(it).is_some())
+    };
+    wait::poll(Duration::from_secs(10), complete)
+        .ok_or_else(|| format!("{} has no sum", profile.display()))
 }
