@@ -58,17 +58,6 @@ struct LeaderState {
     in_flight: usize,
 }
 
-impl LeaderState {
-    /// The connection, unless it is closed.
-    fn usable_connection(&mut self) -> Option<&BrokerConnection> {
-        self.connection = self
-            .connection
-            .take()
-            .filter(|connection| !connection.is_closed());
-        self.connection.as_ref()
-    }
-}
-
 impl BatchSender {
     pub(super) fn new(
         client: Client,
@@ -151,6 +140,10 @@ impl BatchSender {
     /// Takes batches for every connected leader that can take a request, and starts to connect to the others.
     fn take(&mut self, now: Instant) -> BTreeMap<NodeId, Vec<DrainedBatch>> {
         let view = self.client.view();
+        // Only here: a connection may close at any time, also after batches were taken for it.
+        for state in self.leaders.values_mut() {
+            state.connection.take_if(|it| it.is_closed());
+        }
         let mut unconnected = BTreeSet::new();
         let requests = self
             .accumulator
@@ -160,7 +153,7 @@ impl BatchSender {
                     return None;
                 };
                 let state = self.leaders.entry(leader).or_default();
-                if state.usable_connection().is_none() {
+                if state.connection.is_none() {
                     unconnected.insert(leader);
                     return None;
                 }
