@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use crate::BrokerProcess;
+use crate::{BrokerProcess, wait};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -35,16 +35,20 @@ pub fn metric_at(address: &str, series: &str) -> Result<f64, String> {
 /// # Errors
 /// The log has no line with it.
 pub fn http_address(broker: &BrokerProcess) -> Result<String, String> {
-    let log = broker.log();
+    // The log is written by a thread of its own, so the broker may respond before.
+    wait::poll(READ_TIMEOUT, || logged_http_address(&broker.log()))
+        .ok_or_else(|| format!("no line with the HTTP port: {}", broker.log()))
+}
+
+fn logged_http_address(log: &str) -> Option<String> {
     let mut lines = log.lines().rev();
     let begin = lines.find_map(|line| {
         let names_port = line.contains("/readyz") || line.contains("http");
         let begin = line.find("127.0.0.1:").filter(|_| names_port)?;
         Some(&line[begin..])
-    });
-    let begin = begin.ok_or_else(|| format!("no line with the HTTP port: {log}"))?;
+    })?;
     let end = begin.find(|c: char| !c.is_ascii_digit() && c != '.' && c != ':');
-    Ok(begin[..end.unwrap_or(begin.len())].to_owned())
+    Some(begin[..end.unwrap_or(begin.len())].to_owned())
 }
 
 /// Requests a page of the HTTP port. Returns the response with its headers.
