@@ -32,6 +32,7 @@ pub(crate) fn add(suite: &mut Suite) {
             log_pipe_is_not_read,
         )
         .case("a_broker_that_waits_for_others_is_alive", waits_for_others)
+        .case("the_number_of_worker_threads_can_be_set", worker_threads)
         .case("sighup_shuts_a_broker_down", hangup)
         .case("nohup_keeps_a_broker_running", nohup);
     if can_create_network_namespaces() {
@@ -170,6 +171,17 @@ fn waits_for_others(_: &BrokerProcess) {
         (health(&["--live"]).code == Some(0)).then_some(())
     });
     assert_eq!(health(&[]).code, Some(1), "{}", broker.log_text());
+}
+
+fn worker_threads(_: &BrokerProcess) {
+    let threads = |workers: usize| {
+        let setting = format!("ottla.worker.threads={workers}");
+        let mut broker = ServeProcess::start(DIRECTLY, &["--set", &setting], None);
+        broker.wait_until_serving();
+        let tasks = std::fs::read_dir(format!("/proc/{}/task", broker.process.id()));
+        tasks.expect("it runs").count()
+    };
+    assert!(threads(1) < 100 && threads(100) > 100);
 }
 
 fn hangup(_: &BrokerProcess) {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use ottla_coordinator::config::GroupConfig;
@@ -82,6 +83,7 @@ impl Config {
             inter_broker_listener: inter_broker.name.clone(),
             listeners,
             network,
+            worker_threads: NonZeroUsize::new(size(settings.number("ottla.worker.threads"))),
             security,
             founding_user,
             audit: match settings.text("ottla.audit").as_deref() {

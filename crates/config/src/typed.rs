@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -37,6 +38,8 @@ pub struct Config {
     /// The name of the listener in `listeners` that is Kafka's inter-broker listener.
     pub inter_broker_listener: String,
     pub network: NetworkLimits,
+    /// `ottla.worker.threads`; `None` if the number of cores decides.
+    pub worker_threads: Option<NonZeroUsize>,
     pub security: SecurityLimits,
     pub founding_user: Option<FoundingUserSettings>,
     /// `authorizer.class.name`; without an authorizer everybody may do everything.

@@ -61,6 +61,13 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         "Memory for requests of all connections; when it is used up, reading pauses. 0 or less means the default.",
     ),
     SettingDefinition::new(
+        "ottla.worker.threads",
+        SettingType::Int,
+        Some("0"),
+        SettingValidator::Between(0, 1_024),
+        "Threads that serve connections and partitions. 0 means one less than the cores that the process may use, and one at least.",
+    ),
+    SettingDefinition::new(
         "socket.send.buffer.bytes",
         SettingType::Int,
         Some("-1"),

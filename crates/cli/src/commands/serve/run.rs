@@ -169,14 +169,15 @@ impl ServeArgs {
 
 /// One core is left to the threads that write and sync logs: with a worker on it too, requests move between cores
 /// more often than they are worked on (measured on two cores: a third more CPU time per byte).
-fn worker_threads() -> usize {
+fn default_worker_threads() -> usize {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     cores.saturating_sub(1).max(1)
 }
 
 fn run(built: BuiltConfig, loggers: Loggers) -> Result<(), String> {
+    let threads = built.config.worker_threads;
     let runtime = Builder::new_multi_thread()
-        .worker_threads(worker_threads())
+        .worker_threads(threads.map_or_else(default_worker_threads, usize::from))
         .enable_all()
         .build()
         .map_err(text)?;
