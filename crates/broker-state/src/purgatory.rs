@@ -3,9 +3,10 @@
 //! A fetch with fewer than `min_bytes` waits until one of *its* partitions changes, its timeout expires, or the
 //! broker stops. It is woken by events only, without polling.
 
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use ottla_replication::{Partition, PartitionWaiter, WaiterRegistration};
+use ottla_replication::PartitionWaiter;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
@@ -27,34 +28,29 @@ impl Purgatory {
         self.stop.notify_waiters();
     }
 
-    /// Calls `check` immediately, and again whenever one of the partitions has changed, until it returns a result.
-    /// `None` at the deadline or at shutdown.
-    pub async fn wait<T>(
+    /// Calls `is_ready` immediately, and again whenever `waiter` is woken, until it returns true. False at the
+    /// deadline or at shutdown.
+    pub async fn wait(
         &self,
-        partitions: impl Iterator<Item = &Partition>,
+        waiter: &PartitionWaiter,
         deadline: Instant,
-        mut check: impl FnMut() -> Option<T>,
-    ) -> Option<T> {
-        let waiter = PartitionWaiter::new();
-        let _registrations: Vec<WaiterRegistration> = partitions
-            .map(|partition| partition.register_waiter(&waiter))
-            .collect();
+        mut is_ready: impl FnMut() -> bool,
+    ) -> bool {
         let _counted = Counted::new(&self.waiting_fetches);
-        loop {
-            // Registered before the flag is read, so that a stop in between is not missed.
-            let stop = self.stop.notified();
-            if let Some(found) = check() {
-                return Some(found);
-            }
+        // Created before the flag is read, so that a stop in between is not missed.
+        let mut stop = pin!(self.stop.notified());
+        let mut timeout = pin!(sleep_until(deadline));
+        while !is_ready() {
             if self.stopped.load(Ordering::Acquire) {
-                return None;
+                return false;
             }
             tokio::select! {
                 () = waiter.wait_for_progress() => {}
-                () = sleep_until(deadline) => return None,
-                () = stop => return None,
+                () = &mut timeout => return false,
+                () = &mut stop => return false,
             }
         }
+        true
     }
 }
 

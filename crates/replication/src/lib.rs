@@ -70,4 +70,4 @@ pub use quorum::{Quorum, ReplicaProgress};
 pub use scrubber::{ScrubConfig, Scrubber};
 pub use throttle::{PartitionThrottle, ReplicaSelection, ThrottleRates};
 pub use ticket::{AppendError, AppendTicket, AppendedBatch};
-pub use waiters::{PartitionWaiter, WaiterRegistration};
+pub use waiters::{PartitionWaiter, ProgressWatch, WaiterRegistration};

@@ -19,7 +19,7 @@ use crate::throttle::PartitionThrottle;
 use crate::ticket::{AppendError, AppendTicket};
 use crate::type_config::TypeConfig;
 use crate::types::{RaftNodeId, to_raft_log_id};
-use crate::waiters::{PartitionWaiter, WaiterRegistration};
+use crate::waiters::{PartitionWaiter, ProgressWatch, WaiterRegistration};
 
 /// The handle of openraft's tasks for one group.
 pub(crate) type Raft = openraft::Raft<TypeConfig, PartitionStateMachine>;
@@ -272,7 +272,12 @@ impl Partition {
     /// Wakes `waiter` whenever a watermark or the leadership changes, until the registration is dropped.
     /// Check again after registering: earlier changes are not reported.
     pub fn register_waiter(&self, waiter: &Arc<PartitionWaiter>) -> WaiterRegistration {
-        self.state.observers.register_waiter(waiter)
+        self.watch_progress().register(waiter)
+    }
+
+    /// Watches for changes of the high watermark and the leadership from now on.
+    pub fn watch_progress(&self) -> ProgressWatch {
+        self.state.observers.watch_progress()
     }
 
     /// The log, for read-only use: timestamps, epochs, sizes, producers.

@@ -4,7 +4,7 @@
 use std::sync::{Arc, OnceLock};
 
 use crate::active_groups::GroupNotifier;
-use crate::waiters::{PartitionWaiter, PartitionWaiters, WaiterRegistration};
+use crate::waiters::{PartitionWaiters, ProgressWatch};
 
 /// The observers of one replica.
 #[derive(Default)]
@@ -20,8 +20,8 @@ impl ReplicaObservers {
         let _ = self.monitor.set(notifier);
     }
 
-    pub(crate) fn register_waiter(&self, waiter: &Arc<PartitionWaiter>) -> WaiterRegistration {
-        PartitionWaiters::register(&self.waiters, waiter)
+    pub(crate) fn watch_progress(&self) -> ProgressWatch {
+        ProgressWatch::new(&self.waiters)
     }
 
     /// Wakes all that wait for progress, to check again.

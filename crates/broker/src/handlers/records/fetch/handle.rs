@@ -12,9 +12,10 @@ use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::fetch::FetchResponse;
 use ottla_protocol::messages::FetchRequest;
+use ottla_replication::PartitionWaiter;
 use tokio::time::Instant;
 
-use super::read::{self, PendingFetch};
+use super::read::{self, PendingFetch, ReadPass};
 use super::replica_selection::RackAwareSelection;
 use super::{request, response};
 
@@ -46,7 +47,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: FetchRequest) -> Reply {
     if max_wait.is_zero() || round.is_enough(&reading) {
         return access.now(response::finish(reading, round, context));
     }
-    access.later(finish_later(reading, context, deadline))
+    access.later(finish_later(reading, round, context, deadline))
 }
 
 fn refused(error: ErrorCode) -> FetchResponse {
@@ -69,22 +70,21 @@ async fn finish_cold(
     if Instant::now() >= deadline || round.is_enough(&reading) {
         return response::finish(reading, round, context);
     }
-    finish_later(reading, context, deadline).await
+    finish_later(reading, round, context, deadline).await
 }
 
 async fn finish_later(
     reading: PendingFetch,
+    mut round: ReadPass,
     context: FetchContext,
     deadline: Instant,
 ) -> FetchResponse {
-    let partitions = reading.partitions();
-    let try_read = || Some(reading.read_once()).filter(|round| round.is_enough(&reading));
-    let found = reading
-        .broker
-        .purgatory
-        .wait(partitions.iter(), deadline, try_read)
-        .await;
-    drop(partitions);
-    let round = found.unwrap_or_else(|| reading.read_once());
+    let waiter = PartitionWaiter::new();
+    let _registrations = round.register(&waiter);
+    let is_ready = || reading.try_complete(&mut round);
+    let purgatory = &reading.broker.purgatory;
+    if !purgatory.wait(&waiter, deadline, is_ready).await {
+        round = reading.read_once();
+    }
     response::finish(reading, round, context)
 }

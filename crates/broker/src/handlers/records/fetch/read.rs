@@ -22,7 +22,10 @@ use ottla_broker_state::partitions::{OpenReplica, ReplicaUnavailable};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_protocol::messages::FetchRequest;
 use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicId};
-use ottla_replication::{FetchIsolation, Partition, ReadData, Watermarks};
+use ottla_replication::{
+    FetchIsolation, Partition, PartitionWaiter, ProgressWatch, ReadData, WaiterRegistration,
+    Watermarks,
+};
 use ottla_storage::{EpochEnd, ReadError};
 
 use super::super::replica_lookup::{check_epoch, compare_epochs, isolation};
@@ -102,6 +105,8 @@ pub(super) enum ReadResult {
         data: ReadData,
         /// It was read from the leader.
         is_leader: bool,
+        /// Began before the read.
+        watch: ProgressWatch,
     },
     /// The consumer's log diverges from this one.
     Diverging(EpochEnd, Watermarks),
@@ -115,6 +120,11 @@ pub(super) enum ReadResult {
 /// The results, in the order of the partitions.
 pub(super) struct ReadPass {
     pub(super) results: Vec<ReadResult>,
+    totals: PassTotals,
+}
+
+#[derive(Default)]
+struct PassTotals {
     bytes: usize,
     /// A result has to be returned immediately.
     is_urgent: bool,
@@ -154,51 +164,62 @@ impl PendingFetch {
         (access, reading)
     }
 
-    /// The replicas to be watched for new data.
-    pub(super) fn partitions(&self) -> Vec<Partition> {
-        let replicas = self.requested.iter().filter_map(|wanted| {
-            let topic_id = wanted.topic.ok()?;
-            self.broker
-                .partitions
-                .find(topic_id, wanted.target.key.partition)
-                .ok()
-        });
-        replicas.map(|replica| replica.partition).collect()
-    }
-
     /// Reads without blocking; `None` if a partition needs its disk.
     pub(super) fn read_cached(&self) -> Option<ReadPass> {
-        Some(self.read_with(Partition::read_cached)).filter(|round| !round.has_storage_error)
+        Some(self.read_with(Partition::read_cached)).filter(|round| !round.totals.has_storage_error)
     }
 
     pub(super) fn read_once(&self) -> ReadPass {
         self.read_with(Partition::read)
     }
 
-    fn read_with(&self, read: ReadFunction) -> ReadPass {
-        let mut round = ReadPass {
-            results: Vec::with_capacity(self.requested.len()),
-            bytes: 0,
-            is_urgent: false,
-            has_storage_error: false,
-        };
-        for wanted in &self.requested {
-            let found = match wanted.topic {
-                Err(code) => ReadResult::Rejected(code),
-                Ok(topic_id) => {
-                    let found = self.try_read(read, wanted, topic_id, round.bytes);
-                    round.has_storage_error |= matches!(found, Err(ErrorCode::KafkaStorageError));
-                    let found = found.unwrap_or_else(|code| self.failure(code));
-                    round.is_urgent |= !matches!(found, ReadResult::Data { .. });
-                    found
-                }
-            };
-            if let ReadResult::Data { data, .. } = &found {
-                round.bytes += data.records.size_bytes;
+    /// Reads again, except for partitions that were read to their end and have not changed. Returns whether that is
+    /// enough; if not, the pass is left without records, which would keep deleted segments on the disk.
+    pub(super) fn try_complete(&self, round: &mut ReadPass) -> bool {
+        round.totals = PassTotals::default();
+        for (wanted, found) in self.requested.iter().zip(&mut round.results) {
+            let offset = wanted.target.request.fetch_offset;
+            if !found.is_still_at_end(offset, self.limits.isolation) {
+                *found = self.read_partition(Partition::read, wanted, &mut round.totals);
             }
-            round.results.push(found);
         }
-        round
+        if round.is_enough(self) {
+            return true;
+        }
+        for found in &mut round.results {
+            if let ReadResult::Data { data, .. } = found {
+                data.records.slices.clear();
+            }
+        }
+        false
+    }
+
+    fn read_with(&self, read: ReadFunction) -> ReadPass {
+        let mut totals = PassTotals::default();
+        let requested = self.requested.iter();
+        let results = requested.map(|wanted| self.read_partition(read, wanted, &mut totals));
+        ReadPass {
+            results: results.collect(),
+            totals,
+        }
+    }
+
+    fn read_partition(
+        &self,
+        read: ReadFunction,
+        wanted: &RequestedPartition,
+        totals: &mut PassTotals,
+    ) -> ReadResult {
+        let found = match wanted.topic {
+            Err(code) => return ReadResult::Rejected(code),
+            Ok(topic_id) => self.try_read(read, wanted, topic_id, totals.bytes),
+        };
+        totals.has_storage_error |= matches!(found, Err(ErrorCode::KafkaStorageError));
+        match &found {
+            Ok(ReadResult::Data { data, .. }) => totals.bytes += data.records.size_bytes,
+            _ => totals.is_urgent = true,
+        }
+        found.unwrap_or_else(|code| self.failure(code))
     }
 
     fn failure(&self, code: ErrorCode) -> ReadResult {
@@ -225,6 +246,7 @@ impl PendingFetch {
             return Err(ErrorCode::InconsistentTopicId);
         }
         let replica = self.find(topic_id, key.partition)?;
+        let watch = replica.partition.watch_progress();
         let is_leader = replica.partition.can_serve_as_leader();
         if is_leader {
             check_epoch(&replica, request.current_leader_epoch)?;
@@ -259,7 +281,11 @@ impl PendingFetch {
             self.limits.isolation,
         );
         let data = read.map_err(|error| read_error(&error))?;
-        Ok(ReadResult::Data { data, is_leader })
+        Ok(ReadResult::Data {
+            data,
+            is_leader,
+            watch,
+        })
     }
 
     /// The replica that the consumer should read from instead of this one, which leads.
@@ -328,11 +354,29 @@ impl PendingFetch {
     }
 }
 
+impl ReadResult {
+    fn is_still_at_end(&self, offset: Offset, isolation: FetchIsolation) -> bool {
+        let ReadResult::Data { data, watch, .. } = self else {
+            return false;
+        };
+        offset >= data.watermarks.readable_end(isolation) && !watch.has_changed()
+    }
+}
+
 impl ReadPass {
+    /// Has `waiter` woken by the partitions that were read.
+    pub(super) fn register(&self, waiter: &Arc<PartitionWaiter>) -> Vec<WaiterRegistration> {
+        let register = |found: &ReadResult| match found {
+            ReadResult::Data { watch, .. } => Some(watch.register(waiter)),
+            _ => None,
+        };
+        self.results.iter().filter_map(register).collect()
+    }
+
     /// Whether the response can be sent before the deadline.
     pub(super) fn is_enough(&self, reading: &PendingFetch) -> bool {
-        self.is_urgent
-            || self.bytes >= reading.limits.bytes_min
+        self.totals.is_urgent
+            || self.totals.bytes >= reading.limits.bytes_min
             || reading.requested.iter().all(|wanted| wanted.topic.is_err())
     }
 }

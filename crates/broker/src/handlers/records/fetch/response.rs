@@ -71,7 +71,9 @@ pub(super) fn finish(
 fn count(metrics: &FetchMetrics, round: &ReadPass) {
     for found in &round.results {
         match found {
-            ReadResult::Data { data, is_leader } => match is_leader {
+            ReadResult::Data {
+                data, is_leader, ..
+            } => match is_leader {
                 true => metrics.read_from_leader(data.records.size_bytes),
                 false => metrics.read_from_follower(data.records.size_bytes),
             },

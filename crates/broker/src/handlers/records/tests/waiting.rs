@@ -72,6 +72,23 @@ async fn a_fetch_waits_for_its_min_bytes() {
 }
 
 #[tokio::test]
+async fn records_of_a_partition_that_did_not_change_during_the_wait_are_returned_too() {
+    let node = TestNode::start(&[]).await;
+    let (mut consumer, mut producer) = (node.client().await, node.client().await);
+    producer.create("t", 3, &[]).await;
+    producer.produce("t", 0, batch(&["value"])).await;
+    let size = i32::try_from(batch(&["value"]).len()).unwrap();
+    let topics = (0..3).map(|partition| fetch_topic("t", NO_ID, partition, 0));
+    let request = waiting_request(topics.collect()).with_min_bytes(2 * size);
+    consumer.send(12, &request).await;
+    until_waiting(&node, 1).await;
+    producer.produce("t", 2, batch(&["value"])).await;
+    let response = consumer.receive::<FetchRequest>(12).await;
+    let got: Vec<_> = partitions(&response).into_iter().map(offsets).collect();
+    assert_eq!(got, [vec![0], vec![], vec![0]]);
+}
+
+#[tokio::test]
 async fn a_fetch_completes_at_its_deadline() {
     let node = TestNode::start(&[]).await;
     let mut consumer = node.client().await;
