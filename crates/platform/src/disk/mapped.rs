@@ -109,8 +109,9 @@ impl Mapping for MappedFile {
         if len == 0 || page_cache::holds_mapped(&self.0.raw, offset, len) {
             return Ok(());
         }
-        // Only a hint: it does not matter if the kernel rejects it.
-        let _ = self.0.raw.advise_range(Advice::WillNeed, offset, len);
+        // The kernel's own readahead works while these bytes are sent, and in large groups of pages.
+        // `WillNeed` reads single pages, for several times the CPU time.
+        let _ = self.0.raw.advise(Advice::Sequential);
         let populated = self.0.raw.advise_range(Advice::PopulateRead, offset, len);
         let is_lost = |error: &io::Error| {
             let lost = [Errno::FAULT, Errno::HWPOISON, Errno::IO].map(Errno::raw_os_error);

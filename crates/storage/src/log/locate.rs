@@ -24,6 +24,8 @@ pub(super) const LARGE_READ_BYTES: usize = 32 << 10;
 const EVICT_BEHIND_BYTES: u32 = 32 << 20;
 /// Evicted ranges overlap by this much: the kernel keeps a group of pages that a range covers only in part.
 const EVICT_OVERLAP_BYTES: usize = 4 << 20;
+/// The kernel may be this far ahead of a reader that needs the disk: two windows of a large `read_ahead_kb`.
+const KERNEL_READAHEAD_BYTES_MAX: u32 = 24 << 20;
 
 /// What a read may return, and do.
 pub(super) struct ReadLimits {
@@ -96,12 +98,15 @@ impl LogShared {
                 .max_bytes
                 .max(LARGE_READ_BYTES)
                 .min(view.end.saturating_sub(start) as usize);
-            if file.is_cached(start.into(), len) {
-                return walk.assume_fetched(len as u32);
+            // Also if they seem cached: the page cache counts pages that the disk has failed to read.
+            walk.set_read_ahead(limits.max_bytes);
+            let ahead = start.saturating_add(KERNEL_READAHEAD_BYTES_MAX);
+            let ahead = ahead.min(view.end.saturating_sub(1));
+            if file.is_cached(start.into(), len) && file.is_cached(ahead.into(), 1) {
+                return;
             }
             // Readahead may bring back recent records of the segment, too.
             self.inner.lock().distrust_segment(offset);
-            walk.set_read_ahead(limits.max_bytes);
             let end = start.saturating_sub(EVICT_BEHIND_BYTES) as usize;
             let from = end.saturating_sub(len + EVICT_OVERLAP_BYTES);
             file.evict(from as u64, end - from);

@@ -141,11 +141,6 @@ impl FrameCursor {
         self.fetched_to = self.end;
     }
 
-    /// Announces that this many bytes from here are in the page cache.
-    pub(crate) fn assume_fetched(&mut self, bytes: u32) {
-        self.fetched_to = self.fetched_to.max(self.position + bytes);
-    }
-
     /// A cursor at a later frame. It fetches the frames in between, too.
     pub(crate) fn skipped_to(&self, start: CursorStart) -> FrameCursor {
         FrameCursor {

@@ -133,9 +133,12 @@ fn recent_batches_are_verified_once_the_scrubber_has_found_corruption() {
 
 #[test]
 fn a_reader_of_the_disk_does_not_fill_the_page_cache() {
-    let written = WrittenLog::new(640, 100_000);
-    written.evict();
-    written.consume(1 << 20).unwrap();
-    let is_cached = |mib: &u64| written.file.is_cached(mib << 20, 1);
-    assert!((0..20).filter(is_cached).count() < 10);
+    let written = WrittenLog::new(800, 100_000);
+    // Small reads find their records in what the kernel has read ahead.
+    for max_bytes in [1 << 20, READ_BYTES] {
+        written.evict();
+        written.consume(max_bytes).unwrap();
+        let is_cached = |mib: &u64| written.file.is_cached(mib << 20, 1);
+        assert!((0..20).filter(is_cached).count() < 10, "{max_bytes}");
+    }
 }
