@@ -2,8 +2,8 @@
 //!
 //! One by one, each sync waits for the file's data, its inode and the disk's cache; a single sync
 //! is usually faster. But it also waits for everything that other programs have written to the file
-//! system. So the method that was faster recently is used. The measured duration of the other one
-//! decays slowly, so that it is tried again from time to time.
+//! system. So an account is kept of the time that it loses, and makes up for later. Only a large loss
+//! has files synced one by one for a while: a short stall would have hit either method.
 
 use std::time::Duration;
 
@@ -11,8 +11,12 @@ use parking_lot::Mutex;
 
 /// Weight of a new measurement: 1 / `SMOOTHING`.
 const SMOOTHING: u32 = 8;
-/// Decay of the duration of the unused method: 1 / `DECAY` each time.
-const DECAY: u32 = 512;
+/// With a larger loss ...
+const LOSS_MAX: Duration = Duration::from_millis(100);
+/// ... files are synced one by one for this many times as long.
+const BACKOFF_FACTOR: u32 = 16;
+/// Syncing one by one is measured again after the other method was used for this many times as long.
+const PROBE_FACTOR: u32 = 256;
 
 /// How to sync several files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,15 +25,24 @@ pub(crate) enum SyncMethod {
     WholeFileSystem,
 }
 
-/// Moving averages of the durations of both methods.
 #[derive(Default)]
-pub(crate) struct SyncStrategy(Mutex<AverageDurations>);
+pub(crate) struct SyncStrategy(Mutex<SyncAccount>);
 
 #[derive(Default)]
-struct AverageDurations {
-    /// For each file.
-    one: Option<Duration>,
-    all: Option<Duration>,
+struct SyncAccount {
+    /// Moving average of the time that the sync of one file takes.
+    per_file: Option<Duration>,
+    /// Time spent on syncs of the whole file system since that was measured.
+    since_measured: Duration,
+    loss: Duration,
+    /// Time still to be spent on syncing one by one.
+    backoff: Duration,
+}
+
+impl SyncAccount {
+    fn one_by_one(&self, files: u32) -> Duration {
+        self.per_file.unwrap_or_default().saturating_mul(files)
+    }
 }
 
 impl SyncStrategy {
@@ -38,34 +51,37 @@ impl SyncStrategy {
         if files < 2 {
             return SyncMethod::PerFile;
         }
-        let files = u32::try_from(files).unwrap_or(u32::MAX);
-        let mut averages = self.0.lock();
-        let Some(all) = averages.all else {
-            return SyncMethod::WholeFileSystem;
-        };
-        let Some(one) = averages.one else {
-            return SyncMethod::PerFile;
-        };
-        if all <= one.saturating_mul(files) {
-            averages.one = Some(one - one / DECAY);
-            SyncMethod::WholeFileSystem
-        } else {
-            averages.all = Some(all - all / DECAY);
-            SyncMethod::PerFile
+        let account = self.0.lock();
+        let expected = account.one_by_one(u32::try_from(files).unwrap_or(u32::MAX));
+        let is_stale = account.since_measured > expected.saturating_mul(PROBE_FACTOR);
+        match account.backoff.is_zero() && !is_stale {
+            true => SyncMethod::WholeFileSystem,
+            false => SyncMethod::PerFile,
         }
     }
 
-    /// Updates the average of a method.
-    pub(crate) fn record(&self, way: SyncMethod, files: usize, took: Duration) {
-        let mut averages = self.0.lock();
-        let (known, took) = match way {
-            SyncMethod::WholeFileSystem => (&mut averages.all, took),
-            SyncMethod::PerFile => {
-                let files = u32::try_from(files).unwrap_or(u32::MAX);
-                (&mut averages.one, took / files.max(1))
+    /// Books a sync.
+    pub(crate) fn record(&self, method: SyncMethod, files: usize, took: Duration) {
+        let files = u32::try_from(files).unwrap_or(u32::MAX).max(1);
+        let mut account = self.0.lock();
+        match method {
+            SyncMethod::WholeFileSystem => {
+                account.since_measured += took;
+                if account.per_file.is_some() {
+                    account.loss = (account.loss + took).saturating_sub(account.one_by_one(files));
+                }
+                if account.loss > LOSS_MAX {
+                    account.backoff = std::mem::take(&mut account.loss) * BACKOFF_FACTOR;
+                }
             }
-        };
-        *known = Some(known.map_or(took, |it| it - it / SMOOTHING + took / SMOOTHING));
+            SyncMethod::PerFile => {
+                let each = took / files;
+                let average = account.per_file.unwrap_or(each);
+                account.per_file = Some(average - average / SMOOTHING + each / SMOOTHING);
+                account.since_measured = Duration::ZERO;
+                account.backoff = account.backoff.saturating_sub(took);
+            }
+        }
     }
 }
 
@@ -93,6 +109,16 @@ mod tests {
     #[test]
     fn a_single_file_is_synced_alone() {
         assert_eq!(SyncStrategy::default().choose(1), SyncMethod::PerFile);
+    }
+
+    #[test]
+    fn short_stalls_do_not_change_the_method() {
+        let choice = SyncStrategy::default();
+        for _ in 0..20 {
+            let whole = count_whole_syncs(&choice, MS, 2 * MS, 50);
+            assert!(whole >= 49, "{whole}");
+            count_whole_syncs(&choice, 10 * MS, 30 * MS, 1);
+        }
     }
 
     #[test]

@@ -464,15 +464,15 @@ impl LogShared {
     /// [`LogDir::maintain`] for one log. Returns the state to save in the journal.
     pub(crate) fn maintain(self: &Arc<Self>) -> Option<JournaledState> {
         let mut inner = self.inner.lock();
-        let inner = &mut *inner;
         if inner.closed {
             return None;
         }
+        let state = inner.journaled_state();
         let next_index = inner.derived.next_index();
         if inner.writes.is_idle_since(next_index) {
             if inner.active().indexes.pending_count() > 0 {
                 inner.writes.index_write_requested = true;
-                self.queue_write(inner);
+                self.queue_write(&mut inner);
             } else if inner.writes.has_dirty() {
                 self.queue_flush(inner);
             } else {
@@ -483,6 +483,6 @@ impl LogShared {
                     .for_each(|segment| segment.files.close_if_idle());
             }
         }
-        Some(inner.journaled_state())
+        Some(state)
     }
 }

@@ -67,7 +67,11 @@ impl LogShared {
                 return write_inline(&self.dir, self, now);
             }
         }
-        self.queue_write(&mut inner);
+        if inner.writes.writer.request() {
+            // The writer would wake up only to wait for this lock.
+            drop(inner);
+            self.dir.writer.push(Arc::clone(self));
+        }
     }
 
     /// Adds the log to the writer's queue unless it is there already.
@@ -77,9 +81,11 @@ impl LogShared {
         }
     }
 
-    pub(crate) fn queue_flush(self: &Arc<Self>, inner: &mut LogInner) {
+    /// Adds the log to the flusher's queue unless it is there already. Unlocks first, as the flusher needs the lock.
+    pub(crate) fn queue_flush(self: &Arc<Self>, mut inner: MutexGuard<'_, LogInner>) {
         inner.writes.unsynced_records = 0;
         if inner.writes.flusher.request() {
+            drop(inner);
             self.dir.flusher.push(Arc::clone(self));
         }
     }
@@ -88,7 +94,7 @@ impl LogShared {
     pub(crate) fn flush_now(self: &Arc<Self>) {
         let mut inner = self.inner.lock();
         inner.writes.has_flush_timer = false;
-        self.queue_flush(&mut inner);
+        self.queue_flush(inner);
     }
 
     /// Fails all pending submissions, because the directory failed or the log was deleted.

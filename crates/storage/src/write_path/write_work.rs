@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_platform::disk::DiskFile;
 use ottla_platform::planted::PlantedBug;
+use parking_lot::MutexGuard;
 use smallvec::SmallVec;
 
 use super::progress::WorkerState;
@@ -122,8 +123,7 @@ impl LogShared {
             .awaiting_write
             .partition_point(|submission| submission.next_index <= work.next_index);
         let ready = writes.awaiting_write.drain(..written).collect();
-        let done = self.advance_submissions(&mut inner, ready, work.rolls > 0);
-        drop(inner);
+        let done = self.advance_submissions(inner, ready, work.rolls > 0);
         self.progress.notify_all();
         done.into_iter()
             .for_each(|submission| (submission.done)(Ok(())));
@@ -133,11 +133,11 @@ impl LogShared {
     /// for it.
     fn advance_submissions(
         self: &Arc<Self>,
-        inner: &mut LogInner,
+        mut inner: MutexGuard<'_, LogInner>,
         ready: Submissions,
         rolled: bool,
     ) -> Submissions {
-        let (config, writes) = (&inner.config, &mut inner.writes);
+        let LogInner { config, writes, .. } = &mut *inner;
         let is_async = config.flush == FlushPolicy::Async || PlantedBug::AckBeforeFsync.is_active();
         let skips_sync = is_async
             && writes.awaiting_flush.is_empty()
