@@ -69,6 +69,7 @@ pub(super) async fn run(
             if let Some(end) = connection.timed_out() {
                 return Poll::Ready(end);
             }
+            connection.frames.tick();
             timer.as_mut().reset(Instant::now() + tick);
         }
     })

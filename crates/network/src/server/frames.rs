@@ -25,11 +25,17 @@ const FIRST_READ_BYTES: usize = 4 * 1024;
 /// Extra buffer space beyond a frame, so that the read that completes it is short.
 const SLACK_BYTES: usize = 64;
 
+/// A connection keeps a small buffer between requests after this many of them, until its next timer tick.
+const BUSY_FRAMES: usize = 16;
+
 /// Splits the bytes of one connection into frames.
 pub(super) struct RequestFrameReader {
     decoder: FrameDecoder,
     buffer: BytesMut,
+    /// More than [`FIRST_READ_BYTES`] may have been allocated for it.
+    has_grown: bool,
     last_frame_bytes: usize,
+    recent_frames: usize,
 }
 
 impl RequestFrameReader {
@@ -37,7 +43,9 @@ impl RequestFrameReader {
         RequestFrameReader {
             decoder: FrameDecoder::new(frame_bytes_max),
             buffer: BytesMut::new(),
+            has_grown: false,
             last_frame_bytes: 0,
+            recent_frames: 0,
         }
     }
 
@@ -51,6 +59,7 @@ impl RequestFrameReader {
         let frame = self.decoder.decode(&mut self.buffer)?;
         if let Some(frame) = &frame {
             self.last_frame_bytes = frame.len();
+            self.recent_frames += 1;
         }
         Ok(frame)
     }
@@ -70,11 +79,17 @@ impl RequestFrameReader {
         pin!(socket.read_buf(&mut self.buffer)).poll(context)
     }
 
-    /// Releases the buffer of an idle connection.
+    /// Releases the buffer of a connection without requests, unless it is small and likely to be needed soon.
     pub(super) fn shrink(&mut self) {
-        if self.buffer.is_empty() && self.buffer.capacity() > 0 {
+        if self.buffer.is_empty() && (self.has_grown || self.recent_frames < BUSY_FRAMES) {
             self.buffer = BytesMut::new();
+            self.has_grown = false;
         }
+    }
+
+    /// To be called from time to time, so that a connection that has become idle keeps no buffer.
+    pub(super) fn tick(&mut self) {
+        self.recent_frames = 0;
     }
 
     fn make_room(&mut self) {
@@ -88,6 +103,7 @@ impl RequestFrameReader {
         let room_bytes = self.buffer.capacity() - self.buffer.len();
         if room_bytes < missing_bytes {
             self.buffer.reserve(missing_bytes);
+            self.has_grown |= self.buffer.capacity() > FIRST_READ_BYTES;
         }
     }
 
@@ -189,6 +205,27 @@ mod tests {
             }
             assert_eq!(socket.reads, if round == 0 { 2 } else { 1 });
         }
+    }
+
+    #[test]
+    fn only_a_busy_connection_keeps_its_buffer_and_only_a_small_one() {
+        let keeps_buffer = |reader: &mut RequestFrameReader, size| {
+            let mut context = Context::from_waker(std::task::Waker::noop());
+            let mut socket = io::Cursor::new(frame(7, size));
+            while reader.next_frame().unwrap().is_none() {
+                assert!(reader.poll_read(&mut context, &mut socket).is_ready());
+            }
+            reader.shrink();
+            reader.buffer.capacity() > 0
+        };
+        let mut reader = RequestFrameReader::new(1 << 24);
+        for count in 1..100 {
+            assert_eq!(keeps_buffer(&mut reader, 100), count >= BUSY_FRAMES);
+        }
+        assert!(!keeps_buffer(&mut reader, 100_000));
+        assert!(keeps_buffer(&mut reader, 100));
+        reader.tick();
+        assert!(!keeps_buffer(&mut reader, 100));
     }
 
     #[test]

@@ -162,7 +162,11 @@ impl SendQueue {
             *slice = IoSlice::new(&part.bytes);
             filled += 1;
         }
-        Pin::new(socket).poll_write_vectored(context, &slices[..filled])
+        match &slices[..filled] {
+            // `send` has a shorter way through the kernel than `writev`.
+            [only] => Pin::new(socket).poll_write(context, only),
+            several => Pin::new(socket).poll_write_vectored(context, several),
+        }
     }
 
     fn advance(&mut self, sent_bytes: usize) {

@@ -28,6 +28,7 @@ use ottla_protocol::messages::{ProduceRequest, ProduceResponse, StrBytes};
 use ottla_protocol::records::{CheckError, check};
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_replication::{AppendError, AppendedBatch};
+use smallvec::SmallVec;
 use tokio::time::{Instant, timeout_at};
 
 use super::acks::{self, ReplicationWait};
@@ -54,7 +55,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ProduceRequest) -> Reply
     let mut pending = PendingProduce {
         acks,
         response: ProduceResponse::default(),
-        waiting: Vec::new(),
+        waiting: SmallVec::new(),
         hints: (call.version() >= FIRST_WITH_LEADERS).then(|| LeaderAddresses::new(call)),
     };
     let writing = transactional::transactional_id(call, &request);
@@ -129,7 +130,7 @@ struct PendingProduce {
     acks: i16,
     /// Contains the final results of partitions that have one, and placeholders for the others.
     response: ProduceResponse,
-    waiting: Vec<PendingPartition>,
+    waiting: SmallVec<[PendingPartition; 1]>,
     /// Set for versions whose response can contain them.
     hints: Option<LeaderAddresses>,
 }
