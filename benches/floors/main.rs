@@ -35,8 +35,10 @@ fn main() -> io::Result<()> {
     for round in 1..=options.rounds {
         let folder = tempfile::tempdir_in(&parent)?;
         let mut figures = Vec::new();
-        for call in SyncCall::ALL {
-            figures.extend(requests::measure(folder.path(), call)?);
+        for rate in requests::RATES {
+            for call in SyncCall::ALL {
+                figures.extend(requests::measure(folder.path(), call, rate)?);
+            }
         }
         figures.extend(bulk::measure(folder.path())?);
         rounds.push(figures);

@@ -1,7 +1,11 @@
-//! Small requests, about 1,000 a second: receive, append, sync in one of several ways, respond.
+//! Small requests: receive, append to one file, sync in one of several ways, respond.
+//!
+//! As in `versus`, they are sent at fixed times, from which their latencies count. Requests that have arrived together
+//! share a write and a sync.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
+use std::net::TcpStream;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -10,7 +14,8 @@ use rustix::fs::{FallocateFlags, OFlags, fallocate};
 
 use crate::loopback::exchange;
 
-const REQUESTS: usize = 1_000;
+/// Requests a second in the scenarios `end-to-end` and `paced`. Each is measured for one second.
+pub(crate) const RATES: [u32; 2] = [1_000, 5_000];
 /// A batch with a record of 100 B.
 const REQUEST_BYTES: usize = 170;
 
@@ -42,7 +47,7 @@ impl SyncCall {
         }
     }
 
-    fn create(self, folder: &Path) -> io::Result<File> {
+    fn create(self, folder: &Path, requests: usize) -> io::Result<File> {
         let mut options = File::options();
         if self == Self::ODsync {
             options.custom_flags(OFlags::DSYNC.bits().cast_signed());
@@ -50,8 +55,8 @@ impl SyncCall {
         let file = options
             .write(true)
             .create_new(true)
-            .open(folder.join(self.title()))?;
-        let len = (REQUESTS * REQUEST_BYTES) as u64;
+            .open(folder.join(format!("{} {requests}", self.title())))?;
+        let len = (requests * REQUEST_BYTES) as u64;
         fallocate(&file, FallocateFlags::KEEP_SIZE, 0, len)?;
         if self == Self::FdatasyncOverZeros {
             for position in (0..len).step_by(4096) {
@@ -63,43 +68,46 @@ impl SyncCall {
     }
 }
 
-pub(crate) fn measure(folder: &Path, call: SyncCall) -> io::Result<[(String, f64); 2]> {
-    let mut file = call.create(folder)?;
+pub(crate) fn measure(folder: &Path, call: SyncCall, rate: u32) -> io::Result<[(String, f64); 2]> {
+    let file = call.create(folder, rate as usize)?;
     let (cpu, mut latencies) = exchange(
-        |mut socket| {
-            let mut request = [0; REQUEST_BYTES];
-            for _ in 0..REQUESTS {
-                socket.read_exact(&mut request)?;
-                file.write_all(&request)?;
-                if matches!(call, SyncCall::Fdatasync | SyncCall::FdatasyncOverZeros) {
-                    file.sync_data()?;
-                }
-                socket.write_all(&[0])?;
-            }
-            Ok(())
-        },
-        |mut socket| {
-            let mut latencies = Vec::new();
-            for _ in 0..REQUESTS {
-                std::thread::sleep(Duration::from_millis(1));
-                let begun = Instant::now();
-                socket.write_all(&[7; REQUEST_BYTES])?;
-                socket.read_exact(&mut [0])?;
-                latencies.push(begun.elapsed());
-            }
-            Ok(latencies)
-        },
+        |socket| serve(socket, file, call),
+        |socket| send(&socket, rate),
     )?;
     latencies.sort();
-    let title = call.title();
+    let title = format!("{rate} requests/s, {}", call.title());
+    let p50 = latencies[latencies.len() / 2];
     Ok([
-        (
-            format!("small request, {title}: CPU, µs"),
-            cpu * 1e6 / REQUESTS as f64,
-        ),
-        (
-            format!("small request, {title}: p50, ms"),
-            latencies[REQUESTS / 2].as_secs_f64() * 1e3,
-        ),
+        (format!("{title}: CPU, µs"), cpu * 1e6 / f64::from(rate)),
+        (format!("{title}: p50, ms"), p50.as_secs_f64() * 1e3),
     ])
+}
+
+fn serve(mut socket: TcpStream, mut file: File, call: SyncCall) -> io::Result<()> {
+    let mut buffer = [0; 256 * REQUEST_BYTES];
+    while let read @ 1.. = socket.read(&mut buffer)? {
+        let len = read.next_multiple_of(REQUEST_BYTES);
+        socket.read_exact(&mut buffer[read..len])?;
+        file.write_all(&buffer[..len])?;
+        if matches!(call, SyncCall::Fdatasync | SyncCall::FdatasyncOverZeros) {
+            file.sync_data()?;
+        }
+        socket.write_all(&buffer[..len / REQUEST_BYTES])?;
+    }
+    Ok(())
+}
+
+/// Returns the latencies.
+fn send(mut socket: &TcpStream, rate: u32) -> io::Result<Vec<Duration>> {
+    let begins = Instant::now() + Duration::from_millis(10);
+    let schedule = || (0..rate).map(|number| begins + Duration::from_secs(number.into()) / rate);
+    std::thread::scope(|scope| {
+        let latency = move |due: Instant| socket.read_exact(&mut [0]).map(|()| due.elapsed());
+        let receiver = scope.spawn(move || schedule().map(latency).collect());
+        for due in schedule() {
+            std::thread::sleep(due.saturating_duration_since(Instant::now()));
+            socket.write_all(&[7; REQUEST_BYTES])?;
+        }
+        receiver.join().expect("a receiver does not panic")
+    })
 }

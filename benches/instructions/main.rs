@@ -67,7 +67,9 @@ fn run(options: &InstructionsOptions) -> Result<(), String> {
     for request in all {
         let folder = tempfile::tempdir();
         let folder = folder.map_err(|error| format!("no temporary folder: {error}"))?;
-        let kept = options.keep.as_deref().unwrap_or(folder.path());
+        // The broker runs in another folder.
+        let kept = std::path::absolute(options.keep.as_deref().unwrap_or(folder.path()));
+        let kept = kept.map_err(|error| format!("--keep: {error}"))?;
         let reports = |tool, name: String| -> Result<[String; 2], String> {
             let (few, many) = (folder.path().join(format!("few-{name}")), kept.join(name));
             Ok([

@@ -133,7 +133,7 @@ impl RunningBuild {
         let topic = format!("single-{turn}");
         self.create(&topic, 1).await;
         let load = async {
-            send_single_records(&self.client, &topic, SINGLE_RECORDS, &[b'v'; 100]).await;
+            send_single_records(&self.client, &topic, 0, SINGLE_RECORDS, &[b'v'; 100]).await;
             Ok(())
         };
         let ((), single) = self.brokers.measure(load).await?;

@@ -33,6 +33,10 @@ pub(crate) enum VersusScenario {
     Paced,
     /// 1,000 records a second, from when each was to be sent to when a consumer has it
     EndToEnd,
+    /// 100 records a second to one of 100 partitions, on all of which 20 consumers wait
+    FanOut,
+    /// 16 producers with one record a request, each with a partition and a consumer of its own
+    Parallel,
     /// Four producers that commit every 100 records of 1 KiB; latencies are those of commits
     Transactions,
     /// The same, each producer 40 times a second
@@ -98,6 +102,8 @@ impl VersusScenario {
                 | Self::Single
                 | Self::Paced
                 | Self::EndToEnd
+                | Self::FanOut
+                | Self::Parallel
                 | Self::Transactions
                 | Self::TransactionsPaced
                 | Self::Rolls
@@ -129,6 +135,8 @@ impl VersusScenario {
             VersusScenario::EndToEnd | VersusScenario::ClusterEndToEnd => {
                 paced::end_to_end(brokers).await
             }
+            VersusScenario::FanOut => paced::fan_out(brokers).await,
+            VersusScenario::Parallel => paced::parallel(brokers).await,
             VersusScenario::Transactions => transactions::measure(brokers, None).await,
             VersusScenario::TransactionsPaced => {
                 transactions::measure(brokers, Some(Duration::from_millis(25))).await

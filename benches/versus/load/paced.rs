@@ -133,7 +133,13 @@ impl PacedProducer {
 
 /// Sends one record per request to a single partition, as fast as possible with five requests in
 /// flight.
-pub(crate) async fn send_single_records(client: &Client, topic: &str, records: u64, value: &[u8]) {
+pub(crate) async fn send_single_records(
+    client: &Client,
+    topic: &str,
+    partition: i32,
+    records: u64,
+    value: &[u8],
+) {
     /// The most records in flight: enough to always have five requests in flight.
     const WINDOW: usize = 64;
     let config = ProducerConfig {
@@ -146,7 +152,7 @@ pub(crate) async fn send_single_records(client: &Client, topic: &str, records: u
     let collector = tokio::spawn(super::collect_latencies(sent));
     let record = ProducerRecord {
         topic,
-        partition: Some(0),
+        partition: Some(partition),
         value: Some(value),
         ..ProducerRecord::default()
     };

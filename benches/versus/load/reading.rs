@@ -34,16 +34,17 @@ pub(crate) async fn read_all(client: &Client, topic: &str, partitions: i32) -> u
     bytes
 }
 
-/// Reads records of a partition while they are written, from this offset on. Returns their
-/// latencies from the time at which each record was due.
+/// Reads records while they are written, from these offsets on. Returns their
+/// latencies from the time at which each record was due, if they have a schedule.
 pub(crate) async fn follow(
     client: Client,
-    partition: TopicPartition,
-    from: i64,
+    from: Vec<(TopicPartition, Offset)>,
     records: u64,
-    schedule: Schedule,
+    schedule: Option<Schedule>,
 ) -> Latencies {
-    let assignment = [(partition, StartFrom::Offset(Offset(from)))];
+    let assignment = from
+        .into_iter()
+        .map(|(partition, offset)| (partition, StartFrom::Offset(offset)));
     let mut consumer = Consumer::new(&client, config(), assignment);
     let mut latencies = Latencies::default();
     let mut number = 0;
@@ -51,7 +52,9 @@ pub(crate) async fn follow(
         let fetched = next(&mut consumer).await;
         for record in fetched.records() {
             record.unwrap_or_else(|error| panic!("{error}"));
-            latencies.add(schedule.of(number).elapsed());
+            if let Some(schedule) = schedule {
+                latencies.add(schedule.of(number).elapsed());
+            }
             number += 1;
         }
     }
