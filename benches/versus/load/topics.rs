@@ -5,6 +5,7 @@ use std::time::Duration;
 use ottla_client::Client;
 use ottla_client::admin::NewTopic;
 use ottla_client::cluster::TopicMetadata;
+use ottla_protocol::ErrorCode;
 use tokio::time::sleep;
 
 const TOPICS_PER_REQUEST: usize = 100;
@@ -14,7 +15,32 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Creates a topic, and waits until all of its partitions have leaders.
 pub(crate) async fn create(client: &Client, name: &str, partitions: i32, configs: &[(&str, &str)]) {
-    ottla_tests::client::create_topic(client, name, partitions, configs).await;
+    let text = |&(key, value): &(&str, &str)| (key.to_owned(), value.to_owned());
+    let create = async |replication_factor| {
+        let topic = NewTopic {
+            name: name.to_owned(),
+            partitions: Some(partitions),
+            replication_factor,
+            configs: configs.iter().map(text).collect(),
+            ..NewTopic::default()
+        };
+        client
+            .admin()
+            .create_topics(&[topic], false)
+            .await?
+            .remove(0)
+    };
+    let created = match create(None).await {
+        // Not every peer has a default (KIP-464).
+        Err(error)
+            if error.code() == Some(ErrorCode::InvalidReplicationFactor)
+                && client.view().brokers.len() == 1 =>
+        {
+            create(Some(1)).await
+        }
+        created => created,
+    };
+    created.unwrap_or_else(|error| panic!("cannot create {name}: {error}"));
     wait_until(client, name, is_led).await;
 }
 
