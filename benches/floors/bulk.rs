@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
+use ottla_benches::memory::touch_free_memory;
 use rustix::fs::{FallocateFlags, fallocate, sendfile};
 
 use crate::loopback::exchange;
@@ -16,6 +17,7 @@ const BYTES: usize = 344 * RESPONSE_BYTES;
 pub(crate) fn measure(folder: &Path) -> io::Result<[(String, f64); 2]> {
     let file = tempfile::tempfile_in(folder)?;
     fallocate(&file, FallocateFlags::KEEP_SIZE, 0, BYTES as u64)?;
+    touch_free_memory(BYTES as u64);
     let gib = BYTES as f64 / f64::from(1 << 30);
     Ok([
         (

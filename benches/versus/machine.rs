@@ -8,11 +8,13 @@ use crate::VersusOptions;
 pub(crate) fn name() -> String {
     let processor = first_value("/proc/cpuinfo", "model name");
     let memory = first_value("/proc/meminfo", "MemTotal");
-    let kernel = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+    let setting = |name| std::fs::read_to_string(format!("/proc/sys/{name}")).unwrap_or_default();
     let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
     format!(
-        "{cores} cores of {processor}, {memory} memory, Linux {}",
-        kernel.trim()
+        "{cores} cores of {processor}, {memory} memory, Linux {}, TCP congestion control {}",
+        setting("kernel/osrelease").trim(),
+        // One that paces, as bbr does, sets a timer for each large packet.
+        setting("net/ipv4/tcp_congestion_control").trim(),
     )
 }
 

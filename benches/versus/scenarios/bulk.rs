@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ottla_benches::memory::touch_free_memory;
 use ottla_client::Client;
 use ottla_protocol::records::Compression;
 
@@ -163,6 +164,8 @@ async fn warmed_up(
         read_all(client, WARM_UP, load.partitions).await;
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
+    let replicas = brokers.all().len().max(1) as u64;
+    touch_free_memory(load.records * load.record_bytes as u64 * replicas);
     brokers.measure(send(brokers, client, TOPIC, load)).await
 }
 
