@@ -363,6 +363,7 @@ fn groups(settings: &MergedSettings) -> GroupConfig {
         offset_metadata_max_bytes: size(settings.number("offset.metadata.max.bytes").max(0)),
         offsets_retention_ms: settings.number("offsets.retention.minutes") * MINUTE_MS,
         offsets_retention_check_interval_ms: settings.number("offsets.retention.check.interval.ms"),
+        ..GroupConfig::default()
     }
 }
 
