@@ -11,6 +11,7 @@
 //! changes only by applying records; a group that is not in the replicated state is not in the
 //! volatile state either.
 
+pub mod assignors;
 pub mod common;
 pub mod config;
 pub mod machine;

@@ -1,0 +1,20 @@
+//! Who should have what: pure functions that compute the target assignment of a group.
+//!
+//! - `partitions`: the entry for consumer groups, to `uniform` or `range`;
+//! - `tiers`: how many partitions each member gets;
+//! - `placement`: which ones it gets;
+//! - `flow`: the algorithm behind both;
+//! - `sticky_tasks`: the assignor of streams groups;
+//! - `task_loads`: which of their members has the least to do.
+
+mod flow;
+mod partitions;
+mod placement;
+mod range;
+mod sticky_tasks;
+mod task_loads;
+mod tiers;
+mod uniform;
+
+pub use partitions::{AssigneeConsumer, assign_partitions};
+pub use sticky_tasks::{AssigneeStreamsMember, SubtopologyTasks, assign_tasks};
