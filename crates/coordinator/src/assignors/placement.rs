@@ -39,6 +39,7 @@ impl<'a> PlacementProblem<'a> {
         let first_partition = network.add_nodes(self.partitions.len());
         let first_topic = network.add_nodes(self.topic_count);
         let first_member = network.add_nodes(self.member_racks.len());
+        self.add_sources(&mut network, first_partition);
         self.add_quotas(&mut network, first_member);
         let topics_in_racks = self.add_teams(&mut network, first_topic, first_member);
 
@@ -51,7 +52,6 @@ impl<'a> PlacementProblem<'a> {
             network.add_edge(first_partition + partition, first_member + member, 1, cost);
         }
         for (node, &(topic, racks)) in (first_partition..).zip(&self.partitions) {
-            network.add_edge(SOURCE, node, 1, 0);
             for rack in racks {
                 if let Some(&in_rack) = topics_in_racks[topic].get(&Some(&**rack)) {
                     network.add_edge(node, in_rack, 1, 1);
@@ -64,6 +64,21 @@ impl<'a> PlacementProblem<'a> {
         let flow = network.solve();
         let ends = flow.ends(first_partition..first_topic, |node| members.contains(&node));
         ends.into_iter().map(|node| node - first_member).collect()
+    }
+
+    /// Topics with few subscribers choose first: fewer choices have to be undone then.
+    fn add_sources(&self, network: &mut FlowNetwork, first_partition: usize) {
+        let mut subscriber_counts = vec![0; self.topic_count];
+        for audience in self.audiences {
+            for &topic in &audience.topics {
+                subscriber_counts[topic] += audience.members.len();
+            }
+        }
+        let mut partitions: Vec<_> = (0..self.partitions.len()).collect();
+        partitions.sort_by_key(|&at| subscriber_counts[self.partitions[at].0]);
+        for partition in partitions {
+            network.add_edge(SOURCE, first_partition + partition, 1, 0);
+        }
     }
 
     /// Each member takes the share of its tier, and any of them one of the partitions left over.
