@@ -21,4 +21,5 @@ pub mod state;
 pub mod subscription;
 #[cfg(test)]
 mod testing;
+pub mod topic_pattern;
 pub mod volatile;
