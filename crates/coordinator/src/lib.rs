@@ -22,4 +22,5 @@ pub mod subscription;
 #[cfg(test)]
 mod testing;
 pub mod topic_pattern;
+pub mod topology;
 pub mod volatile;
