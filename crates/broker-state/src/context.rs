@@ -22,7 +22,7 @@ use crate::authorizer::{AclResource, Authorizer, Operation};
 use crate::client_quotas::ClientQuotas;
 use crate::dynamic_config::DynamicConfig;
 use crate::fetch_session::FetchSessionCache;
-use crate::groups::{GroupShards, LagMeter};
+use crate::groups::{GroupShards, LagMeter, PatternResolver};
 use crate::loggers::Loggers;
 use crate::metadata_cache::MetadataCache;
 use crate::metadata_runner::MetadataHandle;
@@ -53,6 +53,8 @@ pub struct BrokerContext {
     pub groups: Arc<GroupShards>,
     /// The lag of their consumer groups.
     pub lag_meter: Arc<LagMeter>,
+    /// Matches their regular expressions.
+    pub pattern_resolver: Arc<PatternResolver>,
     /// The transaction coordinators on this broker.
     pub transactions: Arc<TransactionShards>,
     /// The connections of transactional producers.

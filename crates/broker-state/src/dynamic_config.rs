@@ -34,7 +34,7 @@ impl DynamicConfig {
         self.broker_config.subscribe()
     }
 
-    /// The current defaults for topics.
+    /// The current defaults for topics and groups.
     pub fn topic_defaults(&self) -> Arc<CreationDefaults> {
         self.topic_defaults.load_full()
     }
@@ -47,6 +47,7 @@ impl DynamicConfig {
             .send_replace(Arc::new(self.static_config.with_dynamic_configs(configs)));
         self.topic_defaults.store(Arc::new(CreationDefaults {
             configs: current.configs.with_dynamic_configs(configs),
+            groups: current.groups.with_dynamic_configs(configs),
             ..CreationDefaults::clone(&current)
         }));
     }

@@ -20,6 +20,12 @@ pub const METADATA_REQUESTS_QUEUED_MAX: usize = 1024;
 /// Queued requests to the state machine of one partition (groups, transactions).
 pub const SHARD_REQUESTS_QUEUED_MAX: usize = 4096;
 
+/// Groups whose regular expressions are being matched or wait for that. Others ask again later.
+pub const PATTERN_JOBS_MAX: usize = 1024;
+
+/// How long one regular expression may take for all topics.
+pub const PATTERN_TIME_MAX: Duration = Duration::from_secs(2);
+
 /// Producers with a verified open transaction, for each partition led here.
 pub const VERIFIED_PRODUCERS_MAX: usize = 65_536;
 

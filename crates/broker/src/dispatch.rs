@@ -69,6 +69,18 @@ impl RequestHandler for Dispatch {
             Request::LeaveGroup(request) => groups::leave_group::handle(call, request),
             Request::SyncGroup(request) => groups::sync_group::handle(call, request),
             Request::DescribeGroups(request) => groups::describe_groups::handle(call, request),
+            Request::ConsumerGroupHeartbeat(request) => {
+                groups::consumer_heartbeat::handle(call, request)
+            }
+            Request::ConsumerGroupDescribe(request) => {
+                groups::consumer_describe::handle(call, request)
+            }
+            Request::StreamsGroupHeartbeat(request) => {
+                groups::streams_heartbeat::handle(call, request)
+            }
+            Request::StreamsGroupDescribe(request) => {
+                groups::streams_describe::handle(call, request)
+            }
             Request::ListGroups(request) => groups::list_groups::handle(call, request),
             Request::DeleteGroups(request) => groups::delete_groups::handle(call, request),
             Request::OffsetDelete(request) => groups::offset_delete::handle(call, request),

@@ -1,7 +1,11 @@
 //! The Kafka features that this broker supports, with their levels.
 //!
-//! Clients act on finalized features, so a feature is listed only if it is implemented: `group.version`,
-//! `share.version` and `streams.version` are not.
+//! Clients act on finalized features, so a feature is listed only if it is implemented: `share.version` is not.
+
+/// The features of the consumer protocol (KIP-848) and of the streams protocol (KIP-1071). Older brokers skip the
+/// records of these groups, so a cluster that had such brokers has them off until an operator finalizes them.
+pub(crate) const GROUP_VERSION: &str = "group.version";
+pub(crate) const STREAMS_VERSION: &str = "streams.version";
 
 pub(crate) struct Feature {
     pub(crate) name: &'static str,
@@ -13,6 +17,12 @@ pub(crate) struct Feature {
 
 /// All supported features, sorted by name.
 pub(crate) const SUPPORTED_FEATURES: &[Feature] = &[
+    Feature {
+        name: GROUP_VERSION,
+        min: 0,
+        max: 1,
+        initial_level: 1,
+    },
     // Level 0 is a static controller quorum, with which a new Kafka cluster starts; level 1 a dynamic one.
     Feature {
         name: "kraft.version",
@@ -26,6 +36,12 @@ pub(crate) const SUPPORTED_FEATURES: &[Feature] = &[
         min: 7,
         max: 33,
         initial_level: 33,
+    },
+    Feature {
+        name: STREAMS_VERSION,
+        min: 0,
+        max: 1,
+        initial_level: 1,
     },
     // The transaction protocol: KIP-98; KIP-890 with flexible records; KIP-890 with a new epoch for each transaction.
     Feature {

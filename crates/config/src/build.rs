@@ -6,7 +6,6 @@ use std::net::IpAddr;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use ottla_coordinator::config::GroupConfig;
 use ottla_protocol::types::NodeId;
 use ottla_replication::{CleanerConfig, ScrubConfig};
 use ottla_transactions::config::TransactionConfig;
@@ -15,6 +14,7 @@ use super::address::HostPort;
 use super::authorizer::{authorizer, super_users};
 use super::error::{ConfigError, InvalidValueReason};
 use super::founding::founding_user;
+use super::groups::groups;
 use super::listeners;
 use super::peers::peers;
 use super::providers::ConfigProviders;
@@ -56,6 +56,7 @@ impl Config {
         let http = http(&settings, &mut report);
         let network = network(&settings, &mut report);
         let security = security(&settings, &mut report);
+        let groups = groups(&settings, &mut report);
         let founding_user = founding_user(&settings, &mut report);
         let super_users = super_users(&settings, &mut report);
         let inter_broker = listeners::inter_broker(&settings, &listeners);
@@ -97,7 +98,7 @@ impl Config {
             quotas: quotas(&settings),
             log: log(&settings),
             producers: producers(&settings),
-            groups: groups(&settings),
+            groups,
             offsets_topic: internal_topic("offsets.topic", &settings),
             transactions: transactions(&settings),
             transactions_topic: InternalTopicSettings {
@@ -353,20 +354,6 @@ pub(super) fn producers(settings: &MergedSettings) -> ProducerLimits {
     }
 }
 
-fn groups(settings: &MergedSettings) -> GroupConfig {
-    const MINUTE_MS: i64 = 60_000;
-    GroupConfig {
-        min_session_timeout_ms: int(settings.number("group.min.session.timeout.ms")),
-        max_session_timeout_ms: int(settings.number("group.max.session.timeout.ms")),
-        initial_rebalance_delay_ms: int(settings.number("group.initial.rebalance.delay.ms")),
-        max_size: size(settings.number("group.max.size")),
-        offset_metadata_max_bytes: size(settings.number("offset.metadata.max.bytes").max(0)),
-        offsets_retention_ms: settings.number("offsets.retention.minutes") * MINUTE_MS,
-        offsets_retention_check_interval_ms: settings.number("offsets.retention.check.interval.ms"),
-        ..GroupConfig::default()
-    }
-}
-
 /// Reads the settings of an internal topic, which have this prefix.
 fn internal_topic(prefix: &str, settings: &MergedSettings) -> InternalTopicSettings {
     let number = |what| settings.number(&format!("{prefix}.{what}"));
@@ -409,11 +396,11 @@ fn time(milliseconds: i64) -> Duration {
 }
 
 /// The count or size of a setting that cannot be negative, limited to `usize`.
-fn size(number: i64) -> usize {
+pub(super) fn size(number: i64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
 /// The value of a setting with 32 bits.
-fn int(number: i64) -> i32 {
+pub(super) fn int(number: i64) -> i32 {
     i32::try_from(number).expect("its kind keeps it within 32 bits")
 }

@@ -11,6 +11,8 @@ use super::report::ConfigReport;
 use super::typed::Config;
 
 const DYNAMIC: &[&str] = &[
+    "group.consumer.assignment.interval.ms",
+    "group.streams.assignment.interval.ms",
     CLEANER_THREADS,
     "log.cleaner.backoff.ms",
     "log.cleaner.dedupe.buffer.size",

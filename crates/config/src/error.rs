@@ -127,6 +127,14 @@ pub enum InvalidValueReason {
         /// The minimum.
         request_bytes_max: i64,
     },
+    /// A session that would end between two heartbeats.
+    #[error(
+        "it must be more than group.{group_type}.heartbeat.interval.ms, which is {heartbeat_ms}"
+    )]
+    BelowHeartbeat {
+        group_type: &'static str,
+        heartbeat_ms: i64,
+    },
     /// Not `address:count`.
     #[error("`{0}` is not an IP address, a colon and a number (host names are not resolved here)")]
     BadOverride(String),

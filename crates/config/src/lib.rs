@@ -12,6 +12,7 @@ mod dynamic;
 mod environment;
 mod error;
 mod founding;
+mod groups;
 mod kafka;
 mod key;
 pub mod keys;

@@ -18,6 +18,9 @@ pub struct GroupConfig {
     pub offsets_retention_ms: i64,
     /// `offsets.retention.check.interval.ms`
     pub offsets_retention_check_interval_ms: i64,
+    /// Whether `group.coordinator.rebalance.protocols` has these two. The broker checks that.
+    pub serves_consumer_groups: bool,
+    pub serves_streams_groups: bool,
     /// `group.consumer.max.size`
     pub consumer_max_size: usize,
     /// `group.consumer.assignors`: never empty; the first one is the default.
@@ -107,6 +110,8 @@ impl Default for GroupConfig {
             offset_metadata_max_bytes: 4_096,
             offsets_retention_ms: 10_080 * 60_000,
             offsets_retention_check_interval_ms: 600_000,
+            serves_consumer_groups: true,
+            serves_streams_groups: true,
             consumer_max_size: i32::MAX as usize,
             consumer_assignors: vec![PartitionAssignor::Uniform, PartitionAssignor::Range],
             migration_policy: MigrationPolicy::Bidirectional,

@@ -1,4 +1,4 @@
-//! Consumer groups as a replicated state machine: one machine per partition of
+//! Classic, consumer and streams groups as a replicated state machine: one machine per partition of
 //! `__consumer_offsets`.
 //!
 //! This crate does no I/O: it holds no log, does not check topics or authorization, and does not
@@ -18,9 +18,10 @@ pub mod machine;
 pub mod operations;
 pub mod record;
 pub mod state;
-pub mod subscription;
 #[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod testing_modern;
 pub mod topic_pattern;
 pub mod topology;
 pub mod volatile;

@@ -1,14 +1,21 @@
 //! The group coordinator of one partition of `__consumer_offsets`, as a state machine.
 
+use std::sync::Arc;
+
 use ottla_protocol::ErrorCode;
 use ottla_statemachine::{Offset, Outbox, StateMachine, Timestamp};
 
+use crate::common::cluster::ClusterFacts;
 use crate::operations::{
-    CompleteTransaction, DeleteGroupResult, DeleteGroups, DescribeGroup, DescribedGroup, Heartbeat,
-    JoinGroup, JoinGroupError, JoinedGroup, LeaveGroup, LeaveMemberResult, ListGroups, ListedGroup,
-    OffsetCommit, OffsetCommitTopicResult, OffsetDelete, OffsetDeleteTopicResult, OffsetFetch,
-    OffsetFetchTopicResult, OperationContext, SyncGroup, SyncedGroup, TopicsDeleted, expire_join,
+    CompleteTransaction, ConsumerHeartbeat, ConsumerHeartbeatReply, DeleteGroupResult,
+    DeleteGroups, DescribeConsumerGroup, DescribeGroup, DescribeStreamsGroup,
+    DescribedConsumerGroup, DescribedGroup, DescribedStreamsGroup, GroupRefusal, GroupStep,
+    Heartbeat, JoinGroup, JoinGroupError, JoinedGroup, LeaveGroup, LeaveMemberResult, ListGroups,
+    ListedGroup, OffsetCommit, OffsetCommitTopicResult, OffsetDelete, OffsetDeleteTopicResult,
+    OffsetFetch, OffsetFetchTopicResult, OperationContext, PatternsResolved, StreamsHeartbeat,
+    StreamsHeartbeatReply, SyncGroup, SyncedGroup, TopicsDeleted, expire_join, expire_member,
     expire_offsets, expire_session, expire_sync, extend_initial_rebalance, set_retention_timer,
+    start_sessions,
 };
 use crate::record::GroupRecord;
 use crate::state::GroupCoordinatorState;
@@ -26,6 +33,12 @@ pub enum GroupInput {
     Heartbeat(Heartbeat),
     LeaveGroup(LeaveGroup),
     DescribeGroup(DescribeGroup),
+    ConsumerHeartbeat(Box<ConsumerHeartbeat>),
+    DescribeConsumerGroup(DescribeConsumerGroup),
+    /// The result of the job in the reply to a heartbeat.
+    PatternsResolved(PatternsResolved),
+    StreamsHeartbeat(Box<StreamsHeartbeat>),
+    DescribeStreamsGroup(DescribeStreamsGroup),
     ListGroups(ListGroups),
     DeleteGroups(DeleteGroups),
     /// OffsetCommit and TxnOffsetCommit.
@@ -36,6 +49,9 @@ pub enum GroupInput {
     OffsetDelete(OffsetDelete),
     /// Topics were deleted: their offsets are removed.
     TopicsDeleted(TopicsDeleted),
+    /// The topics and settings as they are now; it gets no reply. Consumer and streams groups are
+    /// served from the first one on.
+    Cluster(Arc<ClusterFacts>),
     /// A timer of this machine fired. Only the machine itself sends this.
     Timer(GroupTimer),
 }
@@ -84,7 +100,13 @@ pub enum GroupReply {
     Heartbeat(Result<(), ErrorCode>),
     /// One result for each member, in the order of the request.
     LeaveGroup(Result<Vec<LeaveMemberResult>, ErrorCode>),
+    /// `INCONSISTENT_GROUP_PROTOCOL` for a group of another type.
     DescribeGroup(Result<DescribedGroup, ErrorCode>),
+    ConsumerHeartbeat(Result<ConsumerHeartbeatReply, GroupRefusal>),
+    DescribeConsumerGroup(Result<DescribedConsumerGroup, GroupRefusal>),
+    PatternsResolved(Result<(), GroupRefusal>),
+    StreamsHeartbeat(Result<Box<StreamsHeartbeatReply>, GroupRefusal>),
+    DescribeStreamsGroup(Result<DescribedStreamsGroup, GroupRefusal>),
     /// By group id.
     ListGroups(Vec<ListedGroup>),
     /// One result for each group, in the order of the request.
@@ -112,8 +134,9 @@ impl StateMachine for GroupStateMachine {
     type Reply = GroupReply;
     type TimerKey = GroupTimerKey;
 
-    /// Restarts the session of every member in the log. A group that exceeds `group.max.size` (the
-    /// setting was lowered) rebalances, and the last members to join are rejected.
+    /// Restarts the session of every classic member in the log. A group that exceeds `group.max.size` (the
+    /// setting was lowered) rebalances, and the last members to join are rejected. So does a group
+    /// whose record has no leader: it was a consumer group, and its assignment is incomplete.
     fn start(
         state: &GroupCoordinatorState,
         now: Timestamp,
@@ -125,10 +148,10 @@ impl StateMachine for GroupStateMachine {
                 .metadata()
                 .is_some_and(|value| !value.members.is_empty())
         });
-        for (group_id, _) in with_members {
+        for (group_id, logged) in with_members {
             let context = OperationContext::take(state, &mut volatile, group_id, now, out);
             let mut context = context.expect("the group is in the replicated state");
-            context.restart_sessions();
+            context.restart_sessions(logged.metadata().is_some_and(|it| it.leader.is_none()));
             context.put(&mut volatile);
         }
         set_retention_timer(now, state.config().offsets_retention_check_interval_ms, out);
@@ -142,7 +165,33 @@ impl StateMachine for GroupStateMachine {
         input: GroupInput,
         out: &mut Outbox<Self>,
     ) {
+        let step = GroupStep::new(state, volatile, now, out);
         match input {
+            GroupInput::ConsumerHeartbeat(heartbeat) => {
+                let reply = heartbeat.decide(step);
+                out.reply(GroupReply::ConsumerHeartbeat(reply));
+            }
+            GroupInput::DescribeConsumerGroup(describe) => {
+                let reply = describe.decide(step);
+                out.reply(GroupReply::DescribeConsumerGroup(reply));
+            }
+            GroupInput::PatternsResolved(resolved) => {
+                let reply = resolved.decide(step);
+                out.reply(GroupReply::PatternsResolved(reply));
+            }
+            GroupInput::StreamsHeartbeat(heartbeat) => {
+                let reply = heartbeat.decide(step).map(Box::new);
+                out.reply(GroupReply::StreamsHeartbeat(reply));
+            }
+            GroupInput::DescribeStreamsGroup(describe) => {
+                let reply = describe.decide(step);
+                out.reply(GroupReply::DescribeStreamsGroup(reply));
+            }
+            GroupInput::Cluster(facts) => {
+                if step.volatile.set_facts(facts) {
+                    start_sessions(step);
+                }
+            }
             GroupInput::JoinGroup(join) => join.decide(state, volatile, now, out),
             GroupInput::SyncGroup(sync) => sync.decide(state, volatile, now, out),
             GroupInput::Heartbeat(heartbeat) => heartbeat.decide(state, volatile, now, out),
@@ -190,6 +239,15 @@ fn handle_group_timer(
         | GroupTimer::Sync { group_id, .. } => group_id,
         GroupTimer::Retention => return,
     };
+    if let GroupTimer::Session { member_id, .. } = &timer
+        && volatile.modern(group_id).is_some()
+    {
+        return expire_member(
+            GroupStep::new(state, volatile, now, out),
+            group_id,
+            member_id,
+        );
+    }
     let Some(mut context) = OperationContext::take(state, volatile, group_id, now, out) else {
         return;
     };

@@ -126,6 +126,10 @@ macro_rules! for_each_api {
             DescribeTransactions = 65, DescribeTransactionsRequest => DescribeTransactionsResponse, 0..=0, advertised 0, flexible 0;
             /// The transactional ids of this broker.
             ListTransactions = 66, ListTransactionsRequest => ListTransactionsResponse, 0..=2, advertised 0, flexible 0;
+            /// Join or leave a consumer group, stay in it and get partitions.
+            ConsumerGroupHeartbeat = 68, ConsumerGroupHeartbeatRequest => ConsumerGroupHeartbeatResponse, 0..=1, advertised 0, flexible 0;
+            /// The members of consumer groups, what they have and what they are to get.
+            ConsumerGroupDescribe = 69, ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse, 0..=1, advertised 0, flexible 0;
             /// Which resources have configurations of their own.
             ListConfigResources = 74, ListConfigResourcesRequest => ListConfigResourcesResponse, 0..=1, advertised 0, flexible 0;
             /// Partitions of topics, page by page.
@@ -134,6 +138,10 @@ macro_rules! for_each_api {
             AddRaftVoter = 80, AddRaftVoterRequest => AddRaftVoterResponse, 0..=1, advertised 0, flexible 0;
             /// Have a broker vote on it no more.
             RemoveRaftVoter = 81, RemoveRaftVoterRequest => RemoveRaftVoterResponse, 0..=0, advertised 0, flexible 0;
+            /// Join or leave a streams group, stay in it and get tasks.
+            StreamsGroupHeartbeat = 88, StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse, 0..=1, advertised 0, flexible 0;
+            /// The topologies of streams groups, their members and their tasks.
+            StreamsGroupDescribe = 89, StreamsGroupDescribeRequest => StreamsGroupDescribeResponse, 0..=1, advertised 0, flexible 0;
         }
     };
 }

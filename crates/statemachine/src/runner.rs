@@ -131,6 +131,15 @@ impl<M: StateMachine, T> Runner<M, T> {
         Ok(self.decide(now, input, Some(ticket))?)
     }
 
+    /// Runs an input that nobody waits for, such as news from outside the log. It is never refused.
+    pub fn inform(
+        &mut self,
+        now: Timestamp,
+        input: M::Input,
+    ) -> Result<StepEffects<M, T>, Overflow> {
+        self.decide(now, input, None)
+    }
+
     /// Runs the first timer that is due. Call it until it returns `None`.
     pub fn fire_timer(&mut self, now: Timestamp) -> Option<Result<StepEffects<M, T>, Overflow>> {
         let input = self.timers.take_due(now)?;

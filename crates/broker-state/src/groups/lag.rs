@@ -1,4 +1,4 @@
-//! Lag of consumer groups, for the metrics.
+//! The number of groups and their lag, for the metrics.
 //!
 //! It is measured periodically, so that a scrape costs nothing: the committed offset of each group
 //! and partition is compared with the high watermark. The number of listed lags is limited; the
@@ -7,11 +7,12 @@
 //! consumers.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 
 use ottla_coordinator::machine::{GroupInput, GroupReply, GroupStateMachine};
-use ottla_coordinator::operations::{ListGroups, OffsetFetch, OffsetFetchTopicResult};
+use ottla_coordinator::operations::{ListGroups, ListedGroup, OffsetFetch, OffsetFetchTopicResult};
 use ottla_metadata::image::MetadataImage;
 use ottla_network::metrics::{MetricFamily, MetricsPage};
 use ottla_platform::work::blocking;
@@ -45,6 +46,8 @@ pub struct GroupLags {
     pub listed: Vec<GroupPartitionLag>,
     /// Number of lags that are not listed.
     pub unlisted: usize,
+    /// The number of groups, by type and state.
+    pub counts: BTreeMap<(&'static str, &'static str), usize>,
 }
 
 /// A lag whose age is still to be measured.
@@ -90,8 +93,11 @@ impl LagMeter {
     pub async fn measure(&self, now_ms: i64, listed_max: usize) {
         let image = self.images.current();
         let mut lags = Vec::new();
+        let mut counts = BTreeMap::new();
         for (_, machine) in self.groups.loaded_shards().0 {
             for (group, topics) in committed(&machine.handle).await {
+                *counts.entry((group.group_type, group.state)).or_default() += 1;
+                let group = group.group_id.into();
                 let lags_in_topic = topics
                     .iter()
                     .flat_map(|topic| self.lags_in_topic(&image, &group, topic));
@@ -107,7 +113,11 @@ impl LagMeter {
             timed.collect()
         });
         if let Ok(listed) = timed.await {
-            *self.latest.write() = Arc::new(GroupLags { listed, unlisted });
+            *self.latest.write() = Arc::new(GroupLags {
+                listed,
+                unlisted,
+                counts,
+            });
         }
     }
 
@@ -151,7 +161,7 @@ impl LagMeter {
 /// The groups of a coordinator, with all their committed offsets.
 async fn committed(
     machine: &ShardHandle<GroupStateMachine>,
-) -> Vec<(Arc<str>, Vec<OffsetFetchTopicResult>)> {
+) -> Vec<(ListedGroup, Vec<OffsetFetchTopicResult>)> {
     let mut all = Vec::new();
     let list = GroupInput::ListGroups(ListGroups::default());
     let Ok(GroupReply::ListGroups(groups)) = machine.submit(list).await else {
@@ -166,7 +176,7 @@ async fn committed(
             topics: None,
         });
         if let Ok(GroupReply::OffsetFetch(Ok(topics))) = machine.submit(fetch).await {
-            all.push((group.group_id.into(), topics));
+            all.push((group, topics));
         }
     }
     all
@@ -217,6 +227,10 @@ impl GroupLags {
         let seconds = page.family("ottla_group_lag_seconds");
         self.sample(seconds, |lag| lag.seconds);
         page.sample("ottla_group_lag_omitted_partitions", self.unlisted as u64);
+        let mut groups = page.family("ottla_groups");
+        for ((group_type, state), count) in &self.counts {
+            groups.sample(&[("type", group_type), ("state", state)], count);
+        }
     }
 
     fn sample<V: Display>(

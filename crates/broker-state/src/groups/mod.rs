@@ -1,12 +1,17 @@
 //! Consumer groups on this node.
 //!
-//! - [`lag`]: their lag, for the metrics;
+//! - [`facts`]: the topics and settings that they depend on;
+//! - [`lag`]: their number and lag, for the metrics;
+//! - [`patterns`]: matching their regular expressions;
 //! - [`records`]: encoding of the records in `__consumer_offsets`;
 //! - [`shards`]: the state machines of the partitions that are open here.
 
+mod facts;
 mod lag;
+mod patterns;
 mod records;
 mod shards;
 
 pub use lag::{GroupLags, GroupPartitionLag, LagMeter};
+pub use patterns::PatternResolver;
 pub use shards::{GroupShards, start};

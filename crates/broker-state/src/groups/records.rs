@@ -9,9 +9,11 @@ use crate::shard::{BatchKind, LoggedStateMachine, UndecodableRecord};
 impl LoggedStateMachine for GroupStateMachine {
     fn batch_kind(record: &GroupRecord) -> BatchKind {
         match record {
-            GroupRecord::OffsetCommit { .. } | GroupRecord::GroupMetadata { .. } => {
-                BatchKind::Plain
-            }
+            GroupRecord::OffsetCommit { .. }
+            | GroupRecord::GroupMetadata { .. }
+            | GroupRecord::Consumer { .. }
+            | GroupRecord::Streams { .. }
+            | GroupRecord::PartitionMetadataTombstone { .. } => BatchKind::Plain,
             GroupRecord::TransactionalOffset { producer, .. } => BatchKind::Transaction {
                 producer_id: producer.id,
                 producer_epoch: producer.epoch,

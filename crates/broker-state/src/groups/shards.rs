@@ -11,6 +11,8 @@ use ottla_metadata::image::{MetadataDelta, MetadataImage, TopicChange};
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_platform::clock::Clock;
 
+use super::facts::facts_feed;
+use crate::dynamic_config::DynamicConfig;
 use crate::metadata_cache::MetadataCache;
 use crate::partitions::ReplicaManager;
 use crate::shard::{
@@ -25,9 +27,11 @@ pub fn start(
     partitions: Arc<ReplicaManager>,
     clock: Arc<dyn Clock>,
     config: GroupConfig,
+    dynamic_config: Arc<DynamicConfig>,
 ) -> (Arc<GroupShards>, ShardManagerTask) {
     let options = ShardManagerOptions {
         topic: CONSUMER_OFFSETS,
+        feed: Some(facts_feed(Arc::clone(&images), dynamic_config)),
         images,
         partitions,
         clock,

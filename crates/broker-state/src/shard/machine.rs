@@ -1,6 +1,7 @@
 //! What a state machine has to provide to run on a partition, and who observes its state.
 
 use std::future::Future;
+use std::sync::Arc;
 
 use ottla_protocol::ProducerEpoch;
 use ottla_protocol::records::{Batch, EndTransactionMarker, RecordBytes};
@@ -87,6 +88,11 @@ pub trait LoggedStateMachine:
         value: Option<&[u8]>,
     ) -> Result<Option<Self::Record>, UndecodableRecord>;
 }
+
+/// Gives a machine what it depends on in the cluster metadata. It is called before each step with the end offset of
+/// the metadata that the machine has been told, which it updates; it returns an input if there is newer metadata.
+pub type MetadataFeed<M> =
+    Arc<dyn Fn(&mut Option<Offset>) -> Option<<M as StateMachine>::Input> + Send + Sync>;
 
 /// Receives each committed state, before the replies that depend on it are sent.
 pub trait StateObserver<M: LoggedStateMachine>: Send + Sync + 'static {

@@ -19,7 +19,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 
 use super::handle::{ShardHandle, ShardUnavailable, request_queue};
-use super::machine::LoggedStateMachine;
+use super::machine::{LoggedStateMachine, MetadataFeed};
 use super::placement::partition_of;
 use super::task::{Shard, ShardOptions};
 use crate::limits::SHARD_REQUESTS_QUEUED_MAX;
@@ -38,6 +38,7 @@ pub struct ShardManagerOptions<M: LoggedStateMachine> {
     pub clock: Arc<dyn Clock>,
     /// The state of an empty log.
     pub initial_state: M::State,
+    pub feed: Option<MetadataFeed<M>>,
 }
 
 /// The state machines, and the way to send them requests.
@@ -286,6 +287,7 @@ impl<M: LoggedStateMachine<State: Clone>> ShardManager<M> {
             partition: partition.clone(),
             initial_state: self.options.initial_state.clone(),
             observer: (),
+            feed: self.options.feed.clone(),
             clock: Arc::clone(&self.options.clock),
             limits: RunnerLimits::default(),
         };

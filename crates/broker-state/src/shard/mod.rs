@@ -19,7 +19,7 @@ mod tests;
 
 pub use handle::{ShardHandle, ShardRequestQueue, ShardUnavailable, request_queue};
 pub use log::{ShardLogError, read_local_state};
-pub use machine::{BatchKind, LoggedStateMachine, StateObserver, UndecodableRecord};
+pub use machine::{BatchKind, LoggedStateMachine, MetadataFeed, StateObserver, UndecodableRecord};
 pub use manager::{LoadedShard, ShardManager, ShardManagerOptions, ShardManagerTask};
 pub use placement::partition_of;
 pub use task::{Shard, ShardOptions};

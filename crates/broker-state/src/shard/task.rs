@@ -28,7 +28,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::handle::{ReplySender, ShardRequest, ShardRequestQueue};
 use super::log::{self, ShardLogError};
-use super::machine::{LoggedStateMachine, StateObserver};
+use super::machine::{LoggedStateMachine, MetadataFeed, StateObserver};
 
 /// The logger of this file, by which users set its level.
 const LOGGER: &str = "ottla_broker::shard::task";
@@ -48,6 +48,7 @@ pub struct ShardOptions<M: LoggedStateMachine, F> {
     pub initial_state: M::State,
     /// Receives each committed state.
     pub observer: F,
+    pub feed: Option<MetadataFeed<M>>,
     pub clock: Arc<dyn Clock>,
     /// Limits of the state machine.
     pub limits: RunnerLimits,
@@ -224,6 +225,8 @@ struct LeadingMachine<'a, M: LoggedStateMachine, F: StateObserver<M>> {
     uncommitted: VecDeque<UncommittedBatch<F::Snapshot>>,
     /// A failure that has not been returned by `lead` yet.
     failure: Option<StopReason>,
+    /// How much of the cluster metadata the machine has been told.
+    fed: Option<Offset>,
 }
 
 /// A batch that is not committed yet.
@@ -251,9 +254,20 @@ impl<'a, M: LoggedStateMachine, F: StateObserver<M>> LeadingMachine<'a, M, F> {
             runner,
             uncommitted: VecDeque::new(),
             failure: None,
+            fed: None,
         };
         leading.take(step);
+        leading.feed();
         leading
+    }
+
+    /// So no step sees older metadata than the handler of its request did.
+    fn feed(&mut self) {
+        let feed = self.options.feed.as_ref();
+        if let Some(input) = feed.and_then(|feed| feed(&mut self.fed)) {
+            let step = self.runner.inform(self.time.now(), input);
+            self.take(step);
+        }
     }
 
     async fn lead(&mut self, questions: &mut mpsc::Receiver<ShardRequest<M>>) -> StopReason {
@@ -289,6 +303,7 @@ impl<'a, M: LoggedStateMachine, F: StateObserver<M>> LeadingMachine<'a, M, F> {
     }
 
     fn fire_timer(&mut self) {
+        self.feed();
         if let Some(step) = self.runner.fire_timer(self.time.now()) {
             self.take(step);
         }
@@ -312,6 +327,7 @@ impl<'a, M: LoggedStateMachine, F: StateObserver<M>> LeadingMachine<'a, M, F> {
             ..
         }: ShardRequest<M>,
     ) {
+        self.feed();
         match self.runner.step(self.time.now(), input, requester) {
             Ok(step) => self.apply(step),
             // Dropping `requester` tells it that it has to retry.

@@ -139,6 +139,7 @@ impl ShardNode {
                 initial_state: MetadataImage::default(),
                 observer: observed.clone(),
                 clock,
+                feed: None,
                 limits: RunnerLimits::default(),
             },
             requests,
@@ -270,6 +271,7 @@ async fn a_request_from_before_the_broker_led_is_not_processed() {
         initial_state: MetadataImage::default(),
         observer: ObservedImage::default(),
         clock,
+        feed: None,
         limits: RunnerLimits::default(),
     };
     let found = MetadataInput::BootstrapCluster(BootstrapCluster {

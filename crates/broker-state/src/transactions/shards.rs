@@ -28,6 +28,7 @@ pub fn start(
         partitions,
         clock,
         initial_state: TransactionCoordinatorState::new(config),
+        feed: None,
     };
     TransactionShards::start(options, |_, _, _| {})
 }

@@ -100,6 +100,7 @@ impl ClusterComponents {
             initial_state: MetadataImage::default(),
             observer: following,
             clock: Arc::clone(&context.clock),
+            feed: None,
             limits: RunnerLimits::default(),
         };
         let arriving = context

@@ -63,6 +63,10 @@ fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
             "ottla_brokers_alive",
             image.brokers().filter(|it| broker.is_alive(it.id)).count(),
         ),
+        (
+            "ottla_group_pattern_jobs",
+            broker.pattern_resolver.job_count(),
+        ),
         ("ottla_fetches_waiting", broker.purgatory.waiting_count()),
     ];
     for (name, value) in gauges {

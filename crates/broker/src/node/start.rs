@@ -28,7 +28,7 @@ use ottla_broker_state::transactions::{
     self, ProducerConnections, TransactionMarkerSender, TransactionShards, TransactionVerifier,
 };
 use ottla_config::{Config, HostPort};
-use ottla_metadata::config::{InvalidDefault, TopicConfigDefaults};
+use ottla_metadata::config::{GroupConfigDefaults, InvalidDefault, TopicConfigDefaults};
 use ottla_metadata::operations::CreationDefaults;
 use ottla_network::http::Health;
 use ottla_network::metrics::Metrics;
@@ -167,6 +167,7 @@ impl Node {
             Arc::clone(&cluster.partitions),
             Arc::clone(&context.clock),
             context.config.groups.clone(),
+            Arc::clone(&context.dynamic_config),
         );
         let (transactions, following_transactions) = transactions::start(
             Arc::clone(&cluster.images),
@@ -371,6 +372,7 @@ fn broker_context(
         partitions: cluster.partitions,
         groups,
         lag_meter: Arc::new(lags),
+        pattern_resolver: Arc::default(),
         transactions,
         producer_connections: ProducerConnections::default(),
         transaction_verifier: TransactionVerifier::default(),
@@ -390,6 +392,7 @@ fn creation_defaults(config: &Config) -> Result<CreationDefaults, InvalidDefault
         partitions: config.topics.partitions,
         replication_factor: config.topics.replication_factor,
         configs: TopicConfigDefaults::new(&config.explicit_values())?,
+        groups: GroupConfigDefaults::new(&config.explicit_values()),
         broker_setting_status: ottla_config::classify_setting,
         limits: Default::default(),
     })

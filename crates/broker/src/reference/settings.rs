@@ -6,8 +6,8 @@ use ottla_config::{
     SettingDefinition, SettingScope, SettingType, SettingValidator, is_dynamic, keys,
 };
 use ottla_metadata::config::{
-    ConfigVisibility, FOLLOWER_THROTTLED_RATE, LEADER_THROTTLED_RATE, TOPIC_KEYS, describe_group,
-    dynamic_topic_default_setting,
+    ConfigVisibility, FOLLOWER_THROTTLED_RATE, GroupConfigDefaults, LEADER_THROTTLED_RATE,
+    TOPIC_KEYS, dynamic_topic_default_setting,
 };
 
 use super::markdown::{code, table, text};
@@ -178,14 +178,17 @@ fn topics() -> String {
 }
 
 fn groups() -> String {
-    let rows = describe_group(&BTreeMap::new()).into_iter().map(|config| {
-        [
-            code(config.name),
-            config.kind.name().to_lowercase(),
-            default(config.name, config.value.as_deref()),
-            text(config.documentation),
-        ]
-    });
+    let rows = GroupConfigDefaults::default()
+        .describe(&BTreeMap::new())
+        .into_iter()
+        .map(|config| {
+            [
+                code(config.name),
+                config.kind.name().to_lowercase(),
+                default(config.name, config.value.as_deref()),
+                text(config.documentation),
+            ]
+        });
     table(["setting", "type", "default", "meaning"], rows)
 }
 

@@ -12,10 +12,10 @@ use ottla_protocol::messages::{
 use ottla_protocol::{ErrorCode, NodeId};
 
 use super::coordinators::{ANY_VERSION, check, refused, subject};
-use super::{Admin, assignment};
+use super::{Admin, GroupEpochs, MemberProgress, assignment};
 use crate::client::IfMissing;
 use crate::cluster::BrokerNode;
-use crate::error::ClientError;
+use crate::error::{ClientError, ConnectionError};
 use crate::limits::GROUPS_IN_FLIGHT_MAX;
 use crate::partition::TopicPartition;
 use crate::wire::{StrBytes, str_bytes};
@@ -39,11 +39,15 @@ pub struct GroupListing {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct GroupDescription {
     pub id: String,
+    /// `classic`, `consumer` or `streams`.
+    pub group_type: &'static str,
     /// Such as `Stable` or `Empty`.
     pub state: String,
     pub protocol_type: String,
     /// The protocol that the members have selected: for consumers the assignor.
     pub protocol: String,
+    /// `None` for a classic group.
+    pub epochs: Option<GroupEpochs>,
     pub coordinator: BrokerNode,
     pub members: Vec<GroupMember>,
 }
@@ -58,6 +62,8 @@ pub struct GroupMember {
     pub host: String,
     /// Empty if the member is not a consumer.
     pub assigned: Vec<TopicPartition>,
+    /// `None` in a classic group.
+    pub progress: Option<MemberProgress>,
 }
 
 impl Admin<'_> {
@@ -122,8 +128,27 @@ impl Admin<'_> {
             .await
     }
 
-    /// Describes a group. One that does not exist fails with `GROUP_ID_NOT_FOUND`, also on old brokers.
+    /// Describes a group of any type. One that does not exist fails with `GROUP_ID_NOT_FOUND`, also on old brokers.
     pub async fn describe_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
+        let mut found = self.describe_classic_group(group).await;
+        if is_missing(&found) {
+            let mut other = self.describe_consumer_group(group).await;
+            if is_missing(&other) {
+                other = self.describe_streams_group(group).await;
+            }
+            // A group that changes its type in between is missed by all three.
+            found = match is_missing(&other) {
+                true => self.describe_classic_group(group).await,
+                false => other,
+            };
+        }
+        let mut described = found?;
+        let members = &mut described.members;
+        members.sort_by(|one, other| (&one.client_id, &one.id).cmp(&(&other.client_id, &other.id)));
+        Ok(described)
+    }
+
+    async fn describe_classic_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
         let build =
             |_| DescribeGroupsRequest::default().with_groups(vec![GroupId(str_bytes(group))]);
         let code = |response: &ottla_protocol::messages::DescribeGroupsResponse| {
@@ -183,14 +208,15 @@ fn description(
         return Err(refused(group, ErrorCode::GroupIdNotFound, None));
     }
     let is_of_consumers = described.protocol_type.as_str() == assignment::PROTOCOL_TYPE;
-    let mut members: Vec<GroupMember> = described
+    let members: Vec<GroupMember> = described
         .members
         .iter()
         .map(|described| member(described, is_of_consumers))
         .collect();
-    members.sort_by(|one, other| (&one.client_id, &one.id).cmp(&(&other.client_id, &other.id)));
     Ok(GroupDescription {
         id: group.to_owned(),
+        group_type: "classic",
+        epochs: None,
         state: described.group_state.to_string(),
         protocol_type: described.protocol_type.to_string(),
         protocol: described.protocol_data.to_string(),
@@ -211,10 +237,26 @@ fn member(described: &DescribedGroupMember, is_consumer: bool) -> GroupMember {
         client_id: described.client_id.to_string(),
         host: described.client_host.to_string(),
         assigned: assigned.and_then(Result::ok).unwrap_or_default(),
+        progress: None,
     }
 }
 
-fn missing_from_response(api: &'static str, group: &str) -> ClientError {
+/// Whether the broker has no group of that type with this id, or no such groups at all.
+fn is_missing(described: &Result<GroupDescription, ClientError>) -> bool {
+    match described {
+        Ok(_) => false,
+        Err(ClientError::Connection {
+            error: ConnectionError::Unsupported { .. },
+            ..
+        }) => true,
+        Err(error) => matches!(
+            error.code(),
+            Some(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion)
+        ),
+    }
+}
+
+pub(super) fn missing_from_response(api: &'static str, group: &str) -> ClientError {
     ClientError::Incomplete {
         api,
         subject: subject(group),

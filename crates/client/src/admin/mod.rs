@@ -7,10 +7,12 @@
 //! - `records`: delete records;
 //! - `configs`: read and change configs;
 //! - `cluster`: describe the cluster;
+//! - `features`: its features;
 //! - `quorum`: the metadata quorum, and unregistering brokers;
 //! - `reassignments`: partition reassignments and preferred leaders;
 //! - `coordinators`: requests to group coordinators;
 //! - `groups`: list, describe and delete groups;
+//! - `modern_groups`: describe consumer and streams groups;
 //! - `assignment`: the assignment of a group member;
 //! - `group_offsets`: read, commit and delete offsets of a group;
 //! - `users`, `acls`, `delegation_tokens`, `quotas`: security;
@@ -24,9 +26,11 @@ mod configs;
 mod coordinators;
 mod delegation_tokens;
 mod describe;
+mod features;
 mod group_offsets;
 mod groups;
 mod handle;
+mod modern_groups;
 mod offsets;
 mod quorum;
 mod quotas;
@@ -44,9 +48,11 @@ pub use configs::{
     AlterConfigOp, ConfigEntry, ConfigOperation, ConfigResource, ConfigSource, ConfigSynonym,
 };
 pub use delegation_tokens::TokenDescription;
+pub use features::ClusterFeature;
 pub use group_offsets::CommittedOffset;
 pub use groups::{GroupDescription, GroupListing, GroupMember};
 pub use handle::Admin;
+pub use modern_groups::{GroupEpochs, MemberProgress};
 pub use offsets::ListedOffset;
 pub use quorum::{QuorumDescription, QuorumMember};
 pub use quotas::{EntityQuotas, QuotaChange, QuotaEntityParts};

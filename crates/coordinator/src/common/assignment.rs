@@ -24,6 +24,46 @@ pub struct TasksByRole {
     pub warmup: TaskSet,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TaskRole {
+    Active,
+    Standby,
+    Warmup,
+}
+
+/// A task in one role: what a member of a streams group holds.
+pub type TaskInRole = (TaskRole, TaskId);
+
+impl TaskRole {
+    /// In the order in which records and messages list them.
+    pub const ALL: [TaskRole; 3] = [TaskRole::Active, TaskRole::Standby, TaskRole::Warmup];
+}
+
+impl TasksByRole {
+    pub fn into_units(self) -> BTreeSet<TaskInRole> {
+        let roles = TaskRole::ALL.into_iter();
+        let roles = roles.zip([self.active, self.standby, self.warmup]);
+        roles
+            .flat_map(|(role, tasks)| tasks.into_iter().map(move |task| (role, task)))
+            .collect()
+    }
+}
+
+impl<'a> FromIterator<&'a TaskInRole> for TasksByRole {
+    fn from_iter<I: IntoIterator<Item = &'a TaskInRole>>(units: I) -> Self {
+        let mut tasks = Self::default();
+        for (role, task) in units {
+            let of_role = match role {
+                TaskRole::Active => &mut tasks.active,
+                TaskRole::Standby => &mut tasks.standby,
+                TaskRole::Warmup => &mut tasks.warmup,
+            };
+            of_role.insert(task.clone());
+        }
+        tasks
+    }
+}
+
 /// The partition numbers of each topic or subtopology, as messages and records list them. Equal
 /// keys must be adjacent.
 pub fn group_by_key<'a, K: Clone + PartialEq + 'a>(

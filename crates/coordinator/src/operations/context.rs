@@ -1,13 +1,14 @@
-//! The context of an operation on one group: the group is taken out of the volatile state, changed,
+//! The context of an operation on one classic group: the group is taken out of the volatile state, changed,
 //! and put back.
 
 use ottla_protocol::ErrorCode;
 use ottla_statemachine::{Outbox, Timestamp};
 
 use super::JoinGroupError;
+use crate::common::sessions::{cancel_session_timer, set_session_timer};
 use crate::config::GroupConfig;
-use crate::machine::{GroupInput, GroupReply, GroupStateMachine, GroupTimer, GroupTimerKey};
-use crate::record::{GroupMetadataValue, GroupRecord};
+use crate::machine::{GroupReply, GroupStateMachine, GroupTimerKey};
+use crate::record::GroupRecord;
 use crate::state::GroupCoordinatorState;
 use crate::volatile::{AwaitedReply, ClassicGroup, ClassicGroupMember, GroupVolatileState};
 
@@ -31,29 +32,37 @@ impl<'a> OperationContext<'a> {
         out: &'a mut Outbox<GroupStateMachine>,
     ) -> Option<Self> {
         let group = volatile.take(state, group_id)?;
-        Some(Self {
-            group_id,
-            group,
-            config: state.config(),
-            now,
-            out,
-        })
+        Some(Self::of(state, group_id, group, now, out))
     }
 
-    /// The context for a group that this step creates.
-    pub(super) fn for_new_group(
+    /// The context for a group that is not in the volatile state.
+    pub(super) fn of(
         state: &'a GroupCoordinatorState,
         group_id: &'a str,
-        value: &GroupMetadataValue,
+        group: ClassicGroup,
         now: Timestamp,
         out: &'a mut Outbox<GroupStateMachine>,
     ) -> Self {
         Self {
             group_id,
-            group: ClassicGroup::from_value(value),
+            group,
             config: state.config(),
             now,
             out,
+        }
+    }
+
+    /// Ends the group, because one of another type takes its place. Members that wait for a response
+    /// are told to join again.
+    pub(super) fn dissolve(mut self) {
+        self.out.cancel_timer(self.join_key());
+        self.out.cancel_timer(self.sync_key());
+        for member_id in std::mem::take(&mut self.group.pending_joins) {
+            self.cancel_session(&member_id);
+        }
+        for (member_id, member) in std::mem::take(&mut self.group.members) {
+            self.cancel_session(&member_id);
+            self.fail_awaited_reply(&member, &member_id, ErrorCode::RebalanceInProgress);
         }
     }
 
@@ -62,12 +71,12 @@ impl<'a> OperationContext<'a> {
         volatile.put(self.group_id, self.group);
     }
 
-    /// Restarts the sessions of a group that a new leader restored from the log.
-    pub(crate) fn restart_sessions(&mut self) {
+    /// Restarts the sessions of a group that was restored from the log, or was a consumer group.
+    pub(crate) fn restart_sessions(&mut self, must_rebalance: bool) {
         for member_id in self.group.members.keys().cloned().collect::<Vec<_>>() {
             self.restart_session(&member_id);
         }
-        if self.group.members.len() > self.config.max_size {
+        if must_rebalance || self.group.members.len() > self.config.max_size {
             self.prepare_rebalance();
         }
     }
@@ -89,17 +98,12 @@ impl<'a> OperationContext<'a> {
     }
 
     pub(super) fn set_session(&mut self, member_id: &str, timeout_ms: i64) {
-        let input = GroupInput::Timer(GroupTimer::Session {
-            group_id: self.group_id.to_owned(),
-            member_id: member_id.to_owned(),
-        });
-        let key = self.session_key(member_id);
-        self.out.set_timer(key, self.now.plus_ms(timeout_ms), input);
+        let at = self.now.plus_ms(timeout_ms);
+        set_session_timer(self.group_id, member_id, at, self.out);
     }
 
     pub(super) fn cancel_session(&mut self, member_id: &str) {
-        let key = self.session_key(member_id);
-        self.out.cancel_timer(key);
+        cancel_session_timer(self.group_id, member_id, self.out);
     }
 
     pub(super) fn join_key(&self) -> GroupTimerKey {
@@ -111,13 +115,6 @@ impl<'a> OperationContext<'a> {
     pub(super) fn sync_key(&self) -> GroupTimerKey {
         GroupTimerKey::Sync {
             group_id: self.group_id.to_owned(),
-        }
-    }
-
-    fn session_key(&self, member_id: &str) -> GroupTimerKey {
-        GroupTimerKey::Session {
-            group_id: self.group_id.to_owned(),
-            member_id: member_id.to_owned(),
         }
     }
 

@@ -4,6 +4,7 @@ use ottla_protocol::ErrorCode;
 use ottla_statemachine::{Outbox, Timestamp};
 
 use super::OperationContext;
+use super::retention::try_records;
 use crate::machine::{GroupReply, GroupStateMachine};
 use crate::record::GroupRecord;
 use crate::state::GroupCoordinatorState;
@@ -56,23 +57,17 @@ fn delete(
     out: &mut Outbox<GroupStateMachine>,
 ) -> Result<(), ErrorCode> {
     let logged = state.group(group_id).ok_or(ErrorCode::GroupIdNotFound)?;
-    if volatile
-        .group(group_id)
-        .is_some_and(|group| group.phase != GroupPhase::Empty)
+    let classic = volatile.group(group_id);
+    if classic.is_some_and(|group| group.phase != GroupPhase::Empty)
+        || logged.modern().is_some_and(|group| group.has_members())
     {
         return Err(ErrorCode::NonEmptyGroup);
     }
-    let offsets = logged.offset_keys(group_id).into_iter();
-    let offsets = offsets.map(|key| GroupRecord::OffsetCommit { key, value: None });
-    let end = GroupRecord::GroupMetadata {
-        group_id: group_id.to_owned(),
-        value: None,
-    };
-    for record in offsets.chain([end]) {
-        if !out.fits(std::slice::from_ref(&record)) {
-            return Err(ErrorCode::CoordinatorNotAvailable);
-        }
-        out.append(record);
+    let mut offsets = logged.offset_keys(group_id).into_iter();
+    if !offsets.all(|key| try_records([GroupRecord::OffsetCommit { key, value: None }], out))
+        || !try_records(logged.tombstones(group_id), out)
+    {
+        return Err(ErrorCode::CoordinatorNotAvailable);
     }
     drop_pending_members(state, volatile, group_id, now, out);
     Ok(())
@@ -86,8 +81,9 @@ fn drop_pending_members(
     now: Timestamp,
     out: &mut Outbox<GroupStateMachine>,
 ) {
-    let mut context = OperationContext::take(state, volatile, group_id, now, out)
-        .expect("the group is still in the replicated state");
+    let Some(mut context) = OperationContext::take(state, volatile, group_id, now, out) else {
+        return;
+    };
     for member_id in std::mem::take(&mut context.group.pending_joins) {
         context.cancel_session(&member_id);
     }

@@ -1,4 +1,4 @@
-//! DescribeGroups, for one group.
+//! DescribeGroups, for one classic group.
 
 use bytes::Bytes;
 use ottla_protocol::ErrorCode;
@@ -43,6 +43,9 @@ impl DescribeGroup {
         let logged = state
             .group(&self.group_id)
             .ok_or(ErrorCode::GroupIdNotFound)?;
+        if logged.modern().is_some() {
+            return Err(ErrorCode::InconsistentGroupProtocol);
+        }
         if let Some(group) = volatile.group(&self.group_id) {
             return Ok(describe(group));
         }

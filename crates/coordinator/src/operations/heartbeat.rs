@@ -3,7 +3,7 @@
 use ottla_protocol::ErrorCode;
 use ottla_statemachine::{Outbox, Timestamp};
 
-use super::OperationContext;
+use super::{GroupStep, OperationContext};
 use crate::machine::{GroupReply, GroupStateMachine};
 use crate::state::GroupCoordinatorState;
 use crate::volatile::{ClassicGroup, GroupPhase, GroupVolatileState};
@@ -27,6 +27,10 @@ impl Heartbeat {
     ) {
         if self.group_id.is_empty() {
             return out.reply(GroupReply::Heartbeat(Err(ErrorCode::InvalidGroupId)));
+        }
+        if state.is_consumer_group(&self.group_id) {
+            let reply = self.in_consumer_group(GroupStep::new(state, volatile, now, out));
+            return out.reply(GroupReply::Heartbeat(reply));
         }
         let Some(mut context) = OperationContext::take(state, volatile, &self.group_id, now, out)
         else {

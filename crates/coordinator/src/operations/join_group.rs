@@ -10,13 +10,13 @@ use ottla_protocol::fields::OLD_STRING_BYTES_MAX;
 use ottla_statemachine::{Outbox, ReplyTicket, Timestamp};
 use uuid::Uuid;
 
-use super::OperationContext;
 use super::limits::{NEW_MEMBER_JOIN_TIMEOUT_MS, PENDING_MEMBERS_MAX};
+use super::{GroupStep, OperationContext};
 use crate::machine::{GroupReply, GroupStateMachine};
 use crate::record::{GroupMetadataValue, GroupRecord};
-use crate::state::GroupCoordinatorState;
+use crate::state::{GroupCoordinatorState, LoggedGroup};
 use crate::volatile::{
-    AwaitedReply, ClassicGroupMember, GroupPhase, GroupVolatileState, MemberProtocol,
+    AwaitedReply, ClassicGroup, ClassicGroupMember, GroupPhase, GroupVolatileState, MemberProtocol,
 };
 
 /// From this version on a new dynamic member must join again with the id that it was given.
@@ -105,14 +105,28 @@ impl JoinGroup {
             return out.reply(GroupReply::JoinGroup(Err(refused)));
         }
         self.normalize();
+        let logged = state.group(&self.group_id);
+        let modern = logged.and_then(LoggedGroup::modern);
+        if modern.is_some_and(|group| group.has_members()) {
+            let joined = match logged.and_then(LoggedGroup::consumer) {
+                Some(_) => self.in_consumer_group(GroupStep::new(state, volatile, now, out)),
+                None => Err(JoinGroupError::new(
+                    ErrorCode::InconsistentGroupProtocol,
+                    "",
+                )),
+            };
+            return out.reply(GroupReply::JoinGroup(joined));
+        }
         let group_id = std::mem::take(&mut self.group_id);
-        let context = match state.group(&group_id) {
-            Some(_) => OperationContext::take(state, volatile, &group_id, now, out),
-            None if self.member_id.is_empty() => Some(create(state, &group_id, now, out)),
-            None => {
-                let refused = JoinGroupError::new(ErrorCode::UnknownMemberId, &self.member_id);
-                return out.reply(GroupReply::JoinGroup(Err(refused)));
-            }
+        let context = if logged.is_some() && modern.is_none() {
+            OperationContext::take(state, volatile, &group_id, now, out)
+        } else if self.member_id.is_empty() {
+            // An empty group of another type makes way, and leaves its offsets.
+            out.extend(logged.into_iter().flat_map(|it| it.tombstones(&group_id)));
+            Some(create(state, &group_id, now, out))
+        } else {
+            let refused = JoinGroupError::new(ErrorCode::UnknownMemberId, &self.member_id);
+            return out.reply(GroupReply::JoinGroup(Err(refused)));
         };
         let mut context =
             context.expect("the group is in the replicated state, or was just created");
@@ -154,6 +168,7 @@ impl JoinGroup {
         let prefix_bytes_max = self.client_id.len().max(instance_id.len());
         let mut protocols = self.protocols.iter();
         self.group_id.len() > OLD_STRING_BYTES_MAX
+            || self.member_id.len() > OLD_STRING_BYTES_MAX
             || prefix_bytes_max + MEMBER_ID_SUFFIX_BYTES > OLD_STRING_BYTES_MAX
             || self.client_host.len() > OLD_STRING_BYTES_MAX
             || self.protocol_type.len() > OLD_STRING_BYTES_MAX
@@ -178,7 +193,12 @@ impl JoinGroup {
         self.version >= SKIP_ASSIGNMENT_VERSION_MIN
     }
 
-    fn new_member_id(&self) -> String {
+    /// Whether a new member is only given its id, and has to join again with it.
+    pub(super) fn must_repeat_with_id(&self) -> bool {
+        self.instance_id.is_none() && self.version >= MEMBER_ID_REQUIRED_VERSION_MIN
+    }
+
+    pub(super) fn new_member_id(&self) -> String {
         let name = self.instance_id.as_ref().unwrap_or(&self.client_id);
         format!("{name}-{}", self.member_uuid)
     }
@@ -210,7 +230,8 @@ fn create<'a>(
         current_state_timestamp_ms: now.0,
         ..GroupMetadataValue::default()
     };
-    let context = OperationContext::for_new_group(state, group_id, &value, now, out);
+    let group = ClassicGroup::from_value(&value);
+    let context = OperationContext::of(state, group_id, group, now, out);
     context.out.append(GroupRecord::GroupMetadata {
         group_id: group_id.to_owned(),
         value: Some(value),
@@ -253,8 +274,7 @@ impl OperationContext<'_> {
         let known = known.and_then(|instance_id| self.group.static_member(instance_id));
         if let Some(old_id) = known.map(str::to_owned) {
             self.replace_static_member(&old_id, &member_id, request);
-        } else if request.instance_id.is_none() && request.version >= MEMBER_ID_REQUIRED_VERSION_MIN
-        {
+        } else if request.must_repeat_with_id() {
             self.require_member_id(&member_id, request.session_timeout_ms);
         } else {
             self.add_member(&member_id, request);

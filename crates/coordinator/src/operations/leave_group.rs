@@ -3,7 +3,7 @@
 use ottla_protocol::ErrorCode;
 use ottla_statemachine::{Outbox, Timestamp};
 
-use super::OperationContext;
+use super::{GroupStep, OperationContext};
 use crate::machine::{GroupReply, GroupStateMachine};
 use crate::state::GroupCoordinatorState;
 use crate::volatile::{GroupPhase, GroupVolatileState};
@@ -44,6 +44,10 @@ impl LeaveGroup {
         if self.group_id.is_empty() {
             return out.reply(GroupReply::LeaveGroup(Err(ErrorCode::InvalidGroupId)));
         }
+        if state.is_consumer_group(&self.group_id) {
+            let reply = self.in_consumer_group(GroupStep::new(state, volatile, now, out));
+            return out.reply(GroupReply::LeaveGroup(reply));
+        }
         let Some(mut context) = OperationContext::take(state, volatile, &self.group_id, now, out)
         else {
             let members = self.members.into_iter();
@@ -67,7 +71,7 @@ impl LeaveGroup {
 }
 
 impl LeavingMember {
-    fn left(self, result: Result<(), ErrorCode>) -> LeaveMemberResult {
+    pub(super) fn left(self, result: Result<(), ErrorCode>) -> LeaveMemberResult {
         LeaveMemberResult {
             member_id: self.member_id,
             instance_id: self.instance_id,

@@ -3,8 +3,7 @@
 use crate::state::{GroupCoordinatorState, LoggedGroup};
 use crate::volatile::{ClassicGroup, GroupPhase, GroupVolatileState};
 
-/// Kafka's name of the group type that this coordinator serves.
-const GROUP_TYPE: &str = "classic";
+const CLASSIC_TYPE: &str = "classic";
 
 #[derive(Clone, Debug, Default)]
 pub struct ListGroups {
@@ -31,13 +30,14 @@ impl ListGroups {
         state: &GroupCoordinatorState,
         volatile: &GroupVolatileState,
     ) -> Vec<ListedGroup> {
-        if !self.types.is_empty() && !self.types.iter().any(|name| is_named(name, GROUP_TYPE)) {
-            return Vec::new();
-        }
         let groups = state.groups();
         let groups =
             groups.map(|(group_id, logged)| list(group_id, logged, volatile.group(group_id)));
         groups
+            .filter(|group| {
+                let mut types = self.types.iter();
+                self.types.is_empty() || types.any(|name| is_named(name, group.group_type))
+            })
             .filter(|group| {
                 let mut states = self.states.iter();
                 self.states.is_empty() || states.any(|name| is_named(name.trim(), group.state))
@@ -46,11 +46,21 @@ impl ListGroups {
     }
 }
 
+/// Kafka knows this one state only as "not_ready" here, though its tools ask for it by its name.
 fn is_named(requested: &str, name: &str) -> bool {
     requested.eq_ignore_ascii_case(name)
+        || (name == "NotReady" && requested.eq_ignore_ascii_case("not_ready"))
 }
 
 fn list(group_id: &str, logged: &LoggedGroup, group: Option<&ClassicGroup>) -> ListedGroup {
+    if let Some(group) = logged.modern() {
+        return ListedGroup {
+            group_id: group_id.to_owned(),
+            protocol_type: group.type_name().to_owned(),
+            state: group.state_name(),
+            group_type: group.type_name(),
+        };
+    }
     let protocol_type = match group {
         Some(group) => group.protocol_type.clone(),
         None => logged.metadata().map(|value| value.protocol_type.clone()),
@@ -59,7 +69,7 @@ fn list(group_id: &str, logged: &LoggedGroup, group: Option<&ClassicGroup>) -> L
         group_id: group_id.to_owned(),
         protocol_type: protocol_type.unwrap_or_default(),
         state: group.map_or(GroupPhase::Empty, |group| group.phase).name(),
-        group_type: GROUP_TYPE,
+        group_type: CLASSIC_TYPE,
     }
 }
 

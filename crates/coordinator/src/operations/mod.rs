@@ -1,7 +1,9 @@
 //! The requests that the group coordinator handles, one file each, and the rebalance that many of
-//! them lead to.
+//! them lead to. The newer protocols have folders: `consumer`, `streams`, and `modern` for what
+//! they share.
 
 mod complete_transaction;
+mod consumer;
 mod context;
 mod delete_groups;
 mod describe_group;
@@ -11,17 +13,24 @@ mod join_group;
 mod leave_group;
 mod limits;
 mod list_groups;
+mod modern;
 mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
 mod rebalance;
+mod refusal;
 mod rejoin;
 mod retention;
 mod static_member;
+mod streams;
 mod sync_group;
 mod topics_deleted;
 
 pub use complete_transaction::CompleteTransaction;
+pub use consumer::{
+    ConsumerHeartbeat, ConsumerHeartbeatReply, DescribeConsumerGroup, DescribedConsumerGroup,
+    PatternJob, PatternsResolved,
+};
 pub(crate) use context::OperationContext;
 pub use delete_groups::{DeleteGroupResult, DeleteGroups};
 pub use describe_group::{DescribeGroup, DescribedGroup, DescribedMember};
@@ -31,6 +40,8 @@ pub use join_group::{JoinGroup, JoinGroupError, JoinedGroup, JoinedMember};
 pub use leave_group::{LeaveGroup, LeaveMemberResult, LeavingMember};
 pub use limits::PENDING_MEMBERS_MAX;
 pub use list_groups::{ListGroups, ListedGroup};
+pub(crate) use modern::{GroupStep, expire_member, start_sessions};
+pub use modern::{HeartbeatSender, JOIN_EPOCH, LEAVE_EPOCH, STATIC_LEAVE_EPOCH};
 pub use offset_commit::{
     OffsetCommit, OffsetCommitPartition, OffsetCommitTopic, OffsetCommitTopicResult,
     OffsetPartitionResult,
@@ -39,7 +50,12 @@ pub use offset_delete::{OffsetDelete, OffsetDeleteTopic, OffsetDeleteTopicResult
 pub use offset_fetch::{
     OffsetFetch, OffsetFetchPartitionResult, OffsetFetchTopic, OffsetFetchTopicResult,
 };
+pub use refusal::GroupRefusal;
 pub(crate) use retention::{expire_offsets, set_retention_timer};
+pub use streams::{
+    DescribeStreamsGroup, DescribedStreamsGroup, EndpointPartitions, StreamsHeartbeat,
+    StreamsHeartbeatReply, StreamsStatus, TaskList,
+};
 pub use sync_group::{MemberAssignment, SyncGroup, SyncedGroup};
 pub use topics_deleted::{TopicNameAndId, TopicsDeleted};
 

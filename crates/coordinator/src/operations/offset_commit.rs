@@ -12,12 +12,12 @@ use crate::machine::{GroupReply, GroupStateMachine};
 use crate::record::{
     GroupRecord, OffsetCommitKey, OffsetCommitValue, TransactionalProducer, into_transactional,
 };
-use crate::state::GroupCoordinatorState;
+use crate::state::{GroupCoordinatorState, LoggedGroup, ModernGroupView};
 use crate::volatile::{ClassicGroup, GroupPhase, GroupVolatileState};
 
-/// From these versions on an unknown group has its own error code.
-const GROUP_ID_NOT_FOUND_VERSION_MIN: i16 = 9;
-const GROUP_ID_NOT_FOUND_IN_TRANSACTION_VERSION_MIN: i16 = 6;
+/// From these versions on an unknown group and a stale member epoch have their own error codes.
+const MEMBER_EPOCH_VERSION_MIN: i16 = 9;
+const MEMBER_EPOCH_IN_TRANSACTION_VERSION_MIN: i16 = 6;
 /// The value that leaves the retention of the offsets to the broker's setting.
 const DEFAULT_RETENTION_TIME: i64 = -1;
 
@@ -26,7 +26,7 @@ pub struct OffsetCommit {
     /// The version of the request.
     pub version: i16,
     pub group_id: String,
-    /// −1 if the client is in no generation.
+    /// Or the member epoch; −1 if the client has neither.
     pub generation: i32,
     /// Empty if the client is not a member.
     pub member_id: String,
@@ -91,7 +91,10 @@ impl OffsetCommit {
                 context.put(volatile);
                 allowed
             }
-            None => self.check_without_group(),
+            None => match state.group(&self.group_id).and_then(LoggedGroup::modern) {
+                Some(group) => self.check_in_modern(group),
+                None => self.check_without_group(),
+            },
         };
         let reply = allowed.and_then(|()| {
             if let Some(producer) = self.transaction {
@@ -107,16 +110,55 @@ impl OffsetCommit {
         out.reply(GroupReply::OffsetCommit(reply));
     }
 
+    fn knows_member_epochs(&self) -> bool {
+        self.version
+            >= match self.transaction {
+                Some(_) => MEMBER_EPOCH_IN_TRANSACTION_VERSION_MIN,
+                None => MEMBER_EPOCH_VERSION_MIN,
+            }
+    }
+
+    fn is_anonymous(&self) -> bool {
+        self.generation < 0 && self.member_id.is_empty() && self.instance_id.is_none()
+    }
+
     /// A client that is in no generation creates the group by committing.
     fn check_without_group(&self) -> Result<(), ErrorCode> {
-        let first_with_not_found = match self.transaction {
-            Some(_) => GROUP_ID_NOT_FOUND_IN_TRANSACTION_VERSION_MIN,
-            None => GROUP_ID_NOT_FOUND_VERSION_MIN,
-        };
         if self.generation < 0 {
             Ok(())
-        } else if self.version >= first_with_not_found {
+        } else if self.knows_member_epochs() {
             Err(ErrorCode::GroupIdNotFound)
+        } else {
+            Err(ErrorCode::IllegalGeneration)
+        }
+    }
+
+    /// An older member epoch will do for partitions that the member has had since then: its epoch may
+    /// rise while a commit is under way (KIP-1251). A commit does not extend the session here.
+    fn check_in_modern(&self, group: &dyn ModernGroupView) -> Result<(), ErrorCode> {
+        let in_transaction = self.transaction.is_some();
+        if (self.generation < 0 && !group.has_members()) || (in_transaction && self.is_anonymous())
+        {
+            return Ok(());
+        }
+        let member = group.member_epoch(&self.member_id);
+        let member = member.ok_or(ErrorCode::UnknownMemberId)?;
+        if !in_transaction && !member.is_classic && !self.knows_member_epochs() {
+            return Err(ErrorCode::UnsupportedVersion);
+        }
+        let has_had_all = || {
+            self.topics.iter().all(|topic| {
+                topic.partitions.iter().all(|it| {
+                    let topic = (topic.name.as_str(), topic.topic_id);
+                    let since = group.assignment_epoch(&self.member_id, topic, it.partition);
+                    since.is_some_and(|since| since <= self.generation)
+                })
+            })
+        };
+        if self.generation == member.epoch || (self.generation < member.epoch && has_had_all()) {
+            Ok(())
+        } else if self.knows_member_epochs() {
+            Err(member.mismatch())
         } else {
             Err(ErrorCode::IllegalGeneration)
         }
@@ -126,9 +168,7 @@ impl OffsetCommit {
         if self.generation < 0 && group.phase == GroupPhase::Empty {
             return Ok(());
         }
-        let is_anonymous =
-            self.generation < 0 && self.member_id.is_empty() && self.instance_id.is_none();
-        if is_anonymous {
+        if self.is_anonymous() {
             // Old clients do not send the member id when they commit in a transaction.
             return match self.transaction {
                 Some(_) => Ok(()),

@@ -41,7 +41,7 @@ impl OffsetDelete {
                 return Err(ErrorCode::UnknownServerError);
             }
             out.extend(records);
-            Ok(self.results(volatile))
+            Ok(self.results(group, volatile))
         });
         out.reply(GroupReply::OffsetDelete(reply));
     }
@@ -68,7 +68,7 @@ impl OffsetDelete {
     fn tombstones(&self, group: &LoggedGroup, volatile: &GroupVolatileState) -> Vec<GroupRecord> {
         let topics = self.topics.iter();
         let partitions = topics
-            .filter(|topic| !self.is_subscribed_to(topic, volatile))
+            .filter(|topic| !self.is_subscribed_to(topic, group, volatile))
             .flat_map(|topic| {
                 topic
                     .partitions
@@ -91,9 +91,13 @@ impl OffsetDelete {
             .collect()
     }
 
-    fn results(&self, volatile: &GroupVolatileState) -> Vec<OffsetDeleteTopicResult> {
+    fn results(
+        &self,
+        group: &LoggedGroup,
+        volatile: &GroupVolatileState,
+    ) -> Vec<OffsetDeleteTopicResult> {
         let topics = self.topics.iter().map(|topic| {
-            let error = if self.is_subscribed_to(topic, volatile) {
+            let error = if self.is_subscribed_to(topic, group, volatile) {
                 ErrorCode::GroupSubscribedToTopic
             } else {
                 ErrorCode::None
@@ -109,8 +113,16 @@ impl OffsetDelete {
         topics.collect()
     }
 
-    /// A group without volatile state has no subscriptions.
-    fn is_subscribed_to(&self, topic: &OffsetDeleteTopic, volatile: &GroupVolatileState) -> bool {
+    /// A classic group without volatile state has no subscriptions.
+    fn is_subscribed_to(
+        &self,
+        topic: &OffsetDeleteTopic,
+        logged: &LoggedGroup,
+        volatile: &GroupVolatileState,
+    ) -> bool {
+        if let Some(group) = logged.modern() {
+            return group.is_subscribed_to(&topic.name);
+        }
         let group = volatile.group(&self.group_id);
         group.is_some_and(|group| group.is_subscribed_to(&topic.name))
     }

@@ -3,7 +3,7 @@
 //! The state that is read may be ahead of the log's commit. The reply waits for that commit, as all
 //! replies do, and so is stable, with one exception: a partition for which an open transaction has
 //! an offset. Clients that require stable offsets get an error for it. Member ids and epochs are
-//! checked for other group types only.
+//! checked in consumer and streams groups only.
 
 use ottla_protocol::types::TopicId;
 use ottla_protocol::{ErrorCode, LeaderEpoch, Offset};
@@ -14,7 +14,7 @@ use crate::state::{GroupCoordinatorState, LoggedGroup};
 #[derive(Clone, Debug)]
 pub struct OffsetFetch {
     pub group_id: String,
-    /// Only set by members of other group types.
+    /// Only set by members of consumer and streams groups.
     pub member_id: Option<String>,
     /// −1 for classic groups.
     pub member_epoch: i32,
@@ -58,6 +58,18 @@ impl OffsetFetch {
         state: &GroupCoordinatorState,
     ) -> Result<Vec<OffsetFetchTopicResult>, ErrorCode> {
         let group = state.group(&self.group_id);
+        if let Some(modern) = group.and_then(LoggedGroup::modern)
+            && (self.member_id.is_some() || self.member_epoch >= 0)
+        {
+            let member = self
+                .member_id
+                .as_deref()
+                .and_then(|it| modern.member_epoch(it));
+            let member = member.ok_or(ErrorCode::UnknownMemberId)?;
+            if member.epoch != self.member_epoch {
+                return Err(member.mismatch());
+            }
+        }
         Ok(match (self.topics, group) {
             (Some(topics), group) => {
                 let topics = topics.into_iter();

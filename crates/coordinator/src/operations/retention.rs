@@ -3,8 +3,9 @@
 //! | the group | the retention time of an offset starts when |
 //! |---|---|
 //! | never had members | it was committed |
-//! | is empty | the group became empty; if an old log did not record that, it was committed |
-//! | is stable, of consumers not subscribed to the topic | it was committed |
+//! | is classic and empty | the group became empty; if an old log did not record that, it was committed |
+//! | is classic and stable, of consumers not subscribed to the topic | it was committed |
+//! | is a consumer or streams group not subscribed to the topic | it was committed, or the group became empty if that was later |
 //! | anything else | never: the offset does not expire |
 //!
 //! An offset with an expire timestamp of its own expires then, in all cases but the last. A group
@@ -61,6 +62,7 @@ struct ExpirationPass {
 enum RetentionStart {
     Commit,
     Moment(i64),
+    CommitOrLater(i64),
 }
 
 impl ExpirationPass {
@@ -88,23 +90,17 @@ impl ExpirationPass {
                     topic: topic.clone(),
                     partition,
                 };
-                if !try_record(GroupRecord::OffsetCommit { key, value: None }, out) {
+                if !try_records([GroupRecord::OffsetCommit { key, value: None }], out) {
                     return false;
                 }
             }
         }
         // A group with volatile state has members, or a client that is about to join.
-        if left > 0 || group.is_some() || logged.has_pending_offsets() {
+        let has_members = group.is_some() || logged.modern().is_some_and(|it| it.has_members());
+        if left > 0 || has_members || logged.has_pending_offsets() {
             return true;
         }
-        let group_id = group_id.to_owned();
-        try_record(
-            GroupRecord::GroupMetadata {
-                group_id,
-                value: None,
-            },
-            out,
-        )
+        try_records(logged.tombstones(group_id), out)
     }
 
     fn is_expired(&self, value: &OffsetCommitValue, since: &RetentionStart) -> bool {
@@ -114,15 +110,20 @@ impl ExpirationPass {
         let since_ms = match since {
             RetentionStart::Commit => value.commit_timestamp_ms,
             RetentionStart::Moment(since_ms) => *since_ms,
+            RetentionStart::CommitOrLater(since_ms) => value.commit_timestamp_ms.max(*since_ms),
         };
         self.now_ms.saturating_sub(since_ms) >= self.retention_ms
     }
 }
 
-fn try_record(record: GroupRecord, out: &mut Outbox<GroupStateMachine>) -> bool {
-    let fits = out.fits(std::slice::from_ref(&record));
+/// Appends all of the records, or none if they do not fit.
+pub(super) fn try_records(
+    records: impl AsRef<[GroupRecord]> + IntoIterator<Item = GroupRecord>,
+    out: &mut Outbox<GroupStateMachine>,
+) -> bool {
+    let fits = out.fits(records.as_ref());
     if fits {
-        out.append(record);
+        out.extend(records);
     }
     fits
 }
@@ -133,6 +134,11 @@ fn retention_start(
     logged: &LoggedGroup,
     group: Option<&ClassicGroup>,
 ) -> Option<RetentionStart> {
+    if let Some(group) = logged.modern() {
+        // Kafka counts from the commit alone: an idle group that stops loses its offsets at once.
+        let start = group.empty_since_ms().map(RetentionStart::CommitOrLater);
+        return (!group.is_subscribed_to(topic)).then(|| start.unwrap_or(RetentionStart::Commit));
+    }
     match group {
         Some(group) if group.is_subscribed_to(topic) => None,
         Some(group) => match group.phase {

@@ -9,21 +9,28 @@
 //! |---|---|---|---|
 //! | 0, 1 | an offset committed by a group | 0–4 | 4; 1 if it has an expire timestamp |
 //! | 2 | a classic group | 0–4 | 3 |
+//! | 3, 5–8, 16 | a consumer group | 0 | 0 |
+//! | 4 | the topics of a consumer group, in Kafka 4.0 | skipped | only tombstones |
+//! | 17, 19–23 | a streams group | 0 | 0 |
 //!
 //! Offsets of a transaction also have type 1, in batches of its producer; its end is a control batch.
 //!
 //! Other types belong to group types that are not supported. They are skipped, as Kafka skips
-//! unknown types: none of them affects a classic group.
+//! unknown types.
 
 use ottla_protocol::ProducerEpoch;
 use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter};
 use ottla_protocol::records::{EndTransactionMarker, RecordBytes};
 
-use super::{GroupMetadataValue, OffsetCommitKey, OffsetCommitValue};
+use super::{
+    ConsumerProtocol, GroupMetadataValue, ModernRecord, OffsetCommitKey, OffsetCommitValue,
+    StreamsProtocol,
+};
 
 const OLD_OFFSET_COMMIT_TYPE: i16 = 0;
 const OFFSET_COMMIT_TYPE: i16 = 1;
 const GROUP_METADATA_TYPE: i16 = 2;
+const PARTITION_METADATA_TYPE: i16 = 4;
 
 /// The overhead of a record in a batch: lengths and deltas, no headers.
 const BATCH_OVERHEAD_BYTES: usize = 40;
@@ -50,6 +57,18 @@ pub enum GroupRecord {
         /// `None` is a tombstone.
         value: Option<GroupMetadataValue>,
     },
+    /// A part of a consumer group, or its tombstone.
+    Consumer {
+        group_id: String,
+        record: ModernRecord<ConsumerProtocol>,
+    },
+    /// A part of a streams group, or its tombstone.
+    Streams {
+        group_id: String,
+        record: ModernRecord<StreamsProtocol>,
+    },
+    /// Removes what Kafka 4.0 may have written about a consumer group's topics.
+    PartitionMetadataTombstone { group_id: String },
     /// An offset that is committed if its transaction is. It has the same bytes as a committed
     /// offset; its batch names the producer.
     TransactionalOffset {
@@ -82,7 +101,7 @@ pub enum GroupRecordDecodeError {
 }
 
 impl GroupRecord {
-    /// An upper bound of the record's size in a batch, without encoding it.
+    /// An upper bound of the record's size in a batch.
     pub fn size_bytes_max(&self) -> usize {
         let own = match self {
             GroupRecord::OffsetCommit { key, value } => {
@@ -96,14 +115,24 @@ impl GroupRecord {
                 key.size_bytes_max() + value.size_bytes_max()
             }
             GroupRecord::TransactionMarker { .. } => 0,
+            GroupRecord::PartitionMetadataTombstone { group_id } => group_id.len() + 4,
+            // These are rare beside offsets, and too nested for a formula.
+            GroupRecord::Consumer { .. } | GroupRecord::Streams { .. } => {
+                let RecordBytes { key, value } = encode_with_capacity(self, 256);
+                key.map_or(0, |key| key.len()) + value.map_or(0, |value| value.len())
+            }
         };
         own + BATCH_OVERHEAD_BYTES
     }
 }
 
 pub fn encode(record: &GroupRecord) -> RecordBytes {
+    encode_with_capacity(record, record.size_bytes_max())
+}
+
+fn encode_with_capacity(record: &GroupRecord, value_bytes: usize) -> RecordBytes {
     let mut key_to = FieldWriter::with_capacity(64);
-    let mut value_to = FieldWriter::with_capacity(record.size_bytes_max());
+    let mut value_to = FieldWriter::with_capacity(value_bytes);
     let is_tombstone = match record {
         GroupRecord::TransactionalOffset { key, value, .. } => {
             key_to.i16(OFFSET_COMMIT_TYPE);
@@ -112,6 +141,17 @@ pub fn encode(record: &GroupRecord) -> RecordBytes {
             false
         }
         GroupRecord::TransactionMarker { .. } => true,
+        GroupRecord::Consumer { group_id, record } => {
+            record.write(group_id, &mut key_to, &mut value_to).is_none()
+        }
+        GroupRecord::Streams { group_id, record } => {
+            record.write(group_id, &mut key_to, &mut value_to).is_none()
+        }
+        GroupRecord::PartitionMetadataTombstone { group_id } => {
+            key_to.i16(PARTITION_METADATA_TYPE);
+            key_to.old_string(group_id);
+            true
+        }
         GroupRecord::OffsetCommit { key, value } => {
             key_to.i16(OFFSET_COMMIT_TYPE);
             key.write(&mut key_to);
@@ -167,6 +207,17 @@ pub fn decode(
             group_id: from.old_string()?,
             value: read_value(record_type, value, GroupMetadataValue::read)?,
         },
+        PARTITION_METADATA_TYPE if value.is_none() => GroupRecord::PartitionMetadataTombstone {
+            group_id: from.old_string()?,
+        },
+        _ if ModernRecord::<ConsumerProtocol>::has_type(record_type) => GroupRecord::Consumer {
+            group_id: from.old_string()?,
+            record: ModernRecord::read(record_type, &mut from, value)?,
+        },
+        _ if ModernRecord::<StreamsProtocol>::has_type(record_type) => GroupRecord::Streams {
+            group_id: from.old_string()?,
+            record: ModernRecord::read(record_type, &mut from, value)?,
+        },
         _ => return Ok(None),
     };
     from.finish()?;
@@ -174,7 +225,7 @@ pub fn decode(
 }
 
 /// Reads a value; `read` returns `None` for a version that it does not support.
-fn read_value<V>(
+pub(super) fn read_value<V>(
     record_type: i16,
     value: Option<&[u8]>,
     read: impl FnOnce(i16, &mut FieldReader<'_>) -> Result<Option<V>, FieldError>,
@@ -399,7 +450,7 @@ mod tests {
 
     #[test]
     fn unknown_record_types_are_skipped_and_unknown_versions_are_an_error() {
-        assert_eq!(read("0003 0002 6772", "0000"), Ok(None));
+        assert_eq!(read("000b 0002 6772", "0000"), Ok(None));
         assert_eq!(decode(Some(&hex("7fff ffff")), None), Ok(None));
         assert_eq!(
             read(COMMIT_KEY, "0005 00"),

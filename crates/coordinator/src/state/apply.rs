@@ -1,13 +1,13 @@
 //! Applying records to the replicated state.
 //!
 //! An offset creates its group if it does not exist: so simple consumers have groups without a
-//! group record. Only the tombstone of a group removes it; if offsets are left (a group of another
+//! group record. Only the last tombstone of a group removes it; if offsets are left (a group of another
 //! type took over the name, or compaction has not removed them yet), they stay.
 
 use ottla_statemachine::Offset;
 
-use super::{GroupCoordinatorState, PendingOffset};
-use crate::record::{GroupRecord, OffsetCommitKey};
+use super::{GroupCoordinatorState, LoggedGroup, ModernGroup, PendingOffset};
+use crate::record::{GroupRecord, ModernRecord, ModernSchema, OffsetCommitKey};
 
 impl GroupCoordinatorState {
     /// Applies one record, which is at offset `at` of the log.
@@ -54,6 +54,28 @@ impl GroupCoordinatorState {
                 group_id,
                 value: None,
             } => self.end(group_id),
+            GroupRecord::Consumer { group_id, record } => {
+                self.apply_modern(group_id, record, |group| &mut group.consumer);
+            }
+            GroupRecord::Streams { group_id, record } => {
+                self.apply_modern(group_id, record, |group| &mut group.streams);
+            }
+            GroupRecord::PartitionMetadataTombstone { .. } => {}
+        }
+    }
+
+    fn apply_modern<P: ModernSchema>(
+        &mut self,
+        group_id: &str,
+        record: &ModernRecord<P>,
+        part_of: impl FnOnce(&mut LoggedGroup) -> &mut Option<Box<ModernGroup<P>>>,
+    ) {
+        let group = self.groups.entry(group_id.to_owned()).or_default();
+        let part = part_of(group);
+        part.get_or_insert_default().apply(record);
+        part.take_if(|modern| modern.is_deleted());
+        if group.is_empty() {
+            self.groups.remove(group_id);
         }
     }
 

@@ -4,12 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_statemachine::Offset;
 
-use crate::record::{GroupMetadataValue, OffsetCommitKey, OffsetCommitValue};
+use super::{ConsumerGroup, ModernGroupView, StreamsGroup};
+use crate::record::{
+    ConsumerProtocol, GroupMetadataValue, GroupRecord, ModernSchema, OffsetCommitKey,
+    OffsetCommitValue, StreamsProtocol,
+};
 
 /// The last membership in the log, and the offsets.
+///
+/// It has the records of one type of group, except while a change of its type is replayed, and if a
+/// release that skipped the newer types has taken over a log of Kafka's. Then the first one counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LoggedGroup {
     pub(super) metadata: Option<GroupMetadataValue>,
+    pub(super) consumer: Option<Box<ConsumerGroup>>,
+    pub(super) streams: Option<Box<StreamsGroup>>,
     pub(super) offsets: BTreeMap<String, BTreeMap<i32, OffsetCommitValue>>,
     /// By topic, partition and producer id.
     pub(super) pending: BTreeMap<String, BTreeMap<i32, BTreeMap<i64, PendingOffset>>>,
@@ -29,9 +38,53 @@ pub struct PendingOffset {
 }
 
 impl LoggedGroup {
-    /// The membership; `None` if the group never had members and exists only for its offsets.
+    /// The membership of a classic group; `None` for other types, and if the group never had members
+    /// and exists only for its offsets.
     pub fn metadata(&self) -> Option<&GroupMetadataValue> {
         self.metadata.as_ref()
+    }
+
+    pub fn consumer(&self) -> Option<&ConsumerGroup> {
+        self.consumer.as_deref().filter(|_| self.metadata.is_none())
+    }
+
+    pub fn streams(&self) -> Option<&StreamsGroup> {
+        let is_other = self.metadata.is_some() || self.consumer.is_some();
+        self.streams.as_deref().filter(|_| !is_other)
+    }
+
+    /// `None` for a classic group.
+    pub fn modern(&self) -> Option<&dyn ModernGroupView> {
+        match self.consumer() {
+            Some(group) => Some(group),
+            None => self.streams().map(|group| group as _),
+        }
+    }
+
+    /// The records that delete the membership, of whatever type. Offsets stay.
+    pub(crate) fn tombstones(&self, group_id: &str) -> Vec<GroupRecord> {
+        let id = || group_id.to_owned();
+        let mut records = Vec::new();
+        if let Some(group) = &self.consumer {
+            records.extend(
+                group
+                    .tombstones()
+                    .map(|it| ConsumerProtocol::wrap(id(), it)),
+            );
+            // Kafka replays the tombstone of the group epoch only as the last.
+            let topics = GroupRecord::PartitionMetadataTombstone { group_id: id() };
+            records.insert(records.len() - 1, topics);
+        }
+        if let Some(group) = &self.streams {
+            records.extend(group.tombstones().map(|it| StreamsProtocol::wrap(id(), it)));
+        }
+        if self.modern().is_none() {
+            records.push(GroupRecord::GroupMetadata {
+                group_id: id(),
+                value: None,
+            });
+        }
+        records
     }
 
     /// The committed offsets by topic and partition. There is no topic without partitions.
@@ -78,7 +131,9 @@ impl LoggedGroup {
 
     /// Whether it has neither membership nor offsets.
     pub(super) fn is_empty(&self) -> bool {
-        self.metadata.is_none() && self.offsets.is_empty() && self.pending.is_empty()
+        let has_membership =
+            self.metadata.is_some() || self.consumer.is_some() || self.streams.is_some();
+        !has_membership && self.offsets.is_empty() && self.pending.is_empty()
     }
 
     /// Stores an offset that is committed by the record at `at`.

@@ -1,14 +1,22 @@
 //! The replicated state: the result of replaying the log.
 
 mod apply;
+mod consumer;
 mod group;
+mod modern;
+mod modern_view;
 mod producers;
 #[allow(
     clippy::module_inception,
     reason = "the type that the module is named for"
 )]
 mod state;
+mod streams;
 
+pub use consumer::ConsumerGroup;
 pub use group::{LoggedGroup, PendingOffset};
+pub use modern::{ModernGroup, ModernProtocol};
+pub use modern_view::{MemberEpoch, ModernGroupView};
 pub use producers::TransactionalProducers;
 pub use state::GroupCoordinatorState;
+pub use streams::StreamsGroup;

@@ -35,6 +35,11 @@ impl GroupCoordinatorState {
         self.groups.get(group_id)
     }
 
+    pub(crate) fn is_consumer_group(&self, group_id: &str) -> bool {
+        self.group(group_id)
+            .is_some_and(|it| it.consumer().is_some())
+    }
+
     /// The producers that commit offsets in transactions.
     pub fn producers(&self) -> &TransactionalProducers {
         &self.producers

@@ -9,17 +9,19 @@ use super::problems::InvalidTopology;
 /// As in the metadata crate, which this one must not depend on.
 const TOPIC_NAME_BYTES_MAX: usize = 249;
 
-pub(super) fn check(topology: &Topology) -> Result<(), InvalidTopology> {
-    let message = if topology.epoch < 0 {
-        "Topology epoch must be non-negative.".to_owned()
-    } else if let Some(id) = duplicate(topology.subtopologies.iter().map(|it| &*it.id)) {
-        format!("Subtopology {id} is defined twice.")
-    } else if let Some(fault) = topology.subtopologies.iter().find_map(subtopology_fault) {
-        fault
-    } else {
-        return Ok(());
-    };
-    Err(InvalidTopology::new(message))
+impl Topology {
+    pub fn check(&self) -> Result<(), InvalidTopology> {
+        let message = if self.epoch < 0 {
+            "Topology epoch must be non-negative.".to_owned()
+        } else if let Some(id) = duplicate(self.subtopologies.iter().map(|it| &*it.id)) {
+            format!("Subtopology {id} is defined twice.")
+        } else if let Some(fault) = self.subtopologies.iter().find_map(subtopology_fault) {
+            fault
+        } else {
+            return Ok(());
+        };
+        Err(InvalidTopology::new(message))
+    }
 }
 
 fn subtopology_fault(subtopology: &Subtopology) -> Option<String> {

@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::checks::check;
 use super::declared::{InternalTopic, Subtopology, Topology};
 use super::partition_counts::InternalPartitionCounts;
 use super::problems::{InvalidTopology, TopologyObstacle, TopologyProblem};
@@ -36,6 +35,13 @@ pub struct ConfiguredSubtopology {
     pub state_changelog_topics: Vec<InternalTopic>,
 }
 
+impl ConfiguredTopology {
+    pub fn subtopology(&self, id: &str) -> Option<&ConfiguredSubtopology> {
+        let all = self.subtopologies.as_ref()?;
+        all.get(all.binary_search_by(|it| (*it.id).cmp(id)).ok()?)
+    }
+}
+
 impl Topology {
     /// Missing source topics hide some faults: a topology that passed can be invalid later.
     pub fn configure(&self, catalog: &TopicCatalog) -> Result<ConfiguredTopology, InvalidTopology> {
@@ -54,7 +60,7 @@ fn configure(
     topology: &Topology,
     catalog: &TopicCatalog,
 ) -> Result<ConfiguredTopology, TopologyObstacle> {
-    check(topology)?;
+    topology.check()?;
     let declared = topology.in_order();
     let sources = declared.iter().flat_map(|it| &it.source_topics);
     let missing = sources.filter(|name| catalog.by_name(name).is_none());

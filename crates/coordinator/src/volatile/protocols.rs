@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ClassicGroup;
-use crate::subscription::{self, CONSUMER_PROTOCOL_TYPE};
+use crate::common::embedded::{self, CONSUMER_PROTOCOL_TYPE};
 
 impl ClassicGroup {
     /// Whether all members support a protocol.
@@ -67,7 +67,7 @@ impl ClassicGroup {
         let protocol = self.protocol.as_deref()?;
         let mut all = BTreeSet::new();
         for member in self.members.values() {
-            all.extend(subscription::subscribed_topics(&member.metadata(protocol)).ok()?);
+            all.extend(embedded::subscribed_topics(&member.metadata(protocol)).ok()?);
         }
         Some(all)
     }

@@ -1,8 +1,13 @@
 //! The groups that have volatile state.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use super::ClassicGroup;
+use ottla_statemachine::Outbox;
+
+use super::{ClassicGroup, ModernVolatile};
+use crate::common::cluster::ClusterFacts;
+use crate::machine::GroupStateMachine;
 use crate::record::GroupMetadataValue;
 use crate::state::GroupCoordinatorState;
 
@@ -11,26 +16,58 @@ use crate::state::GroupCoordinatorState;
 #[derive(Debug, Default)]
 pub struct GroupVolatileState {
     groups: BTreeMap<String, ClassicGroup>,
+    /// The consumer and streams groups that have members.
+    modern: BTreeMap<String, ModernVolatile>,
+    facts: Option<Arc<ClusterFacts>>,
 }
 
 impl GroupVolatileState {
-    /// A group that has volatile state.
+    /// A classic group that has volatile state.
     pub fn group(&self, group_id: &str) -> Option<&ClassicGroup> {
         self.groups.get(group_id)
     }
 
     pub fn group_count(&self) -> usize {
-        self.groups.len()
+        self.groups.len() + self.modern.len()
+    }
+
+    pub(crate) fn facts(&self) -> Option<&Arc<ClusterFacts>> {
+        self.facts.as_ref()
+    }
+
+    /// Returns whether they are the first.
+    pub(crate) fn set_facts(&mut self, facts: Arc<ClusterFacts>) -> bool {
+        self.facts.replace(facts).is_none()
+    }
+
+    pub(crate) fn modern(&self, group_id: &str) -> Option<&ModernVolatile> {
+        self.modern.get(group_id)
+    }
+
+    /// For a consumer or streams group that has members.
+    pub(crate) fn modern_mut(&mut self, group_id: &str) -> &mut ModernVolatile {
+        if !self.modern.contains_key(group_id) {
+            self.modern
+                .insert(group_id.to_owned(), ModernVolatile::default());
+        }
+        self.modern.get_mut(group_id).expect("it was just added")
+    }
+
+    /// Forgets a consumer or streams group, and cancels its timers.
+    pub(crate) fn end_modern(&mut self, group_id: &str, out: &mut Outbox<GroupStateMachine>) {
+        if let Some(local) = self.modern.remove(group_id) {
+            local.sessions.end_all(group_id, out);
+        }
     }
 
     /// Takes a group out to work on it; restores it from the log if it has no volatile state.
-    /// `None` if the group does not exist.
+    /// `None` if there is no such classic group.
     pub(crate) fn take(
         &mut self,
         state: &GroupCoordinatorState,
         group_id: &str,
     ) -> Option<ClassicGroup> {
-        let logged = state.group(group_id)?;
+        let logged = state.group(group_id).filter(|it| it.modern().is_none())?;
         Some(match (self.groups.remove(group_id), logged.metadata()) {
             (Some(group), _) => group,
             (None, Some(value)) => ClassicGroup::from_value(value),

@@ -1,57 +1,39 @@
-//! Group configurations: the Kafka 4.4 keys that this broker supports.
+//! Group configurations: which are valid, and what is in effect for a group.
 //!
-//! These are the keys of consumer groups. Kafka's keys of share groups, streams groups and
-//! dead-letter queues are known here only to reject them by name: they would have no effect.
+//! Broker settings give the defaults and the bounds. Kafka's keys of share groups and dead-letter
+//! queues, and those that have no effect in Kafka either, are known only to reject them by name.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
+use super::group_table::{GROUP_KEYS, GroupKey};
 use super::{
     ConfigType, ConfigValidator, ConfigValue, ConfigValueSource, DescribedConfig, DescribedSynonym,
+    DynamicBrokerConfigs,
 };
-
-/// A group configuration key; the value is in milliseconds.
-#[derive(Debug)]
-struct GroupKey {
-    name: &'static str,
-    default: i32,
-    /// The allowed range. In Kafka broker settings define these bounds; here they are fixed at
-    /// their defaults.
-    bounds: (i32, i32),
-    /// The broker setting that Kafka takes the default from.
-    broker_setting: &'static str,
-    documentation: &'static str,
-}
-
-/// Ordered by name.
-const GROUP_KEYS: &[GroupKey] = &[
-    GroupKey {
-        name: "consumer.assignment.interval.ms",
-        default: 1_000,
-        bounds: (0, 15_000),
-        broker_setting: "group.consumer.assignment.interval.ms",
-        documentation: "Shortest time between two assignments of a consumer group.",
-    },
-    GroupKey {
-        name: HEARTBEAT,
-        default: 5_000,
-        bounds: (5_000, 15_000),
-        broker_setting: "group.consumer.heartbeat.interval.ms",
-        documentation: "How often a member of a consumer group sends a heartbeat.",
-    },
-    GroupKey {
-        name: SESSION,
-        default: 45_000,
-        bounds: (45_000, 60_000),
-        broker_setting: "group.consumer.session.timeout.ms",
-        documentation: "Time without heartbeats after which a member is removed from a consumer group.",
-    },
-];
-
-const HEARTBEAT: &str = "consumer.heartbeat.interval.ms";
-const SESSION: &str = "consumer.session.timeout.ms";
+use crate::image::Configs;
 
 /// Prefixes of the Kafka group keys that are not supported.
-const UNSUPPORTED_PREFIXES: &[&str] = &["share.", "streams.", "errors.deadletterqueue."];
+const UNSUPPORTED_PREFIXES: &[&str] = &[
+    "consumer.assignor.offload.",
+    "errors.deadletterqueue.",
+    "share.",
+    "streams.assignor.offload.",
+    "streams.num.warmup.",
+];
+
+/// The broker settings of groups that can change while it runs.
+const DYNAMIC_SETTINGS: [&str; 2] = [
+    "group.consumer.assignment.interval.ms",
+    "group.streams.assignment.interval.ms",
+];
+
+/// The settings of this broker that group configurations depend on.
+#[derive(Clone, Debug, Default)]
+pub struct GroupConfigDefaults {
+    per_broker: Configs,
+    cluster_wide: Configs,
+    startup: Configs,
+}
 
 /// Why a group configuration is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -69,52 +51,196 @@ pub enum InvalidGroupConfig {
         reason: String,
     },
     /// Members would time out between two heartbeats.
-    #[error("{SESSION} ({session_ms}) must be greater than {HEARTBEAT} ({heartbeat_ms})")]
-    SessionTooShort { session_ms: i32, heartbeat_ms: i32 },
+    #[error(
+        "{group_type}.session.timeout.ms ({session_ms}) must be greater than {group_type}.heartbeat.interval.ms ({heartbeat_ms})"
+    )]
+    SessionTooShort {
+        group_type: &'static str,
+        session_ms: i64,
+        heartbeat_ms: i64,
+    },
 }
 
-/// Validates the whole configuration of a group.
-pub fn validate_group(configs: &BTreeMap<String, String>) -> Result<(), InvalidGroupConfig> {
-    for (name, text) in configs {
-        parse(find_key(name)?, text)?;
+impl GroupConfigDefaults {
+    /// From the settings that a broker was started with; unrelated ones are ignored.
+    pub fn new(broker_values: &Configs) -> Self {
+        Self {
+            startup: only(Some(broker_values), |name| name.starts_with("group.")),
+            ..Self::default()
+        }
     }
-    let (session_ms, heartbeat_ms) = (effective(configs, SESSION), effective(configs, HEARTBEAT));
-    if session_ms <= heartbeat_ms {
-        return Err(InvalidGroupConfig::SessionTooShort {
-            session_ms,
-            heartbeat_ms,
+
+    /// The defaults of the same broker with other dynamic configurations.
+    pub fn with_dynamic_configs(&self, configs: DynamicBrokerConfigs<'_>) -> Self {
+        let is_dynamic = |name: &str| DYNAMIC_SETTINGS.contains(&name);
+        Self {
+            per_broker: only(configs.per_broker, is_dynamic),
+            cluster_wide: only(configs.cluster_wide, is_dynamic),
+            startup: self.startup.clone(),
+        }
+    }
+
+    /// Validates the whole configuration of a group.
+    pub fn validate(&self, configs: &Configs) -> Result<(), InvalidGroupConfig> {
+        for (name, text) in configs {
+            let key = find_key(name)?;
+            self.check(key, text)
+                .map_err(|reason| InvalidGroupConfig::Value {
+                    key: key.name,
+                    value: text.clone(),
+                    reason,
+                })?;
+        }
+        for group_type in ["consumer", "streams"] {
+            let number = |what| self.number(configs, &format!("{group_type}.{what}"));
+            let (session_ms, heartbeat_ms) = (
+                number("session.timeout.ms"),
+                number("heartbeat.interval.ms"),
+            );
+            if session_ms <= heartbeat_ms {
+                return Err(InvalidGroupConfig::SessionTooShort {
+                    group_type,
+                    session_ms,
+                    heartbeat_ms,
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// The number that is in effect for a group with these overrides. One that was set under other
+    /// bounds is brought within today's.
+    ///
+    /// # Panics
+    /// There is no such key.
+    pub fn number(&self, configs: &Configs, name: &str) -> i64 {
+        let key = find_key(name).expect("the key is in the table");
+        let (min, max) = self.bounds(key);
+        let own = configs.get(name).and_then(|text| number(text));
+        let default = || self.defaults(key).find_map(|it| number(&it.value));
+        own.map(|own| own.min(max).max(min))
+            .or_else(default)
+            .unwrap_or(min)
+    }
+
+    /// The list that is in effect for a group with these overrides.
+    ///
+    /// # Panics
+    /// There is no such key.
+    pub fn list(&self, configs: &Configs, name: &str) -> Vec<String> {
+        let key = find_key(name).expect("the key is in the table");
+        let text = self.synonyms(key, configs).remove(0).value;
+        match ConfigValue::parse(ConfigType::List, &text) {
+            Ok(ConfigValue::List(items)) => items,
+            _ => Vec::new(),
+        }
+    }
+
+    /// The DescribeConfigs entries of a group with these overrides, ordered by name.
+    pub fn describe(&self, configs: &Configs) -> Vec<DescribedConfig> {
+        let keys = GROUP_KEYS.iter();
+        let shown = keys.filter(|key| !key.is_internal || configs.contains_key(key.name));
+        let entries = shown.map(|key| {
+            let synonyms = self.synonyms(key, configs);
+            DescribedConfig {
+                name: key.name,
+                value: Some(synonyms[0].value.clone()),
+                source: synonyms[0].source,
+                kind: key.kind,
+                read_only: false,
+                sensitive: false,
+                synonyms,
+                documentation: key.documentation,
+            }
         });
+        entries.collect()
     }
-    Ok(())
-}
 
-/// The DescribeConfigs entries of a group with these overrides, ordered by name.
-pub fn describe_group(configs: &BTreeMap<String, String>) -> Vec<DescribedConfig> {
-    let entries = GROUP_KEYS.iter().map(|key| {
-        let value = effective(configs, key.name).to_string();
-        let own = configs.contains_key(key.name).then(|| DescribedSynonym {
+    /// All values of a key, the one in effect first.
+    fn synonyms(&self, key: &GroupKey, configs: &Configs) -> Vec<DescribedSynonym> {
+        let own = configs.get(key.name).map(|text| DescribedSynonym {
             name: key.name,
-            value: value.clone(),
+            value: match ConfigValue::parse(key.kind, text) {
+                Ok(value @ (ConfigValue::String(_) | ConfigValue::List(_))) => value.to_string(),
+                _ => self.number(configs, key.name).to_string(),
+            },
             source: ConfigValueSource::Group,
         });
-        let default = DescribedSynonym {
-            name: key.broker_setting,
-            value: key.default.to_string(),
-            source: ConfigValueSource::Default,
+        own.into_iter().chain(self.defaults(key)).collect()
+    }
+
+    fn defaults(&self, key: &GroupKey) -> impl Iterator<Item = DescribedSynonym> {
+        let layers = [
+            (ConfigValueSource::DynamicBroker, &self.per_broker),
+            (ConfigValueSource::DynamicDefaultBroker, &self.cluster_wide),
+            (ConfigValueSource::StaticBroker, &self.startup),
+        ];
+        let set = layers.into_iter();
+        set.filter_map(|(source, layer)| Some((source, layer.get(key.setting)?.as_str())))
+            .chain([(ConfigValueSource::Default, key.default)])
+            .map(|(source, value)| DescribedSynonym {
+                name: key.setting,
+                value: value.to_owned(),
+                source,
+            })
+    }
+
+    fn bounds(&self, key: &GroupKey) -> (i64, i64) {
+        let bound = |(setting, default): (&str, i64)| {
+            let set = self.startup.get(setting);
+            set.and_then(|text| number(text)).unwrap_or(default)
         };
-        let synonyms: Vec<_> = own.into_iter().chain([default]).collect();
-        DescribedConfig {
-            name: key.name,
-            value: Some(value),
-            source: synonyms[0].source,
-            kind: ConfigType::Int,
-            read_only: false,
-            sensitive: false,
-            synonyms,
-            documentation: key.documentation,
+        (key.min.map_or(0, bound), key.max.map_or(i64::MAX, bound))
+    }
+
+    fn check(&self, key: &GroupKey, text: &str) -> Result<(), String> {
+        match ConfigValue::parse(key.kind, text).map_err(|error| error.to_string())? {
+            ConfigValue::String(name) if name == key.default => Ok(()),
+            ConfigValue::String(_) => Err(format!("there is only {}", key.default)),
+            ConfigValue::List(items) => {
+                let mut seen = BTreeSet::new();
+                match items
+                    .iter()
+                    .all(|item| !item.is_empty() && seen.insert(item))
+                {
+                    true => Ok(()),
+                    false => Err("an item is empty or there twice".to_owned()),
+                }
+            }
+            mut value => {
+                let (min, max) = self.bounds(key);
+                let settings = [key.min, key.max]
+                    .into_iter()
+                    .flatten()
+                    .map(|(name, _)| name);
+                let settings = settings.collect::<Vec<_>>().join(" and ");
+                ConfigValidator::Within(min, max)
+                    .apply(&mut value)
+                    .map_err(|reason| match settings.is_empty() {
+                        true => reason,
+                        false => format!("{reason}, by the brokers' {settings}"),
+                    })
+            }
         }
-    });
-    entries.collect()
+    }
+}
+
+/// Whether items can be added to a key.
+pub(crate) fn is_group_list(name: &str) -> bool {
+    find_key(name).is_ok_and(|key| key.kind == ConfigType::List)
+}
+
+fn only(configs: Option<&Configs>, keep: impl Fn(&str) -> bool) -> Configs {
+    let kept = configs.into_iter().flatten().filter(|(name, _)| keep(name));
+    kept.map(|(name, text)| (name.clone(), text.clone()))
+        .collect()
+}
+
+fn number(text: &str) -> Option<i64> {
+    match ConfigValue::parse(ConfigType::Long, text) {
+        Ok(ConfigValue::Long(number)) => Some(number),
+        _ => None,
+    }
 }
 
 fn find_key(name: &str) -> Result<&'static GroupKey, InvalidGroupConfig> {
@@ -131,36 +257,14 @@ fn find_key(name: &str) -> Result<&'static GroupKey, InvalidGroupConfig> {
     Err(InvalidGroupConfig::UnknownKey { key })
 }
 
-fn parse(key: &'static GroupKey, text: &str) -> Result<i32, InvalidGroupConfig> {
-    let invalid = |reason| InvalidGroupConfig::Value {
-        key: key.name,
-        value: text.to_owned(),
-        reason,
-    };
-    let mut value =
-        ConfigValue::parse(ConfigType::Int, text).map_err(|error| invalid(error.to_string()))?;
-    let (min, max) = key.bounds;
-    ConfigValidator::Within(min.into(), max.into())
-        .apply(&mut value)
-        .map_err(invalid)?;
-    match value {
-        ConfigValue::Int(value) => Ok(value),
-        other => unreachable!("a number was parsed, not {other:?}"),
-    }
-}
-
-/// The effective value; an override that this broker cannot parse is ignored.
-fn effective(configs: &BTreeMap<String, String>, name: &str) -> i32 {
-    let key = find_key(name).expect("the key is in the table");
-    let own = configs.get(name).and_then(|text| parse(key, text).ok());
-    own.unwrap_or(key.default)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn configs(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+    const HEARTBEAT: &str = "consumer.heartbeat.interval.ms";
+    const SESSION: &str = "consumer.session.timeout.ms";
+
+    fn configs(pairs: &[(&str, &str)]) -> Configs {
         let pairs = pairs.iter();
         pairs
             .map(|(key, value)| ((*key).into(), (*value).into()))
@@ -169,29 +273,68 @@ mod tests {
 
     #[track_caller]
     fn assert_rejected(key: &str, value: &str, words: &str) {
-        let error = validate_group(&configs(&[(key, value)])).unwrap_err();
+        let defaults = GroupConfigDefaults::default();
+        let error = defaults.validate(&configs(&[(key, value)])).unwrap_err();
         assert!(error.to_string().contains(words), "{error}");
     }
 
     #[test]
     fn values_within_kafkas_bounds_are_accepted() {
         let both = [(SESSION, "50000"), (HEARTBEAT, " 6000 ")];
-        assert_eq!(validate_group(&configs(&both)), Ok(()));
-        assert_rejected(SESSION, "44999", "at least 45000");
+        assert_eq!(
+            GroupConfigDefaults::default().validate(&configs(&both)),
+            Ok(())
+        );
+        assert_rejected(
+            SESSION,
+            "44999",
+            "at least 45000, by the brokers' group.consumer.min.",
+        );
         assert_rejected(SESSION, "60001", "at most 60000");
         assert_rejected(HEARTBEAT, "soon", "not a number");
+        assert_rejected("streams.num.standby.replicas", "3", "at most 2");
+        assert_rejected("streams.initial.rebalance.delay.ms", "-1", "at least 0");
+        assert_rejected("streams.assignor.name", "mine", "only sticky");
+        assert_rejected("streams.rack.aware.assignment.tags", "a, a", "twice");
     }
 
     #[test]
     fn unsupported_keys_are_rejected_by_name() {
         assert_rejected("share.session.timeout.ms", "45000", "not available");
         assert_rejected("errors.deadletterqueue.topic.name", "t", "not available");
+        assert_rejected("streams.num.warmup.replicas", "1", "not available");
         assert_rejected("session.timeout.ms", "45000", "unknown group config name");
     }
 
     #[test]
+    fn broker_settings_give_defaults_and_bounds() {
+        let interval = "consumer.assignment.interval.ms";
+        let defaults = GroupConfigDefaults::new(&configs(&[
+            ("group.consumer.min.session.timeout.ms", "1000"),
+            ("group.consumer.max.session.timeout.ms", "9000"),
+            ("group.consumer.assignment.interval.ms", "7"),
+        ]));
+        assert_eq!(defaults.validate(&configs(&[(SESSION, "6000")])), Ok(()));
+        let too_short = defaults.validate(&configs(&[(SESSION, "5000")]));
+        assert!(matches!(
+            too_short,
+            Err(InvalidGroupConfig::SessionTooShort { .. })
+        ));
+        assert_eq!(
+            defaults.number(&configs(&[(SESSION, "50000")]), SESSION),
+            9_000
+        );
+        assert_eq!(defaults.number(&Configs::new(), interval), 7);
+        let changed = defaults.with_dynamic_configs(DynamicBrokerConfigs {
+            per_broker: None,
+            cluster_wide: Some(&configs(&[("group.consumer.assignment.interval.ms", "8")])),
+        });
+        assert_eq!(changed.number(&Configs::new(), interval), 8);
+    }
+
+    #[test]
     fn an_override_is_shown_before_the_default() {
-        let entries = describe_group(&configs(&[(SESSION, "50000")]));
+        let entries = GroupConfigDefaults::default().describe(&configs(&[(SESSION, "50000")]));
         let shown = |name: &str| {
             let entry = entries.iter().find(|entry| entry.name == name).unwrap();
             (

@@ -9,6 +9,7 @@ mod check;
 mod defaults;
 mod describe;
 mod group;
+mod group_table;
 mod key;
 mod resolved;
 mod table;
@@ -23,7 +24,8 @@ pub use broker::{
 pub use check::ConfigValidator;
 pub use defaults::{InvalidDefault, TopicConfigDefaults};
 pub use describe::{ConfigValueSource, DescribedConfig, DescribedSynonym};
-pub use group::{InvalidGroupConfig, describe_group, validate_group};
+pub(crate) use group::is_group_list;
+pub use group::{GroupConfigDefaults, InvalidGroupConfig};
 pub use key::{ConfigType, ConfigVisibility, Synonym, TopicConfigKey, Unit};
 pub use resolved::{
     CleanupPolicy, ThrottledReplicas, TopicCompression, TopicConfig, TopicFlushMode,

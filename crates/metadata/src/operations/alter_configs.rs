@@ -14,8 +14,8 @@ use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::partition_plan::too_large;
 use super::{CreationDefaults, MetadataError};
 use crate::config::{
-    BrokerSettingStatus, ConfigType, DynamicBrokerConfigs, list_setting_default,
-    topic_default_setting, topic_key, validate_group,
+    BrokerSettingStatus, ConfigType, DynamicBrokerConfigs, GroupConfigDefaults, is_group_list,
+    list_setting_default, topic_default_setting, topic_key,
 };
 use crate::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use crate::record::{ConfigRecord, MetadataRecord};
@@ -101,7 +101,7 @@ impl AlterConfigs {
         match resource.kind {
             ResourceType::Topic => self.check_topic(image, &resource.name, &next)?,
             ResourceType::Broker => self.check_broker(image, &resource.name, &current, &next)?,
-            ResourceType::Group => check_group(&resource.name, &next)?,
+            ResourceType::Group => check_group(&self.defaults.groups, &resource.name, &next)?,
             ResourceType::ClientMetrics => {
                 return Err(MetadataError::new(
                     ErrorCode::InvalidConfig,
@@ -190,13 +190,18 @@ fn registered(image: &MetadataImage, name: &str) -> Result<NodeId, MetadataError
     Ok(id)
 }
 
-fn check_group(name: &str, next: &Configs) -> Result<(), MetadataError> {
+fn check_group(
+    defaults: &GroupConfigDefaults,
+    name: &str,
+    next: &Configs,
+) -> Result<(), MetadataError> {
     if name.is_empty() {
         return Err(invalid(
             "group configurations have no cluster-wide default, a group id is required",
         ));
     }
-    validate_group(next)
+    defaults
+        .validate(next)
         .map_err(|error| MetadataError::new(ErrorCode::InvalidConfig, error.to_string()))
 }
 
@@ -255,7 +260,8 @@ fn list_of<'a>(
             .filter(|key| key.kind == ConfigType::List)
             .and_then(|key| key.default),
         ResourceType::Broker => list_setting_default(key),
-        ResourceType::ClientMetrics | ResourceType::Group => None,
+        ResourceType::Group => is_group_list(key).then_some(""),
+        ResourceType::ClientMetrics => None,
     };
     let default = default.ok_or_else(|| {
         MetadataError::new(

@@ -1,6 +1,6 @@
 //! Defaults and limits for creating topics and partitions.
 
-use crate::config::{BrokerSettingStatus, TopicConfigDefaults};
+use crate::config::{BrokerSettingStatus, GroupConfigDefaults, TopicConfigDefaults};
 
 /// What a topic gets where its creation does not specify it.
 #[derive(Clone, Debug)]
@@ -12,6 +12,8 @@ pub struct CreationDefaults {
     pub replication_factor: Option<i16>,
     /// Defaults of topic configs.
     pub configs: TopicConfigDefaults,
+    /// Defaults and bounds of group configs.
+    pub groups: GroupConfigDefaults,
     /// The status of a broker setting that no topic config depends on, for a given value.
     pub broker_setting_status: fn(&str, &str) -> BrokerSettingStatus,
     /// Limits per request and for the cluster.
@@ -39,6 +41,7 @@ impl Default for CreationDefaults {
             partitions: 1,
             replication_factor: None,
             configs: TopicConfigDefaults::default(),
+            groups: GroupConfigDefaults::default(),
             broker_setting_status: |_, _| BrokerSettingStatus::Unknown,
             limits: TopicLimits::default(),
         }

@@ -13,7 +13,7 @@ use crate::image::MetadataImage;
 use crate::record::{FeatureLevelRecord, MetadataRecord};
 
 /// Features whose level can be changed.
-const CHANGEABLE: &[&str] = &["transaction.version"];
+const CHANGEABLE: &[&str] = &["group.version", "streams.version", "transaction.version"];
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UpdateFeatures {

@@ -171,6 +171,15 @@ const COORDINATORS: &[MetricDefinition] = &[
         "Partitions that ottla.group.lag.listed.max leaves out of the lag metrics, those with the smallest lag.",
     ),
     gauge(
+        "ottla_groups",
+        "Groups that this broker coordinates, measured with their lag. One that stays Reconciling has a member that does not give up its partitions.",
+    )
+    .by(&["type", "state"]),
+    gauge(
+        "ottla_group_pattern_jobs",
+        "Consumer groups whose regular expressions are being matched against the topics, or wait for that.",
+    ),
+    gauge(
         "ottla_group_coordinator_partitions",
         "Partitions of __consumer_offsets that are open on this broker.",
     ),

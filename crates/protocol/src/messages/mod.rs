@@ -9,12 +9,15 @@
 //! - [`delete_groups`]: version 3;
 //! - [`describe_log_dirs`]: version 5;
 //! - [`offset_commit`], [`offset_fetch`]: requests of version 10;
+//! - [`streams_group_heartbeat`], [`streams_group_describe`], [`streams_topology_description`]: all
+//!   versions;
 //! - [`txn_offset_commit`]: version 6;
 //! - [`write_txn_markers`]: version 2;
-//! - `newest_version`, `encoding`: helpers for these.
+//! - `declare`, `newest_version`, `encoding`: helpers for these.
 
 pub mod add_raft_voter;
 pub mod api_versions;
+mod declare;
 pub mod delete_groups;
 pub mod describe_log_dirs;
 mod encoding;
@@ -22,6 +25,9 @@ pub mod list_offsets;
 mod newest_version;
 pub mod offset_commit;
 pub mod offset_fetch;
+pub mod streams_group_describe;
+pub mod streams_group_heartbeat;
+pub mod streams_topology_description;
 pub mod txn_offset_commit;
 pub mod write_txn_markers;
 
@@ -43,6 +49,10 @@ pub use kafka_protocol::messages::{
     alter_partition_reassignments_response::{self, AlterPartitionReassignmentsResponse},
     alter_user_scram_credentials_request::{self, AlterUserScramCredentialsRequest},
     alter_user_scram_credentials_response::{self, AlterUserScramCredentialsResponse},
+    consumer_group_describe_request::{self, ConsumerGroupDescribeRequest},
+    consumer_group_describe_response::{self, ConsumerGroupDescribeResponse},
+    consumer_group_heartbeat_request::{self, ConsumerGroupHeartbeatRequest},
+    consumer_group_heartbeat_response::{self, ConsumerGroupHeartbeatResponse},
     create_acls_request::{self, CreateAclsRequest},
     create_acls_response::{self, CreateAclsResponse},
     create_delegation_token_request::{self, CreateDelegationTokenRequest},
@@ -143,5 +153,7 @@ pub use kafka_protocol::protocol::{
 pub use list_offsets::{ListOffsetsRequest, ListOffsetsResponse};
 pub use offset_commit::OffsetCommitRequest;
 pub use offset_fetch::OffsetFetchRequest;
+pub use streams_group_describe::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
+pub use streams_group_heartbeat::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 pub use txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 pub use write_txn_markers::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};

@@ -185,6 +185,8 @@ fn hostile_requests() -> Vec<(&'static str, Vec<u8>, ExpectedError)> {
         ("a known tagged field that is longer than its value", fetch_17(b"\x01\0\x04\x03id\0"), TagSizeMismatch),
         ("a known tagged field in a version without it", fetch_14(b"\x01\x01\x0d\0\0\0\x01\0\0\0\0\0\0\0\x02\0"), TagNotInVersion),
         ("a cursor that is neither there nor null", frame(75, 0, 0, b"\x01\0\0\0\x05\x02\x02t\0\0\0\x03\0\0"), NeitherNullNorPresent),
+        ("a topology that is neither there nor null", frame(88, 1, 0, b"\x02g\x02m\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"), NeitherNullNorPresent),
+        ("2^32-2 subtopologies", frame(88, 1, 0, b"\x02g\x02m\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x01\0\0\0\0\xff\xff\xff\xff\x0f"), CountBeyondEnd),
         ("a name that is not text", metadata(1, b"\0\0\0\x01\0\x01\xff"), NotUtf8),
     ]
 }

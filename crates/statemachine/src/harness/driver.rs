@@ -109,6 +109,14 @@ where
         request_id
     }
 
+    /// Runs an input that gets no reply.
+    pub fn inform(&mut self, input: M::Input) {
+        match self.runner.inform(self.now, input) {
+            Ok(step) => self.carry_out(step),
+            Err(_) => self.lose_leader(0),
+        }
+    }
+
     /// Commits up to `count` more batches.
     pub fn commit(&mut self, count: usize) {
         let end = self.log.commit(count);

@@ -4,7 +4,7 @@
 use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
-use ottla_metadata::config::{ConfigValueSource, describe_group};
+use ottla_metadata::config::ConfigValueSource;
 use ottla_metadata::image::{ConfigResourceId, Configs, ResourceType};
 use ottla_metadata::topic_name::TopicName;
 use ottla_protocol::ErrorCode;
@@ -127,7 +127,11 @@ fn describe(
                 return Err(ConfigFailure::invalid("no group is named"));
             }
             let configs = of_resource(call, ResourceType::Group, name);
-            Ok(entries::of_resource(describe_group(&configs), shown))
+            let defaults = call.broker.dynamic_config.topic_defaults();
+            Ok(entries::of_resource(
+                defaults.groups.describe(&configs),
+                shown,
+            ))
         }
     }
 }

@@ -1,4 +1,4 @@
-//! DescribeGroups: members of groups and their assignments.
+//! DescribeGroups: members of classic groups and their assignments.
 
 use std::future::Future;
 
@@ -16,6 +16,8 @@ use ottla_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, Gr
 const FIRST_WITH_NOT_FOUND: i16 = 6;
 /// The state of a missing group.
 const DEAD: &str = "Dead";
+/// What the coordinator says of a consumer or streams group. For this API that is a missing one.
+const OTHER_TYPE: ErrorCode = ErrorCode::InconsistentGroupProtocol;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: DescribeGroupsRequest) -> Reply {
     let version = call.version();
@@ -36,7 +38,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeGroupsRequest) -
             };
             let is_shown = match described {
                 Ok(_) => true,
-                Err(ErrorCode::GroupIdNotFound) => version < FIRST_WITH_NOT_FOUND,
+                Err(ErrorCode::GroupIdNotFound | OTHER_TYPE) => version < FIRST_WITH_NOT_FOUND,
                 Err(_) => false,
             };
             let group = described_group(group_id, described, version);
@@ -70,16 +72,19 @@ fn described_group(
     described: Result<Description, ErrorCode>,
     version: i16,
 ) -> DescribedGroup {
-    let message = format!("Group {} not found.", group_id.as_str());
+    let message = match described {
+        Err(OTHER_TYPE) => format!("Group {} is not a classic group.", group_id.as_str()),
+        _ => format!("Group {} not found.", group_id.as_str()),
+    };
     let group = DescribedGroup::default().with_group_id(group_id);
     match described {
         Ok(description) => with_description(group, description),
-        Err(ErrorCode::GroupIdNotFound) if version < FIRST_WITH_NOT_FOUND => {
+        Err(ErrorCode::GroupIdNotFound | OTHER_TYPE) if version < FIRST_WITH_NOT_FOUND => {
             group.with_group_state(StrBytes::from_static_str(DEAD))
         }
-        Err(code @ ErrorCode::GroupIdNotFound) => group
+        Err(ErrorCode::GroupIdNotFound | OTHER_TYPE) => group
             .with_group_state(StrBytes::from_static_str(DEAD))
-            .with_error_code(code.code())
+            .with_error_code(ErrorCode::GroupIdNotFound.code())
             .with_error_message(Some(StrBytes::from_string(message))),
         Err(code) => group.with_error_code(code.code()),
     }

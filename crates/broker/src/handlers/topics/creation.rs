@@ -8,7 +8,7 @@ use ottla_broker_state::leader;
 use ottla_broker_state::limits::{AUTO_CREATION_TIMEOUT, PARTITIONS_CREATED_TIMEOUT};
 use ottla_broker_state::partitions::PartitionId;
 use ottla_metadata::image::TopicImage;
-use ottla_metadata::operations::{CreateTopics, MetadataError, TopicSpec};
+use ottla_metadata::operations::{CreateTopicOutcome, CreateTopics, MetadataError, TopicSpec};
 use ottla_metadata::topic_name::is_internal;
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::{ErrorCode, TopicId};
@@ -35,14 +35,34 @@ pub(crate) fn auto_create(
             configs: Vec::new(),
         })
     });
-    let topics: Vec<TopicSpec> = topics.collect();
+    let creation = create_for_client(call, topics.collect());
     let broker = Arc::clone(call.broker);
+    async move {
+        let created = async {
+            let outcomes = creation.await.into_iter();
+            let ids: Vec<_> = outcomes.filter_map(|it| Some(it.result.ok()?.id)).collect();
+            wait_until_usable(&broker, &ids).await;
+        };
+        // A topic that is not ready in time is reported as unknown: the client retries.
+        let _ = timeout(AUTO_CREATION_TIMEOUT, created).await;
+    }
+}
+
+/// Creates topics that a client needs and may create. Those without an outcome, because its quota is not enough or
+/// there is no controller, are created when it asks again.
+pub(crate) fn create_for_client(
+    call: RequestContext<'_>,
+    topics: Vec<TopicSpec>,
+) -> impl Future<Output = Vec<CreateTopicOutcome>> + use<> {
+    let broker = call.broker;
     let defaults = broker.dynamic_config.topic_defaults();
     let quota = mutation_quota::ask(call, true, &|| {
         let counts = topics.iter().map(|topic| match is_internal(&topic.name) {
             // Groups and transactions need them.
             true => 0,
-            false => defaults.partitions.unsigned_abs(),
+            false => {
+                u32::try_from(topic.num_partitions).unwrap_or(defaults.partitions.unsigned_abs())
+            }
         });
         counts.collect()
     });
@@ -57,30 +77,23 @@ pub(crate) fn auto_create(
         }
     });
     async move {
-        let created = async {
-            // Topics for which the quota is not enough are created when the client asks again.
-            let outcomes = creation.await.outcomes.unwrap_or_default();
-            let mut ids = Vec::new();
-            for outcome in outcomes {
-                match outcome.result {
-                    Ok(topic) => {
-                        tracing::info!(topic = %outcome.name, "Created a topic that a client requested");
-                        ids.push(topic.id);
-                    }
-                    Err(refused) => {
-                        tracing::info!(topic = %outcome.name, %refused, "Could not create a topic that a client requested");
-                    }
+        let outcomes = creation.await.outcomes.unwrap_or_default();
+        for outcome in &outcomes {
+            match &outcome.result {
+                Ok(_) => {
+                    tracing::info!(topic = %outcome.name, "Created a topic that a client requested");
+                }
+                Err(refused) => {
+                    tracing::info!(topic = %outcome.name, %refused, "Could not create a topic that a client requested");
                 }
             }
-            wait_until_usable(&broker, &ids).await;
-        };
-        // A topic that is not ready in time is reported as unknown: the client retries.
-        let _ = timeout(AUTO_CREATION_TIMEOUT, created).await;
+        }
+        outcomes
     }
 }
 
 /// A new random topic id.
-pub(super) fn new_topic_id(broker: &BrokerContext) -> TopicId {
+pub(crate) fn new_topic_id(broker: &BrokerContext) -> TopicId {
     TopicId(broker.random_uuid())
 }
 

@@ -10,7 +10,7 @@ mod internal;
 pub mod list_partition_reassignments;
 mod mutation_quota;
 
-pub(crate) use creation::auto_create;
+pub(crate) use creation::{auto_create, create_for_client, new_topic_id};
 
 #[cfg(test)]
 mod tests;

@@ -2,6 +2,7 @@
 
 mod decommission;
 mod describe;
+mod features;
 mod leaders;
 mod reassignment_plan;
 mod run;

@@ -2,10 +2,10 @@
 
 use clap::Subcommand;
 
-use super::{decommission, describe, leaders, secret, voters};
+use super::{decommission, describe, features, leaders, secret, voters};
 use crate::failure::CommandError;
 
-/// Describe the cluster, decommission brokers, and manage voters and leaders
+/// Describe the cluster, decommission brokers, and manage voters, leaders and features
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
     Describe(describe::DescribeClusterArgs),
@@ -13,6 +13,8 @@ pub(crate) enum ClusterCommand {
     AddVoter(voters::AddVoterArgs),
     RemoveVoter(voters::RemoveVoterArgs),
     RebalanceLeaders(leaders::RebalanceLeadersArgs),
+    Features(features::FeaturesArgs),
+    SetFeature(features::SetFeatureArgs),
     Secret(secret::SecretArgs),
 }
 
@@ -24,6 +26,8 @@ impl ClusterCommand {
             ClusterCommand::AddVoter(add) => add.run().await,
             ClusterCommand::RemoveVoter(remove) => remove.run().await,
             ClusterCommand::RebalanceLeaders(rebalance) => rebalance.run().await,
+            ClusterCommand::Features(features) => features.run().await,
+            ClusterCommand::SetFeature(set) => set.run().await,
             ClusterCommand::Secret(secret) => secret.run(),
         }
     }

@@ -8,6 +8,8 @@ use ottla_protocol::records::Record;
 use ottla_transactions::record as transactions;
 use serde_json::{Value, json};
 
+use super::modern_groups::{consumer_json, streams_json};
+
 /// How records are decoded.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum RecordDecoder {
@@ -74,6 +76,13 @@ fn group_json(record: &groups::GroupRecord) -> Value {
         groups::GroupRecord::TransactionMarker { marker, .. } => json!({
             "type": "end_of_transaction",
             "commits": marker.commits,
+        }),
+        groups::GroupRecord::Consumer { group_id, record } => consumer_json(group_id, record),
+        groups::GroupRecord::Streams { group_id, record } => streams_json(group_id, record),
+        groups::GroupRecord::PartitionMetadataTombstone { group_id } => json!({
+            "type": "consumer_group_partition_metadata",
+            "group": group_id,
+            "value": null,
         }),
         groups::GroupRecord::GroupMetadata { group_id, value } => json!({
             "type": "group_metadata",

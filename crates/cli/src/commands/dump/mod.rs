@@ -10,6 +10,7 @@ mod decode;
 mod files;
 mod frames;
 mod indexes;
+mod modern_groups;
 mod run;
 
 pub(crate) use run::DumpArgs;

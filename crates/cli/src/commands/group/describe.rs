@@ -14,7 +14,9 @@ use crate::outcomes::report_each;
 use crate::output::Output;
 use crate::table;
 
-/// Describe groups: state, coordinator, members with their assignments, offsets and lag
+const STREAMS: &str = "streams";
+
+/// Describe groups of any type: state, coordinator, members with their assignments, offsets and lag
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -71,24 +73,32 @@ impl GroupDetails {
         let group = &self.group;
         let owners = self.owners();
         let members = group.members.iter().map(|member| {
-            let assigned = member.assigned.iter().map(|partition| {
-                json!({"topic": partition.topic.as_ref(), "partition": partition.partition})
-            });
-            json!({
+            let mut object = json!({
                 "id": member.id,
                 "instance_id": member.instance_id,
                 "client_id": member.client_id,
                 "host": member.host,
-                "assigned": assigned.collect::<Vec<Value>>(),
-            })
+                "assigned": partitions_json(&member.assigned),
+            });
+            if let Some(progress) = &member.progress {
+                object["epoch"] = json!(progress.epoch);
+                object["classic"] = json!(progress.is_classic);
+                object["target"] = partitions_json(&progress.target);
+                if group.group_type == STREAMS {
+                    object["active_tasks"] = json!(progress.active_tasks);
+                    object["standby_tasks"] = json!(progress.standby_tasks);
+                }
+            }
+            object
         });
         let partitions = self.positions.iter().map(|position| {
             let mut object = position.to_json();
             object["member"] = json!(owners.get(&position.partition).map(|member| &member.id));
             object
         });
-        json!({
+        let mut object = json!({
             "id": group.id,
+            "type": group.group_type,
             "state": group.state,
             "protocol_type": group.protocol_type,
             "protocol": group.protocol,
@@ -99,7 +109,12 @@ impl GroupDetails {
             "members": members.collect::<Vec<Value>>(),
             "partitions": partitions.collect::<Vec<Value>>(),
             "lag": positions::total_lag(&self.positions),
-        })
+        });
+        if let Some(epochs) = group.epochs {
+            object["group_epoch"] = json!(epochs.group);
+            object["target_epoch"] = json!(epochs.target);
+        }
+        object
     }
 
     fn to_lines(&self) -> Vec<String> {
@@ -112,9 +127,25 @@ impl GroupDetails {
             group.coordinator.id,
             group.coordinator.address,
         )];
+        if let Some(epochs) = group.epochs {
+            lines.push(format!(
+                "  {} group, assignor {}, group epoch {}, target epoch {}",
+                group.group_type, group.protocol, epochs.group, epochs.target
+            ));
+        }
         if !group.members.is_empty() {
-            let rows: Vec<Vec<String>> = group.members.iter().map(member_row).collect();
-            let heads = ["MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED"];
+            let is_streams = group.group_type == STREAMS;
+            let rows: Vec<Vec<String>> = group
+                .members
+                .iter()
+                .map(|it| member_row(it, is_streams))
+                .collect();
+            let holdings: &[&str] = match group.epochs {
+                None => &["ASSIGNED"],
+                Some(_) if is_streams => &["EPOCH", "ACTIVE", "STANDBY"],
+                Some(_) => &["PROTOCOL", "EPOCH", "ASSIGNED", "TARGET"],
+            };
+            let heads = [&["MEMBER", "INSTANCE", "CLIENT", "HOST"], holdings].concat();
             let formatted = table::lines(&heads, &rows);
             lines.extend(formatted.into_iter().map(|line| format!("  {line}")));
         }
@@ -146,19 +177,51 @@ impl GroupDetails {
     }
 }
 
-fn member_row(member: &GroupMember) -> Vec<String> {
-    let assigned: Vec<String> = member.assigned.iter().map(ToString::to_string).collect();
-    let or_dash = |text: &str| match text.is_empty() {
-        true => "-".to_owned(),
-        false => text.to_owned(),
+fn partitions_json(partitions: &[TopicPartition]) -> Value {
+    let partitions = partitions.iter();
+    partitions
+        .map(|it| json!({"topic": it.topic.as_ref(), "partition": it.partition}))
+        .collect()
+}
+
+fn member_row(member: &GroupMember, is_streams: bool) -> Vec<String> {
+    let names = |partitions: &[TopicPartition]| {
+        partitions
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(" ")
     };
-    vec![
+    let mut cells = vec![
         member.id.clone(),
-        or_dash(member.instance_id.as_deref().unwrap_or_default()),
-        or_dash(&member.client_id),
-        or_dash(&member.host),
-        or_dash(&assigned.join(" ")),
-    ]
+        member.instance_id.clone().unwrap_or_default(),
+        member.client_id.clone(),
+        member.host.clone(),
+    ];
+    match &member.progress {
+        None => cells.push(names(&member.assigned)),
+        Some(it) if is_streams => {
+            cells.extend([
+                it.epoch.to_string(),
+                it.active_tasks.join(" "),
+                it.standby_tasks.join(" "),
+            ]);
+        }
+        Some(it) => cells.extend([
+            if it.is_classic { "classic" } else { "consumer" }.to_owned(),
+            it.epoch.to_string(),
+            names(&member.assigned),
+            match it.target == member.assigned {
+                true => "(reached)".to_owned(),
+                false => names(&it.target),
+            },
+        ]),
+    }
+    cells
+        .iter_mut()
+        .filter(|it| it.is_empty())
+        .for_each(|it| it.push('-'));
+    cells
 }
 
 #[cfg(test)]
@@ -178,6 +241,7 @@ mod tests {
             client_id: "c".to_owned(),
             host: "/127.0.0.1".to_owned(),
             assigned: vec![owned.clone()],
+            progress: None,
         };
         let position = |partition, committed| GroupPosition {
             partition,
@@ -187,6 +251,8 @@ mod tests {
         GroupDetails {
             group: GroupDescription {
                 id: "billing".to_owned(),
+                group_type: "classic",
+                epochs: None,
                 state: "Stable".to_owned(),
                 protocol_type: "consumer".to_owned(),
                 protocol: "range".to_owned(),

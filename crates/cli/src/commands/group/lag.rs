@@ -122,7 +122,7 @@ impl GroupLagArgs {
 }
 
 async fn lag_of(client: &Client, group: String) -> Result<GroupLag, ClientError> {
-    // Kafka describes only groups of the classic protocol here, but has the offsets of all.
+    // Describing needs the right to all its topics; the offsets of some can be had without.
     let described = client.admin().describe_group(&group).await;
     let members = described.as_ref().map_or(&[][..], |it| &it.members);
     let positions = positions::positions(client, &group, members).await?;

@@ -1,0 +1,110 @@
+//! Matches the regular expressions of consumer groups against the topics, in the background.
+//!
+//! One expression is matched at a time, for a limited time, and groups take turns. So hostile expressions cost one
+//! core at most, and only delay the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ottla_coordinator::machine::{GroupInput, GroupReply};
+use ottla_coordinator::operations::{PatternJob, PatternsResolved};
+use ottla_coordinator::topic_pattern::TopicPattern;
+use ottla_platform::work::blocking;
+use parking_lot::Mutex;
+
+use crate::access::VisibleResources;
+use crate::authorizer::AclResource;
+use crate::context::BrokerContext;
+use crate::limits::{PATTERN_JOBS_MAX, PATTERN_TIME_MAX};
+
+#[derive(Default)]
+pub struct PatternResolver {
+    /// The groups that have a job here. Held for one lookup.
+    groups: Mutex<BTreeSet<String>>,
+    /// Fair: whoever has waited longest is next.
+    turn: tokio::sync::Mutex<()>,
+}
+
+impl PatternResolver {
+    /// Starts a job, with the topics that a client may see. It is dropped if there are too many, or the group has one
+    /// already: its coordinator hands it out again.
+    pub fn start(broker: Arc<BrokerContext>, job: PatternJob, visible: VisibleResources) {
+        let resolver = Arc::clone(&broker.pattern_resolver);
+        let group_id = job.group_id.clone();
+        let mut groups = resolver.groups.lock();
+        if groups.len() >= PATTERN_JOBS_MAX || !groups.insert(group_id.clone()) {
+            return;
+        }
+        drop(groups);
+        tokio::spawn(async move {
+            resolver.run(broker, job, Arc::new(visible)).await;
+            resolver.groups.lock().remove(&group_id);
+        });
+    }
+
+    pub fn job_count(&self) -> usize {
+        self.groups.lock().len()
+    }
+
+    async fn run(
+        &self,
+        broker: Arc<BrokerContext>,
+        job: PatternJob,
+        visible: Arc<VisibleResources>,
+    ) {
+        let group_id = job.group_id.clone();
+        let mut topics = BTreeMap::new();
+        for pattern in &job.patterns {
+            let _turn = self.turn.lock().await;
+            let shard = broker.groups.partition_of(&group_id);
+            if shard.and_then(|id| broker.groups.shard(id)).is_err() {
+                return;
+            }
+            let work = (Arc::clone(&broker), pattern.clone(), Arc::clone(&visible));
+            match blocking(move || matching_topics(&work.0, &work.1, &work.2)).await {
+                Ok(Some(matched)) => _ = topics.insert(pattern.clone(), matched),
+                Ok(None) | Err(_) => tracing::warn!(
+                    group = ?excerpt(&group_id),
+                    pattern = ?excerpt(pattern),
+                    "Gave up matching a regular expression against the topics, so its subscribers get no new ones: use a simpler expression"
+                ),
+            }
+        }
+        let input = GroupInput::PatternsResolved(PatternsResolved { job, topics });
+        let stored = broker.groups.submit(&group_id, input, |reply| match reply {
+            GroupReply::PatternsResolved(result) => Some(result),
+            _ => None,
+        });
+        if let Ok(Err(refusal)) = stored.await {
+            tracing::warn!(
+                group = ?excerpt(&group_id),
+                reason = refusal.message,
+                "Could not store the topics that a group's regular expressions match: use narrower expressions"
+            );
+        }
+    }
+}
+
+/// `None` if it takes too long, or if the expression is from a log of Kafka's and over our limits. Blocks.
+fn matching_topics(
+    broker: &BrokerContext,
+    pattern: &str,
+    visible: &VisibleResources,
+) -> Option<BTreeSet<String>> {
+    let deadline = broker.clock.monotonic() + PATTERN_TIME_MAX;
+    let pattern = TopicPattern::new(pattern).ok()?;
+    let mut matched = BTreeSet::new();
+    for topic in broker.metadata_cache.current().topics() {
+        if broker.clock.monotonic() > deadline {
+            return None;
+        }
+        if pattern.matches(&topic.name) && visible.contain(AclResource::Topic(&topic.name)) {
+            matched.insert(topic.name.to_string());
+        }
+    }
+    Some(matched)
+}
+
+fn excerpt(text: &str) -> &str {
+    &text[..text.floor_char_boundary(200)]
+}

@@ -1,0 +1,107 @@
+//! What the handlers of consumer groups and of streams groups do alike.
+
+use std::future::Future;
+
+use ottla_broker_state::access::Access;
+use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::context::RequestContext;
+use ottla_coordinator::machine::{GroupInput, GroupReply};
+use ottla_coordinator::operations::{GroupRefusal, HeartbeatSender};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::{GroupId, StrBytes};
+
+use crate::features::{GROUP_VERSION, STREAMS_VERSION};
+
+/// One of the two protocols.
+#[derive(Clone, Copy)]
+pub(super) enum ServedProtocol {
+    Consumer,
+    Streams,
+}
+
+impl ServedProtocol {
+    /// Refuses unless the protocol is served, and the client may do this to the group.
+    pub(super) fn admit(
+        self,
+        call: RequestContext<'_>,
+        operation: Operation,
+        group_id: &str,
+    ) -> (Access, Result<(), GroupRefusal>) {
+        let (access, allowed) = call.authorize(operation, AclResource::Group(group_id));
+        let denied = || ErrorCode::GroupAuthorizationFailed.into();
+        let admitted = self.check_served(call);
+        (
+            access,
+            admitted.and_then(|()| allowed.then_some(()).ok_or_else(denied)),
+        )
+    }
+
+    fn check_served(self, call: RequestContext<'_>) -> Result<(), GroupRefusal> {
+        let config = &call.broker.config.groups;
+        let (name, feature, is_enabled) = match self {
+            Self::Consumer => ("consumer", GROUP_VERSION, config.serves_consumer_groups),
+            Self::Streams => ("streams", STREAMS_VERSION, config.serves_streams_groups),
+        };
+        let message = if !is_enabled {
+            format!(
+                "The {name} protocol is not in this broker's group.coordinator.rebalance.protocols."
+            )
+        } else if call.metadata_image().feature_level(feature) < 1 {
+            format!(
+                "The {name} protocol is off in this cluster. When all brokers are upgraded, run: ottla cluster set-feature {feature} 1"
+            )
+        } else {
+            return Ok(());
+        };
+        Err(GroupRefusal::new(ErrorCode::UnsupportedVersion, message))
+    }
+
+    /// Asks about a group for one of the two describe APIs. Returns the client's operations too, if it wants them.
+    pub(super) fn describe<T>(
+        self,
+        call: RequestContext<'_>,
+        (group_id, with_operations): (&GroupId, bool),
+        input: GroupInput,
+        of: fn(GroupReply) -> Option<Result<T, GroupRefusal>>,
+    ) -> impl Future<Output = Result<(T, i32), GroupRefusal>> + Send + use<T> {
+        let (_, admitted) = self.admit(call, Operation::Describe, group_id);
+        let asked = admitted.and_then(|()| match group_id.is_empty() {
+            true => Err(ErrorCode::InvalidGroupId.into()),
+            false => Ok(call.broker.groups.submit(group_id, input, of)),
+        });
+        let operations = match with_operations {
+            true => call.allowed_operations(AclResource::Group(group_id)),
+            false => i32::MIN,
+        };
+        async move { Ok((asked?.await??, operations)) }
+    }
+}
+
+/// Refuses unless the client may describe all of these topics.
+pub(super) fn authorize_topics<'a>(
+    call: RequestContext<'_>,
+    mut topics: impl Iterator<Item = &'a str>,
+) -> Result<(), GroupRefusal> {
+    match topics.all(|name| call.is_authorized(Operation::Describe, AclResource::Topic(name))) {
+        true => Ok(()),
+        false => Err(ErrorCode::TopicAuthorizationFailed.into()),
+    }
+}
+
+/// The sender of a heartbeat, as far as the connection and the header tell.
+pub(super) fn client_of(call: RequestContext<'_>) -> HeartbeatSender {
+    HeartbeatSender {
+        client_id: call
+            .header
+            .client_id
+            .as_deref()
+            .unwrap_or_default()
+            .to_owned(),
+        client_host: format!("/{}", call.peer.address.ip()),
+        ..HeartbeatSender::default()
+    }
+}
+
+pub(super) fn text(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}

@@ -1,0 +1,112 @@
+//! `ottla cluster features` and `ottla cluster set-feature`.
+
+use clap::Args;
+use serde_json::json;
+
+use crate::connect::ConnectArgs;
+use crate::failure::CommandError;
+use crate::output::Output;
+use crate::table;
+
+/// List the cluster's features: their level, and the levels that a broker supports
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla cluster features")]
+pub(crate) struct FeaturesArgs {
+    /// Print a JSON object a feature
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// Turn a feature on or off, once all brokers support it
+///
+/// Brokers of releases without the feature cannot join the cluster while it is on.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla cluster set-feature group.version 1      serve the consumer protocol
+  ottla cluster set-feature streams.version 1    serve the streams protocol")]
+pub(crate) struct SetFeatureArgs {
+    /// The feature, as `ottla cluster features` lists it
+    #[arg(value_name = "FEATURE")]
+    name: String,
+
+    /// Its new level; 0 is off
+    #[arg(value_name = "LEVEL")]
+    level: i16,
+
+    /// Allow a lower level than the current one; clients that use the feature then fail
+    #[arg(long)]
+    downgrade: bool,
+
+    /// Print a JSON object
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+impl FeaturesArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let client = self.connect.client_without_settings().await?;
+        let mut output = Output::new();
+        let mut rows = Vec::new();
+        for feature in client.admin().describe_features().await? {
+            let (min, max) = feature.supported;
+            if self.json {
+                output.json(
+                    &json!({"name": feature.name, "level": feature.level, "min": min, "max": max}),
+                )?;
+            } else {
+                rows.push(vec![
+                    feature.name,
+                    feature.level.to_string(),
+                    format!("{min} to {max}"),
+                ]);
+            }
+        }
+        if !rows.is_empty() {
+            for line in table::lines(&["FEATURE", "LEVEL", "SUPPORTED"], &rows) {
+                output.line(&line)?;
+            }
+        }
+        Ok(output.finish()?)
+    }
+}
+
+impl SetFeatureArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let client = self.connect.client_without_settings().await?;
+        let (name, level) = (&self.name, self.level);
+        let features = client.admin().describe_features().await?;
+        let Some(feature) = features.iter().find(|it| it.name == *name) else {
+            let known: Vec<&str> = features.iter().map(|it| it.name.as_str()).collect();
+            let known = known.join(", ");
+            return Err(CommandError::failed(format!(
+                "the broker has no feature {name}, only {known}"
+            )));
+        };
+        let is_downgrade = level < feature.level;
+        if is_downgrade && !self.downgrade {
+            let current = feature.level;
+            return Err(CommandError::failed(format!(
+                "{name} is at level {current}: add --downgrade to lower it"
+            )));
+        }
+        client
+            .admin()
+            .set_feature(name, level, is_downgrade)
+            .await?;
+        let mut output = Output::new();
+        match self.json {
+            true => output.json(&json!({"name": name, "level": level}))?,
+            false => eprintln!("{name} is at level {level} now"),
+        }
+        Ok(output.finish()?)
+    }
+}
