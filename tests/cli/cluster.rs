@@ -12,6 +12,7 @@ use crate::run::{expect_usage_error, json_lines, offline};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.case("a_broker_is_decommissioned_under_load", decommission);
+    suite.case("a_feature_is_turned_off_and_on", features);
     suite.case("voters_are_removed_and_added", voters);
     suite.case("a_topic_with_two_replicas_causes_a_warning", two_replicas);
     suite.case(
@@ -41,6 +42,32 @@ fn start_three(factor: &str) -> ClusterProcesses {
 /// The command `ottla`, with the first two brokers as bootstrap servers.
 fn ottla(at: &str, arguments: &[&str]) -> Tool {
     offline(arguments).args(["-b", at])
+}
+
+fn features(broker: &BrokerProcess) {
+    let ottla = |arguments: &[&str]| ottla(&broker.bootstrap(), arguments);
+    let level = || {
+        let listed = json_lines(&ottla(&["cluster", "features", "--json"]).succeed());
+        let feature = listed.iter().find(|it| it["name"] == "streams.version");
+        feature.and_then(|it| it["level"].as_i64())
+    };
+    let set = |more: &[&str]| ottla(&["cluster", "set-feature"]).args(more);
+    ottla(&["cluster", "features"])
+        .succeed()
+        .expect_text("0 to 1");
+    set(&["stream.version", "1"])
+        .fail()
+        .expect_error_text("only group.version");
+    set(&["streams.version", "9"])
+        .fail()
+        .expect_error_text("supports versions 0 to 1");
+    set(&["streams.version", "0"])
+        .fail()
+        .expect_error_text("--downgrade");
+    set(&["streams.version", "0", "--downgrade"]).succeed();
+    assert_eq!(level(), Some(0));
+    set(&["streams.version", "1"]).succeed();
+    assert_eq!(level(), Some(1));
 }
 
 fn first_two(cluster: &mut ClusterProcesses) -> String {

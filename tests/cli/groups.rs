@@ -3,12 +3,16 @@
 use ottla_tests::{BrokerProcess, Suite};
 
 use crate::member;
-use crate::run::{create_topic_with, expect_usage_error, json_lines, ottla};
+use crate::run::{create_topic_with, expect_usage_error, json_lines, offline, ottla};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite
         .case("groups_are_listed_by_state", listed)
         .case("a_group_is_described_with_member_and_lag", described)
+        .case(
+            "consumer_and_streams_groups_are_described_and_guarded",
+            modern,
+        )
         .case("lag_is_printed_per_partition_and_in_total", lag)
         .case("lag_is_watched_until_interrupted", watched)
         .case("a_reset_is_a_dry_run_until_executed", reset)
@@ -58,6 +62,62 @@ fn listed(broker: &BrokerProcess) {
     let stable = ottla(broker, &["group", "list", "--state", "stable"]).succeed();
     stable.expect_text("listed-busy");
     assert!(!stable.stdout.contains("listed-idle"), "{stable}");
+}
+
+fn modern(broker: &BrokerProcess) {
+    create_topic_with(broker, "modern", 2, "a\nb\nc\n");
+    for (group_type, join, shown) in [
+        (
+            "consumer",
+            member::join_as_consumer as fn(&BrokerProcess, &str, &str),
+            "modern-0 modern-1  (reached)",
+        ),
+        ("streams", member::join_as_streams, "0_0 0_1"),
+    ] {
+        let id = &format!("modern-{group_type}");
+        group(broker, id, "modern", "earliest");
+        join(broker, id, "modern");
+        let output = ottla(broker, &["group", "describe", id, "--json"]).succeed();
+        let output = &json_lines(&output)[0];
+        assert_eq!(
+            (&output["type"], &output["state"]),
+            (&group_type.into(), &"Stable".into())
+        );
+        assert_eq!(output["members"][0]["epoch"], output["target_epoch"]);
+        assert_eq!(
+            output["members"][0]["target"],
+            output["members"][0]["assigned"]
+        );
+        assert_eq!(output["partitions"][1]["member"], "a");
+        ottla(broker, &["group", "describe", id])
+            .succeed()
+            .expect_text(shown);
+        ottla(broker, &["group", "lag", id])
+            .succeed()
+            .expect_text("(all)");
+        let reset = [
+            "group",
+            "reset-offsets",
+            id,
+            "--topic",
+            "modern",
+            "--to",
+            "latest",
+            "--execute",
+        ];
+        ottla(broker, &reset)
+            .fail()
+            .expect_error_text("with 1 members");
+        ottla(broker, &["group", "delete", id, "--yes"])
+            .fail()
+            .expect_error_text("NON_EMPTY_GROUP");
+    }
+    let dumped = offline(&["dump", "--records"])
+        .arg(broker.data_folder())
+        .succeed();
+    dumped
+        .expect_text("consumer_group_current_assignment")
+        .expect_text("streams_group_topology");
 }
 
 fn described(broker: &BrokerProcess) {

@@ -5,9 +5,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_client::{Address, BrokerConnection, ConnectionOptions, ConnectionSecurity};
 use ottla_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use ottla_protocol::messages::streams_group_heartbeat::{Subtopology, Topology};
 use ottla_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
-use ottla_protocol::messages::{GroupId, JoinGroupRequest, StrBytes, SyncGroupRequest};
-use ottla_tests::BrokerProcess;
+use ottla_protocol::messages::{
+    ApiRequest, ConsumerGroupHeartbeatRequest, GroupId, JoinGroupRequest, StrBytes,
+    StreamsGroupHeartbeatRequest, SyncGroupRequest,
+};
+use ottla_tests::{BrokerProcess, wait};
 
 /// Longer than the suite runs, so that the member never has to send a heartbeat.
 const SESSION_MS: i32 = 300_000;
@@ -46,17 +50,7 @@ fn put_name(bytes: &mut Vec<u8>, name: &str) {
 pub(crate) fn join(broker: &BrokerProcess, group: &str, topic: &str) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime starts");
     runtime.block_on(async {
-        let options = ConnectionOptions {
-            client_id: "by-hand".to_owned(),
-            connect_timeout: Duration::from_secs(10),
-            request_timeout: Duration::from_secs(60),
-            response_bytes_max: 1 << 20,
-            security: ConnectionSecurity::default(),
-        };
-        let address = Address::new("127.0.0.1", broker.port());
-        let connection = BrokerConnection::connect(&address, options)
-            .await
-            .expect("the broker answers");
+        let connection = connect(broker).await;
         let protocol = JoinGroupRequestProtocol::default()
             .with_name(StrBytes::from_static_str("range"))
             .with_metadata(subscription(topic));
@@ -85,4 +79,75 @@ pub(crate) fn join(broker: &BrokerProcess, group: &str, topic: &str) {
             .expect("a sync is answered");
         assert_eq!(synced.error_code, 0);
     });
+}
+
+/// Joins a group of the consumer protocol as member "a", subscribed to the topic.
+pub(crate) fn join_as_consumer(broker: &BrokerProcess, group: &str, topic: &str) {
+    let request = ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(text(group).into())
+        .with_member_id(text("a"))
+        .with_rebalance_timeout_ms(SESSION_MS)
+        .with_subscribed_topic_names(Some(vec![text(topic).into()]))
+        .with_topic_partitions(Some(Vec::new()));
+    send_until(broker, &request, |response| response.error_code == 0);
+}
+
+/// Joins a streams group as member "a", with one subtopology that reads the topic, and waits for its tasks.
+pub(crate) fn join_as_streams(broker: &BrokerProcess, group: &str, topic: &str) {
+    let subtopology = Subtopology {
+        subtopology_id: text("0"),
+        source_topics: vec![text(topic)],
+        ..Subtopology::default()
+    };
+    let request = StreamsGroupHeartbeatRequest {
+        group_id: text(group).into(),
+        member_id: text("a"),
+        rebalance_timeout_ms: SESSION_MS,
+        topology: Some(Topology {
+            subtopologies: vec![subtopology],
+            ..Topology::default()
+        }),
+        active_tasks: Some(Vec::new()),
+        standby_tasks: Some(Vec::new()),
+        warmup_tasks: Some(Vec::new()),
+        process_id: Some(text("process")),
+        ..StreamsGroupHeartbeatRequest::default()
+    };
+    send_until(broker, &request, |response| {
+        response
+            .active_tasks
+            .as_ref()
+            .is_some_and(|it| !it.is_empty())
+    });
+}
+
+fn send_until<R: ApiRequest>(
+    broker: &BrokerProcess,
+    request: &R,
+    holds: impl Fn(&R::Response) -> bool,
+) {
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime starts");
+    let connection = runtime.block_on(connect(broker));
+    wait::until("the member has joined", Duration::from_secs(30), || {
+        let response = runtime.block_on(connection.call(request));
+        holds(&response.expect("the broker answers")).then_some(())
+    });
+}
+
+fn text(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}
+
+async fn connect(broker: &BrokerProcess) -> BrokerConnection {
+    let options = ConnectionOptions {
+        client_id: "by-hand".to_owned(),
+        connect_timeout: Duration::from_secs(10),
+        request_timeout: Duration::from_secs(60),
+        response_bytes_max: 1 << 20,
+        security: ConnectionSecurity::default(),
+    };
+    let address = Address::new("127.0.0.1", broker.port());
+    BrokerConnection::connect(&address, options)
+        .await
+        .expect("the broker answers")
 }

@@ -166,6 +166,12 @@ impl ToolOutput {
         self
     }
 
+    /// Fails unless stderr contains this text.
+    pub fn expect_error_text(&self, text: &str) -> &ToolOutput {
+        assert!(self.stderr.contains(text), "stderr lacks {text:?}: {self}");
+        self
+    }
+
     /// Fails unless stderr has this exception of Kafka's, with this detail in its message. The rest
     /// of the message may differ between brokers.
     pub fn expect_exception(&self, exception: &str, detail: &str) -> &ToolOutput {

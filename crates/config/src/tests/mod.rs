@@ -1,6 +1,7 @@
 //! Tests of the whole configuration: from the sources to values, messages and errors.
 
 mod files;
+mod groups;
 mod listeners;
 mod peers;
 mod precedence;

@@ -87,7 +87,8 @@ impl<P: ModernProtocol> ModernContext<'_, P> {
             if classic_ms.is_none() {
                 deadlines.rebalance = None;
             }
-            if let Some(reconciled) = reconciled.filter(|it| it.has_revoked()) {
+            let is_new = |it: &&Reconciled<_>| deadlines.revocation.is_none() || it.has_revoked();
+            if let Some(reconciled) = reconciled.filter(is_new) {
                 let owes = !reconciled.after.revoking.is_empty();
                 deadlines.revocation = owes.then(|| now.plus_ms(revocation_ms));
             }

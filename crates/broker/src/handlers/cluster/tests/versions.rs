@@ -45,11 +45,22 @@ async fn every_version_returns_apis_and_newer_ones_features() {
             0..=2 => &[],
             // A feature whose minimum level is 0 breaks older clients.
             3 => &["metadata.version"],
-            _ => &["kraft.version", "metadata.version", "transaction.version"],
+            _ => &[
+                "group.version",
+                "kraft.version",
+                "metadata.version",
+                "streams.version",
+                "transaction.version",
+            ],
         };
         assert_eq!(names(&supported), expected, "version {version}");
         let expected: &[&str] = if version >= 3 {
-            &["metadata.version", "transaction.version"]
+            &[
+                "group.version",
+                "metadata.version",
+                "streams.version",
+                "transaction.version",
+            ]
         } else {
             &[]
         };

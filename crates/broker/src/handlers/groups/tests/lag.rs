@@ -18,7 +18,7 @@ fn value(node: &TestNode, series: &str) -> Option<f64> {
     Some(found.1)
 }
 
-async fn until(node: &TestNode, series: &str, expected: Option<f64>) {
+pub(super) async fn until(node: &TestNode, series: &str, expected: Option<f64>) {
     let deadline = tokio::time::Instant::now() + Duration::from_secs(20);
     while value(node, series) != expected {
         assert!(tokio::time::Instant::now() < deadline, "{}", node.metrics());

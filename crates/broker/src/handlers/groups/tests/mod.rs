@@ -3,4 +3,5 @@
 mod finding;
 mod lag;
 mod membership;
+mod modern;
 mod offsets;
