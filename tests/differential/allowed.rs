@@ -82,10 +82,8 @@ const fn only_in(scenario: &'static str, allowed: AllowedDifference) -> AllowedD
 /// Features that Ottla does not use.
 const FEATURES: &[&str] = &[
     "eligible.leader.replicas.version",
-    "group.version",
     "kraft.version",
     "share.version",
-    "streams.version",
 ];
 
 #[rustfmt::skip] // one line per entry
@@ -174,6 +172,14 @@ pub(crate) static ALLOWED: &[AllowedDifference] = &[
     in_api(ApiKey::Fetch, "*BaseTimestamp", AllowedRule::NonNegative, "of the end of a transaction: the broker's clock"),
     only_in("transactions_with_an_epoch_each", in_api(ApiKey::AddPartitionsToTxn, "(the whole answer)", AllowedRule::Exactly("never answers", "an answer"),
         "of no transaction at all, which no broker asks: Kafka forgets the answer")),
+    only_in("consumers_that_join_twice", in_api(ApiKey::ConsumerGroupHeartbeat, "ErrorCode", AllowedRule::Exactly("111", "0"),
+        "a static member repeats its own join, as after a lost response: Kafka takes it for another member, which ends a Java client")),
+    only_in("consumers_that_join_twice", in_api(ApiKey::ConsumerGroupHeartbeat, "*", AllowedRule::Exists, "see its ErrorCode")),
+    only_in("consumers_that_join_twice", in_api(ApiKey::ConsumerGroupHeartbeat, "Assignment", AllowedRule::OnlyKafka, "the same")),
+    only_in("streams_get_internal_topics", in_api(ApiKey::StreamsGroupHeartbeat, "*StatusDetail", AllowedRule::Presence,
+        "a sentence for people, in which Kafka names topics in no order")),
+    only_in("streams_with_a_standby", in_api(ApiKey::StreamsGroupDescribe, "*StateChangelogTopics[].Partitions", AllowedRule::Exactly("0", "1"),
+        "Kafka describes the partition counts of internal topics only from a group's second heartbeat on")),
     in_api(ApiKey::DescribeLogDirs, "*PartitionSize", AllowedRule::NonNegative, "a log of Ottla's holds what its Raft group needs beside the records"),
     in_api(ApiKey::DescribeLogDirs, "Results[].UsableBytes", AllowedRule::NonNegative, "read at another moment"),
 ];

@@ -356,8 +356,10 @@ impl ComparedBroker {
 
     /// Remembers the id of a new member. Its number is the same on both brokers.
     fn remember_member_id(&mut self, api: ApiKey, answer: &Value) {
-        if api == ApiKey::JoinGroup {
-            let id = &answer["MemberId"];
+        let id = &answer["MemberId"];
+        // Scenarios choose short ids for members of the consumer protocol.
+        let is_made_up = id.as_str().is_some_and(|id| id.len() == 22);
+        if api == ApiKey::JoinGroup || (api == ApiKey::ConsumerGroupHeartbeat && is_made_up) {
             let is_new = id.as_str().is_some_and(|id| !self.names.contains_key(id));
             if is_new {
                 self.joined += 1;

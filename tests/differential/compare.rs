@@ -36,6 +36,7 @@ const IDENTIFYING_FIELDS: &[&str] = &[
     "ProducerId",
     "ResourceName",
     "ResourceType",
+    "SubtopologyId",
     "Topic",
     "TopicId",
     "TopicName",

@@ -102,6 +102,11 @@ fn start() -> Result<(BrokerProcess, BrokerProcess), String> {
     let settings = BrokerSettings::default()
         .with("group.initial.rebalance.delay.ms", "0")
         .with("group.min.session.timeout.ms", "100")
+        .with("group.consumer.assignment.interval.ms", "0")
+        .with("group.consumer.min.heartbeat.interval.ms", "10")
+        .with("group.consumer.min.session.timeout.ms", "100")
+        .with("group.streams.assignment.interval.ms", "0")
+        .with("group.streams.initial.rebalance.delay.ms", "0")
         // Clients may do everything until there are ACLs.
         .with(
             "authorizer.class.name",

@@ -103,8 +103,9 @@ pub(crate) static ALL: &[ToolRun] = &[
         "consumer.group.ConsumerGroupCommand {at} --describe --group reads-four",
     ]),
     run("kafka-console-consumer --group, consumer protocol", &[
-        "consumer.ConsoleConsumer {at} --topic lines --group new --command-property group.protocol=consumer --max-messages 4 --timeout-ms 20000",
-    ]).lacks(&["ConsumerGroupHeartbeat"]),
+        "consumer.ConsoleConsumer {at} --topic lines --group new --command-property group.protocol=consumer --from-beginning --max-messages 4 --timeout-ms 30000",
+        "consumer.group.ConsumerGroupCommand {at} --describe --group new",
+    ]),
     run("kafka-console-consumer --partition --isolation-level read_committed", &[
         "consumer.ConsoleConsumer {at} --topic lines --partition 0 --offset 7 --isolation-level read_committed --max-messages 3 --timeout-ms 30000 --formatter-property print.offset=true --formatter-property print.timestamp=true",
     ]),

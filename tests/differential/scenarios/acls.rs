@@ -6,6 +6,8 @@ use ottla_metadata::acl::{Operation, PatternType, Permission, ResourceType};
 use ottla_protocol::api::ApiKey;
 use serde_json::{Value, json};
 
+use super::consumer_groups::{self, with};
+use super::streams_groups;
 use crate::batches;
 use crate::broker_pair::BrokerPair;
 
@@ -160,6 +162,10 @@ pub(crate) fn missing_rights(pair: &mut BrokerPair) {
             }
             pair.missing_right = None;
             allow_again(pair, resource);
+            if resource.0 == GROUP {
+                // Kafka forgets an empty consumer group when it refuses a classic member.
+                pair.request(ApiKey::DeleteGroups, 2, json!({ "GroupsNames": [GUARDED] }));
+            }
             if cluster_suffices {
                 allow_again(pair, cluster);
             }
@@ -249,6 +255,7 @@ fn request(pair: &mut BrokerPair, api: ApiKey, older: i16, body: &Value) {
 }
 
 fn topic_requests(pair: &mut BrokerPair) {
+    modern_groups(pair, ("unguarded-consumers", "unguarded-streams"), GUARDED);
     let id = format!("$id:{GUARDED}");
     let named = |partitions: Value| json!([{ "Name": GUARDED, "Partitions": partitions }]);
     request(
@@ -368,6 +375,36 @@ fn offsets(pair: &mut BrokerPair, group: &str) {
     );
 }
 
+/// The requests of consumer and streams groups that use a topic. The groups are left without members.
+fn modern_groups(pair: &mut BrokerPair, (consumers, streams): (&str, &str), topic: &str) {
+    let subscription = json!({ "SubscribedTopicNames": [topic] });
+    let consumer = with(&consumer_groups::enter(consumers, "a"), subscription);
+    let member = streams_groups::start(streams, "a", streams_groups::reading(topic));
+    for (group, heartbeat, join, describe) in [
+        (
+            consumers,
+            ApiKey::ConsumerGroupHeartbeat,
+            consumer,
+            ApiKey::ConsumerGroupDescribe,
+        ),
+        (
+            streams,
+            ApiKey::StreamsGroupHeartbeat,
+            member,
+            ApiKey::StreamsGroupDescribe,
+        ),
+    ] {
+        pair.request(heartbeat, 1, join);
+        request(
+            pair,
+            describe,
+            0,
+            &json!({ "GroupIds": [group], "IncludeAuthorizedOperations": true }),
+        );
+        pair.request(heartbeat, 0, consumer_groups::stay(group, "a", -1));
+    }
+}
+
 fn group_requests(pair: &mut BrokerPair) {
     offsets(pair, GUARDED);
     request(
@@ -409,6 +446,7 @@ fn group_requests(pair: &mut BrokerPair) {
         3,
         json!({ "TransactionalId": "unguarded", "GroupId": GUARDED, "ProducerId": 1, "ProducerEpoch": 0 }),
     );
+    modern_groups(pair, (GUARDED, GUARDED), "not-there");
 }
 
 fn transaction_requests(pair: &mut BrokerPair) {

@@ -4,8 +4,10 @@ mod acls;
 mod cluster;
 mod compaction;
 mod configs;
+mod consumer_groups;
 mod frames;
 mod groups;
+mod migration;
 mod odd_batches;
 mod packed;
 mod producers;
@@ -13,6 +15,7 @@ mod quorum;
 mod reading;
 mod records;
 mod settings;
+mod streams_groups;
 mod topics;
 mod transactional;
 mod transactions;
@@ -95,6 +98,32 @@ pub(crate) static ALL: &[DifferentialScenario] = &[
     ("offsets_are_deleted", groups::deleted_offsets),
     ("groups_are_listed", groups::listed),
     ("members_with_fixed_names", groups::fixed_members),
+    ("consumers_hand_over", consumer_groups::handed_over),
+    ("consumers_are_refused", consumer_groups::refused),
+    (
+        "consumers_with_fixed_names",
+        consumer_groups::static_members,
+    ),
+    ("consumers_that_join_twice", consumer_groups::repeated_join),
+    (
+        "consumers_of_changing_topics",
+        consumer_groups::changing_topics,
+    ),
+    ("consumers_by_pattern", consumer_groups::patterns),
+    ("consumers_commit", consumer_groups::offsets),
+    ("consumers_time_out", consumer_groups::time_outs),
+    ("configurations_of_groups", consumer_groups::configs),
+    ("migration_there_and_back", migration::there_and_back),
+    ("migration_by_replacement", migration::by_replacement),
+    ("migration_only_when_empty", migration::only_when_empty),
+    (
+        "streams_get_internal_topics",
+        streams_groups::internal_topics,
+    ),
+    ("streams_with_a_standby", streams_groups::standbys),
+    ("streams_with_fixed_names", streams_groups::static_members),
+    ("streams_that_are_not_ready", streams_groups::statuses),
+    ("streams_are_refused", streams_groups::refused),
     ("transactions_with_one_epoch", transactions::one_epoch),
     ("transactions_with_an_epoch_each", transactions::epoch_each),
     ("transactions_that_take_too_long", transactions::too_late),
