@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use crate::brokers::ContenderBrokers;
 use crate::figures::MeasuredFigures;
 use crate::scenarios::{
-    bulk, cleaning, cold, handshakes, idle, leader_faults, paced, transactions,
+    bulk, cleaning, cold, group, handshakes, idle, leader_faults, paced, transactions,
 };
 
 /// A scenario. The order is that of the table; the comments are the titles there.
@@ -45,6 +45,8 @@ pub(crate) enum VersusScenario {
     Topics,
     /// 1,000 connections that ask for nothing, and 10,000
     Connections,
+    /// A group of the consumer protocol with 1,000 members and 10,000 partitions: 5,000 heartbeats a second, and joins
+    Group,
     /// 1 KiB records that the page cache holds, read after a restart of the broker
     OldReads,
     /// A paced producer, alone and while a consumer reads what no memory holds
@@ -143,6 +145,7 @@ impl VersusScenario {
             }
             VersusScenario::Topics => idle::topics(brokers).await,
             VersusScenario::Connections => idle::connections(brokers).await,
+            VersusScenario::Group => group::measure(brokers).await,
             VersusScenario::OldReads => bulk::after_restart(brokers).await,
             VersusScenario::ColdReads => cold::measure(brokers).await,
             VersusScenario::Cleaning => cleaning::measure(brokers).await,

@@ -64,7 +64,7 @@ pub(crate) async fn connections(brokers: &ContenderBrokers) -> Result<MeasuredFi
     Ok(turn)
 }
 
-async fn connect(
+pub(super) async fn connect(
     brokers: &ContenderBrokers,
     count: usize,
 ) -> Result<Vec<BrokerConnection>, String> {
@@ -96,7 +96,7 @@ async fn connect(
     Ok(open)
 }
 
-async fn measure_idle(brokers: &ContenderBrokers) -> Result<MeasuredUsage, String> {
+pub(super) async fn measure_idle(brokers: &ContenderBrokers) -> Result<MeasuredUsage, String> {
     sleep(IDLE_AFTER).await;
     let idle_time = async {
         sleep(MEASURED_FOR).await;

@@ -3,6 +3,7 @@
 pub(crate) mod bulk;
 pub(crate) mod cleaning;
 pub(crate) mod cold;
+pub(crate) mod group;
 pub(crate) mod handshakes;
 pub(crate) mod idle;
 pub(crate) mod leader_faults;
