@@ -81,8 +81,8 @@ broker setting in the third column.
 const GROUPS_HEAD: &str = "
 ## Groups
 
-For `ottla config alter group`. They are stored, but have no effect yet: they belong to the new consumer protocol,
-which is not supported.
+For `ottla config alter group`. They apply to [consumer and streams groups](groups.md). The broker setting with
+`group.` before the name gives the default.
 
 ";
 
