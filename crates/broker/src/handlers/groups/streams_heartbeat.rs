@@ -185,7 +185,7 @@ async fn create_topics(call: RequestContext<'_>, topics: Vec<InternalTopic>) -> 
         .join(", ");
     match failures.len() {
         0 => None,
-        ..=FAILURES_SHOWN_MAX => Some(format!("Creation failed: {shown}")),
+        1..=FAILURES_SHOWN_MAX => Some(format!("Creation failed: {shown}")),
         count => Some(format!(
             "Creation failed: {shown} and {} more",
             count - FAILURES_SHOWN_MAX
