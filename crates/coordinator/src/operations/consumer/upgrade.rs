@@ -122,7 +122,9 @@ impl ConsumerContext<'_> {
         }
         self.write(ModernRecord::GroupEpoch(Some(Arc::new(GroupEpochValue {
             epoch,
-            metadata_hash: self.group.hash_in(&self.facts.topics),
+            // Calls for a new target, even if the joiner does not: in the middle of a rebalance the
+            // classic assignment leaves partitions out.
+            metadata_hash: 0,
             details: (),
         }))));
         for member in &members {

@@ -123,6 +123,13 @@ fn a_cooperative_member_hands_over_to_one_of_the_new_protocol_and_takes_back() {
 }
 
 #[test]
+fn partitions_without_an_owner_get_one_even_if_the_joiner_subscribes_to_nothing() {
+    let (mut it, old) = classic_with(GroupConfig::default(), &ALL, assignment(&[0, 1], &[]));
+    it.beat(subscribed(enter("new"), &[]));
+    assert_eq!(rejoin(&mut it, &old, &[0, 1]), (2, ALL.to_vec()));
+}
+
+#[test]
 fn what_a_cooperative_member_is_still_giving_up_is_not_free() {
     let (mut it, old) = classic_with(GroupConfig::default(), &ALL, assignment(&[0, 1], &[]));
     assert_eq!(it.beat(enter("new")), (2, Some(vec![])));
