@@ -1,7 +1,7 @@
 //! Bugs planted on purpose, to check that the simulator finds them.
 //!
-//! Each is a kind of mistake that has lost data in other systems. A run of the simulator may activate one
-//! of them; in every other build there are none, and the compiler removes the code.
+//! Each is a kind of mistake that has lost or duplicated data in other systems. A run of the simulator
+//! may activate one of them; in every other build there are none, and the compiler removes the code.
 
 /// A bug. The code at its place checks whether it is active.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,6 +24,8 @@ pub enum PlantedBug {
     InitializeAfterWipe,
     /// After a restart, the log start offset is lower than before.
     LogStartGoesBack,
+    /// A partition or task counts as free while its former owner is still revoking it.
+    FreeWhileRevoking,
 }
 
 impl PlantedBug {
@@ -46,7 +48,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 9] = [
+        pub const ALL: [PlantedBug; 10] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -56,6 +58,7 @@ mod sim {
             PlantedBug::RecoveryWithoutFsync,
             PlantedBug::InitializeAfterWipe,
             PlantedBug::LogStartGoesBack,
+            PlantedBug::FreeWhileRevoking,
         ];
 
         /// Whether it is active.
@@ -80,6 +83,7 @@ mod sim {
                 PlantedBug::RecoveryWithoutFsync => "recovery-without-fsync",
                 PlantedBug::InitializeAfterWipe => "initialize-after-wipe",
                 PlantedBug::LogStartGoesBack => "log-start-goes-back",
+                PlantedBug::FreeWhileRevoking => "free-while-revoking",
             }
         }
     }

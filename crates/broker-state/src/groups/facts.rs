@@ -64,6 +64,9 @@ impl BuiltFacts {
             topics: self.catalog(image),
             default_settings: settings(defaults, &Configs::new()),
             group_settings: group_settings.collect(),
+            #[cfg(ottla_sim)]
+            is_free_while_revoking: ottla_platform::planted::PlantedBug::FreeWhileRevoking
+                .is_active(),
         }
     }
 

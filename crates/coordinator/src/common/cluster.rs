@@ -13,6 +13,9 @@ pub struct ClusterFacts {
     pub default_settings: GroupSettings,
     /// By group id.
     pub group_settings: BTreeMap<String, GroupSettings>,
+    /// The simulator's `PlantedBug::FreeWhileRevoking`, which a pure crate cannot ask for.
+    #[cfg(ottla_sim)]
+    pub is_free_while_revoking: bool,
 }
 
 impl ClusterFacts {

@@ -156,6 +156,13 @@ impl<P: ModernProtocol> ModernContext<'_, P> {
     }
 
     pub(crate) fn is_free(&self, member_id: &str, unit: &P::Unit) -> bool {
+        #[cfg(ottla_sim)]
+        if self.facts.is_free_while_revoking {
+            let mut others = self.group.members().keys().filter(|it| ***it != *member_id);
+            if others.any(|it| self.group.current(it).revoking.contains_key(unit)) {
+                return true;
+            }
+        }
         P::is_free(&self.group, member_id, unit)
     }
 }
