@@ -20,6 +20,9 @@ use crate::shell::{self, CommandResult};
 /// The flags for the simulated I/O, and for seeding tokio's own random choices.
 const FLAGS: &str = "--cfg ottla_sim --cfg tokio_unstable";
 
+/// The simulator's option for short runs with only a consumer or streams group.
+const GROUPS_OPTION: &str = "--workload=groups";
+
 #[derive(Args)]
 pub(crate) struct SimArgs {
     /// Run only this seed, with its log lines
@@ -37,6 +40,9 @@ pub(crate) struct SimArgs {
     /// Test transactions in all runs
     #[arg(long)]
     bank: bool,
+    /// `groups`: short runs with only a consumer or streams group, and faults of its coordinator
+    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups"])]
+    workload: Option<String>,
     /// Compute the trace of a run from everything that is sent and no log lines, to compare it with
     /// that of another commit
     #[arg(long, conflicts_with = "planted")]
@@ -66,15 +72,17 @@ pub(crate) fn run(arguments: &SimArgs) -> CommandResult {
     let seeds = arguments.seeds;
     let options = simulator_options(arguments);
     let runs = || match &arguments.planted {
-        Some(planted) => planted::find(&program, planted, first, seeds),
+        Some(planted) => planted::find(&program, planted, first, seeds, &options),
         None if arguments.pinned => seeds::run_all(&program, &pinned::runs(&options)?),
         None => seeds::run_all(&program, &seeds::consecutive(first, seeds, &options)),
     };
+    let workload = arguments.workload.as_ref();
+    let workload = workload.map(|it| format!("{it} ")).unwrap_or_default();
     let what = match &arguments.planted {
-        Some(planted) => format!("planted={planted} seeds={seeds} first={first}"),
+        Some(planted) => format!("{workload}planted={planted} seeds={seeds} first={first}"),
         None if arguments.pinned => "pinned".to_owned(),
         None if arguments.bank => format!("bank seeds={seeds} first={first}"),
-        None => format!("seeds={seeds} first={first}"),
+        None => format!("{workload}seeds={seeds} first={first}"),
     };
     match arguments.unrecorded {
         true => runs(),
@@ -87,6 +95,9 @@ fn simulator_options(arguments: &SimArgs) -> Vec<&'static str> {
     let mut simulator_options = Vec::new();
     if arguments.bank {
         simulator_options.push("--bank");
+    }
+    if arguments.workload.is_some() {
+        simulator_options.push(GROUPS_OPTION);
     }
     if arguments.traffic {
         simulator_options.push("--traffic");

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
+use std::time::Duration;
 
 /// The name of a partition's directory: `topic-partition`.
 pub type PartitionName = String;
@@ -192,6 +193,49 @@ impl HistoryEvent {
     }
 }
 
+/// Something that a member of the consumer or streams group did or observed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum GroupEvent {
+    /// All that a member works on from now on.
+    Holds {
+        member: ClientNumber,
+        /// Members of a streams group may share one.
+        process: ClientNumber,
+        holdings: Vec<Holding>,
+    },
+    CommitStarted {
+        member: ClientNumber,
+        partitions: Vec<PartitionName>,
+        /// Unique within a run.
+        offset: i64,
+    },
+    /// The commit of this offset succeeded.
+    CommitCompleted {
+        offset: i64,
+    },
+    FetchStarted {
+        question: u64,
+    },
+    /// All committed offsets of the group were returned.
+    FetchCompleted {
+        question: u64,
+        offsets: BTreeMap<PartitionName, i64>,
+    },
+    /// Another broker than before has answered a member, which has kept its membership.
+    CoordinatorChanged,
+    /// A classic member has found that the group has changed its type.
+    Migrated,
+}
+
+/// A partition that a member works on, or the task that reads it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Holding {
+    pub partition: PartitionName,
+    pub is_standby: bool,
+    /// The earliest time at which the coordinator may remove the member, and give this to another.
+    pub until: Duration,
+}
+
 /// Whether a log is compacted, which each replica does independently.
 pub fn is_compacted(partition: &str) -> bool {
     let topics = ["__consumer_offsets-", "__transaction_state-"];
@@ -255,6 +299,8 @@ pub struct CompactedReplica {
 pub struct RunHistory {
     /// What clients observed, in order.
     pub events: Vec<HistoryEvent>,
+    /// What the members of the consumer or streams group observed, in order and with the time.
+    pub group_events: Vec<(Duration, GroupEvent)>,
     /// The highest offset of each partition up to which clients know that records are committed.
     pub committed: BTreeMap<PartitionName, i64>,
     /// Writers whose records may be in the log more than once, because they are not idempotent.

@@ -3,9 +3,10 @@
 //! | column | contents |
 //! |---|---|
 //! | seed | the seed |
-//! | kind | `ordinary`, or `bank` for a run with `--bank` |
+//! | kind | `ordinary`, `bank` for a run with `--bank`, or `groups` for one with `--workload groups` |
 //! | found | the fault |
 
+use super::GROUPS_OPTION;
 use super::seeds::SeedRun;
 use crate::shell::{self, CommandResult};
 
@@ -27,6 +28,7 @@ fn parse(line: &str, options: &[&'static str]) -> Option<SeedRun> {
     match columns.next()? {
         "ordinary" => {}
         "bank" => options.push("--bank"),
+        "groups" => options.push(GROUPS_OPTION),
         _ => return None,
     }
     columns.next()?;

@@ -5,11 +5,21 @@
 use std::path::Path;
 use std::sync::Mutex;
 
+use super::GROUPS_OPTION;
 use super::seeds::{run_one, side_by_side};
 use crate::shell::{self, CommandResult};
 
+/// The faults that are always looked for in runs with only a group: many others have none.
+const OF_GROUPS: [&str; 1] = ["free-while-revoking"];
+
 /// Plants one fault, or all one after the other, and tries up to `seeds` seeds for each.
-pub(super) fn find(program: &Path, planted: &str, first: u64, seeds: u64) -> CommandResult {
+pub(super) fn find(
+    program: &Path,
+    planted: &str,
+    first: u64,
+    seeds: u64,
+    options: &[&str],
+) -> CommandResult {
     let available = shell::output_of(shell::command(program).arg("planted"))?;
     let chosen: Vec<&str> = available
         .lines()
@@ -20,7 +30,7 @@ pub(super) fn find(program: &Path, planted: &str, first: u64, seeds: u64) -> Com
     }
     let missed: Vec<&str> = chosen
         .into_iter()
-        .filter(|planted| !is_detected(program, planted, first, seeds))
+        .filter(|planted| !is_detected(program, planted, first, seeds, options))
         .collect();
     match missed.is_empty() {
         true => Ok(()),
@@ -28,13 +38,17 @@ pub(super) fn find(program: &Path, planted: &str, first: u64, seeds: u64) -> Com
     }
 }
 
-fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64) -> bool {
+fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &[&str]) -> bool {
+    let options = match OF_GROUPS.contains(&planted) {
+        true => &[GROUPS_OPTION],
+        false => options,
+    };
     let found = Mutex::new(None);
     side_by_side(first, seeds, |seed| {
-        let Err(output) = run_one(program, seed, &[planted]) else {
+        let Err(output) = run_one(program, seed, &[options, &[planted]].concat()) else {
             return true;
         };
-        if run_one(program, seed, &[]).is_err() {
+        if run_one(program, seed, options).is_err() {
             println!("{planted}: seed {seed} is also bad without the fault");
             return true;
         }
@@ -50,6 +64,8 @@ fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64) -> bool {
             let number = seed - first + 1;
             let violation = output.lines().nth(1).unwrap_or_default().trim();
             println!("{planted}: found by seed {seed}, number {number}: {violation}");
+            let again = [options, &["--planted", planted]].concat().join(" ");
+            println!("  again: cargo xtask sim {again} --seed {seed}");
             true
         }
         None => {

@@ -60,6 +60,17 @@ pub(super) fn run_all(program: &Path, runs: &[SeedRun]) -> CommandResult {
         totals.faults,
         totals.records
     );
+    if totals.groups > 0 {
+        println!(
+            "{} with a consumer or streams group, {} of them with a failover: {} coordinator failovers, {} hand-overs, {} migrations, {} commits",
+            totals.groups,
+            totals.groups_with_failover,
+            totals.failovers,
+            totals.hand_overs,
+            totals.migrations,
+            totals.commits
+        );
+    }
     match bad.is_empty() {
         true => Ok(()),
         false => Err(format!(
@@ -129,6 +140,12 @@ struct Totals {
     seconds: f64,
     faults: u64,
     records: u64,
+    groups: u64,
+    groups_with_failover: u64,
+    failovers: u64,
+    hand_overs: u64,
+    migrations: u64,
+    commits: u64,
 }
 
 impl Totals {
@@ -136,11 +153,19 @@ impl Totals {
     fn add(&mut self, report: &str) {
         let words: Vec<&str> = report.split_whitespace().collect();
         for pair in words.windows(2) {
-            let number = |text: &str| text.parse().unwrap_or(0);
+            let number = |text: &str| text.parse::<u64>().unwrap_or(0);
             match pair[1] {
                 "s," => self.seconds += pair[0].parse::<f64>().unwrap_or(0.0),
                 "faults," => self.faults += number(pair[0]),
                 "records" => self.records += number(pair[0]),
+                "failovers," => {
+                    self.groups += 1;
+                    self.groups_with_failover += number(pair[0]).min(1);
+                    self.failovers += number(pair[0]);
+                }
+                "hand-overs," => self.hand_overs += number(pair[0]),
+                "migrations," => self.migrations += number(pair[0]),
+                "commits," => self.commits += number(pair[0]),
                 _ => {}
             }
         }

@@ -1,8 +1,11 @@
 //! A small handmade history that satisfies all invariants.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use crate::history::{HistoryEvent, RecordValue, ReplicaEntry, ReplicaSnapshot, RunHistory};
+use crate::history::{
+    ClientNumber, GroupEvent, HistoryEvent, RecordValue, ReplicaEntry, ReplicaSnapshot, RunHistory,
+};
 
 pub(super) const PARTITION: &str = "t-0";
 
@@ -35,6 +38,23 @@ pub(super) fn history_of(events: &[HistoryEvent]) -> RunHistory {
     RunHistory {
         events: events.to_vec(),
         ..RunHistory::default()
+    }
+}
+
+/// A history with an event of the group each second, from second 0 on.
+pub(super) fn group_history_of(events: &[GroupEvent]) -> RunHistory {
+    let times = (0..).map(Duration::from_secs);
+    RunHistory {
+        group_events: times.zip(events.iter().cloned()).collect(),
+        ..RunHistory::default()
+    }
+}
+
+pub(super) fn member_commits(member: ClientNumber, offset: i64) -> GroupEvent {
+    GroupEvent::CommitStarted {
+        member,
+        partitions: vec![PARTITION.to_owned()],
+        offset,
     }
 }
 

@@ -17,6 +17,7 @@ use tokio::time::sleep;
 
 use super::nemesis::{BrokerHandle, InjectedFault};
 use super::swarm::{FlushMode, RunConfig};
+use super::workload;
 
 pub(super) const BROKERS: i32 = 3;
 /// The data directory on the node's disk.
@@ -129,6 +130,9 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     if swarm.faults.contains(&InjectedFault::BitRot) {
         set.push("ottla.scrub.interval.ms=2000".to_owned());
         set.push("ottla.scrub.bytes.per.second=100000000".to_owned());
+    }
+    if swarm.modern_group.is_some() {
+        set.extend(workload::broker_settings());
     }
     let flags = Flags {
         listen: vec![format!("{}:{CLIENT_PORT}", host_name(broker))],

@@ -8,11 +8,13 @@
 //! - [`workload`]: the clients, each on a host of its own;
 //! - [`nemesis`]: the injected faults and their schedule;
 //! - [`replicas`]: the logs as the disks have them at the end;
+//! - `group_counts`: how much happened in the consumer or streams group;
 //! - [`trace`]: a checksum of everything that happened;
 //! - [`run`](mod@run): from a seed to a result.
 
 mod broker;
 mod evidence;
+mod group_counts;
 mod nemesis;
 mod replicas;
 mod run;
@@ -22,5 +24,6 @@ mod swarm;
 mod trace;
 mod workload;
 
+pub use group_counts::GroupCounts;
 pub use run::{RunFocus, RunReport, run};
 pub use trace::{RunTrace, TraceScope, show};

@@ -8,6 +8,7 @@ use ottla_platform::sim::set_seed;
 use turmoil::{Builder, Sim};
 
 use super::broker::{BROKERS, host_name, run_host};
+use super::group_counts::GroupCounts;
 use super::nemesis::{BrokerHandle, FaultScheduler, InjectedFault, LATENCY_MAX, kill_process};
 use super::shared::{RunPhase, RunState};
 use super::swarm::RunConfig;
@@ -19,6 +20,12 @@ use crate::oracle::replicas_agree::differences_between_replicas;
 
 /// How long faults are injected.
 const FAULTY_PHASE: Duration = Duration::from_secs(40);
+/// The same in a run with only a group: six of its sessions.
+const GROUP_FAULTY_PHASE: Duration = Duration::from_secs(9);
+/// The time that one step simulates. Messages arrive between steps; timers are exact with any.
+const STEP: Duration = Duration::from_millis(1);
+/// The same in a run with only a group, where most steps would find nothing to do.
+const GROUP_STEP: Duration = Duration::from_millis(5);
 /// How long the replicas have to become identical after everything was read: longer than a leader
 /// waits for the response of a broker that is gone, and than it takes to fill an empty disk.
 const CONVERGENCE_MAX: Duration = Duration::from_secs(60);
@@ -43,6 +50,7 @@ pub struct RunReport {
     pub fault_count: u32,
     /// The number of acknowledged records.
     pub acknowledged_records: usize,
+    pub group: Option<GroupCounts>,
     pub trace: RunTrace,
 }
 
@@ -53,6 +61,8 @@ pub enum RunFocus {
     #[default]
     Seeded,
     Transactions,
+    /// A consumer or streams group alone, in a short run.
+    Groups,
 }
 
 /// Simulates a cluster with this seed.
@@ -77,13 +87,18 @@ impl SimulationRun {
         let swarm = match about {
             RunFocus::Seeded => RunConfig::from_seed(seed),
             RunFocus::Transactions => RunConfig::with_transactions(seed),
+            RunFocus::Groups => RunConfig::with_only_group(seed),
         };
         tracing::info!(?swarm, "A run starts");
         let mut sim = Builder::new()
             .epoch(UNIX_EPOCH + EPOCH)
             .rng_seed(mix(seed ^ 1))
             .simulation_duration(RUN_MAX)
-            .tick_duration(Duration::from_millis(1))
+            .tick_duration(if swarm.has_only_group() {
+                GROUP_STEP
+            } else {
+                STEP
+            })
             .min_message_latency(Duration::ZERO)
             .max_message_latency(LATENCY_MAX)
             .tcp_capacity(TCP_CAPACITY)
@@ -153,6 +168,7 @@ impl SimulationRun {
             simulated_time: took,
             fault_count: self.nemesis.faults(),
             acknowledged_records: acknowledged(&history),
+            group: GroupCounts::of(&history),
             trace: RunTrace {
                 events: 0,
                 checksum: 0,
@@ -170,7 +186,11 @@ impl SimulationRun {
         }
         tracing::info!("Faults are injected from now on");
         let began = self.sim.elapsed();
-        while self.sim.elapsed() < began + FAULTY_PHASE {
+        let faulty_phase = match self.swarm.has_only_group() {
+            true => GROUP_FAULTY_PHASE,
+            false => FAULTY_PHASE,
+        };
+        while self.sim.elapsed() < began + faulty_phase {
             let faulty_for = self.sim.elapsed() - began;
             self.nemesis.tick(&mut self.sim, faulty_for);
             self.step()?;
@@ -215,7 +235,7 @@ impl SimulationRun {
             && differences_between_replicas(&found).is_empty()
     }
 
-    /// Simulates a millisecond. Returns whether all clients are done.
+    /// Simulates one step. Returns whether all clients are done.
     fn step(&mut self) -> turmoil::Result<bool> {
         trace::set_time(self.sim.elapsed());
         self.sim.step()

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_platform::sim::with_random;
 use parking_lot::Mutex;
@@ -11,7 +12,9 @@ use super::broker::BROKERS;
 use super::evidence::{Evidence, LossEpoch};
 use super::sequences::SequenceTracker;
 use super::swarm::RunConfig;
-use crate::history::{ClientNumber, HistoryEvent, PartitionName, RecordValue, RunHistory};
+use crate::history::{
+    ClientNumber, GroupEvent, HistoryEvent, PartitionName, RecordValue, RunHistory,
+};
 
 /// The topic that the writers write to.
 pub(super) const TOPIC: &str = "t";
@@ -55,6 +58,8 @@ struct RunStateInner {
     /// Whether all replicas are on their final brokers.
     are_replicas_placed: bool,
     replication_factor: Option<i16>,
+    /// The broker that last answered a member of the consumer or streams group.
+    coordinator: Option<i32>,
 }
 
 impl RunState {
@@ -73,6 +78,7 @@ impl RunState {
             is_forwarder_running: swarm.bankers > 0,
             are_replicas_placed: !swarm.reassigns_replicas,
             replication_factor: (swarm.initial_brokers == BROKERS).then_some(3),
+            coordinator: None,
         })))
     }
 
@@ -87,6 +93,20 @@ impl RunState {
     pub(super) fn record(&self, event: HistoryEvent) {
         tracing::debug!(?event, "A client observed an event");
         self.0.lock().history.events.push(event);
+    }
+
+    pub(super) fn record_group_event(&self, at: Duration, event: GroupEvent) {
+        tracing::debug!(?event, "A member observed an event");
+        self.0.lock().history.group_events.push((at, event));
+    }
+
+    pub(super) fn set_coordinator(&self, broker: Option<i32>) {
+        self.0.lock().coordinator = broker;
+    }
+
+    /// The coordinator of the consumer or streams group, as far as its members know.
+    pub(super) fn coordinator(&self) -> Option<i32> {
+        self.0.lock().coordinator
     }
 
     /// A machine may have lost acknowledged data.

@@ -7,6 +7,29 @@ use ottla_platform::seed::{Random, mix};
 use super::broker::BROKERS;
 use super::nemesis::InjectedFault;
 
+/// Lower seeds have no consumer or streams group: a further client would change all their random
+/// choices, and those of tests/seeds.tsv would no longer do what they are there for.
+const MODERN_GROUP_SEED_MIN: u64 = 100_000;
+
+/// The protocols of a group's members.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum GroupKind {
+    Consumer,
+    /// Each member uses the consumer or the classic protocol, anew at each start.
+    Migrating,
+    Streams,
+}
+
+impl GroupKind {
+    fn draw(random: &mut Random) -> GroupKind {
+        [
+            GroupKind::Consumer,
+            GroupKind::Migrating,
+            GroupKind::Streams,
+        ][random.below(3) as usize]
+    }
+}
+
 /// What acknowledged records are safe from, by the default of the topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FlushMode {
@@ -48,6 +71,8 @@ pub(super) struct RunConfig {
     pub(super) commits_offsets: bool,
     /// The number of members of the consumer group.
     pub(super) group_members: u32,
+    /// A second group, with members of the newer protocols.
+    pub(super) modern_group: Option<GroupKind>,
     /// The number of clients that transfer money in transactions.
     pub(super) bankers: u32,
     /// Whether a client writes to a compacted topic.
@@ -98,6 +123,8 @@ impl RunConfig {
             .chain((0..more).map(|_| writer(&mut random)))
             .collect();
         let may_lose = loses_acknowledged(flush, &faults);
+        let mut of_group = Random::new(mix(seed ^ 9));
+        let has_modern_group = seed >= MODERN_GROUP_SEED_MIN && !may_lose && of_group.chance(1, 2);
         RunConfig {
             flush,
             initial_brokers: if grows { 1 } else { BROKERS },
@@ -114,6 +141,7 @@ impl RunConfig {
                 3 if !may_lose => 3,
                 _ => 0,
             },
+            modern_group: has_modern_group.then(|| GroupKind::draw(&mut of_group)),
             writes_compacted_topic: !may_lose && Random::new(mix(seed ^ 7)).chance(1, 2),
             creates_topics: random.chance(1, 4),
             reassigns_replicas: moves,
@@ -139,11 +167,43 @@ impl RunConfig {
             deletes_records: false,
             commits_offsets: false,
             group_members: 0,
+            modern_group: None,
             writes_compacted_topic: false,
             bankers: 2 + Random::new(mix(seed ^ 5)).below(3) as u32,
             creates_topics: false,
             ..drawn
         }
+    }
+
+    /// The configuration of a short run with a consumer or streams group and no other client.
+    pub(super) fn with_only_group(seed: u64) -> RunConfig {
+        let mut random = Random::new(mix(seed ^ 11));
+        let mut faults = InjectedFault::ALL.to_vec();
+        faults.retain(|fault| *fault != InjectedFault::BitRot && random.chance(1, 3));
+        faults.extend(faults.is_empty().then_some(InjectedFault::Crash));
+        RunConfig {
+            flush: FlushMode::Synced,
+            initial_brokers: BROKERS,
+            faults,
+            pause_ms_max: 3_000,
+            loses_a_disk: false,
+            writers: Vec::new(),
+            readers: 0,
+            deletes_records: false,
+            commits_offsets: false,
+            group_members: 0,
+            modern_group: Some(GroupKind::draw(&mut random)),
+            bankers: 0,
+            writes_compacted_topic: false,
+            creates_topics: false,
+            reassigns_replicas: false,
+            has_whole_sync: random.chance(1, 2),
+        }
+    }
+
+    /// Whether the consumer or streams group is the only client; faults then aim at its coordinator.
+    pub(super) fn has_only_group(&self) -> bool {
+        self.writers.is_empty()
     }
 
     /// Whether acknowledged records may be lost, because machines lose power before they have

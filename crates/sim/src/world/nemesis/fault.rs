@@ -63,6 +63,16 @@ impl InjectedFault {
         InjectedFault::BitRot,
     ];
 
+    /// The faults after which other brokers lead what the broker has led.
+    pub(in crate::world) const DEPOSING: [InjectedFault; 6] = [
+        InjectedFault::Crash,
+        InjectedFault::PowerCut,
+        InjectedFault::Stop,
+        InjectedFault::Pause,
+        InjectedFault::Isolate,
+        InjectedFault::IsolateFromBrokers,
+    ];
+
     /// Whether a host may lose data that it has not synced.
     pub(in crate::world) fn loses_unsynced_data(self) -> bool {
         match self {

@@ -17,6 +17,10 @@ use crate::world::swarm::RunConfig;
 
 /// The longest time that a fault lasts.
 const FAULT_MS_MAX: u64 = 6_000;
+/// In a run with only a group: how long a fault lasts at least, which is enough for an election, and
+/// how much longer at most.
+const AIMED_FAULT_MIN: Duration = Duration::from_millis(1_500);
+const AIMED_FAULT_MORE_MS_MAX: u64 = 1_000;
 /// When a disk is lost at the latest, so that the other brokers have time to fill the new one.
 const DISK_LOST_MS_MAX: u64 = 20_000;
 /// When a cluster that starts with one broker gets the others at the latest.
@@ -113,8 +117,16 @@ impl FaultScheduler {
         }
         self.record_durable_lengths(now);
         if now >= self.next_at {
-            self.next_at = now + self.random_duration(self.swarm.pause_ms_max);
-            self.inject_fault(sim);
+            match self.swarm.has_only_group() {
+                true => self.aim_at_coordinator(sim),
+                false => {
+                    self.next_at = now + self.random_duration(self.swarm.pause_ms_max);
+                    let kinds = self.swarm.faults.len() as u64;
+                    let fault = self.swarm.faults[self.random.below(kinds) as usize];
+                    let broker = self.random_broker();
+                    self.inject_fault(sim, fault, broker);
+                }
+            }
         }
         if self.disk_lost_at.is_some_and(|at| faulty_for >= at) {
             self.lose_disk(sim);
@@ -137,10 +149,29 @@ impl FaultScheduler {
         }
     }
 
-    fn inject_fault(&mut self, sim: &mut Sim<'_>) {
-        let kinds = self.swarm.faults.len() as u64;
-        let fault = self.swarm.faults[self.random.below(kinds) as usize];
-        let broker = self.random_broker();
+    /// The first fault deposes the coordinator, some time after the group has got members, and no
+    /// other disturbs that election. Of the later ones, half do the same.
+    fn aim_at_coordinator(&mut self, sim: &mut Sim<'_>) {
+        let Some(coordinator) = self.shared.coordinator() else {
+            return;
+        };
+        let is_waiting = self.next_at.is_zero();
+        let pause = self.random_duration(self.swarm.pause_ms_max);
+        if is_waiting {
+            self.next_at = sim.elapsed() + pause / 2;
+            return;
+        }
+        let is_first = self.counts.is_empty();
+        self.next_at = sim.elapsed() + pause + AIMED_FAULT_MIN * u32::from(is_first);
+        let (kinds, broker) = match is_first || self.random.chance(1, 2) {
+            true => (InjectedFault::DEPOSING.to_vec(), coordinator),
+            false => (self.swarm.faults.clone(), self.random_broker()),
+        };
+        let fault = kinds[self.random.below(kinds.len() as u64) as usize];
+        self.inject_fault(sim, fault, broker);
+    }
+
+    fn inject_fault(&mut self, sim: &mut Sim<'_>, fault: InjectedFault, broker: i32) {
         let others = (1..=BROKERS).filter(|other| *other != broker);
         match fault {
             InjectedFault::Crash => self.crash(sim, broker, false),
@@ -193,8 +224,11 @@ impl FaultScheduler {
     }
 
     pub(super) fn undo_later(&mut self, sim: &Sim<'_>, undo: UndoFault) {
-        let until = sim.elapsed() + self.random_duration(FAULT_MS_MAX);
-        self.active_faults.push((until, undo));
+        let lasts = match self.swarm.has_only_group() {
+            true => AIMED_FAULT_MIN + self.random_duration(AIMED_FAULT_MORE_MS_MAX),
+            false => self.random_duration(FAULT_MS_MAX),
+        };
+        self.active_faults.push((sim.elapsed() + lasts, undo));
     }
 
     pub(super) fn random_duration(&mut self, ms_max: u64) -> Duration {

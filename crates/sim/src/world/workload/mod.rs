@@ -8,6 +8,7 @@
 //! - [`committer`]: commits a group's offsets and fetches them;
 //! - `compacted_writer`: writes keyed records to a compacted topic;
 //! - `group_member`: shares the partitions with the other members of a group;
+//! - `groups`: the members of a consumer or streams group, all on one host;
 //! - `topic_creator`: creates and deletes topics;
 //! - `reassigner`: reassigns replicas and changes the voters of the metadata partition.
 
@@ -16,6 +17,7 @@ mod committer;
 mod compacted_writer;
 mod connect;
 mod group_member;
+mod groups;
 mod offset_prober;
 mod reader;
 mod reassigner;
@@ -24,5 +26,6 @@ mod start;
 mod topic_creator;
 mod writer;
 
+pub(super) use groups::broker_settings;
 pub(super) use reader::value_of;
 pub(super) use start::start_clients;

@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use turmoil::Sim;
 
 use super::{
-    bank, committer, compacted_writer, group_member, offset_prober, reader, reassigner,
+    bank, committer, compacted_writer, group_member, groups, offset_prober, reader, reassigner,
     record_deleter, topic_creator, writer,
 };
 use crate::world::shared::RunState;
@@ -27,6 +27,16 @@ pub(in crate::world) fn start_clients(
         names.push(text.clone());
         text
     };
+    if let Some(kind) = swarm.modern_group {
+        let is_alone = swarm.has_only_group();
+        sim.client(
+            name("group".to_owned()),
+            groups::run_group(shared.clone(), kind, is_alone),
+        );
+        if is_alone {
+            return names;
+        }
+    }
     for (writer, writing) in (0..).zip(swarm.writers.iter().copied()) {
         let host = name(format!("writer{writer}"));
         sim.client(host, writer::write(shared.clone(), writer, writing));

@@ -101,7 +101,7 @@ async fn create_topic(client: &Client, replication_factor: Option<i16>) {
 
 /// Makes the brokers create the offsets topic, and waits until it has three replicas: with fewer,
 /// groups would be lost with a disk.
-async fn replicate_offsets_topic(client: &Client) {
+pub(super) async fn replicate_offsets_topic(client: &Client) {
     const OFFSETS_TOPIC: &str = "__consumer_offsets";
     loop {
         let found = client.admin().find_coordinator("any").await;
