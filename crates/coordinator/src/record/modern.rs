@@ -155,6 +155,13 @@ impl<U> CurrentAssignment<U> {
         self.assigned.keys().chain(self.revoking.keys())
     }
 
+    pub fn holds(&self, unit: &U) -> bool
+    where
+        U: Ord,
+    {
+        self.assigned.contains_key(unit) || self.revoking.contains_key(unit)
+    }
+
     pub fn is_reconciled_to(&self, target_epoch: i32) -> bool {
         self.state == MemberState::Stable && self.epoch == target_epoch
     }

@@ -195,13 +195,10 @@ impl<P: ModernSchema> ModernGroup<P> {
     fn set_current(&mut self, id: &MemberId, value: &Option<Arc<CurrentAssignment<P::Unit>>>) {
         let before = self.current(id);
         let after = value.clone().unwrap_or_default();
-        let holds = |it: &CurrentAssignment<P::Unit>, unit: &P::Unit| {
-            it.assigned.contains_key(unit) || it.revoking.contains_key(unit)
-        };
-        for unit in before.held().filter(|unit| !holds(&after, unit)) {
+        for unit in before.held().filter(|unit| !after.holds(unit)) {
             self.holders.remove(&(unit.clone(), id.clone()));
         }
-        for unit in after.held().filter(|unit| !holds(&before, unit)) {
+        for unit in after.held().filter(|unit| !before.holds(unit)) {
             self.holders.insert((unit.clone(), id.clone()));
         }
         set(&mut self.currents, id, value);

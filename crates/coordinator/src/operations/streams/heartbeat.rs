@@ -115,7 +115,7 @@ impl StreamsHeartbeat {
         let topology = context.settle_topology(self.topology.as_ref())?;
         let (hash, configured) = context.configure(&topology)?;
         if configured.problem.is_none() {
-            self.check_owned(&configured)?;
+            self.check_owned(&configured, &context.group.current(&member_id))?;
         }
         let known = context
             .local()

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::common::assignment::{TaskId, TaskInRole, TaskRole};
 use crate::operations::GroupRefusal;
 use crate::operations::modern::{HeartbeatSender, STATIC_LEAVE_EPOCH};
-use crate::record::{MemberValue, StreamsProtocol, UserEndpoint};
+use crate::record::{CurrentAssignment, MemberValue, StreamsProtocol, UserEndpoint};
 use crate::topology::{ConfiguredTopology, Topology};
 use crate::volatile::ReportedOffsets;
 
@@ -83,18 +83,28 @@ impl StreamsHeartbeat {
         Ok(topology.check()?)
     }
 
-    /// Refuses tasks that a topology does not have whose topics are all there.
-    pub(super) fn check_owned(&self, configured: &ConfiguredTopology) -> Result<(), GroupRefusal> {
-        for (id, numbers) in self.owned.iter().flatten().flatten() {
-            let Some(subtopology) = configured.subtopology(id) else {
-                let message = format!("Subtopology {id} does not exist in the topology.");
-                return Err(GroupRefusal::invalid(message));
-            };
-            let count = subtopology.task_count;
-            if let Some(number) = numbers.iter().find(|it| !(0..count).contains(*it)) {
-                return Err(GroupRefusal::invalid(format!(
-                    "Task {number} for subtopology {id} is invalid. Number of tasks for this subtopology: {count}"
-                )));
+    /// Refuses tasks that a topology does not have whose topics are all there, unless the member was
+    /// given them: a topic may have been recreated since, or this broker may not know yet that it grew.
+    pub(super) fn check_owned(
+        &self,
+        configured: &ConfiguredTopology,
+        current: &CurrentAssignment<TaskInRole>,
+    ) -> Result<(), GroupRefusal> {
+        for (role, tasks) in TaskRole::ALL.into_iter().zip(self.owned.iter().flatten()) {
+            for (id, numbers) in tasks {
+                let Some(subtopology) = configured.subtopology(id) else {
+                    let message = format!("Subtopology {id} does not exist in the topology.");
+                    return Err(GroupRefusal::invalid(message));
+                };
+                let count = subtopology.task_count;
+                let is_invalid = |number: &&i32| {
+                    !(0..count).contains(*number) && !current.holds(&(role, (id.clone(), **number)))
+                };
+                if let Some(number) = numbers.iter().find(is_invalid) {
+                    return Err(GroupRefusal::invalid(format!(
+                        "Task {number} for subtopology {id} is invalid. Number of tasks for this subtopology: {count}"
+                    )));
+                }
             }
         }
         Ok(())

@@ -210,6 +210,17 @@ fn invalid_requests_and_topologies_that_contradict_the_groups_are_refused() {
 }
 
 #[test]
+fn a_member_may_report_tasks_of_a_topic_that_was_recreated_smaller() {
+    let mut it = ready();
+    tasks(&mut it, start("a"));
+    it.put_topic("t", 3, 2);
+    it.put_topic("log", 4, 2);
+    let kept = [vec![0, 1], vec![]];
+    assert_eq!(tasks(&mut it, running("a", 2, &ALL, &[])), (2, Some(kept)));
+    assert_eq!(tasks(&mut it, running("a", 2, &[0, 1], &[])), (3, None));
+}
+
+#[test]
 fn the_first_assignment_waits_for_more_members() {
     let mut it = ready();
     it.change(|facts| facts.default_settings.initial_rebalance_delay_ms = 3_000);
