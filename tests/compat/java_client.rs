@@ -55,6 +55,23 @@ const CASES: &[&str] = &[
     "group_offsets_are_altered_and_deleted",
     "offsets_of_a_deleted_topic_are_forgotten",
     "bad_groups_are_refused",
+    "consumer_protocol_goes_on_where_it_committed",
+    "consumer_protocol_shares_partitions_and_takes_over",
+    "consumer_protocol_lets_members_keep_what_they_have",
+    "consumer_protocol_hands_over_at_the_committed_offsets",
+    "consumer_protocol_assigns_ranges",
+    "consumer_protocol_refuses_an_unknown_assignor",
+    "consumer_protocol_lets_a_static_member_come_back",
+    "consumer_protocol_refuses_an_instance_id_in_use",
+    "consumer_protocol_subscribes_by_pattern",
+    "consumer_protocol_matches_topics_that_come_later",
+    "consumer_protocol_refuses_an_invalid_pattern",
+    "consumer_protocol_follows_a_recreated_topic",
+    "consumer_protocol_commits_offsets_in_transactions",
+    "consumer_protocol_forgets_offsets_of_aborted_transactions",
+    "consumer_protocol_groups_are_listed_described_and_deleted",
+    "consumer_protocol_members_are_removed_by_an_admin",
+    "consumer_protocol_offsets_are_altered_and_deleted",
     "a_topic_is_created_described_and_deleted",
     "defaults_and_configs_are_told_at_creation",
     "assignments_are_obeyed",
@@ -99,8 +116,7 @@ const CASES: &[&str] = &[
 type Jvms = Arc<Mutex<Vec<(String, JavaCaseRunner)>>>;
 
 fn main() -> ExitCode {
-    // No other members join these groups at first, so the rebalance delay would only take time.
-    let settings = BrokerSettings::default().with("group.initial.rebalance.delay.ms", "0");
+    let settings = BrokerSettings::default().with_quick_groups();
     let mut suite = Suite::new(&[Requirement::JavaSuites]).with_settings(settings);
     suite.case("every_java_case_is_listed_here", |_| {
         assert_eq!(

@@ -77,6 +77,27 @@ impl BrokerSettings {
         self
     }
 
+    /// Lets groups of all types form and change at once: no delays, and frequent heartbeats.
+    pub fn with_quick_groups(self) -> BrokerSettings {
+        self.with("group.initial.rebalance.delay.ms", "0")
+            .with("group.streams.initial.rebalance.delay.ms", "0")
+            .with_for_new_groups("assignment.interval.ms", "0")
+            .with_for_new_groups("min.heartbeat.interval.ms", "200")
+            .with_for_new_groups("heartbeat.interval.ms", "200")
+    }
+
+    /// Sets the session timeout of consumer and streams groups, whose members cannot choose it.
+    pub fn with_group_sessions(self, timeout: Duration) -> BrokerSettings {
+        let milliseconds = timeout.as_millis().to_string();
+        self.with_for_new_groups("min.session.timeout.ms", &milliseconds)
+            .with_for_new_groups("session.timeout.ms", &milliseconds)
+    }
+
+    fn with_for_new_groups(self, key: &str, value: &str) -> BrokerSettings {
+        self.with(&format!("group.consumer.{key}"), value)
+            .with(&format!("group.streams.{key}"), value)
+    }
+
     /// Adds a listener that is named after its security protocol.
     pub fn with_listener(mut self, protocol: &'static str) -> BrokerSettings {
         self.listeners.push((protocol, 0)); // each broker gets its own port

@@ -21,8 +21,7 @@ pub fn run(
     suite_name: &str,
     program: fn() -> Result<Command, String>,
 ) -> ExitCode {
-    // No other members join these groups at first, so the rebalance delay would only take time.
-    let settings = BrokerSettings::default().with("group.initial.rebalance.delay.ms", "0");
+    let settings = BrokerSettings::default().with_quick_groups();
     let mut suite = Suite::new(&[need]).with_settings(settings);
     let names = match program() {
         Ok(command) => case_names(command),

@@ -11,6 +11,7 @@ pub mod cluster;
 pub mod compat;
 pub mod document;
 pub mod folders;
+pub mod group_member;
 pub mod java;
 pub mod metrics_page;
 pub mod ports;

@@ -16,6 +16,7 @@ func allCases() []namedCase {
 		partitionerCases(),
 		consumerCases(),
 		groupCases(),
+		consumerProtocolCases(),
 		commitCases(),
 		topicCases(),
 		configCases(),

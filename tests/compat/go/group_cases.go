@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,6 +48,7 @@ type member struct {
 }
 
 func (l *lab) member(group, topic string, options ...kgo.Opt) *member {
+	l.lastGroup = group
 	m := &member{assigned: make(map[partitionName]bool), revoked: make(map[partitionName]bool)}
 	defaults := []kgo.Opt{
 		kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
@@ -55,7 +57,7 @@ func (l *lab) member(group, topic string, options ...kgo.Opt) *member {
 		kgo.SessionTimeout(10 * time.Second), kgo.HeartbeatInterval(200 * time.Millisecond),
 		kgo.OnPartitionsAssigned(m.assign), kgo.OnPartitionsRevoked(m.revoke), kgo.OnPartitionsLost(m.revoke),
 	}
-	m.Client = l.client(append(defaults, options...)...)
+	m.Client = l.client(slices.Concat(defaults, l.memberOptions, options)...)
 	return m
 }
 

@@ -21,6 +21,10 @@ type lab struct {
 	run       string
 	nameCount int
 	admin     *kadm.Client
+	// memberOptions are options of all members of groups.
+	memberOptions []kgo.Opt
+	// lastGroup is the group of the newest member.
+	lastGroup string
 }
 
 func newLab(bootstrap string) *lab {

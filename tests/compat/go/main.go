@@ -3,6 +3,7 @@
 // "compat list" prints the names of all cases, one a line. "compat CASE HOST:PORT" runs one against
 // a broker: it ends with status 0 and prints nothing, or with status 1 and prints what was wrong. A
 // case that hangs is ended with status 1 and the place where each goroutine was.
+// "compat member …" is a member of a group: see group_member.go.
 package main
 
 import (
@@ -28,8 +29,12 @@ func run(arguments []string) int {
 		}
 		return 0
 	}
+	if len(arguments) == 5 && arguments[0] == "member" {
+		runMember(arguments[1], arguments[2], arguments[3], arguments[4])
+		return 0
+	}
 	if len(arguments) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: compat list | CASE HOST:PORT")
+		fmt.Fprintln(os.Stderr, "usage: compat list | CASE HOST:PORT | member HOST:PORT TOPIC GROUP NAME")
 		return 2
 	}
 	name, bootstrap := arguments[0], arguments[1]

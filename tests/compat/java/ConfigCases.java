@@ -61,7 +61,7 @@ final class ConfigCases {
         lab.send(partition, Map.of(), large);
         try (Admin admin = lab.admin()) {
             alter(admin, Type.TOPIC, partition.topic(), set("max.message.bytes", "1000"));
-            eventually("too large", () -> {
+            Lab.eventually("too large", () -> {
                 try {
                     lab.send(partition, Map.of(), large);
                     return false;
@@ -183,7 +183,7 @@ final class ConfigCases {
         String node = Integer.toString(NODE);
         try (Admin admin = lab.admin()) {
             alter(admin, Type.GROUP, group, set("consumer.heartbeat.interval.ms", "6000"));
-            eventually("all are listed", () -> admin.listConfigResources().all().get().containsAll(List.of(
+            Lab.eventually("all are listed", () -> admin.listConfigResources().all().get().containsAll(List.of(
                     new ConfigResource(Type.TOPIC, topic),
                     new ConfigResource(Type.BROKER, node),
                     new ConfigResource(Type.BROKER_LOGGER, node),
@@ -192,7 +192,7 @@ final class ConfigCases {
                     .all().get();
             Lab.holds(groups.stream().allMatch(one -> one.type() == Type.GROUP), "groups alone");
             alter(admin, Type.GROUP, group, delete("consumer.heartbeat.interval.ms"));
-            eventually("the group is not listed any more", () -> !admin.listConfigResources().all().get()
+            Lab.eventually("the group is not listed any more", () -> !admin.listConfigResources().all().get()
                     .contains(new ConfigResource(Type.GROUP, group)));
         }
     }
@@ -245,7 +245,7 @@ final class ConfigCases {
     private static void await(Admin admin, Type type, String name, String key, String expected) throws Exception {
         List<String> seen = new ArrayList<>();
         try {
-            eventually(key, () -> {
+            Lab.eventually(key, () -> {
                 ConfigEntry entry = entry(admin, type, name, key);
                 String shown = entry == null ? "nothing" : shown(entry);
                 seen.add(shown);
@@ -257,7 +257,7 @@ final class ConfigCases {
     }
 
     private static void awaitValue(Admin admin, Type type, String name, String key, String value) throws Exception {
-        eventually(key + "=" + value, () -> entry(admin, type, name, key).value().equals(value));
+        Lab.eventually(key + "=" + value, () -> entry(admin, type, name, key).value().equals(value));
     }
 
     private static String shown(ConfigEntry entry) {
@@ -267,19 +267,5 @@ final class ConfigCases {
 
     private static String shown(ConfigSynonym synonym) {
         return " " + synonym.name() + "=" + synonym.value() + "@" + synonym.source();
-    }
-
-    private interface Condition {
-        boolean holds() throws Exception;
-    }
-
-    private static void eventually(String what, Condition condition) throws Exception {
-        long deadline = System.nanoTime() + Lab.PATIENCE.toNanos();
-        while (!condition.holds()) {
-            if (System.nanoTime() > deadline) {
-                throw new AssertionError("never happened: " + what);
-            }
-            Thread.sleep(50);
-        }
     }
 }

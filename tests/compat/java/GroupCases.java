@@ -23,7 +23,7 @@ import org.apache.kafka.common.errors.GroupNotEmptyException;
 import org.apache.kafka.common.errors.GroupSubscribedToTopicException;
 import org.apache.kafka.common.errors.OffsetMetadataTooLarge;
 
-/** The Java consumer and admin client with groups, with the classic protocol. */
+/** The Java consumer and admin client with groups, with the classic protocol unless the lab has another. */
 final class GroupCases {
     private GroupCases() {}
 
@@ -42,7 +42,7 @@ final class GroupCases {
         cases.put("bad_groups_are_refused", GroupCases::badGroups);
     }
 
-    private static KafkaConsumer<byte[], byte[]> member(Lab lab, String group, Map<String, Object> settings) {
+    static KafkaConsumer<byte[], byte[]> member(Lab lab, String group, Map<String, Object> settings) {
         Map<String, Object> all = new HashMap<>(settings);
         all.put("group.id", group);
         all.putIfAbsent("session.timeout.ms", 10_000);
@@ -51,7 +51,7 @@ final class GroupCases {
     }
 
     /** Lets all members poll until together they have this many partitions, each once. */
-    private static void settle(int partitions, List<KafkaConsumer<byte[], byte[]>> members) {
+    static void settle(int partitions, List<KafkaConsumer<byte[], byte[]>> members) {
         long deadline = System.nanoTime() + Lab.PATIENCE.toNanos();
         while (System.nanoTime() < deadline) {
             members.forEach(member -> member.poll(Duration.ofMillis(100)));
@@ -65,7 +65,7 @@ final class GroupCases {
         throw new AssertionError("the members do not share " + partitions + " partitions");
     }
 
-    private static void continued(Lab lab) throws Exception {
+    static void continued(Lab lab) throws Exception {
         TopicPartition partition = lab.partition();
         String group = lab.freshName();
         lab.send(partition, Map.of("batch.size", 0), Lab.values(30, 10));
@@ -83,7 +83,7 @@ final class GroupCases {
         }
     }
 
-    private static void shared(Lab lab) throws Exception {
+    static void shared(Lab lab) throws Exception {
         String topic = lab.topic(6, Map.of());
         String group = lab.freshName();
         KafkaConsumer<byte[], byte[]> first = member(lab, group, Map.of());
@@ -98,7 +98,7 @@ final class GroupCases {
         }
     }
 
-    private static void cooperative(Lab lab) throws Exception {
+    static void cooperative(Lab lab) throws Exception {
         String topic = lab.topic(4, Map.of());
         String group = lab.freshName();
         Map<String, Object> sticky = Map.of(
@@ -115,7 +115,7 @@ final class GroupCases {
         }
     }
 
-    private static void staticMember(Lab lab) throws Exception {
+    static void staticMember(Lab lab) throws Exception {
         String topic = lab.topic(4, Map.of());
         String group = lab.freshName();
         Map<String, Object> one = Map.of("group.instance.id", "one", "session.timeout.ms", 30_000);
@@ -204,12 +204,12 @@ final class GroupCases {
         }
     }
 
-    private static ConsumerGroupDescription description(Admin admin, String group) throws Exception {
+    static ConsumerGroupDescription description(Admin admin, String group) throws Exception {
         return admin.describeConsumerGroups(List.of(group)).describedGroups().get(group)
                 .get(Lab.PATIENCE.toSeconds(), TimeUnit.SECONDS);
     }
 
-    private static <T> T done(KafkaFuture<T> future) throws Exception {
+    static <T> T done(KafkaFuture<T> future) throws Exception {
         return future.get(Lab.PATIENCE.toSeconds(), TimeUnit.SECONDS);
     }
 
@@ -247,7 +247,7 @@ final class GroupCases {
         }
     }
 
-    private static void alteredOffsets(Lab lab) throws Exception {
+    static void alteredOffsets(Lab lab) throws Exception {
         String topic = lab.topic(2, Map.of());
         TopicPartition zero = new TopicPartition(topic, 0);
         TopicPartition one = new TopicPartition(topic, 1);

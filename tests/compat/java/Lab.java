@@ -26,10 +26,21 @@ public final class Lab {
 
     private final String bootstrap;
     private final String run = Long.toString(System.nanoTime(), 36);
+    private final boolean hasConsumerProtocol;
     private int topicCount;
 
     Lab(String bootstrap) {
+        this(bootstrap, false);
+    }
+
+    private Lab(String bootstrap, boolean hasConsumerProtocol) {
         this.bootstrap = bootstrap;
+        this.hasConsumerProtocol = hasConsumerProtocol;
+    }
+
+    /** A lab whose consumers use the consumer protocol (KIP-848) instead of the classic one. */
+    Lab withConsumerProtocol() {
+        return new Lab(bootstrap, true);
     }
 
     Admin admin() {
@@ -55,6 +66,12 @@ public final class Lab {
         all.put("enable.auto.commit", false);
         all.putIfAbsent("auto.offset.reset", "earliest");
         all.putIfAbsent("default.api.timeout.ms", (int) PATIENCE.toMillis());
+        if (hasConsumerProtocol) {
+            all.put("group.protocol", "consumer");
+            // The broker decides these, and the client refuses them.
+            all.keySet().removeAll(
+                    List.of("session.timeout.ms", "heartbeat.interval.ms", "partition.assignment.strategy"));
+        }
         return new KafkaConsumer<>(all, new ByteArrayDeserializer(), new ByteArrayDeserializer());
     }
 
@@ -183,6 +200,23 @@ public final class Lab {
             throw new AssertionError("expected " + kind.getSimpleName() + ", found " + reason, reason);
         }
         throw new AssertionError("expected " + kind.getSimpleName() + ", found success");
+    }
+
+    /** Repeats a check until the condition holds. */
+    static void eventually(String what, Condition condition) throws Exception {
+        long deadline = System.nanoTime() + PATIENCE.toNanos();
+        while (!condition.holds()) {
+            if (System.nanoTime() > deadline) {
+                throw new AssertionError("never happened: " + what);
+            }
+            Thread.sleep(50);
+        }
+    }
+
+    /** A check that may throw. */
+    @FunctionalInterface
+    interface Condition {
+        boolean holds() throws Exception;
     }
 
     /** An operation that may throw. */

@@ -46,6 +46,7 @@ public final class Main {
         ProducerCases.addTo(cases);
         ConsumerCases.addTo(cases);
         GroupCases.addTo(cases);
+        ConsumerProtocolCases.addTo(cases);
         AdminCases.addTo(cases);
         ConfigCases.addTo(cases);
         TransactionCases.addTo(cases);

@@ -203,7 +203,7 @@ final class TransactionCases {
         return count;
     }
 
-    private static void chain(Lab lab) throws Exception {
+    static void chain(Lab lab) throws Exception {
         String from = lab.topic(2, Map.of());
         TopicPartition to = lab.partition();
         String group = lab.freshName();
@@ -231,7 +231,7 @@ final class TransactionCases {
         Lab.equal(Set.of(2L), Set.copyOf(counts.values()), "copies of each");
     }
 
-    private static void abortedChain(Lab lab) throws Exception {
+    static void abortedChain(Lab lab) throws Exception {
         TopicPartition from = lab.partition();
         TopicPartition to = lab.partition();
         lab.send(from, Map.of(), Lab.values(10, 10));

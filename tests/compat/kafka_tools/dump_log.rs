@@ -21,7 +21,7 @@ pub(crate) fn add_to(suite: &mut Suite) {
         .case("dump_log_finds_indexes_sane", indexes);
 }
 
-fn dump(files: &[&Path], options: &[&str]) -> ToolOutput {
+pub(crate) fn dump(files: &[&Path], options: &[&str]) -> ToolOutput {
     let files: Vec<String> = files
         .iter()
         .map(|file| file.display().to_string())
@@ -163,7 +163,7 @@ fn fill_three_segments(broker: &BrokerProcess, topic: &str) {
 }
 
 /// The files of partition 0 with this extension, sorted by offset.
-fn files(broker: &BrokerProcess, topic: &str, extension: &str) -> Vec<PathBuf> {
+pub(crate) fn files(broker: &BrokerProcess, topic: &str, extension: &str) -> Vec<PathBuf> {
     let folder = broker.partition_folder(topic, 0);
     let mut files: Vec<PathBuf> = std::fs::read_dir(&folder)
         .unwrap_or_else(|error| panic!("cannot list {}: {error}", folder.display()))

@@ -9,6 +9,7 @@ mod configs;
 mod console;
 mod dump_log;
 mod groups;
+mod new_groups;
 mod offsets;
 mod producers;
 mod takeover;
@@ -20,11 +21,12 @@ use std::process::ExitCode;
 use ottla_tests::{BrokerProcess, Requirement, Suite, Tool};
 
 fn main() -> ExitCode {
-    let mut suite = Suite::new(&[Requirement::KafkaTools]);
+    let mut suite = Suite::new(&[Requirement::JavaSuites]);
     topics::add_to(&mut suite);
     console::add_to(&mut suite);
     offsets::add_to(&mut suite);
     groups::add_to(&mut suite);
+    new_groups::add_to(&mut suite);
     takeover::add_to(&mut suite);
     producers::add_to(&mut suite);
     dump_log::add_to(&mut suite);

@@ -4,6 +4,7 @@
 `python3 -m ottla_compat CASE HOST:PORT` runs one against a broker: it ends with status 0 and prints
 nothing, or with status 1 and prints what was wrong. A case that hangs is ended with status 1 and the
 place where each thread was. What librdkafka logs goes to stderr.
+`python3 -m ottla_compat member …` is a member of a group: see `group_member`.
 """
 
 import faulthandler
@@ -14,8 +15,10 @@ from . import (
     admin_cases,
     config_cases,
     consumer_cases,
+    consumer_protocol_cases,
     group_admin_cases,
     group_cases,
+    group_member,
     offset_cases,
     producer_cases,
     transaction_cases,
@@ -29,6 +32,7 @@ MODULES = [
     consumer_cases,
     offset_cases,
     group_cases,
+    consumer_protocol_cases,
     admin_cases,
     config_cases,
     group_admin_cases,
@@ -44,8 +48,12 @@ def main(arguments: list[str]) -> int:
         for name in CASES:
             print(name)
         return 0
+    if len(arguments) == 5 and arguments[0] == "member":
+        group_member.run(*arguments[1:])
+        return 0
     if len(arguments) != 2:
-        print("usage: python3 -m ottla_compat list | CASE HOST:PORT", file=sys.stderr)
+        usage = "list | CASE HOST:PORT | member HOST:PORT TOPIC GROUP NAME"
+        print(f"usage: python3 -m ottla_compat {usage}", file=sys.stderr)
         return 2
     name, bootstrap = arguments
     if name not in CASES:

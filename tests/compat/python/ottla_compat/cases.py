@@ -12,7 +12,7 @@ CASES: dict[str, Case] = {}
 
 def case(function: Case) -> Case:
     """Registers a case under its function's name."""
-    return _register(function.__name__, function)
+    return register(function.__name__, function)
 
 
 def case_for_each(word: str, values: Sequence[str]) -> Callable[[Callable[..., None]], Any]:
@@ -21,13 +21,14 @@ def case_for_each(word: str, values: Sequence[str]) -> Callable[[Callable[..., N
     def decorate(function: Callable[..., None]) -> Callable[..., None]:
         for value in values:
             name = function.__name__.replace(word, value.replace("-", "_"))
-            _register(name, lambda lab, value=value: function(lab, value))
+            register(name, lambda lab, value=value: function(lab, value))
         return function
 
     return decorate
 
 
-def _register(name: str, function: Case) -> Case:
+def register(name: str, function: Case) -> Case:
+    """Registers a case under this name."""
     assert name not in CASES, f"two cases are called {name}"
     CASES[name] = function
     return function

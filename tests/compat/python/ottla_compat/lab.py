@@ -19,6 +19,9 @@ from confluent_kafka.admin import AdminClient, NewTopic
 # Settings of all clients, by librdkafka's names: how they reach listeners with encryption or authentication.
 CLIENT_SETTINGS = json.loads(os.environ.get("COMPAT_CLIENT_SETTINGS", "{}"))
 
+# With the consumer protocol the broker decides these, and the client refuses them.
+CLASSIC_SETTINGS = ["session.timeout.ms", "heartbeat.interval.ms", "partition.assignment.strategy"]
+
 # The time limit for everything that a case waits for.
 PATIENCE_SECONDS = 20.0
 
@@ -29,6 +32,8 @@ class Lab:
     def __init__(self, bootstrap: str) -> None:
         self.bootstrap = bootstrap
         self._run = f"{time.time_ns():x}-{os.getpid()}"
+        # Whether consumers use the consumer protocol (KIP-848) instead of the classic one.
+        self.has_consumer_protocol = False
         self._name_count = 0
         self._admin: Optional[AdminClient] = None
 
@@ -56,7 +61,11 @@ class Lab:
             "fetch.wait.max.ms": 100,
             "check.crcs": True,
         }
-        return Consumer(self._settings({**defaults, **settings}))
+        chosen = {**defaults, **settings}
+        if self.has_consumer_protocol:
+            chosen = {name: chosen[name] for name in chosen if name not in CLASSIC_SETTINGS}
+            chosen["group.protocol"] = "consumer"
+        return Consumer(self._settings(chosen))
 
     def _settings(self, own: Mapping[str, Any]) -> dict[str, Any]:
         defaults = {"bootstrap.servers": self.bootstrap, "socket.timeout.ms": 15_000}
