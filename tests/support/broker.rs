@@ -82,15 +82,18 @@ impl BrokerSettings {
         self.with("group.initial.rebalance.delay.ms", "0")
             .with("group.streams.initial.rebalance.delay.ms", "0")
             .with_for_new_groups("assignment.interval.ms", "0")
-            .with_for_new_groups("min.heartbeat.interval.ms", "200")
-            .with_for_new_groups("heartbeat.interval.ms", "200")
+            .with_for_new_groups("min.heartbeat.interval.ms", "500")
+            .with_for_new_groups("heartbeat.interval.ms", "500")
     }
 
-    /// Sets the session timeout of consumer and streams groups, whose members cannot choose it.
+    /// Sets the session timeout of consumer and streams groups, whose members cannot choose it, and a
+    /// heartbeat each second. librdkafka drops its connection if a response takes longer than that.
     pub fn with_group_sessions(self, timeout: Duration) -> BrokerSettings {
         let milliseconds = timeout.as_millis().to_string();
         self.with_for_new_groups("min.session.timeout.ms", &milliseconds)
             .with_for_new_groups("session.timeout.ms", &milliseconds)
+            .with_for_new_groups("min.heartbeat.interval.ms", "1000")
+            .with_for_new_groups("heartbeat.interval.ms", "1000")
     }
 
     fn with_for_new_groups(self, key: &str, value: &str) -> BrokerSettings {

@@ -10,6 +10,7 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.CloseOptions;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.Topology;
+import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 import org.apache.kafka.streams.processor.api.Processor;
 import org.apache.kafka.streams.processor.api.ProcessorContext;
 import org.apache.kafka.streams.processor.api.Record;
@@ -41,6 +42,8 @@ final class StreamsMember implements Processor<byte[], byte[], Void, Void> {
                         Stores.inMemoryKeyValueStore(STORE), Serdes.Integer(), Serdes.Long()).withCachingEnabled(),
                         "report");
         KafkaStreams streams = new KafkaStreams(topology, settings);
+        // With the streams protocol, a thread fails if its session has ended when it asks for committed offsets.
+        streams.setUncaughtExceptionHandler(failure -> StreamThreadExceptionResponse.REPLACE_THREAD);
         CloseOptions leaving = CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP)
                 .withTimeout(Duration.ofMinutes(1));
         Runtime.getRuntime().addShutdownHook(new Thread(() -> streams.close(leaving)));

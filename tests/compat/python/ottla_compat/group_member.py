@@ -21,7 +21,8 @@ def run(bootstrap: str, topic: str, group: str, name: str) -> None:
     signal.signal(signal.SIGTERM, lambda number, _: signals.append(number))
     lab = Lab(bootstrap)
     lab.has_consumer_protocol = True
-    consumer = lab.consumer({"group.id": group, "client.id": name})
+    # By default it waits up to 10 s before it connects again, which is longer than the session.
+    consumer = lab.consumer({"group.id": group, "client.id": name, "reconnect.backoff.max.ms": 200})
     consumer.subscribe([topic], on_assign=_report_all("assigned"), on_revoke=_report_all("revoked"))
     while not signals:
         _read_and_commit(consumer, topic)
