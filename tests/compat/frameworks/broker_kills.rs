@@ -16,7 +16,9 @@ const IN_SYNC_WITHIN: Duration = Duration::from_secs(60);
 /// Starts three brokers with min.insync.replicas=2.
 pub(crate) fn start(kind: BrokerKind) -> ClusterProcesses {
     let settings = BrokerSettings::default()
-        .with("group.initial.rebalance.delay.ms", "0")
+        .with_quick_groups()
+        .with_group_sessions(Duration::from_secs(6))
+        .with("group.streams.num.standby.replicas", "1")
         .with("min.insync.replicas", "2")
         .with("offsets.topic.num.partitions", "6")
         .with("transaction.state.log.num.partitions", "6");

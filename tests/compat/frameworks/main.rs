@@ -18,13 +18,16 @@ fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
     arguments.test_threads = Some(1);
     let missing = Requirement::JavaSuites.missing_reason();
-    let trial = |kind, name, body| trial_for(kind, name, missing.clone(), body);
+    let trial = |kind, name, body: fn(BrokerKind)| trial_for(kind, name, missing.clone(), body);
     let trials_of_kind = |kind| {
         [
+            trial(kind, "streams_counts_and_joins_each_record_once", |kind| {
+                streams::run(kind, "classic")
+            }),
             trial(
                 kind,
-                "streams_counts_and_joins_each_record_once",
-                streams::run,
+                "streams_protocol_counts_and_joins_each_record_once",
+                |kind| streams::run(kind, "streams"),
             ),
             trial(kind, "connect_copies_each_line_once", connect::run),
         ]
@@ -32,6 +35,10 @@ fn main() -> ExitCode {
     let trials = broker_kinds()
         .into_iter()
         .flat_map(trials_of_kind)
+        .chain([Trial::test("wrong_counts_are_found", || {
+            streams::wrong_counts_are_found();
+            Ok(())
+        })])
         .collect();
     libtest_mimic::run(&arguments, trials).exit_code()
 }

@@ -19,7 +19,7 @@ import org.apache.kafka.streams.state.BuiltInDslStoreSuppliers;
 /**
  * An application of Kafka Streams with exactly_once_v2, until it is killed.
  *
- * <p>{@code StreamsJob BOOTSTRAP APPLICATION FOLDER}. Caches are off, so each counted record
+ * <p>{@code StreamsJob BOOTSTRAP APPLICATION FOLDER PROTOCOL}. Caches are off, so each counted record
  * produces one update: duplicates and losses are visible.
  *
  * <p>State stores are in memory, and restored from the brokers. With stores on disk, Streams 4.4.0 itself loses
@@ -49,12 +49,16 @@ public final class StreamsJob {
         settings.put("statestore.cache.max.bytes", 0);
         settings.put("dsl.store.suppliers.class", BuiltInDslStoreSuppliers.InMemoryDslStoreSuppliers.class);
         settings.put("num.stream.threads", 2);
-        settings.put("num.standby.replicas", 1);
         settings.put("replication.factor", 3);
         settings.put("default.key.serde", Serdes.StringSerde.class);
         settings.put("default.value.serde", Serdes.StringSerde.class);
-        settings.put("consumer.session.timeout.ms", 6_000);
-        settings.put("consumer.heartbeat.interval.ms", 1_000);
+        settings.put("group.protocol", arguments[3]);
+        // With the streams protocol, these are settings of the broker.
+        if (arguments[3].equals("classic")) {
+            settings.put("num.standby.replicas", 1);
+            settings.put("consumer.session.timeout.ms", 6_000);
+            settings.put("consumer.heartbeat.interval.ms", 1_000);
+        }
         settings.put("producer.transaction.timeout.ms", 20_000);
         KafkaStreams streams = new KafkaStreams(topology(), settings);
         streams.setUncaughtExceptionHandler(failure -> {
