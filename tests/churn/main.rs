@@ -1,41 +1,55 @@
-//! A group whose consumers join, leave and die at random. Run manually, not by CI.
-//!
-//! The consumers are Kafka's own, many in one JVM (`compat/java/Churn.java`), which also checks the
-//! result: no partition has two owners in a generation, or none for longer than the timeouts
-//! explain.
+//! Groups whose members come and go. Run manually, not by CI.
 #![allow(
     clippy::print_stdout,
     reason = "a command line tool talks to its terminal"
 )]
 
+mod crowd;
+mod faults;
+mod group;
+mod history;
+mod judge;
+mod migration;
+mod stage;
+
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::Parser;
-use ottla_tests::client::{connect, create_topic};
+use clap::{Parser, Subcommand, ValueEnum};
+use ottla_tests::BrokerKind;
+use ottla_tests::group_member::MemberKind;
 use ottla_tests::process::kill_all_on_panic;
-use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Tool};
 
-/// A group whose consumers join, leave and die at random.
+use crate::stage::run_side_by_side;
+
+/// Groups whose members come and go.
 #[derive(Parser)]
 struct ChurnOptions {
+    #[command(subcommand)]
+    test: Test,
     /// How long the test runs
-    #[arg(long, default_value_t = 10)]
+    #[arg(long, global = true, default_value_t = 10)]
     minutes: u64,
-    /// The number of consumers at a time
-    #[arg(long, default_value_t = 100)]
-    consumers: u32,
-    #[arg(long, default_value_t = 120)]
-    partitions: i32,
     /// Seed of who leaves when, and how
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, global = true, default_value_t = 1)]
     seed: u64,
     /// Test Apache Kafka instead
-    #[arg(long)]
+    #[arg(long, global = true)]
     kafka: bool,
 }
 
-const TOPIC: &str = "churn";
+#[derive(Subcommand)]
+enum Test {
+    /// Many consumers of one classic group join, leave and die
+    Crowd(crowd::CrowdOptions),
+    /// Members that read and commit are killed, paused, join and leave
+    Members {
+        /// A group for each of these, side by side; all by default
+        kinds: Vec<MemberKind>,
+    },
+    /// Groups change from the classic protocol to the consumer protocol and back
+    Migration,
+}
 
 fn main() -> ExitCode {
     kill_all_on_panic();
@@ -49,37 +63,23 @@ fn main() -> ExitCode {
 }
 
 fn run_test(options: &ChurnOptions) -> Result<(), String> {
-    let kind = if options.kafka {
+    let broker = if options.kafka {
         BrokerKind::Kafka
     } else {
         BrokerKind::Ottla
     };
-    let broker = BrokerProcess::start(kind, BrokerSettings::default())?;
-    let runtime = tokio::runtime::Runtime::new()
-        .map_err(|error| format!("cannot start a runtime: {error}"))?;
-    runtime.block_on(async {
-        let client = connect(&broker).await;
-        create_topic(&client, TOPIC, options.partitions, &[]).await;
-    });
-    let seconds = options.minutes * 60;
-    let result = Tool::java("Churn")
-        .args([&broker.bootstrap(), TOPIC])
-        .args([
-            options.partitions.to_string(),
-            options.consumers.to_string(),
-        ])
-        .args([seconds.to_string(), options.seed.to_string()])
-        .within(Duration::from_secs(seconds + 600))
-        .run();
-    print!("{}", result.stdout);
-    let usage = broker.usage()?;
-    println!(
-        "the broker used {:.1} s of CPU and {} MiB of anonymous memory",
-        usage.cpu.as_secs_f64(),
-        usage.anonymous_bytes >> 20
-    );
-    if result.code == Some(0) {
-        return Ok(());
+    let (time, seed) = (Duration::from_secs(options.minutes * 60), options.seed);
+    match &options.test {
+        Test::Crowd(crowd) => crowd::run(broker, crowd, time, seed),
+        Test::Members { kinds } => {
+            let mut chosen = MemberKind::value_variants().to_vec();
+            chosen.retain(|kind| kinds.is_empty() || kinds.contains(kind));
+            run_side_by_side(broker, &chosen, |group, kind| {
+                faults::run(group, kind, time, seed)
+            })
+        }
+        Test::Migration => run_side_by_side(broker, &migration::KINDS, |group, kind| {
+            migration::run(group, kind, time)
+        }),
     }
-    Err(result.to_string())
 }

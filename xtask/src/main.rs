@@ -54,7 +54,7 @@ enum XtaskCommand {
     Docker(docker::DockerArgs),
     /// Build the packages for users: an archive and a Debian package
     Dist(dist::DistArgs),
-    /// Run one of the long tests: crash, chaos, bulk-java, bulk-client, churn, fuzz
+    /// Run one of the long tests: crash, chaos, bulk-java, bulk-client, churn, members, fuzz and others
     Prove(prove::ProveArgs),
     /// Simulate clusters, each from its seed, and check the invariants
     Sim(sim::SimArgs),

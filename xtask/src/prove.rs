@@ -1,8 +1,8 @@
 //! `cargo xtask prove`: the long tests, with an optimised build. Not part of CI.
 //!
-//! This file has only the command lines; the programs are `crash`, `chaos`, `bulk`, `churn` and
-//! `rolls` of `ottla-tests`, the random runs of the coordinator, and the fuzz targets. Each run,
-//! good or bad, adds a line to [`results`](crate::results).
+//! This file has only the command lines; the programs are `crash`, `chaos`, `bulk`, `churn`,
+//! `frameworks` and `rolls` of `ottla-tests`, the random runs of the coordinator, and the fuzz
+//! targets. Each run, good or bad, adds a line to [`results`](crate::results).
 
 use std::path::PathBuf;
 
@@ -91,6 +91,34 @@ enum LongTest {
         #[arg(long)]
         seed: Option<u64>,
     },
+    /// Kill, pause, add and remove members of groups that read and commit, with a group for each
+    /// client and protocol: no partition may be owned twice or unowned for too long, no committed
+    /// offset lost
+    Members {
+        /// How long members are disturbed
+        #[arg(long, default_value_t = 10)]
+        minutes: u64,
+        /// Seed of the faults; a new one each time by default
+        #[arg(long)]
+        seed: Option<u64>,
+        /// Only these, side by side: java-eager, java-cooperative, java-consumer, franz-go,
+        /// librdkafka, streams-classic, streams
+        kinds: Vec<String>,
+    },
+    /// Restart Java consumers one by one from the classic protocol to the consumer protocol and
+    /// back, under load: records have to be read in each second, and none skipped
+    Migration {
+        /// How long the change is repeated
+        #[arg(long, default_value_t = 3)]
+        minutes: u64,
+    },
+    /// Count words with Kafka Streams, exactly once and with the streams protocol, while instances
+    /// and brokers are killed: the counts have to equal the input
+    WordCount {
+        /// How long input is written
+        #[arg(long, default_value_t = 5)]
+        minutes: u32,
+    },
     /// Roll and delete the segments of a busy partition while consumers and followers read it; no
     /// resources may leak
     Rolls {
@@ -152,6 +180,15 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
         LongTest::BulkJava(bulk) => run_bulk("java", bulk),
         LongTest::BulkClient(bulk) => run_bulk("client", bulk),
         LongTest::Churn { minutes, seed } => churn(*minutes, seed.unwrap_or_else(new_seed)),
+        LongTest::Members {
+            minutes,
+            seed,
+            kinds,
+        } => members(*minutes, seed.unwrap_or_else(new_seed), kinds),
+        LongTest::Migration { minutes } => {
+            run_churn("migration", "migration", &[format!("--minutes={minutes}")])
+        }
+        LongTest::WordCount { minutes } => word_count(*minutes),
         LongTest::Rolls { rolls } => run_rolls(*rolls),
         LongTest::Groups { steps, seed } => groups(*steps, seed.unwrap_or_else(new_seed)),
         LongTest::Fuzz { minutes, targets } => {
@@ -225,16 +262,58 @@ fn run_bulk(generator: &str, bulk: &BulkArgs) -> CommandResult {
 }
 
 fn churn(minutes: u64, seed: u64) -> CommandResult {
-    build_for_release()?;
+    run_churn(
+        "churn",
+        "crowd",
+        &[format!("--minutes={minutes}"), format!("--seed={seed}")],
+    )
+}
+
+fn members(minutes: u64, seed: u64, kinds: &[String]) -> CommandResult {
+    let options = [format!("--minutes={minutes}"), format!("--seed={seed}")];
+    run_churn("members", "members", &[&options, kinds].concat())
+}
+
+/// The program only starts and watches processes, so it needs no optimised build.
+fn run_churn(test: &str, subcommand: &str, options: &[String]) -> CommandResult {
+    let broker = broker_under_test()?;
+    let program = ["--package", "ottla-tests", "--bin", "churn"];
+    shell::run(shell::cargo().arg("build").args(program))?;
     let mut command = shell::cargo();
     command
-        .args(["run", "--release", "--package", "ottla-tests"])
-        .args(["--bin", "churn", "--"])
-        .arg(format!("--minutes={minutes}"))
-        .arg(format!("--seed={seed}"));
-    run_and_record("churn", &format!("minutes={minutes} seed={seed}"), || {
+        .arg("run")
+        .args(program)
+        .args(["--", subcommand])
+        .args(options)
+        .env("OTTLA_BIN", broker);
+    let what = options.join(" ").replace("--", "");
+    run_and_record(test, &what, || shell::run(&mut command))
+}
+
+fn word_count(minutes: u32) -> CommandResult {
+    let broker = broker_under_test()?;
+    let tests = ["--package", "ottla-tests", "--test", "frameworks"];
+    shell::run(shell::cargo().args(["test", "--no-run"]).args(tests))?;
+    let mut command = shell::cargo();
+    command
+        .arg("test")
+        .args(tests)
+        .args(["--", "streams_protocol"])
+        .env("CI", "true") // without Java the test has to fail, not be ignored
+        .env("OTTLA_BIN", broker)
+        .env("OTTLA_STREAMS_SECONDS", (minutes * 60).to_string());
+    run_and_record("word-count", &format!("minutes={minutes}"), || {
         shell::run(&mut command)
     })
+}
+
+/// The program in `OTTLA_BIN`, or else an optimised build.
+fn broker_under_test() -> CommandResult<PathBuf> {
+    if let Some(program) = std::env::var_os("OTTLA_BIN") {
+        return std::path::absolute(program).map_err(|error| format!("OTTLA_BIN: {error}"));
+    }
+    shell::run(shell::cargo().args(["build", "--release", "--package", "ottla-cli"]))?;
+    Ok(shell::build_folder().join("release").join("ottla"))
 }
 
 fn run_rolls(rolls: u32) -> CommandResult {
