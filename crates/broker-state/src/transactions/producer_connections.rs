@@ -15,7 +15,7 @@ use crate::limits::PRODUCER_CONNECTIONS_MAX;
 /// The connections of producers, by transactional id. Connections have ascending numbers.
 #[derive(Default)]
 pub struct ProducerConnections {
-    tracked_count: Mutex<HashMap<String, ProducerConnection>>,
+    producers: Mutex<HashMap<String, ProducerConnection>>,
 }
 
 struct ProducerConnection {
@@ -28,7 +28,7 @@ struct ProducerConnection {
 impl ProducerConnections {
     /// The producer was initialized on this connection, which replaces all others.
     pub fn register(&self, transactional_id: &str, connection: u64) {
-        let mut known = self.tracked_count.lock();
+        let mut known = self.producers.lock();
         if known.len() >= PRODUCER_CONNECTIONS_MAX {
             // Producers are tracked again with their next request.
             known.clear();
@@ -50,27 +50,34 @@ impl ProducerConnections {
 
     /// Whether the producer has to retry: it has used a newer connection, and may have abandoned this one.
     pub fn is_stale(&self, transactional_id: &str, connection: u64) -> bool {
-        let mut known = self.tracked_count.lock();
+        let mut known = self.producers.lock();
         let producer = known.get_mut(transactional_id);
         let Some(producer) = producer.filter(|producer| connection < producer.newest) else {
             return false;
         };
         let is_retry = producer.retry_requested_on.take() == Some(connection);
-        match is_retry {
-            true => producer.newest = connection,
-            false => producer.retry_requested_on = Some(connection),
+        if is_retry {
+            producer.newest = connection;
         }
         !is_retry
     }
 
+    /// The producer was told to repeat its request. After any other error, the next request on the connection is no
+    /// retry, and shows nothing.
+    pub fn request_retry(&self, transactional_id: &str, connection: u64) {
+        if let Some(producer) = self.producers.lock().get_mut(transactional_id) {
+            producer.retry_requested_on = Some(connection);
+        }
+    }
+
     fn newest(&self, transactional_id: &str) -> Option<u64> {
-        let known = self.tracked_count.lock();
+        let known = self.producers.lock();
         known.get(transactional_id).map(|producer| producer.newest)
     }
 
     /// Number of tracked transactional ids.
     pub fn known(&self) -> usize {
-        self.tracked_count.lock().len()
+        self.producers.lock().len()
     }
 }
 
@@ -85,10 +92,13 @@ mod tests {
         connections.record_request("a", 7);
         assert!(!connections.is_stale("a", 7) && !connections.is_stale("b", 5));
         assert!(connections.is_stale("a", 5));
+        assert!(connections.is_stale("a", 5), "it was not told to retry");
+        connections.request_retry("a", 5);
         assert!(!connections.is_stale("a", 5));
         connections.record_request("a", 5);
         connections.record_request("a", 7);
         assert!(connections.is_stale("a", 5));
+        connections.request_retry("a", 5);
         connections.record_request("a", 7);
         assert!(
             connections.is_stale("a", 5),

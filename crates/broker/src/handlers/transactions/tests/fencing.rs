@@ -283,6 +283,27 @@ async fn a_late_end_on_an_old_connection_does_not_end_a_later_transaction() {
 }
 
 #[tokio::test]
+async fn a_late_end_that_follows_a_fenced_one_is_not_taken_for_a_retry() {
+    let level = ClientLevel::One;
+    let (node, mut reader) = node_with_topic().await;
+    let fenced = TransactionalWriter::begin(&node, level, "tx").await;
+    let mut writer = TransactionalWriter::begin(&node, level, "tx").await;
+    assert_eq!(writer.write(0, &["a"]).await, "NONE");
+    let late = [
+        (fenced.end_request(true), "PRODUCER_FENCED"),
+        (writer.end_request(true), "CONCURRENT_TRANSACTIONS"),
+    ];
+    let mut old = std::mem::replace(&mut writer.client, node.client().await);
+    assert_eq!(writer.end(true).await, "NONE");
+    assert_eq!(writer.write(0, &["b"]).await, "NONE");
+    for (request, expected) in late {
+        let response = old.try_request(level.end_version(), &request).await;
+        assert_eq!(error_name(response.unwrap().error_code), expected);
+    }
+    assert_eq!(read(&mut reader, 0, true).await.values, ["a"]);
+}
+
+#[tokio::test]
 async fn a_producer_can_use_several_connections() {
     for level in ClientLevel::BOTH {
         let (node, mut reader) = node_with_topic().await;
