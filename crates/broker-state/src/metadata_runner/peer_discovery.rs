@@ -9,6 +9,7 @@ use ottla_protocol::NodeId;
 use ottla_replication::cluster::Cluster;
 use ottla_replication::transport::{
     BrokerAddress, BrokerGeneration, ClusterInfo, DiscoveryResponse, PeerBroker,
+    RegisteredDirectory,
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -109,13 +110,10 @@ impl PeerDiscovery {
         let fenced = image.brokers().filter(|broker| broker.fenced);
         let out_of_service: Vec<i32> = fenced.map(|broker| broker.id.0).collect();
         let runs: BTreeMap<NodeId, BrokerGeneration> = image.brokers().filter_map(run).collect();
-        if state.runs != runs {
-            self.peers.set_generations(runs.clone());
-            state.runs = runs;
-        }
-        if state.known == known && state.out_of_service == out_of_service {
+        if state.known == known && state.out_of_service == out_of_service && state.runs == runs {
             return;
         }
+        self.peers.set_generations(runs.clone());
         self.peers.set_peers(known.values().map(|one| PeerBroker {
             node: one.node_id(),
             host: one.host.clone(),
@@ -132,9 +130,11 @@ impl PeerDiscovery {
                 brokers: known.values().cloned().collect(),
                 founders: founders.map(|one| one.node).collect(),
                 out_of_service: out_of_service.clone(),
+                registrations: runs.iter().map(registered_directory).collect(),
             }),
         });
         state.known = known;
+        state.runs = runs;
         state.out_of_service = out_of_service;
     }
 
@@ -156,8 +156,17 @@ fn run(broker: &Arc<BrokerRegistration>) -> Option<(NodeId, BrokerGeneration)> {
         directory: *broker.directories.first()?,
         starts: broker.start_count,
         incarnation: broker.incarnation_id,
+        epoch: broker.epoch,
     };
     Some((broker.id, run))
+}
+
+fn registered_directory((node, run): (&NodeId, &BrokerGeneration)) -> RegisteredDirectory {
+    RegisteredDirectory {
+        node: node.0,
+        directory: run.directory,
+        epoch: run.epoch,
+    }
 }
 
 fn contact(broker: &BrokerRegistration) -> Option<BrokerAddress> {

@@ -182,6 +182,7 @@ mod tests {
     ) -> DiscoveryResponse {
         DiscoveryResponse {
             cluster: Some(ClusterInfo {
+                registrations: Vec::new(),
                 cluster_id: cluster.to_owned(),
                 brokers: brokers.iter().copied().map(contact).collect(),
                 founders: founders.to_vec(),

@@ -190,6 +190,10 @@ async fn accept_handshake(
             HandshakeStatus::Accepted => "",
         };
         tracing::warn!(%peer, %node, %cluster, reason, "Rejected the connection of another broker");
+        if verdict == HandshakeStatus::OtherDirectory {
+            drop((read, write));
+            endpoint.look_for_registration(&hello.from).await;
+        }
         return None;
     }
     read.set_frame_bytes_max(frame_bytes_max.saturating_add(HEAD_BYTES_MAX));

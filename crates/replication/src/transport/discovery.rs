@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::{BufMut, Bytes, BytesMut};
 use ottla_platform::net::{Listener, Socket};
 use ottla_protocol::frame::SIZE_BYTES;
-use ottla_protocol::types::NodeId;
+use ottla_protocol::types::{BrokerEpoch, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::task::JoinSet;
@@ -63,6 +63,17 @@ pub struct ClusterInfo {
     /// log directory, replaces it.
     #[serde(default)]
     pub out_of_service: Vec<i32>,
+    /// The brokers in its committed metadata.
+    #[serde(default)]
+    pub registrations: Vec<RegisteredDirectory>,
+}
+
+/// The log directory with which a broker was last registered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RegisteredDirectory {
+    pub node: i32,
+    pub directory: Uuid,
+    pub epoch: BrokerEpoch,
 }
 
 impl BrokerAddress {

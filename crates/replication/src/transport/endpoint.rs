@@ -13,6 +13,7 @@ use uuid::Uuid;
 use super::discovery::{DiscoveryResponse, discover};
 use super::handshake::{BrokerGenerations, BrokerIdentity, Channel};
 use super::peer_connection::{ConnectionTarget, PeerConnection};
+use super::replaced_directories::ReplacedDirectories;
 use super::security::PeerSecurity;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,6 +43,7 @@ pub struct Endpoint {
     pub(super) options: EndpointOptions,
     connections: RwLock<PeerConnections>,
     runs: Arc<BrokerGenerations>,
+    pub(super) replaced: ReplacedDirectories,
     /// The response to discovery requests; `None` if they are not answered.
     presence: RwLock<Option<DiscoveryResponse>>,
 }
@@ -56,6 +58,7 @@ impl Endpoint {
             options,
             connections: RwLock::default(),
             runs: Arc::default(),
+            replaced: ReplacedDirectories::default(),
             presence: RwLock::default(),
         })
     }
@@ -90,8 +93,10 @@ impl Endpoint {
         if cluster.is_some_and(|it| it.out_of_service.contains(&node.0)) {
             return None;
         }
-        let links = self.connections.read();
-        links.get(&(node, Channel::Control))?.0.directory
+        self.replaced_directory(node).or_else(|| {
+            let links = self.connections.read();
+            links.get(&(node, Channel::Control))?.0.directory
+        })
     }
 
     /// Replaces the list of peers; this broker itself is ignored. Connections to unchanged peers are kept.

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ottla_protocol::frame::SIZE_BYTES;
-use ottla_protocol::types::NodeId;
+use ottla_protocol::types::{BrokerEpoch, NodeId};
 use parking_lot::RwLock;
 use uuid::Uuid;
 
@@ -45,6 +45,8 @@ pub struct BrokerGeneration {
     pub starts: u64,
     /// The incarnation of that start.
     pub incarnation: Uuid,
+    /// The broker epoch of that start.
+    pub epoch: BrokerEpoch,
 }
 
 impl BrokerGeneration {
@@ -317,6 +319,7 @@ mod tests {
                 directory: Uuid::from_u128(directory),
                 starts,
                 incarnation: Uuid::from_u128(incarnation),
+                epoch: BrokerEpoch(1),
             };
             hello.verify(&me, None, Some(latest))
         };

@@ -25,7 +25,7 @@ pub(super) const UNANSWERED_BYTES_MAX: usize = 64 << 20;
 /// Space added to a read buffer when it is empty.
 pub(super) const READ_BUFFER_BYTES: usize = 256 << 10;
 
-/// Maximum size of a discovery response; it takes some 150 bytes per broker.
+/// Maximum size of a discovery response; it takes some 220 bytes per broker.
 pub(super) const DISCOVERY_BYTES_MAX: usize = 1 << 20;
 /// Simultaneous discovery requests before there is a cluster.
 pub(super) const DISCOVERY_REQUESTS_MAX: usize = 64;

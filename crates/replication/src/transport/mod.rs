@@ -13,7 +13,8 @@
 //! - [`peer_connection`]: an outgoing connection, reopened when it breaks;
 //! - [`endpoint`]: the connections to all other brokers;
 //! - [`inbound`]: an accepted connection;
-//! - [`accept`]: accepting them.
+//! - [`accept`]: accepting them;
+//! - [`replaced_directories`]: peers whose log directory is newer than this broker's metadata.
 
 mod accept;
 mod connect_error;
@@ -25,12 +26,14 @@ mod handshake;
 mod inbound;
 mod limits;
 mod peer_connection;
+mod replaced_directories;
 mod security;
 #[cfg(test)]
 mod tests;
 
 pub use discovery::{
-    BrokerAddress, ClusterInfo, DiscoveryResponse, answer_discovery_while, discover,
+    BrokerAddress, ClusterInfo, DiscoveryResponse, RegisteredDirectory, answer_discovery_while,
+    discover,
 };
 pub use endpoint::{Endpoint, EndpointOptions, PeerBroker};
 pub use frame::{PeerError, PeerRequestKind};

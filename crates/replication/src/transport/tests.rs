@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 use ottla_platform::net::{Listener, connect};
-use ottla_protocol::types::NodeId;
+use ottla_protocol::types::{BrokerEpoch, NodeId};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Handle;
@@ -62,6 +62,7 @@ fn endpoint(me: BrokerIdentity) -> Arc<Endpoint> {
 
 /// A running endpoint; dropping it closes all its connections.
 struct RunningEndpoint {
+    endpoint: Arc<Endpoint>,
     echo: Arc<EchoHandler>,
     port: u16,
     stop: Option<oneshot::Sender<()>>,
@@ -74,8 +75,10 @@ impl RunningEndpoint {
         let port = listener.local_addr().unwrap().port();
         let echo = Arc::new(EchoHandler::default());
         let (stop, stopped) = oneshot::channel();
-        let serving = endpoint(me).serve(listener, echo.clone(), stopped.map(drop));
+        let endpoint = endpoint(me);
+        let serving = Arc::clone(&endpoint).serve(listener, echo.clone(), stopped.map(drop));
         RunningEndpoint {
+            endpoint,
             echo,
             port,
             stop: Some(stop),
@@ -266,4 +269,70 @@ async fn connections_to_unchanged_peers_are_kept_and_others_closed() {
     assert!(Arc::ptr_eq(&link, &kept));
     endpoint.set_peers([]);
     assert!(endpoint.connection(NodeId(2), Channel::Data).is_none());
+}
+
+/// Broker 1 knows broker 2 by the log directory 9, at epoch 10. Broker 3 knows it by the directory 2, at `epoch`.
+async fn with_third_opinion(epoch: i64) -> (RunningEndpoint, RunningEndpoint) {
+    let third = RunningEndpoint::start(identity("c", 3), 0).await;
+    third.endpoint.set_discovery_response(DiscoveryResponse {
+        me: BrokerAddress {
+            node: 3,
+            directory: Uuid::from_u128(3),
+            host: "127.0.0.1".to_owned(),
+            port: third.port,
+        },
+        seeds: Vec::new(),
+        cluster: Some(ClusterInfo {
+            cluster_id: "c".to_owned(),
+            brokers: Vec::new(),
+            founders: Vec::new(),
+            out_of_service: Vec::new(),
+            registrations: vec![RegisteredDirectory {
+                node: 2,
+                directory: Uuid::from_u128(2),
+                epoch: BrokerEpoch(epoch),
+            }],
+        }),
+    });
+    let first = RunningEndpoint::start(identity("c", 1), 0).await;
+    let peer = |node, directory| PeerBroker {
+        node: NodeId(node),
+        host: "127.0.0.1".to_owned(),
+        port: third.port,
+        directory: Some(Uuid::from_u128(directory)),
+    };
+    first.endpoint.set_peers([peer(2, 9), peer(3, 3)]);
+    register(&first.endpoint, 9, 10);
+    (first, third)
+}
+
+/// The metadata of the endpoint has broker 2 with this log directory and epoch.
+fn register(endpoint: &Endpoint, directory: u128, epoch: i64) {
+    let generation = BrokerGeneration {
+        directory: Uuid::from_u128(directory),
+        starts: 0,
+        incarnation: Uuid::nil(),
+        epoch: BrokerEpoch(epoch),
+    };
+    endpoint.runs().set([(NodeId(2), generation)].into());
+}
+
+#[tokio::test]
+async fn a_peer_whose_disk_was_replaced_is_accepted_if_another_broker_has_its_later_registration() {
+    let (first, _third) = with_third_opinion(20).await;
+    let (_second, link) = dial(identity("c", 2), 1, first.port, None);
+    connected(&link).await;
+    // The broker's own metadata counts again when it has gone beyond what was reported.
+    register(&first.endpoint, 9, 30);
+    let known = first.endpoint.directory_of(NodeId(2));
+    assert_eq!(known, Some(Uuid::from_u128(9)));
+}
+
+#[tokio::test]
+async fn an_earlier_registration_does_not_bring_back_a_replaced_disk() {
+    let (first, _third) = with_third_opinion(5).await;
+    let rejected = identity("c", 2);
+    first.endpoint.look_for_registration(&rejected).await;
+    let known = first.endpoint.directory_of(NodeId(2));
+    assert_eq!(known, Some(Uuid::from_u128(9)));
 }
