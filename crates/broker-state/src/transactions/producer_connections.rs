@@ -8,6 +8,7 @@
 //! coordinator that has moved is rejected anyway.
 
 use ottla_platform::seed::HashMap;
+use ottla_protocol::ErrorCode;
 use parking_lot::Mutex;
 
 use crate::limits::PRODUCER_CONNECTIONS_MAX;
@@ -40,39 +41,29 @@ impl ProducerConnections {
         known.insert(transactional_id.to_owned(), producer);
     }
 
-    /// The producer has sent a request on this connection.
-    pub fn record_request(&self, transactional_id: &str, connection: u64) {
-        let newest = self.newest(transactional_id);
-        if newest.is_none_or(|newest| newest <= connection) {
-            self.register(transactional_id, connection);
+    /// A request on this connection was answered. Only a success shows that the producer uses the connection: a
+    /// request that fails may be a late one of a fenced producer.
+    pub fn record_response(&self, transactional_id: &str, connection: u64, code: ErrorCode) {
+        if code == ErrorCode::None {
+            if !self.is_stale(transactional_id, connection) {
+                self.register(transactional_id, connection);
+            }
+        } else if let Some(producer) = self.producers.lock().get_mut(transactional_id) {
+            // A stale request gets the first, which clients are told as the second.
+            let is_retried = matches!(
+                code,
+                ErrorCode::NetworkException | ErrorCode::ConcurrentTransactions
+            );
+            producer.retry_requested_on = is_retried.then_some(connection);
         }
     }
 
     /// Whether the producer has to retry: it has used a newer connection, and may have abandoned this one.
     pub fn is_stale(&self, transactional_id: &str, connection: u64) -> bool {
-        let mut known = self.producers.lock();
-        let producer = known.get_mut(transactional_id);
-        let Some(producer) = producer.filter(|producer| connection < producer.newest) else {
-            return false;
-        };
-        let is_retry = producer.retry_requested_on.take() == Some(connection);
-        if is_retry {
-            producer.newest = connection;
-        }
-        !is_retry
-    }
-
-    /// The producer was told to repeat its request. After any other error, the next request on the connection is no
-    /// retry, and shows nothing.
-    pub fn request_retry(&self, transactional_id: &str, connection: u64) {
-        if let Some(producer) = self.producers.lock().get_mut(transactional_id) {
-            producer.retry_requested_on = Some(connection);
-        }
-    }
-
-    fn newest(&self, transactional_id: &str) -> Option<u64> {
         let known = self.producers.lock();
-        known.get(transactional_id).map(|producer| producer.newest)
+        known.get(transactional_id).is_some_and(|producer| {
+            connection < producer.newest && producer.retry_requested_on != Some(connection)
+        })
     }
 
     /// Number of tracked transactional ids.
@@ -89,23 +80,30 @@ mod tests {
     fn a_request_on_an_older_connection_has_to_be_repeated() {
         let connections = ProducerConnections::default();
         assert!(!connections.is_stale("a", 5));
-        connections.record_request("a", 7);
+        connections.record_response("a", 7, ErrorCode::None);
         assert!(!connections.is_stale("a", 7) && !connections.is_stale("b", 5));
         assert!(connections.is_stale("a", 5));
-        assert!(connections.is_stale("a", 5), "it was not told to retry");
-        connections.request_retry("a", 5);
+        connections.record_response("a", 5, ErrorCode::NetworkException);
         assert!(!connections.is_stale("a", 5));
-        connections.record_request("a", 5);
-        connections.record_request("a", 7);
-        assert!(connections.is_stale("a", 5));
-        connections.request_retry("a", 5);
-        connections.record_request("a", 7);
+        connections.record_response("a", 5, ErrorCode::None);
+        connections.record_response("a", 7, ErrorCode::None);
+        connections.record_response("a", 5, ErrorCode::NetworkException);
+        connections.record_response("a", 7, ErrorCode::None);
         assert!(
             connections.is_stale("a", 5),
             "the previous request came on another connection"
         );
         connections.register("a", 3);
         assert!(!connections.is_stale("a", 3));
+    }
+
+    #[test]
+    fn the_request_of_a_fenced_producer_is_no_retry() {
+        let connections = ProducerConnections::default();
+        connections.register("a", 7);
+        connections.record_response("a", 5, ErrorCode::NetworkException);
+        connections.record_response("a", 5, ErrorCode::ProducerFenced);
+        assert!(connections.is_stale("a", 5) && connections.is_stale("a", 6));
     }
 
     #[test]

@@ -36,15 +36,7 @@ impl RequestProducer {
     /// Creates the response, given its error code.
     pub(super) fn respond(&self, code: ErrorCode, response: impl Into<Response>) -> ResponseAction {
         let connections = &self.broker.producer_connections;
-        let (id, connection) = (&self.transactional_id, self.peer.connection_id);
-        match code {
-            ErrorCode::None => connections.record_request(id, connection),
-            // Before and after `error_for_version`.
-            ErrorCode::NetworkException | ErrorCode::ConcurrentTransactions => {
-                connections.request_retry(id, connection);
-            }
-            _ => {}
-        }
+        connections.record_response(&self.transactional_id, self.peer.connection_id, code);
         ResponseAction::Send(response.into())
     }
 }
