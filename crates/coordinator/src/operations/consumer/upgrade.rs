@@ -17,7 +17,7 @@ use crate::record::{
     MemberId, MemberState, MemberValue, ModernRecord, TargetEpochValue,
 };
 use crate::state::LoggedGroup;
-use crate::volatile::{ClassicGroup, ClassicGroupMember};
+use crate::volatile::{ClassicGroup, ClassicGroupMember, GroupPhase};
 
 const MALFORMED: &str = "the embedded consumer protocol is malformed";
 
@@ -44,8 +44,9 @@ impl ConsumerContext<'_> {
                 self.group_id
             ))
         })?;
+        let is_settled = classic.phase == GroupPhase::Stable && self.is_complete(&members);
         self.replace_classic(logged);
-        self.write_upgraded(epoch, members);
+        self.write_upgraded(epoch, members, is_settled);
         Ok(())
     }
 
@@ -115,16 +116,35 @@ impl ConsumerContext<'_> {
         })
     }
 
-    fn write_upgraded(&mut self, epoch: i32, members: Vec<UpgradedMember>) {
+    /// Whether each subscribed partition is assigned to a member that subscribes to it. Between the two
+    /// rounds of a cooperative rebalance some are not.
+    fn is_complete(&self, members: &[UpgradedMember]) -> bool {
+        let catalog = &self.facts.topics;
+        let (mut subscribed, mut assigned) = (BTreeMap::new(), PartitionSet::new());
+        for member in members {
+            let names = member.value.subscription.topics.iter();
+            for topic in names.filter_map(|name| catalog.by_name(name)) {
+                subscribed.insert(topic.id, topic.partition_count);
+                let partitions = (topic.id, 0)..(topic.id, topic.partition_count);
+                assigned.extend(member.assigned.range(partitions));
+            }
+        }
+        usize::try_from(subscribed.values().copied().map(i64::from).sum::<i64>())
+            == Ok(assigned.len())
+    }
+
+    fn write_upgraded(&mut self, epoch: i32, members: Vec<UpgradedMember>, is_settled: bool) {
         for member in &members {
             let value = Some(Arc::new(member.value.clone()));
             self.write(ModernRecord::Member(member.member_id.clone(), value));
         }
         self.write(ModernRecord::GroupEpoch(Some(Arc::new(GroupEpochValue {
             epoch,
-            // Calls for a new target, even if the joiner does not: in the middle of a rebalance the
-            // classic assignment leaves partitions out.
-            metadata_hash: 0,
+            metadata_hash: match is_settled {
+                true => self.group.hash_in(&self.facts.topics),
+                // Calls for a new target, even if the joiner does not.
+                false => 0,
+            },
             details: (),
         }))));
         for member in &members {
