@@ -70,6 +70,17 @@ pub(super) fn kafka_setting_names() -> impl Iterator<Item = &'static str> {
         .filter_map(|line| line.split('\t').next())
 }
 
+/// Whether Kafka calls a setting internal, and so describes it only if it is set.
+pub(super) fn is_internal_setting(name: &str) -> bool {
+    // Releases have described it, so scripts may read it.
+    const ALWAYS_DESCRIBED: &str = "producer.id.expiration.check.interval.ms";
+    let is_internal = |line: &str| {
+        let mut columns = line.split('\t');
+        columns.next() == Some(name) && columns.nth(4) == Some("true")
+    };
+    name != ALWAYS_DESCRIBED && FACTS.lines().any(is_internal)
+}
+
 /// Whether a name equals one of the patterns or, if the pattern ends with a dot, starts with it.
 fn matches_any(name: &str, patterns: &[&str]) -> bool {
     patterns
@@ -174,6 +185,15 @@ mod tests {
             SettingSupport::Unknown => "unknown",
         };
         assert_eq!(found, expected, "{name}");
+    }
+
+    #[test]
+    fn internal_settings_are_those_of_kafka() {
+        assert!(is_internal_setting(
+            "group.consumer.regex.refresh.interval.ms"
+        ));
+        assert!(!is_internal_setting("group.consumer.session.timeout.ms"));
+        assert!(!is_internal_setting("ottla.flush"));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_security::secret::Secret;
 
 use super::error::{ConfigProblem, InvalidValueReason};
-use super::kafka::{SettingSupport, setting_support, suggestion};
+use super::kafka::{SettingSupport, is_internal_setting, setting_support, suggestion};
 use super::key::{SettingDefinition, SettingType, SettingValue};
 use super::keys;
 use super::listener_settings::{LISTENER_PREFIX, ListenerSettingName, resolve_name};
@@ -64,6 +64,13 @@ pub struct DescribedSetting<'a> {
     /// The value as text; `None` if it is not set and has no default. A password is hidden.
     pub value: Option<String>,
     pub source: &'a SettingSource,
+}
+
+impl DescribedSetting<'_> {
+    /// Whether DescribeConfigs leaves it out.
+    pub fn is_hidden(&self) -> bool {
+        matches!(self.source, SettingSource::Default) && is_internal_setting(self.name)
+    }
 }
 
 /// Settings that have no effect, by what is said about them.

@@ -81,7 +81,8 @@ fn describe(
         ConfigurableResource::Broker => {
             check_broker(call, name)?;
             let defaults = call.broker.dynamic_config.topic_defaults();
-            let keys = call.broker.config.describe();
+            let mut keys = call.broker.config.describe();
+            keys.retain(|key| !key.is_hidden());
             let own = of_resource(call, ResourceType::Broker, name);
             let all = of_resource(call, ResourceType::Broker, "");
             let dynamic = [
