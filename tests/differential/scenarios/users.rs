@@ -219,4 +219,7 @@ pub(crate) fn altered_quotas(pair: &mut BrokerPair) {
         let body = json!({ "Components": component, "Strict": false });
         pair.request_in_all_versions(ApiKey::DescribeClientQuotas, body);
     }
+    // It would throttle the later scenarios, on whichever broker creates topics faster.
+    let removal: Alteration<'_> = (&[("user", None)], &[("controller_mutation_rate", None)]);
+    alter_quotas(pair, &[removal], false);
 }
