@@ -28,6 +28,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "ottla-transactions",
         &["ottla-statemachine", "ottla-protocol"],
     ),
+    ("ottla-share", &["ottla-statemachine", "ottla-protocol"]),
     ("ottla-storage", &["ottla-platform", "ottla-protocol"]),
     (
         "ottla-replication",
@@ -53,6 +54,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &[
             "ottla-replication",
             "ottla-coordinator",
+            "ottla-share",
             "ottla-transactions",
             "ottla-metadata",
             "ottla-security",
@@ -78,6 +80,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-replication",
             "ottla-storage",
             "ottla-coordinator",
+            "ottla-share",
             "ottla-transactions",
             "ottla-metadata",
             "ottla-statemachine",
@@ -106,6 +109,7 @@ const PURE: &[&str] = &[
     "ottla-metadata",
     "ottla-coordinator",
     "ottla-transactions",
+    "ottla-share",
 ];
 
 /// A word that may only be used in some folders.
@@ -157,6 +161,7 @@ const fn in_pure_crates(word: &'static str) -> WordRule {
             "metadata/",
             "coordinator/",
             "transactions/",
+            "share/",
         ],
         allowed_in: &[],
     }

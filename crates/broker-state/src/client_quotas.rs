@@ -88,11 +88,10 @@ impl ClientQuotas {
     /// Counts the records of a response, and the work for it; returns for how long its client is throttled.
     pub fn count_response(&self, request: HandledRequest<'_>, response: &Response) -> Duration {
         let client = QuotaClient::new(request.peer, request.header);
+        let consumed = |bytes| self.take(QuotaKey::ConsumerByteRate, client, bytes as f64);
         let for_bytes = match response {
-            Response::Fetch(response) => {
-                let bytes = response.records_bytes() as f64;
-                self.take(QuotaKey::ConsumerByteRate, client, bytes)
-            }
+            Response::Fetch(response) => consumed(response.records_bytes()),
+            Response::ShareFetch(response) => consumed(response.records_bytes()),
             _ => Duration::ZERO,
         };
         let percent_seconds = request.work_time.as_secs_f64() * 100.0;

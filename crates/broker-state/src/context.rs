@@ -29,6 +29,7 @@ use crate::metadata_runner::MetadataHandle;
 use crate::partitions::ReplicaManager;
 use crate::producer_ids::ProducerIds;
 use crate::purgatory::Purgatory;
+use crate::share::{ShareManager, ShareShards};
 use crate::stored_users::ClusterUsers;
 use crate::transactions::{ProducerConnections, TransactionShards, TransactionVerifier};
 
@@ -55,6 +56,10 @@ pub struct BrokerContext {
     pub lag_meter: Arc<LagMeter>,
     /// Matches their regular expressions.
     pub pattern_resolver: Arc<PatternResolver>,
+    /// The share coordinators on this broker.
+    pub share_coordinators: Arc<ShareShards>,
+    /// The sessions and locks of share groups.
+    pub share: ShareManager,
     /// The transaction coordinators on this broker.
     pub transactions: Arc<TransactionShards>,
     /// The connections of transactional producers.

@@ -110,3 +110,31 @@ pub const AUDIT_REPEATS_MAX: usize = 10_000;
 
 /// Different events of the audit log from one address in a minute, besides successful changes.
 pub const AUDIT_EVENTS_PER_CLIENT_MAX: u32 = 100;
+
+/// Share partitions in memory. Fetches of further ones get REPLICA_NOT_AVAILABLE.
+pub const SHARE_PARTITIONS_MAX: usize = 100_000;
+
+/// Partitions in all share sessions.
+pub const SHARE_SESSION_PARTITIONS_MAX: usize = 500_000;
+
+/// How long a share partition stays in memory without a fetch.
+pub const SHARE_PARTITION_IDLE_MS: i64 = 300_000;
+
+/// First pause before a request to a share coordinator, or a write of dead letters, is repeated.
+pub const SHARE_RETRY_BACKOFF: Duration = Duration::from_millis(20);
+
+/// How long the initialization, deletion or description of share partitions is tried. With one more write it has to
+/// end before the group coordinator hands a job out again.
+pub const SHARE_JOB_TIMEOUT: Duration = Duration::from_secs(9);
+
+/// Share partitions that one of those works on concurrently.
+pub const SHARE_JOB_OPERATIONS_AT_ONCE_MAX: usize = 64;
+
+/// Requests about share groups that wait for other brokers: fewer than a connection takes, so that votes get through.
+pub const SHARE_PEER_REQUESTS_MAX: usize = 256;
+
+/// Batches of dead letters that are in memory.
+pub const DEAD_LETTER_WRITES_AT_ONCE_MAX: usize = 8;
+
+/// A decompressed batch whose keys are needed for their order, or whose records are copied into dead letters.
+pub const SHARE_UNPACKED_BYTES_MAX: usize = 64 << 20;

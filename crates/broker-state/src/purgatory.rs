@@ -28,6 +28,10 @@ impl Purgatory {
         self.stop.notify_waiters();
     }
 
+    pub fn is_stopped(&self) -> bool {
+        self.stopped.load(Ordering::Acquire)
+    }
+
     /// Calls `is_ready` immediately, and again whenever `waiter` is woken, until it returns true. False at the
     /// deadline or at shutdown.
     pub async fn wait(
@@ -41,7 +45,7 @@ impl Purgatory {
         let mut stop = pin!(self.stop.notified());
         let mut timeout = pin!(sleep_until(deadline));
         while !is_ready() {
-            if self.stopped.load(Ordering::Acquire) {
+            if self.is_stopped() {
                 return false;
             }
             tokio::select! {

@@ -112,6 +112,16 @@ impl AuditedChange {
                 let names = request.groups_names.iter().map(|name| name.to_string());
                 (Activity::Delete, "group", names.collect())
             }
+            Request::AlterShareGroupOffsets(request) => (
+                Activity::Update,
+                "group",
+                vec![request.group_id.to_string()],
+            ),
+            Request::DeleteShareGroupOffsets(request) => (
+                Activity::Update,
+                "group",
+                vec![request.group_id.to_string()],
+            ),
             Request::UpdateFeatures(request) if !request.validate_only => {
                 let features = request.feature_updates.iter();
                 let names = features.map(|feature| feature.feature.to_string());

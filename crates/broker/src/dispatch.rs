@@ -16,7 +16,7 @@ use ottla_protocol::request::{Request, RequestHeader};
 use ottla_protocol::response::Response;
 
 use crate::audited_changes::AuditedChange;
-use crate::handlers::{cluster, configs, groups, records, security, topics, transactions};
+use crate::handlers::{cluster, configs, groups, records, security, share, topics, transactions};
 
 /// Calls the handler of a request's API.
 pub struct Dispatch {
@@ -80,6 +80,22 @@ impl RequestHandler for Dispatch {
             }
             Request::StreamsGroupDescribe(request) => {
                 groups::streams_describe::handle(call, request)
+            }
+            Request::ShareGroupHeartbeat(request) => share::heartbeat::handle(call, request),
+            Request::ShareGroupDescribe(request) => share::describe::handle(call, request),
+            Request::ShareFetch(request) => share::fetch::handle(call, request),
+            Request::ShareAcknowledge(request) => share::acknowledge::handle(call, request),
+            Request::InitializeShareGroupState(request) => share::state::initialize(call, request),
+            Request::ReadShareGroupState(request) => share::state::read(call, request),
+            Request::WriteShareGroupState(request) => share::state::write(call, request),
+            Request::DeleteShareGroupState(request) => share::state::delete(call, request),
+            Request::ReadShareGroupStateSummary(request) => share::state::summarize(call, request),
+            Request::DescribeShareGroupOffsets(request) => {
+                share::describe_offsets::handle(call, request)
+            }
+            Request::AlterShareGroupOffsets(request) => share::alter_offsets::handle(call, request),
+            Request::DeleteShareGroupOffsets(request) => {
+                share::delete_offsets::handle(call, request)
             }
             Request::ListGroups(request) => groups::list_groups::handle(call, request),
             Request::DeleteGroups(request) => groups::delete_groups::handle(call, request),
@@ -160,6 +176,13 @@ impl RequestHandler for Dispatch {
         match change {
             None => reply.into(),
             Some(change) => change.log_outcome(&self.broker, peer, header, reply.into()),
+        }
+    }
+
+    fn on_close(&self, peer: &ClientPeer) {
+        // A shutdown is no failure of the deliveries that are under way.
+        if !self.broker.purgatory.is_stopped() {
+            self.broker.share.disconnect(peer.connection_id);
         }
     }
 

@@ -1,6 +1,8 @@
 //! The Kafka features that this broker supports, with their levels.
 //!
-//! Clients act on finalized features, so a feature is listed only if it is implemented: `share.version` is not.
+//! Clients act on finalized features, so a feature is listed only if it is implemented.
+
+pub(crate) use ottla_broker_state::share::SHARE_VERSION;
 
 /// The features of the consumer protocol (KIP-848) and of the streams protocol (KIP-1071). Older brokers skip the
 /// records of these groups, so a cluster that had such brokers has them off until an operator finalizes them.
@@ -36,6 +38,12 @@ pub(crate) const SUPPORTED_FEATURES: &[Feature] = &[
         min: 7,
         max: 33,
         initial_level: 33,
+    },
+    Feature {
+        name: SHARE_VERSION,
+        min: 0,
+        max: 2,
+        initial_level: 2,
     },
     Feature {
         name: STREAMS_VERSION,

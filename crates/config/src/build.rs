@@ -100,6 +100,7 @@ impl Config {
             producers: producers(&settings),
             groups,
             offsets_topic: internal_topic("offsets.topic", &settings),
+            share_groups: super::share::share_groups(&settings),
             transactions: transactions(&settings),
             transactions_topic: InternalTopicSettings {
                 min_in_sync: Some(int(settings.number("transaction.state.log.min.isr"))),
@@ -355,7 +356,7 @@ pub(super) fn producers(settings: &MergedSettings) -> ProducerLimits {
 }
 
 /// Reads the settings of an internal topic, which have this prefix.
-fn internal_topic(prefix: &str, settings: &MergedSettings) -> InternalTopicSettings {
+pub(super) fn internal_topic(prefix: &str, settings: &MergedSettings) -> InternalTopicSettings {
     let number = |what| settings.number(&format!("{prefix}.{what}"));
     let replicas = number("replication.factor");
     InternalTopicSettings {
@@ -391,7 +392,7 @@ fn lags(settings: &MergedSettings) -> LagLimits {
 }
 
 /// The milliseconds of a setting that cannot be negative.
-fn time(milliseconds: i64) -> Duration {
+pub(super) fn time(milliseconds: i64) -> Duration {
     Duration::from_millis(milliseconds.unsigned_abs())
 }
 

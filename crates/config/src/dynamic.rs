@@ -11,7 +11,10 @@ use super::report::ConfigReport;
 use super::typed::Config;
 
 const DYNAMIC: &[&str] = &[
+    "errors.deadletterqueue.auto.create.topics.enable",
+    "errors.deadletterqueue.topic.name.prefix",
     "group.consumer.assignment.interval.ms",
+    "group.share.assignment.interval.ms",
     "group.streams.assignment.interval.ms",
     CLEANER_THREADS,
     "log.cleaner.backoff.ms",
@@ -73,6 +76,7 @@ impl Config {
             network: build::network(&settings, &mut report),
             log: build::log(&settings),
             producers: build::producers(&settings),
+            share_groups: super::share::share_groups(&settings),
             ..self.clone()
         }
     }

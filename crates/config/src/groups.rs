@@ -41,13 +41,14 @@ pub(super) fn groups(settings: &MergedSettings, report: &mut ConfigReport) -> Gr
             _ => MigrationPolicy::Bidirectional,
         },
         regex_refresh_interval_ms: settings.number("group.consumer.regex.refresh.interval.ms"),
+        share_max_size: size(settings.number("group.share.max.size")),
         streams_max_size: size(settings.number("group.streams.max.size")),
     }
 }
 
 /// With a session that is no longer than the time between two heartbeats, no member could stay.
 fn check_heartbeats(settings: &MergedSettings, report: &mut ConfigReport) {
-    for group_type in ["consumer", "streams"] {
+    for group_type in ["consumer", "share", "streams"] {
         let session = format!("group.{group_type}.session.timeout.ms");
         let heartbeat_ms = settings.number(&format!("group.{group_type}.heartbeat.interval.ms"));
         if settings.number(&session) <= heartbeat_ms {

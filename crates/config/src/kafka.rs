@@ -204,10 +204,7 @@ mod tests {
         check("num.network.threads", "not needed");
         check("zookeeper.connect", "not needed");
         check("offsets.topic.replication.factor", "obeyed");
-        check(
-            "share.coordinator.state.topic.replication.factor",
-            "ignored",
-        );
+        check("share.coordinator.append.linger.ms", "ignored");
         check("authorizer.class.name", "obeyed");
         check("super.users", "obeyed");
         check("ssl.client.auth", "obeyed");

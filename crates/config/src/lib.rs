@@ -27,6 +27,7 @@ mod providers;
 mod report;
 mod sasl;
 mod settings;
+mod share;
 mod source;
 pub mod text;
 mod tls;
@@ -51,6 +52,7 @@ pub use print::template;
 pub use providers::{FileReader, PlaceholderError};
 pub use sasl::SaslProblem;
 pub use settings::DescribedSetting;
+pub use share::ShareGroupSettings;
 pub use source::{Flags, PropertiesFile, SettingSource, Sources};
 pub use tls::TlsProblem;
 pub use typed::{

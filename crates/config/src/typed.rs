@@ -18,6 +18,7 @@ use super::founding::FoundingUserSettings;
 use super::listeners::ListenerConfig;
 use super::peers::PeerSettings;
 use super::settings::{DescribedSetting, MergedSettings};
+use super::share::ShareGroupSettings;
 
 /// A valid configuration. It is immutable; share it by `Arc`.
 #[derive(Clone, Debug)]
@@ -54,6 +55,7 @@ pub struct Config {
     pub groups: GroupConfig,
     /// `__consumer_offsets`.
     pub offsets_topic: InternalTopicSettings,
+    pub share_groups: ShareGroupSettings,
     pub transactions: TransactionSettings,
     /// `__transaction_state`.
     pub transactions_topic: InternalTopicSettings,
@@ -188,14 +190,13 @@ pub struct ProducerLimits {
 /// The settings with which an internal topic is created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InternalTopicSettings {
-    /// `offsets.topic.num.partitions`, `transaction.state.log.num.partitions`.
+    /// `offsets.topic.num.partitions`, and the like for the other topics.
     pub partitions: i32,
-    /// `offsets.topic.replication.factor`, `transaction.state.log.replication.factor`; limited by the number of
-    /// brokers.
+    /// `….replication.factor`; limited by the number of brokers.
     pub replicas_max: i16,
-    /// `offsets.topic.segment.bytes`, `transaction.state.log.segment.bytes`.
+    /// `….segment.bytes`.
     pub segment_bytes: i32,
-    /// `transaction.state.log.min.isr`.
+    /// `….min.isr`.
     pub min_in_sync: Option<i32>,
 }
 

@@ -29,6 +29,8 @@ pub struct GroupConfig {
     pub migration_policy: MigrationPolicy,
     /// `group.consumer.regex.refresh.interval.ms`
     pub regex_refresh_interval_ms: i64,
+    /// `group.share.max.size`
+    pub share_max_size: usize,
     /// `group.streams.max.size`
     pub streams_max_size: usize,
 }
@@ -39,6 +41,8 @@ pub struct GroupConfig {
 pub struct GroupSettings {
     /// `consumer.*`
     pub consumer: GroupTiming,
+    /// `share.*`
+    pub share: GroupTiming,
     /// `streams.*`
     pub streams: GroupTiming,
     /// `streams.initial.rebalance.delay.ms`
@@ -116,6 +120,7 @@ impl Default for GroupConfig {
             consumer_assignors: vec![PartitionAssignor::Uniform, PartitionAssignor::Range],
             migration_policy: MigrationPolicy::Bidirectional,
             regex_refresh_interval_ms: 600_000,
+            share_max_size: 200,
             streams_max_size: i32::MAX as usize,
         }
     }
@@ -130,6 +135,7 @@ impl Default for GroupSettings {
         };
         Self {
             consumer: timing,
+            share: timing,
             streams: timing,
             initial_rebalance_delay_ms: 3_000,
             standby_replicas: 0,

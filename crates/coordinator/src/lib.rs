@@ -1,5 +1,5 @@
-//! Classic, consumer and streams groups as a replicated state machine: one machine per partition of
-//! `__consumer_offsets`.
+//! Classic, consumer, streams and share groups as a replicated state machine: one machine per
+//! partition of `__consumer_offsets`.
 //!
 //! This crate does no I/O: it holds no log, does not check topics or authorization, and does not
 //! depend on API versions on the wire. The broker does that; this crate decides how a group changes

@@ -7,18 +7,19 @@ use ottla_statemachine::{Offset, Outbox, StateMachine, Timestamp};
 
 use crate::common::cluster::ClusterFacts;
 use crate::operations::{
-    CompleteTransaction, ConsumerHeartbeat, ConsumerHeartbeatReply, DeleteGroupResult,
-    DeleteGroups, DescribeConsumerGroup, DescribeGroup, DescribeStreamsGroup,
-    DescribedConsumerGroup, DescribedGroup, DescribedStreamsGroup, GroupRefusal, GroupStep,
-    Heartbeat, JoinGroup, JoinGroupError, JoinedGroup, LeaveGroup, LeaveMemberResult, ListGroups,
-    ListedGroup, OffsetCommit, OffsetCommitTopicResult, OffsetDelete, OffsetDeleteTopicResult,
-    OffsetFetch, OffsetFetchTopicResult, OperationContext, PatternsResolved, StreamsHeartbeat,
-    StreamsHeartbeatReply, SyncGroup, SyncedGroup, TopicsDeleted, expire_join, expire_member,
-    expire_offsets, expire_session, expire_sync, extend_initial_rebalance, set_retention_timer,
-    start_sessions,
+    AlterShareOffsets, CompleteTransaction, ConsumerHeartbeat, ConsumerHeartbeatReply,
+    DeleteGroupResult, DeleteGroups, DescribeConsumerGroup, DescribeGroup, DescribeShareGroup,
+    DescribeStreamsGroup, DescribedConsumerGroup, DescribedGroup, DescribedStreamsGroup,
+    ForgetShareTopics, GroupRefusal, GroupStep, Heartbeat, JoinGroup, JoinGroupError, JoinedGroup,
+    LeaveGroup, LeaveMemberResult, ListGroups, ListedGroup, OffsetCommit, OffsetCommitTopicResult,
+    OffsetDelete, OffsetDeleteTopicResult, OffsetFetch, OffsetFetchTopicResult, OperationContext,
+    PatternsResolved, ShareDeletion, ShareHeartbeat, ShareHeartbeatReply, ShareInitialization,
+    ShareInitialized, ShareTopicsDeleted, StreamsHeartbeat, StreamsHeartbeatReply, SyncGroup,
+    SyncedGroup, TopicsDeleted, expire_join, expire_member, expire_offsets, expire_session,
+    expire_sync, extend_initial_rebalance, set_retention_timer, start_sessions,
 };
 use crate::record::GroupRecord;
-use crate::state::GroupCoordinatorState;
+use crate::state::{GroupCoordinatorState, ShareGroup};
 use crate::volatile::GroupVolatileState;
 
 /// The state machine of consumer groups and their committed offsets.
@@ -39,6 +40,14 @@ pub enum GroupInput {
     PatternsResolved(PatternsResolved),
     StreamsHeartbeat(Box<StreamsHeartbeat>),
     DescribeStreamsGroup(DescribeStreamsGroup),
+    ShareHeartbeat(ShareHeartbeat),
+    DescribeShareGroup(DescribeShareGroup),
+    AlterShareOffsets(AlterShareOffsets),
+    /// The result of the job in the reply to one of these two.
+    ShareInitialized(ShareInitialized),
+    ForgetShareTopics(ForgetShareTopics),
+    /// The result of the job in the reply to that.
+    ShareTopicsDeleted(ShareTopicsDeleted),
     ListGroups(ListGroups),
     DeleteGroups(DeleteGroups),
     /// OffsetCommit and TxnOffsetCommit.
@@ -49,7 +58,7 @@ pub enum GroupInput {
     OffsetDelete(OffsetDelete),
     /// Topics were deleted: their offsets are removed.
     TopicsDeleted(TopicsDeleted),
-    /// The topics and settings as they are now; it gets no reply. Consumer and streams groups are
+    /// The topics and settings as they are now; it gets no reply. Modern groups are
     /// served from the first one on.
     Cluster(Arc<ClusterFacts>),
     /// A timer of this machine fired. Only the machine itself sends this.
@@ -107,6 +116,13 @@ pub enum GroupReply {
     PatternsResolved(Result<(), GroupRefusal>),
     StreamsHeartbeat(Result<Box<StreamsHeartbeatReply>, GroupRefusal>),
     DescribeStreamsGroup(Result<DescribedStreamsGroup, GroupRefusal>),
+    ShareHeartbeat(Result<ShareHeartbeatReply, GroupRefusal>),
+    /// It shares its data with the coordinator's.
+    DescribeShareGroup(Result<Box<ShareGroup>, GroupRefusal>),
+    AlterShareOffsets(Result<ShareInitialization, GroupRefusal>),
+    ShareInitialized(Result<(), GroupRefusal>),
+    ForgetShareTopics(Result<ShareDeletion, GroupRefusal>),
+    ShareTopicsDeleted(Result<(), GroupRefusal>),
     /// By group id.
     ListGroups(Vec<ListedGroup>),
     /// One result for each group, in the order of the request.
@@ -186,6 +202,30 @@ impl StateMachine for GroupStateMachine {
             GroupInput::DescribeStreamsGroup(describe) => {
                 let reply = describe.decide(step);
                 out.reply(GroupReply::DescribeStreamsGroup(reply));
+            }
+            GroupInput::ShareHeartbeat(heartbeat) => {
+                let reply = heartbeat.decide(step);
+                out.reply(GroupReply::ShareHeartbeat(reply));
+            }
+            GroupInput::DescribeShareGroup(describe) => {
+                let reply = describe.decide(step);
+                out.reply(GroupReply::DescribeShareGroup(reply));
+            }
+            GroupInput::AlterShareOffsets(alter) => {
+                let reply = alter.decide(step);
+                out.reply(GroupReply::AlterShareOffsets(reply));
+            }
+            GroupInput::ShareInitialized(initialized) => {
+                let reply = initialized.decide(step);
+                out.reply(GroupReply::ShareInitialized(reply));
+            }
+            GroupInput::ForgetShareTopics(forget) => {
+                let reply = forget.decide(step);
+                out.reply(GroupReply::ForgetShareTopics(reply));
+            }
+            GroupInput::ShareTopicsDeleted(deleted) => {
+                let reply = deleted.decide(step);
+                out.reply(GroupReply::ShareTopicsDeleted(reply));
             }
             GroupInput::Cluster(facts) => {
                 if step.volatile.set_facts(facts) {

@@ -58,6 +58,7 @@ impl ModernHarness {
             let settings = &mut facts.default_settings;
             settings.consumer.assignment_interval_ms = 0;
             settings.streams.assignment_interval_ms = 0;
+            settings.share.assignment_interval_ms = 0;
             settings.initial_rebalance_delay_ms = 0;
         });
         harness.put_topic("t", 1, 4);

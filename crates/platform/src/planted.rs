@@ -26,6 +26,10 @@ pub enum PlantedBug {
     LogStartGoesBack,
     /// A partition or task counts as free while its former owner is still revoking it.
     FreeWhileRevoking,
+    /// An acknowledgement of a share consumer is confirmed before it is saved.
+    AcknowledgementNotSaved,
+    /// The acknowledgements of a share fetch that comes late end the locks of another member.
+    LateFetchFreesLock,
 }
 
 impl PlantedBug {
@@ -48,7 +52,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 10] = [
+        pub const ALL: [PlantedBug; 12] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -59,6 +63,8 @@ mod sim {
             PlantedBug::InitializeAfterWipe,
             PlantedBug::LogStartGoesBack,
             PlantedBug::FreeWhileRevoking,
+            PlantedBug::AcknowledgementNotSaved,
+            PlantedBug::LateFetchFreesLock,
         ];
 
         /// Whether it is active.
@@ -84,6 +90,8 @@ mod sim {
                 PlantedBug::InitializeAfterWipe => "initialize-after-wipe",
                 PlantedBug::LogStartGoesBack => "log-start-goes-back",
                 PlantedBug::FreeWhileRevoking => "free-while-revoking",
+                PlantedBug::AcknowledgementNotSaved => "acknowledgement-not-saved",
+                PlantedBug::LateFetchFreesLock => "late-fetch-frees-lock",
             }
         }
     }

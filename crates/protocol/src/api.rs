@@ -134,14 +134,38 @@ macro_rules! for_each_api {
             ListConfigResources = 74, ListConfigResourcesRequest => ListConfigResourcesResponse, 0..=1, advertised 0, flexible 0;
             /// Partitions of topics, page by page.
             DescribeTopicPartitions = 75, DescribeTopicPartitionsRequest => DescribeTopicPartitionsResponse, 0..=0, advertised 0, flexible 0;
+            /// Join or leave a share group, stay in it and get partitions.
+            ShareGroupHeartbeat = 76, ShareGroupHeartbeatRequest => ShareGroupHeartbeatResponse, 1..=1, advertised 1, flexible 0;
+            /// The members of share groups and their partitions.
+            ShareGroupDescribe = 77, ShareGroupDescribeRequest => ShareGroupDescribeResponse, 1..=1, advertised 1, flexible 0;
+            /// Lock and read records for a member of a share group, and acknowledge earlier ones.
+            ShareFetch = 78, ShareFetchRequest => ShareFetchResponse, 1..=2, advertised 1, flexible 0;
+            /// Accept, release or reject records, or renew their locks.
+            ShareAcknowledge = 79, ShareAcknowledgeRequest => ShareAcknowledgeResponse, 1..=2, advertised 1, flexible 0;
             /// Have a broker vote on the cluster's metadata.
             AddRaftVoter = 80, AddRaftVoterRequest => AddRaftVoterResponse, 0..=1, advertised 0, flexible 0;
             /// Have a broker vote on it no more.
             RemoveRaftVoter = 81, RemoveRaftVoterRequest => RemoveRaftVoterResponse, 0..=0, advertised 0, flexible 0;
+            /// Set the start offsets of share partitions, and forget their deliveries.
+            InitializeShareGroupState = 83, InitializeShareGroupStateRequest => InitializeShareGroupStateResponse, 0..=0, advertised 0, flexible 0;
+            /// Read the stored state of share partitions, as their leader.
+            ReadShareGroupState = 84, ReadShareGroupStateRequest => ReadShareGroupStateResponse, 0..=0, advertised 0, flexible 0;
+            /// Store the state of share partitions, as their leader.
+            WriteShareGroupState = 85, WriteShareGroupStateRequest => WriteShareGroupStateResponse, 0..=1, advertised 0, flexible 0;
+            /// Delete the stored state of share partitions.
+            DeleteShareGroupState = 86, DeleteShareGroupStateRequest => DeleteShareGroupStateResponse, 0..=0, advertised 0, flexible 0;
+            /// Read the start offsets and epochs of share partitions.
+            ReadShareGroupStateSummary = 87, ReadShareGroupStateSummaryRequest => ReadShareGroupStateSummaryResponse, 0..=1, advertised 0, flexible 0;
             /// Join or leave a streams group, stay in it and get tasks.
             StreamsGroupHeartbeat = 88, StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse, 0..=1, advertised 0, flexible 0;
             /// The topologies of streams groups, their members and their tasks.
             StreamsGroupDescribe = 89, StreamsGroupDescribeRequest => StreamsGroupDescribeResponse, 0..=1, advertised 0, flexible 0;
+            /// The start offsets and lags of share groups.
+            DescribeShareGroupOffsets = 90, DescribeShareGroupOffsetsRequest => DescribeShareGroupOffsetsResponse, 0..=1, advertised 0, flexible 0;
+            /// Set the start offsets of a share group without members.
+            AlterShareGroupOffsets = 91, AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse, 0..=0, advertised 0, flexible 0;
+            /// Have a share group without members forget topics.
+            DeleteShareGroupOffsets = 92, DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse, 0..=0, advertised 0, flexible 0;
         }
     };
 }

@@ -1,6 +1,6 @@
 //! The Fetch response, versions 4 to 18, as the broker sends it.
 //!
-//! It is encoded by hand because it is the only response that carries data: record batches stay slices of the
+//! It is encoded by hand because it carries data: record batches stay slices of the
 //! log, and only the fields between them are written.
 //!
 //! | field | type | versions |

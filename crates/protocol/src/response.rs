@@ -1,7 +1,7 @@
 //! Encodes responses into frames.
 //!
 //! A frame consists of parts to be written one after the other: one for most responses; encoded fields and
-//! slices of the log for Fetch. The first part begins with the frame's size.
+//! slices of the log for Fetch and ShareFetch. The first part begins with the frame's size.
 
 use bytes::BufMut;
 
@@ -19,48 +19,67 @@ mod types {
     pub(super) use crate::messages::{
         AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, AddRaftVoterResponse,
         AlterClientQuotasResponse, AlterConfigsResponse, AlterPartitionReassignmentsResponse,
-        AlterUserScramCredentialsResponse, ApiVersionsResponse, ConsumerGroupDescribeResponse,
-        ConsumerGroupHeartbeatResponse, CreateAclsResponse, CreateDelegationTokenResponse,
-        CreatePartitionsResponse, CreateTopicsResponse, DeleteAclsResponse, DeleteGroupsResponse,
-        DeleteRecordsResponse, DeleteTopicsResponse, DescribeAclsResponse,
-        DescribeClientQuotasResponse, DescribeClusterResponse, DescribeConfigsResponse,
-        DescribeDelegationTokenResponse, DescribeGroupsResponse, DescribeLogDirsResponse,
-        DescribeProducersResponse, DescribeQuorumResponse, DescribeTopicPartitionsResponse,
+        AlterShareGroupOffsetsResponse, AlterUserScramCredentialsResponse, ApiVersionsResponse,
+        ConsumerGroupDescribeResponse, ConsumerGroupHeartbeatResponse, CreateAclsResponse,
+        CreateDelegationTokenResponse, CreatePartitionsResponse, CreateTopicsResponse,
+        DeleteAclsResponse, DeleteGroupsResponse, DeleteRecordsResponse,
+        DeleteShareGroupOffsetsResponse, DeleteShareGroupStateResponse, DeleteTopicsResponse,
+        DescribeAclsResponse, DescribeClientQuotasResponse, DescribeClusterResponse,
+        DescribeConfigsResponse, DescribeDelegationTokenResponse, DescribeGroupsResponse,
+        DescribeLogDirsResponse, DescribeProducersResponse, DescribeQuorumResponse,
+        DescribeShareGroupOffsetsResponse, DescribeTopicPartitionsResponse,
         DescribeTransactionsResponse, DescribeUserScramCredentialsResponse, ElectLeadersResponse,
         EndTxnResponse, ExpireDelegationTokenResponse, FindCoordinatorResponse, HeartbeatResponse,
-        IncrementalAlterConfigsResponse, InitProducerIdResponse, JoinGroupResponse,
-        LeaveGroupResponse, ListConfigResourcesResponse, ListGroupsResponse, ListOffsetsResponse,
-        ListPartitionReassignmentsResponse, ListTransactionsResponse, MetadataResponse,
-        OffsetCommitResponse, OffsetDeleteResponse, OffsetFetchResponse,
-        OffsetForLeaderEpochResponse, ProduceResponse, RemoveRaftVoterResponse,
-        RenewDelegationTokenResponse, SaslAuthenticateResponse, SaslHandshakeResponse,
+        IncrementalAlterConfigsResponse, InitProducerIdResponse, InitializeShareGroupStateResponse,
+        JoinGroupResponse, LeaveGroupResponse, ListConfigResourcesResponse, ListGroupsResponse,
+        ListOffsetsResponse, ListPartitionReassignmentsResponse, ListTransactionsResponse,
+        MetadataResponse, OffsetCommitResponse, OffsetDeleteResponse, OffsetFetchResponse,
+        OffsetForLeaderEpochResponse, ProduceResponse, ReadShareGroupStateResponse,
+        ReadShareGroupStateSummaryResponse, RemoveRaftVoterResponse, RenewDelegationTokenResponse,
+        SaslAuthenticateResponse, SaslHandshakeResponse, ShareAcknowledgeResponse,
+        ShareFetchResponse, ShareGroupDescribeResponse, ShareGroupHeartbeatResponse,
         StreamsGroupDescribeResponse, StreamsGroupHeartbeatResponse, SyncGroupResponse,
         TxnOffsetCommitResponse, UnregisterBrokerResponse, UpdateFeaturesResponse,
-        WriteTxnMarkersResponse,
+        WriteShareGroupStateResponse, WriteTxnMarkersResponse,
     };
 }
 
 /// The field of a response, `None` for the few that have none.
 macro_rules! throttle_time_ms {
-    (SaslHandshake, $body:ident) => {{
-        let _ = $body;
-        None
-    }};
-    (SaslAuthenticate, $body:ident) => {{
-        let _ = $body;
-        None
-    }};
-    (WriteTxnMarkers, $body:ident) => {{
-        let _ = $body;
-        None
-    }};
-    (DescribeQuorum, $body:ident) => {{
-        let _ = $body;
-        None
-    }};
+    (SaslHandshake, $body:ident) => {
+        without_throttle_time($body)
+    };
+    (SaslAuthenticate, $body:ident) => {
+        without_throttle_time($body)
+    };
+    (WriteTxnMarkers, $body:ident) => {
+        without_throttle_time($body)
+    };
+    (DescribeQuorum, $body:ident) => {
+        without_throttle_time($body)
+    };
+    (InitializeShareGroupState, $body:ident) => {
+        without_throttle_time($body)
+    };
+    (ReadShareGroupState, $body:ident) => {
+        without_throttle_time($body)
+    };
+    (WriteShareGroupState, $body:ident) => {
+        without_throttle_time($body)
+    };
+    (DeleteShareGroupState, $body:ident) => {
+        without_throttle_time($body)
+    };
+    (ReadShareGroupStateSummary, $body:ident) => {
+        without_throttle_time($body)
+    };
     ($name:ident, $body:ident) => {
         Some(&mut $body.throttle_time_ms)
     };
+}
+
+fn without_throttle_time<T>(_body: &mut T) -> Option<&mut i32> {
+    None
 }
 
 macro_rules! define_response {
@@ -122,7 +141,12 @@ pub fn encode_response(
     }
     let mut frame = FrameWriter::new(EXPECTED_BYTES);
     header.write_response(frame.buffer());
-    response.write(&mut frame, header.version)?;
+    match response {
+        Response::ShareFetch(body) => body
+            .write_sliced(&mut frame, header.version)
+            .map_err(|error| EncodeError::Codec(error.to_string()))?,
+        other => other.write(&mut frame, header.version)?,
+    }
     Ok(frame.finish()?)
 }
 

@@ -207,6 +207,24 @@ fn every_vector_with_a_codec_round_trips() {
 }
 
 #[test]
+fn share_fetch_responses_with_slices_of_the_log_have_kafkas_bytes() {
+    let api = ApiKey::ShareFetch;
+    let mut vectors = read_vectors();
+    vectors.retain(|it| !it.is_request && it.api_key == api.code());
+    assert_eq!(vectors.len(), 8);
+    for vector in vectors {
+        let response = ShareFetchResponse::decode(&mut vector.body.clone(), vector.version);
+        let mut frame = crate::frame_writer::FrameWriter::new(0);
+        response
+            .unwrap()
+            .write_sliced(&mut frame, vector.version)
+            .unwrap();
+        let frame = frame.finish().unwrap().to_bytes();
+        assert_eq!(frame.slice(4..), vector.body, "{}", vector.name);
+    }
+}
+
+#[test]
 fn the_walk_accepts_every_vector_of_every_api() {
     let mut accepted = 0;
     for vector in read_vectors() {

@@ -22,6 +22,11 @@ impl PartitionWaiter {
         Arc::default()
     }
 
+    /// For what it waits for besides partitions.
+    pub fn wake(&self) {
+        self.notify.notify_one();
+    }
+
     /// Resolves at the next progress, or at once if there was some since the last call.
     pub async fn wait_for_progress(&self) {
         self.notify.notified().await;
@@ -46,7 +51,7 @@ impl PartitionWaiters {
         // Before the lock: a waiter that registers too late to be woken sees the new version.
         self.version.fetch_add(1, Ordering::Release);
         for waiter in self.inner.lock().waiting.values() {
-            waiter.notify.notify_one();
+            waiter.wake();
         }
     }
 }

@@ -84,6 +84,8 @@ fn server_properties(
          listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,\
          SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL\n\
          offsets.topic.replication.factor={replicas}\n\
+         share.coordinator.state.topic.replication.factor={replicas}\n\
+         share.coordinator.state.topic.min.isr=1\n\
          transaction.state.log.replication.factor={replicas}\n\
          transaction.state.log.min.isr={replicas_min}\n\
          log.dirs={}\n",

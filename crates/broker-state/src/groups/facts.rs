@@ -1,4 +1,4 @@
-//! The topics and settings that consumer and streams groups depend on, from the cluster metadata.
+//! The topics and settings that consumer, share and streams groups depend on, from the cluster metadata.
 //!
 //! They are brought up to date when a coordinator needs them, once for all coordinators of this broker. The cost is that
 //! of the changes since, unless a broker has come or gone or moved to another rack.
@@ -144,6 +144,7 @@ fn settings(defaults: &GroupConfigDefaults, configs: &Configs) -> GroupSettings 
     };
     GroupSettings {
         consumer: timing("consumer"),
+        share: timing("share"),
         streams: timing("streams"),
         initial_rebalance_delay_ms: int("streams.initial.rebalance.delay.ms"),
         standby_replicas: usize::try_from(number("streams.num.standby.replicas")).unwrap_or(0),

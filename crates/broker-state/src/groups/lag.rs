@@ -4,7 +4,7 @@
 //! and partition is compared with the high watermark. The number of listed lags is limited; the
 //! largest come first, and the rest is counted. Partitions without an in-sync replica on this node are
 //! not measured, nor those without a committed offset: where the group would begin is up to its
-//! consumers.
+//! consumers. A share group's lag is what it has not finished, and its age that of its start offset.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use ottla_coordinator::machine::{GroupInput, GroupReply, GroupStateMachine};
 use ottla_coordinator::operations::{ListGroups, ListedGroup, OffsetFetch, OffsetFetchTopicResult};
-use ottla_metadata::image::MetadataImage;
+use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_network::metrics::{MetricFamily, MetricsPage};
 use ottla_platform::work::blocking;
 use ottla_protocol::Offset;
@@ -26,6 +26,7 @@ use super::shards::GroupShards;
 use crate::metadata_cache::MetadataCache;
 use crate::partitions::ReplicaManager;
 use crate::shard::ShardHandle;
+use crate::share::{self, ShareShards};
 
 /// Lag of one group in one partition.
 #[derive(Clone, Debug, PartialEq)]
@@ -59,6 +60,7 @@ struct UntimedLag {
 }
 
 pub struct LagMeter {
+    share_coordinators: Arc<ShareShards>,
     groups: Arc<GroupShards>,
     images: Arc<MetadataCache>,
     partitions: Arc<ReplicaManager>,
@@ -71,11 +73,13 @@ pub struct LagMeter {
 impl LagMeter {
     pub fn new(
         groups: Arc<GroupShards>,
+        share_coordinators: Arc<ShareShards>,
         images: Arc<MetadataCache>,
         partitions: Arc<ReplicaManager>,
         peers: Arc<Cluster>,
     ) -> LagMeter {
         LagMeter {
+            share_coordinators,
             groups,
             images,
             partitions,
@@ -104,6 +108,17 @@ impl LagMeter {
                 lags.extend(lags_in_topic);
             }
         }
+        for (key, state) in share::summaries(&self.share_coordinators).await {
+            let (topic, progress) = (image.topic_by_id(key.topic_id), state.progress);
+            let group = key.group_id.into();
+            let lag =
+                topic.and_then(|it| self.lag(&group, it, key.partition, progress.start_offset));
+            lags.extend(lag.map(|mut it| {
+                let finished = i64::from(progress.finished_count.max(0));
+                it.lag.records = (it.lag.records - finished).max(0);
+                it
+            }));
+        }
         lags.sort_by_key(|lags| Reverse(lags.lag.records));
         let unlisted = lags.len().saturating_sub(listed_max);
         lags.truncate(listed_max);
@@ -131,30 +146,34 @@ impl LagMeter {
         let Some(image_topic) = image.topic(&topic.name) else {
             return Vec::new();
         };
-        let committed = topic
-            .partitions
-            .iter()
-            .filter(|one| one.offset >= Offset::ZERO);
-        let lags = committed.filter_map(|one| {
-            let group_id = image_topic.partition(one.partition)?.group_id;
-            let leader = self.peers.leader(group_id)?;
-            if !leader.in_sync.contains(&self.peers.me()) {
-                return None;
-            }
-            let replica = self.partitions.find(image_topic.id, one.partition).ok()?;
-            let log = replica.partition;
-            let watermarks = log.watermarks();
-            let first = one.offset.max(watermarks.log_start_offset);
-            let lag = GroupPartitionLag {
-                group: Arc::clone(group),
-                topic: Arc::clone(&image_topic.name),
-                partition: one.partition,
-                records: watermarks.high_watermark.saturating_sub(first).max(0),
-                seconds: 0.0,
-            };
-            Some(UntimedLag { lag, log, first })
-        });
+        let committed = topic.partitions.iter();
+        let lags =
+            committed.filter_map(|one| self.lag(group, image_topic, one.partition, one.offset));
         lags.collect()
+    }
+
+    fn lag(
+        &self,
+        group: &Arc<str>,
+        topic: &TopicImage,
+        partition: i32,
+        offset: Offset,
+    ) -> Option<UntimedLag> {
+        let leader = self.peers.leader(topic.partition(partition)?.group_id)?;
+        if offset < Offset::ZERO || !leader.in_sync.contains(&self.peers.me()) {
+            return None;
+        }
+        let log = self.partitions.find(topic.id, partition).ok()?.partition;
+        let watermarks = log.watermarks();
+        let first = offset.max(watermarks.log_start_offset);
+        let lag = GroupPartitionLag {
+            group: Arc::clone(group),
+            topic: Arc::clone(&topic.name),
+            partition,
+            records: watermarks.high_watermark.saturating_sub(first).max(0),
+            seconds: 0.0,
+        };
+        Some(UntimedLag { lag, log, first })
     }
 }
 

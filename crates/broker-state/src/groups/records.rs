@@ -12,6 +12,7 @@ impl LoggedStateMachine for GroupStateMachine {
             GroupRecord::OffsetCommit { .. }
             | GroupRecord::GroupMetadata { .. }
             | GroupRecord::Consumer { .. }
+            | GroupRecord::Share { .. }
             | GroupRecord::Streams { .. }
             | GroupRecord::PartitionMetadataTombstone { .. } => BatchKind::Plain,
             GroupRecord::TransactionalOffset { producer, .. } => BatchKind::Transaction {

@@ -65,6 +65,9 @@ pub trait LoggedStateMachine:
         TimerKey: Send,
     > + 'static
 {
+    /// Whether the beginning of its log is deleted, once the rest alone results in the same state.
+    const IS_PRUNED: bool = false;
+
     /// The kind of batch that a record belongs in.
     fn batch_kind(_record: &Self::Record) -> BatchKind {
         BatchKind::Plain

@@ -22,4 +22,5 @@ pub use log::{ShardLogError, read_local_state};
 pub use machine::{BatchKind, LoggedStateMachine, MetadataFeed, StateObserver, UndecodableRecord};
 pub use manager::{LoadedShard, ShardManager, ShardManagerOptions, ShardManagerTask};
 pub use placement::partition_of;
+pub(crate) use task::SteadyTime;
 pub use task::{Shard, ShardOptions};

@@ -100,6 +100,12 @@ where
                     tries_left -= 1;
                     tokio::time::sleep(CORRUPT_LOG_BACKOFF).await;
                 }
+                // What was not replayed may have deleted some of the state so far.
+                Err(ShardLogError::Read(ReadError::OffsetOutOfRange {
+                    log_start_offset, ..
+                })) if M::IS_PRUNED && log_start_offset > replay.next_offset() => {
+                    replay = Replay::new(self.options.initial_state.clone(), log_start_offset);
+                }
                 Err(error) => return Err(error),
                 Ok(()) => return Ok(replay),
             }
@@ -180,14 +186,14 @@ where
 }
 
 /// The wall clock at the start plus the monotonic time since.
-struct SteadyTime {
+pub(crate) struct SteadyTime {
     clock: Arc<dyn Clock>,
     began_ms: i64,
     began: Duration,
 }
 
 impl SteadyTime {
-    fn new(clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
         SteadyTime {
             began_ms: clock.now_ms(),
             began: clock.monotonic(),
@@ -195,7 +201,7 @@ impl SteadyTime {
         }
     }
 
-    fn now(&self) -> Timestamp {
+    pub(crate) fn now(&self) -> Timestamp {
         let passed = self.clock.monotonic().saturating_sub(self.began);
         let passed_ms = i64::try_from(passed.as_millis()).unwrap_or(i64::MAX);
         Timestamp(self.began_ms.saturating_add(passed_ms))

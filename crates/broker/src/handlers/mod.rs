@@ -14,5 +14,6 @@ pub mod configs;
 pub mod groups;
 pub mod records;
 pub mod security;
+pub mod share;
 pub mod topics;
 pub mod transactions;

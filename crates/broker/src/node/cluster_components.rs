@@ -19,7 +19,7 @@ use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::machine::MetadataStateMachine;
 use ottla_metadata::operations::AUTO_REPLICATION_FACTOR_MAX;
 use ottla_metadata::reconcile::LocalNode;
-use ottla_metadata::topic_name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use ottla_protocol::NodeId;
 use ottla_replication::Partition;
 use ottla_replication::cluster::Cluster;
@@ -206,6 +206,7 @@ fn default_replication_factor(
 ) -> impl Fn(&TopicImage) -> i16 + Send + Sync + use<> {
     let groups = config.offsets_topic.replicas_max;
     let transactions = config.transactions_topic.replicas_max;
+    let share = config.share_groups.state_topic.replicas_max;
     let others = config
         .topics
         .replication_factor
@@ -213,6 +214,7 @@ fn default_replication_factor(
     move |topic| match &*topic.name {
         CONSUMER_OFFSETS => groups,
         TRANSACTION_STATE => transactions,
+        SHARE_GROUP_STATE => share,
         _ => others,
     }
 }

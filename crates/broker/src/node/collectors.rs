@@ -109,6 +109,13 @@ fn collect_in_sync(broker: &BrokerContext, page: &mut MetricsPage) {
 }
 
 fn collect_groups(broker: &BrokerContext, page: &mut MetricsPage) {
+    page.sample(
+        "ottla_share_coordinator_partitions",
+        broker.share_coordinators.count(),
+    );
+    broker
+        .share
+        .write_metrics(page, broker.config.lags.listed_max);
     if broker.config.lags.listed_max > 0 {
         broker.lag_meter.latest().write(page);
     }

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures::FutureExt;
-use futures::future::{BoxFuture, join};
+use futures::future::{BoxFuture, join3};
 use ottla_broker_state::audit::AuditLog;
 use ottla_broker_state::authorizer::Authorizer;
 use ottla_broker_state::client_quotas::ClientQuotas;
@@ -23,6 +23,7 @@ use ottla_broker_state::metadata_runner::QuorumTracker;
 use ottla_broker_state::producer_ids::ProducerIds;
 use ottla_broker_state::purgatory::Purgatory;
 use ottla_broker_state::shard::request_queue;
+use ottla_broker_state::share::{self, ShareManager, ShareShards, ShareTasks};
 use ottla_broker_state::stored_users::{ClusterUsers, LocalAdministrator};
 use ottla_broker_state::transactions::{
     self, ProducerConnections, TransactionMarkerSender, TransactionShards, TransactionVerifier,
@@ -139,6 +140,7 @@ impl Node {
             quorum,
             metadata_shard: (requests, Some(arriving)),
             transaction_service: Arc::default(),
+            share_service: Arc::default(),
             failed,
         };
         let mut subsystems = Subsystems::default();
@@ -175,7 +177,14 @@ impl Node {
             Arc::clone(&context.clock),
             context.config.transactions.coordinator.clone(),
         );
-        let loaded = join(
+        let (share_coordinators, following_share) = share::start(
+            Arc::clone(&cluster.images),
+            Arc::clone(&cluster.partitions),
+            Arc::clone(&context.clock),
+            context.config.share_groups.coordinator,
+        );
+        let loaded = join3(
+            share_coordinators.wait_until_loaded(SHARDS_LOAD_TIMEOUT),
             groups.wait_until_loaded(SHARDS_LOAD_TIMEOUT),
             transactions.wait_until_loaded(SHARDS_LOAD_TIMEOUT),
         );
@@ -185,18 +194,24 @@ impl Node {
             "transaction coordinators",
             following_transactions.stop().map(Ok),
         );
+        subsystems.started("share coordinators", following_share.stop().map(Ok));
         let answering = Arc::clone(&context.transaction_service);
+        let share_service = Arc::clone(&context.share_service);
         let directory = store.directory.clone();
         let administrator = AdministratorFile::new(&context.config).map(Arc::new);
         let broker = Arc::new(broker_context(
             context,
             administrator.as_ref().map(|file| file.user()),
             cluster,
-            groups,
-            transactions,
+            (groups, share_coordinators, transactions),
             directory,
         ));
         answering.start(&broker);
+        share_service.start(&broker);
+        subsystems.started(
+            "share partitions",
+            ShareTasks::start(&broker).stop().map(Ok),
+        );
         let marker_sender = TransactionMarkerSender::start(&broker);
         subsystems.started("transaction markers", marker_sender.stop().map(Ok));
         subsystems.started("scrubber", async move {
@@ -329,12 +344,16 @@ fn broker_context(
     startup: StartupContext,
     administrator: Option<LocalAdministrator>,
     cluster: ClusterComponents,
-    groups: Arc<GroupShards>,
-    transactions: Arc<TransactionShards>,
+    (groups, share_coordinators, transactions): (
+        Arc<GroupShards>,
+        Arc<ShareShards>,
+        Arc<TransactionShards>,
+    ),
     directory: LogDir,
 ) -> BrokerContext {
     let lags = LagMeter::new(
         Arc::clone(&groups),
+        Arc::clone(&share_coordinators),
         Arc::clone(&cluster.images),
         Arc::clone(&cluster.partitions),
         Arc::clone(&cluster.peers),
@@ -373,6 +392,8 @@ fn broker_context(
         groups,
         lag_meter: Arc::new(lags),
         pattern_resolver: Arc::default(),
+        share_coordinators,
+        share: ShareManager::default(),
         transactions,
         producer_connections: ProducerConnections::default(),
         transaction_verifier: TransactionVerifier::default(),

@@ -10,6 +10,7 @@ use ottla_broker_state::loggers::Loggers;
 use ottla_broker_state::metadata_cache::MetadataCache;
 use ottla_broker_state::metadata_runner::QuorumTracker;
 use ottla_broker_state::shard::{ShardHandle, ShardLogError, ShardRequestQueue};
+use ottla_broker_state::share::ShareService;
 use ottla_broker_state::transactions::TransactionService;
 use ottla_config::{Config, HostPort};
 use ottla_http_client::HttpError;
@@ -100,6 +101,7 @@ pub(super) struct StartupContext {
     ),
     /// Handles requests of other brokers about transactions.
     pub(super) transaction_service: Arc<TransactionService>,
+    pub(super) share_service: Arc<ShareService>,
     pub(super) failed: watch::Sender<Option<String>>,
 }
 

@@ -209,6 +209,7 @@ fn start_peers(
         metadata_handler: Some(Arc::new(PeerRequestRouter {
             metadata: answering,
             transactions: Arc::clone(&context.transaction_service),
+            share: Arc::clone(&context.share_service),
         })),
     })
 }

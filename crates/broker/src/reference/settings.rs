@@ -1,7 +1,5 @@
 //! docs/settings.md, from the definitions of the settings of brokers, topics and groups.
 
-use std::collections::BTreeMap;
-
 use ottla_config::{
     SettingDefinition, SettingScope, SettingType, SettingValidator, is_dynamic, keys,
 };
@@ -81,8 +79,8 @@ broker setting in the third column.
 const GROUPS_HEAD: &str = "
 ## Groups
 
-For `ottla config alter group`. They apply to [consumer and streams groups](groups.md). The broker setting with
-`group.` before the name gives the default.
+For `ottla config alter group`. They apply to [consumer and streams groups](groups.md), and to
+[share groups](queues.md). Where a broker setting has `group.` before the name, it gives the default.
 
 ";
 
@@ -179,7 +177,7 @@ fn topics() -> String {
 
 fn groups() -> String {
     let rows = GroupConfigDefaults::default()
-        .describe(&BTreeMap::new())
+        .documented()
         .into_iter()
         .map(|config| {
             [

@@ -36,7 +36,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::List,
         Some("classic,consumer,streams"),
         SettingValidator::SomeOf(&["classic", "consumer", "share", "streams"]),
-        "The group protocols that this broker serves, if the cluster has finalized their features. The classic one is always served.",
+        "The group protocols that this broker serves, if the cluster has finalized their features. The classic one is always served, and share groups depend on their feature alone.",
     ),
     SettingDefinition::new(
         "group.consumer.session.timeout.ms",

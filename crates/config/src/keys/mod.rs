@@ -5,6 +5,7 @@ mod log;
 mod network;
 mod node;
 mod security;
+mod share;
 mod table;
 mod topics;
 mod transactions;

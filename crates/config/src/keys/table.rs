@@ -1,6 +1,6 @@
 //! All supported settings in one table.
 
-use super::{groups, log, network, node, security, topics, transactions};
+use super::{groups, log, network, node, security, share, topics, transactions};
 use crate::key::SettingDefinition;
 
 /// All supported settings, by area.
@@ -11,6 +11,7 @@ pub fn all() -> impl Iterator<Item = &'static SettingDefinition> {
         security::KEYS,
         topics::KEYS,
         groups::KEYS,
+        share::KEYS,
         transactions::KEYS,
         log::KEYS,
     ]

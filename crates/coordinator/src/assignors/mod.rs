@@ -4,6 +4,7 @@
 //! - `tiers`: how many partitions each member gets;
 //! - `placement`: which ones it gets;
 //! - `flow`: the algorithm behind both;
+//! - `simple`: the assignor of share groups;
 //! - `sticky_tasks`: the assignor of streams groups;
 //! - `task_loads`: which of their members has the least to do.
 
@@ -11,10 +12,12 @@ mod flow;
 mod partitions;
 mod placement;
 mod range;
+mod simple;
 mod sticky_tasks;
 mod task_loads;
 mod tiers;
 mod uniform;
 
 pub use partitions::{AssigneeConsumer, assign_partitions};
+pub(crate) use simple::{AssigneeSharer, share_partitions};
 pub use sticky_tasks::{AssigneeStreamsMember, SubtopologyTasks, assign_tasks};

@@ -6,7 +6,7 @@ use ottla_statemachine::{Outbox, Timestamp};
 use super::OperationContext;
 use super::retention::try_records;
 use crate::machine::{GroupReply, GroupStateMachine};
-use crate::record::GroupRecord;
+use crate::record::{GroupRecord, StatePartitions};
 use crate::state::GroupCoordinatorState;
 use crate::volatile::{GroupPhase, GroupVolatileState};
 
@@ -62,6 +62,13 @@ fn delete(
         || logged.modern().is_some_and(|group| group.has_members())
     {
         return Err(ErrorCode::NonEmptyGroup);
+    }
+    // The broker has to delete the state of a share group first, with `ForgetShareTopics`.
+    if logged
+        .share()
+        .is_some_and(|it| *it.state_partitions() != StatePartitions::default())
+    {
+        return Err(ErrorCode::CoordinatorNotAvailable);
     }
     let mut offsets = logged.offset_keys(group_id).into_iter();
     if !offsets.all(|key| try_records([GroupRecord::OffsetCommit { key, value: None }], out))

@@ -107,7 +107,8 @@ impl JoinGroup {
         self.normalize();
         let logged = state.group(&self.group_id);
         let modern = logged.and_then(LoggedGroup::modern);
-        if modern.is_some_and(|group| group.has_members()) {
+        let is_share_group = logged.is_some_and(|it| it.share().is_some());
+        if is_share_group || modern.is_some_and(|group| group.has_members()) {
             let joined = match logged.and_then(LoggedGroup::consumer) {
                 Some(_) => self.in_consumer_group(GroupStep::new(state, volatile, now, out)),
                 None => Err(JoinGroupError::new(

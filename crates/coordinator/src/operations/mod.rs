@@ -1,6 +1,6 @@
 //! The requests that the group coordinator handles, one file each, and the rebalance that many of
-//! them lead to. The newer protocols have folders: `consumer`, `streams`, and `modern` for what
-//! they share.
+//! them lead to. The newer protocols have folders: `consumer`, `streams`, `share`, and `modern`
+//! for what they have in common.
 
 mod complete_transaction;
 mod consumer;
@@ -21,6 +21,7 @@ mod rebalance;
 mod refusal;
 mod rejoin;
 mod retention;
+mod share;
 mod static_member;
 mod streams;
 mod sync_group;
@@ -52,6 +53,10 @@ pub use offset_fetch::{
 };
 pub use refusal::GroupRefusal;
 pub(crate) use retention::{expire_offsets, set_retention_timer};
+pub use share::{
+    AlterShareOffsets, DescribeShareGroup, ForgetShareTopics, ShareDeletion, ShareHeartbeat,
+    ShareHeartbeatReply, ShareInitialization, ShareInitialized, ShareTopicsDeleted,
+};
 pub use streams::{
     DescribeStreamsGroup, DescribedStreamsGroup, EndpointPartitions, StreamsHeartbeat,
     StreamsHeartbeatReply, StreamsStatus, TaskList,

@@ -92,7 +92,9 @@ impl OffsetCommit {
                 allowed
             }
             None => match state.group(&self.group_id).and_then(LoggedGroup::modern) {
-                Some(group) => self.check_in_modern(group),
+                Some(group) => state
+                    .refuse_share_group(&self.group_id)
+                    .and_then(|()| self.check_in_modern(group)),
                 None => self.check_without_group(),
             },
         };

@@ -57,6 +57,7 @@ impl OffsetFetch {
         self,
         state: &GroupCoordinatorState,
     ) -> Result<Vec<OffsetFetchTopicResult>, ErrorCode> {
+        state.refuse_share_group(&self.group_id)?;
         let group = state.group(&self.group_id);
         if let Some(modern) = group.and_then(LoggedGroup::modern)
             && (self.member_id.is_some() || self.member_epoch >= 0)

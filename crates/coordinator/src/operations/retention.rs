@@ -9,7 +9,7 @@
 //! | anything else | never: the offset does not expire |
 //!
 //! An offset with an expire timestamp of its own expires then, in all cases but the last. A group
-//! that is empty and has no offsets is removed.
+//! that is empty and has no offsets is removed. Share groups stay until they are deleted.
 
 use ottla_statemachine::{Outbox, Timestamp};
 
@@ -97,7 +97,7 @@ impl ExpirationPass {
         }
         // A group with volatile state has members, or a client that is about to join.
         let has_members = group.is_some() || logged.modern().is_some_and(|it| it.has_members());
-        if left > 0 || has_members || logged.has_pending_offsets() {
+        if left > 0 || has_members || logged.has_pending_offsets() || logged.share().is_some() {
             return true;
         }
         try_records(logged.tombstones(group_id), out)

@@ -1,4 +1,4 @@
-//! Topics were deleted: the committed offsets of their partitions are removed.
+//! Topics were deleted: the committed offsets of their partitions are removed, and share groups forget them.
 
 use std::collections::BTreeSet;
 
@@ -6,8 +6,9 @@ use ottla_protocol::types::TopicId;
 use ottla_statemachine::Outbox;
 
 use super::offset_fetch::belongs_to;
+use super::retention::try_records;
 use crate::machine::{GroupReply, GroupStateMachine};
-use crate::record::{GroupRecord, OffsetCommitKey};
+use crate::record::{GroupRecord, ModernRecord, ModernSchema, OffsetCommitKey, ShareProtocol};
 use crate::state::{GroupCoordinatorState, LoggedGroup};
 
 #[derive(Clone, Debug)]
@@ -37,6 +38,14 @@ impl TopicsDeleted {
         group: &LoggedGroup,
         out: &mut Outbox<GroupStateMachine>,
     ) -> bool {
+        if let Some(group) = group.share() {
+            let before = group.state_partitions();
+            let mut after = (*before).clone();
+            self.topics.iter().for_each(|it| after.forget(it.topic_id));
+            let is_same = after == *before;
+            let record = ModernRecord::Source((), Some(after.into()));
+            return is_same || try_records([ShareProtocol::wrap(group_id.to_owned(), record)], out);
+        }
         for topic in &self.topics {
             let committed = group.offsets().get(&topic.name).into_iter().flatten();
             let committed = committed.map(|(&partition, value)| (partition, value));

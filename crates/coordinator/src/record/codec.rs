@@ -11,12 +11,12 @@
 //! | 2 | a classic group | 0–4 | 3 |
 //! | 3, 5–8, 16 | a consumer group | 0 | 0 |
 //! | 4 | the topics of a consumer group, in Kafka 4.0 | skipped | only tombstones |
+//! | 10–15 | a share group | 0 | 0 |
 //! | 17, 19–23 | a streams group | 0 | 0 |
 //!
 //! Offsets of a transaction also have type 1, in batches of its producer; its end is a control batch.
 //!
-//! Other types belong to group types that are not supported. They are skipped, as Kafka skips
-//! unknown types.
+//! Other types are skipped, as Kafka skips unknown types.
 
 use ottla_protocol::ProducerEpoch;
 use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter};
@@ -24,7 +24,7 @@ use ottla_protocol::records::{EndTransactionMarker, RecordBytes};
 
 use super::{
     ConsumerProtocol, GroupMetadataValue, ModernRecord, OffsetCommitKey, OffsetCommitValue,
-    StreamsProtocol,
+    ShareProtocol, StreamsProtocol,
 };
 
 const OLD_OFFSET_COMMIT_TYPE: i16 = 0;
@@ -66,6 +66,11 @@ pub enum GroupRecord {
     Streams {
         group_id: String,
         record: ModernRecord<StreamsProtocol>,
+    },
+    /// A part of a share group, or its tombstone.
+    Share {
+        group_id: String,
+        record: ModernRecord<ShareProtocol>,
     },
     /// Removes what Kafka 4.0 may have written about a consumer group's topics.
     PartitionMetadataTombstone { group_id: String },
@@ -117,7 +122,9 @@ impl GroupRecord {
             GroupRecord::TransactionMarker { .. } => 0,
             GroupRecord::PartitionMetadataTombstone { group_id } => group_id.len() + 4,
             // These are rare beside offsets, and too nested for a formula.
-            GroupRecord::Consumer { .. } | GroupRecord::Streams { .. } => {
+            GroupRecord::Consumer { .. }
+            | GroupRecord::Streams { .. }
+            | GroupRecord::Share { .. } => {
                 let RecordBytes { key, value } = encode_with_capacity(self, 256);
                 key.map_or(0, |key| key.len()) + value.map_or(0, |value| value.len())
             }
@@ -145,6 +152,9 @@ fn encode_with_capacity(record: &GroupRecord, value_bytes: usize) -> RecordBytes
             record.write(group_id, &mut key_to, &mut value_to).is_none()
         }
         GroupRecord::Streams { group_id, record } => {
+            record.write(group_id, &mut key_to, &mut value_to).is_none()
+        }
+        GroupRecord::Share { group_id, record } => {
             record.write(group_id, &mut key_to, &mut value_to).is_none()
         }
         GroupRecord::PartitionMetadataTombstone { group_id } => {
@@ -215,6 +225,10 @@ pub fn decode(
             record: ModernRecord::read(record_type, &mut from, value)?,
         },
         _ if ModernRecord::<StreamsProtocol>::has_type(record_type) => GroupRecord::Streams {
+            group_id: from.old_string()?,
+            record: ModernRecord::read(record_type, &mut from, value)?,
+        },
+        _ if ModernRecord::<ShareProtocol>::has_type(record_type) => GroupRecord::Share {
             group_id: from.old_string()?,
             record: ModernRecord::read(record_type, &mut from, value)?,
         },
@@ -450,7 +464,7 @@ mod tests {
 
     #[test]
     fn unknown_record_types_are_skipped_and_unknown_versions_are_an_error() {
-        assert_eq!(read("000b 0002 6772", "0000"), Ok(None));
+        assert_eq!(read("0018 0002 6772", "0000"), Ok(None));
         assert_eq!(decode(Some(&hex("7fff ffff")), None), Ok(None));
         assert_eq!(
             read(COMMIT_KEY, "0005 00"),

@@ -6,6 +6,7 @@ mod consumer;
 mod group_metadata;
 mod modern;
 mod offset_commit;
+mod share;
 mod streams;
 
 #[cfg(test)]
@@ -21,4 +22,5 @@ pub use modern::{
     ModernSchema, TargetEpochValue,
 };
 pub use offset_commit::{OffsetCommitKey, OffsetCommitValue};
+pub use share::{NamedPartitions, ShareProtocol, StatePartitions};
 pub use streams::{StreamsDetails, StreamsEpochDetails, StreamsProtocol, UserEndpoint};

@@ -1,16 +1,16 @@
-//! The records that consumer groups and streams groups both have. Kafka calls these groups *modern*.
+//! The records that consumer, streams and share groups all have. Kafka calls these groups *modern*.
 //!
 //! A key has the group's id, and then the member's id if the record is about a member. Values are
-//! flexible, in version 0. What differs between the two types is in their [`ModernSchema`].
+//! flexible, in version 0. What differs between the types is in their [`ModernSchema`].
 //!
-//! | record | consumer | streams | value |
-//! |---|---|---|---|
-//! | group epoch | 3 | 17 | by the schema |
-//! | member | 5 | 19 | instance id, rack, client id, client host; the rest by the schema |
-//! | target epoch | 6 | 20 | int32 epoch; int64 timestamp in tag 0 |
-//! | target of a member | 7 | 21 | units |
-//! | current assignment | 8 | 22 | int32 epoch and previous epoch, int8 state, assigned and revoking units |
-//! | source of topics | 16 | 23 | by the schema |
+//! | record | consumer | streams | share | value |
+//! |---|---|---|---|---|
+//! | group epoch | 3 | 17 | 11 | by the schema |
+//! | member | 5 | 19 | 10 | instance id, rack, client id, client host; the rest by the schema |
+//! | target epoch | 6 | 20 | 12 | int32 epoch; int64 timestamp in tag 0 |
+//! | target of a member | 7 | 21 | 13 | units |
+//! | current assignment | 8 | 22 | 14 | int32 epoch and previous epoch, int8 state, assigned and revoking units |
+//! | source of topics | 16 | 23 | 15 | by the schema |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -33,12 +33,15 @@ pub trait ModernSchema: Clone + Debug + Default + Eq {
     const TYPES: [i16; 6];
     /// The code of [`MemberState::Stable`]; the next two states follow it.
     const STABLE_STATE: i8;
+    /// Whether a unit belongs to one member. If not, there are no instance ids and revoking units.
+    const IS_EXCLUSIVE: bool = true;
 
     /// What is assigned to a member: a partition, or a task in one role.
     type Unit: Clone + Debug + Ord;
     type EpochDetails: Clone + Debug + Default + Eq;
     type MemberDetails: Clone + Debug + Default + Eq;
-    /// Where topics come from that members do not name: a regular expression, or the topology.
+    /// Where topics come from that members do not name: a regular expression, or the topology. A
+    /// share group keeps here which partitions have a state.
     type SourceKey: Clone + Debug + Ord;
     type Source: Clone + Debug + Eq;
 
@@ -280,7 +283,9 @@ pub(super) fn read_number_and_tag(from: &mut FieldReader<'_>) -> Result<(i32, i6
 }
 
 fn write_member<P: ModernSchema>(value: &MemberValue<P>, to: &mut FieldWriter) {
-    to.nullable_string(value.instance_id.as_deref());
+    if P::IS_EXCLUSIVE {
+        to.nullable_string(value.instance_id.as_deref());
+    }
     to.nullable_string(value.rack.as_deref());
     to.string(&value.client_id);
     to.string(&value.client_host);
@@ -289,7 +294,10 @@ fn write_member<P: ModernSchema>(value: &MemberValue<P>, to: &mut FieldWriter) {
 
 fn read_member<P: ModernSchema>(from: &mut FieldReader<'_>) -> Result<MemberValue<P>, FieldError> {
     let mut value = MemberValue {
-        instance_id: from.nullable_string()?,
+        instance_id: match P::IS_EXCLUSIVE {
+            true => from.nullable_string()?,
+            false => None,
+        },
         rack: from.nullable_string()?,
         client_id: from.string()?,
         client_host: from.string()?,
@@ -316,7 +324,8 @@ fn write_current<P: ModernSchema>(value: &CurrentAssignment<P::Unit>, to: &mut F
         MemberState::Unreleased => P::STABLE_STATE + 2,
         MemberState::Unknown => UNKNOWN_STATE,
     });
-    for units in [&value.assigned, &value.revoking] {
+    let revoking = P::IS_EXCLUSIVE.then_some(&value.revoking);
+    for units in std::iter::once(&value.assigned).chain(revoking) {
         let units = units.iter().map(|(unit, epoch)| (unit, Some(*epoch)));
         P::write_units(&units.collect::<Vec<_>>(), to);
     }
@@ -337,7 +346,10 @@ fn read_current<P: ModernSchema>(
             _ => MemberState::Unknown,
         },
         assigned: P::read_units(epoch.max(0), from)?,
-        revoking: P::read_units(epoch.max(0), from)?,
+        revoking: match P::IS_EXCLUSIVE {
+            true => P::read_units(epoch.max(0), from)?,
+            false => BTreeMap::new(),
+        },
     };
     from.skip_tags()?;
     Ok(value)

@@ -60,6 +60,9 @@ impl GroupCoordinatorState {
             GroupRecord::Streams { group_id, record } => {
                 self.apply_modern(group_id, record, |group| &mut group.streams);
             }
+            GroupRecord::Share { group_id, record } => {
+                self.apply_modern(group_id, record, |group| &mut group.share);
+            }
             GroupRecord::PartitionMetadataTombstone { .. } => {}
         }
     }

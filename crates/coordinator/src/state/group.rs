@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_statemachine::Offset;
 
-use super::{ConsumerGroup, ModernGroupView, StreamsGroup};
+use super::{ConsumerGroup, ModernGroupView, ShareGroup, StreamsGroup};
 use crate::record::{
     ConsumerProtocol, GroupMetadataValue, GroupRecord, ModernSchema, OffsetCommitKey,
-    OffsetCommitValue, StreamsProtocol,
+    OffsetCommitValue, ShareProtocol, StreamsProtocol,
 };
 
 /// The last membership in the log, and the offsets.
@@ -19,6 +19,7 @@ pub struct LoggedGroup {
     pub(super) metadata: Option<GroupMetadataValue>,
     pub(super) consumer: Option<Box<ConsumerGroup>>,
     pub(super) streams: Option<Box<StreamsGroup>>,
+    pub(super) share: Option<Box<ShareGroup>>,
     pub(super) offsets: BTreeMap<String, BTreeMap<i32, OffsetCommitValue>>,
     /// By topic, partition and producer id.
     pub(super) pending: BTreeMap<String, BTreeMap<i32, BTreeMap<i64, PendingOffset>>>,
@@ -53,12 +54,17 @@ impl LoggedGroup {
         self.streams.as_deref().filter(|_| !is_other)
     }
 
+    pub fn share(&self) -> Option<&ShareGroup> {
+        let is_other = self.metadata.is_some() || self.consumer.is_some() || self.streams.is_some();
+        self.share.as_deref().filter(|_| !is_other)
+    }
+
     /// `None` for a classic group.
     pub fn modern(&self) -> Option<&dyn ModernGroupView> {
-        match self.consumer() {
-            Some(group) => Some(group),
-            None => self.streams().map(|group| group as _),
-        }
+        let consumer = self.consumer().map(|group| group as _);
+        consumer
+            .or_else(|| self.streams().map(|group| group as _))
+            .or_else(|| self.share().map(|group| group as _))
     }
 
     /// The records that delete the membership, of whatever type. Offsets stay.
@@ -77,6 +83,9 @@ impl LoggedGroup {
         }
         if let Some(group) = &self.streams {
             records.extend(group.tombstones().map(|it| StreamsProtocol::wrap(id(), it)));
+        }
+        if let Some(group) = &self.share {
+            records.extend(group.tombstones().map(|it| ShareProtocol::wrap(id(), it)));
         }
         if self.modern().is_none() {
             records.push(GroupRecord::GroupMetadata {
@@ -131,8 +140,10 @@ impl LoggedGroup {
 
     /// Whether it has neither membership nor offsets.
     pub(super) fn is_empty(&self) -> bool {
-        let has_membership =
-            self.metadata.is_some() || self.consumer.is_some() || self.streams.is_some();
+        let has_membership = self.metadata.is_some()
+            || self.consumer.is_some()
+            || self.streams.is_some()
+            || self.share.is_some();
         !has_membership && self.offsets.is_empty() && self.pending.is_empty()
     }
 

@@ -6,6 +6,7 @@ mod group;
 mod modern;
 mod modern_view;
 mod producers;
+mod share;
 #[allow(
     clippy::module_inception,
     reason = "the type that the module is named for"
@@ -18,5 +19,6 @@ pub use group::{LoggedGroup, PendingOffset};
 pub use modern::{ModernGroup, ModernProtocol};
 pub use modern_view::{MemberEpoch, ModernGroupView};
 pub use producers::TransactionalProducers;
+pub use share::ShareGroup;
 pub use state::GroupCoordinatorState;
 pub use streams::StreamsGroup;

@@ -1,4 +1,4 @@
-//! A consumer or streams group as it is in the log.
+//! A consumer, streams or share group as it is in the log.
 //!
 //! It is the last value of each of its keys, and indexes that follow from these values alone. So
 //! the order of records with different keys does not matter, and neither does what compaction has
@@ -21,7 +21,7 @@ use crate::record::{
 /// may ever be given it.
 const FIRST_EPOCH: i32 = 1;
 
-/// The rules in which consumer groups and streams groups differ.
+/// The rules in which the types of groups differ.
 pub trait ModernProtocol: ModernSchema {
     /// Kafka's name of the group type, which is also the group's protocol type.
     const NAME: &'static str;
@@ -52,6 +52,19 @@ pub trait ModernProtocol: ModernSchema {
     /// Whether the group's topics allow an assignment.
     fn is_ready(_group: &ModernGroup<Self>) -> bool {
         true
+    }
+
+    /// Kafka's name of the state of a group that has members.
+    fn state_name(group: &ModernGroup<Self>) -> &'static str {
+        if !Self::is_ready(group) {
+            "NotReady"
+        } else if group.epoch() > group.target_epoch() {
+            "Assigning"
+        } else if group.is_reconciled() {
+            "Stable"
+        } else {
+            "Reconciling"
+        }
     }
 
     /// Set for a member that uses the classic protocol.

@@ -1,10 +1,10 @@
-//! What requests that serve all types of groups need to know of a consumer or streams group.
+//! What requests that serve all types of groups need to know of a modern group.
 
 use ottla_protocol::{ErrorCode, TopicId};
 
 use super::{ModernGroup, ModernProtocol};
 
-/// A consumer or streams group, whichever it is.
+/// A consumer, streams or share group, whichever it is.
 pub trait ModernGroupView {
     /// Kafka's name of the type.
     fn type_name(&self) -> &'static str;
@@ -54,16 +54,9 @@ impl<P: ModernProtocol> ModernGroupView for ModernGroup<P> {
     }
 
     fn state_name(&self) -> &'static str {
-        if !self.has_members() {
-            "Empty"
-        } else if !P::is_ready(self) {
-            "NotReady"
-        } else if self.epoch() > self.target_epoch() {
-            "Assigning"
-        } else if self.is_reconciled() {
-            "Stable"
-        } else {
-            "Reconciling"
+        match self.has_members() {
+            true => P::state_name(self),
+            false => "Empty",
         }
     }
 

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_protocol::ErrorCode;
+
 use super::{LoggedGroup, TransactionalProducers};
 use crate::config::GroupConfig;
 
@@ -38,6 +40,14 @@ impl GroupCoordinatorState {
     pub(crate) fn is_consumer_group(&self, group_id: &str) -> bool {
         self.group(group_id)
             .is_some_and(|it| it.consumer().is_some())
+    }
+
+    /// Share groups have no committed offsets.
+    pub(crate) fn refuse_share_group(&self, group_id: &str) -> Result<(), ErrorCode> {
+        match self.group(group_id).and_then(LoggedGroup::share) {
+            Some(_) => Err(ErrorCode::GroupIdNotFound),
+            None => Ok(()),
+        }
     }
 
     /// The producers that commit offsets in transactions.

@@ -1,4 +1,4 @@
-//! What only the coordinator knows of a consumer or streams group with members. All of it may be
+//! What only the coordinator knows of a modern group with members. All of it may be
 //! lost: a new coordinator starts the sessions anew, and computes or is told the rest again.
 
 use std::collections::BTreeMap;
@@ -18,6 +18,8 @@ pub(crate) struct ModernVolatile {
     pub(crate) checked_topics: Option<u64>,
     pub(crate) patterns: PatternRefresh,
     pub(crate) streams: StreamsVolatile,
+    /// The state epoch of a share group's last initialization, and when it was handed out, until its result.
+    pub(crate) initialization: Option<(i32, Timestamp)>,
 }
 
 /// When the regular expressions of a consumer group were matched against the topics.

@@ -1,29 +1,31 @@
 //! Group configurations: which are valid, and what is in effect for a group.
 //!
-//! Broker settings give the defaults and the bounds. Kafka's keys of share groups and dead-letter
-//! queues, and those that have no effect in Kafka either, are known only to reject them by name.
+//! Broker settings give the defaults and the bounds. The keys that have no effect in Kafka either are
+//! known only to reject them by name.
 
 use std::collections::BTreeSet;
 
-use super::group_table::{GROUP_KEYS, GroupKey};
+use super::group_table::{GROUP_KEYS, GroupKey, GroupValueRule};
+use super::share_table::SHARE_KEYS;
 use super::{
     ConfigType, ConfigValidator, ConfigValue, ConfigValueSource, DescribedConfig, DescribedSynonym,
-    DynamicBrokerConfigs,
+    DynamicBrokerConfigs, ShareOffsetReset,
 };
 use crate::image::Configs;
+use crate::topic_name::TopicName;
 
 /// Prefixes of the Kafka group keys that are not supported.
 const UNSUPPORTED_PREFIXES: &[&str] = &[
     "consumer.assignor.offload.",
-    "errors.deadletterqueue.",
-    "share.",
+    "share.assignor.offload.",
     "streams.assignor.offload.",
     "streams.num.warmup.",
 ];
 
 /// The broker settings of groups that can change while it runs.
-const DYNAMIC_SETTINGS: [&str; 2] = [
+const DYNAMIC_SETTINGS: [&str; 3] = [
     "group.consumer.assignment.interval.ms",
+    "group.share.assignment.interval.ms",
     "group.streams.assignment.interval.ms",
 ];
 
@@ -91,7 +93,7 @@ impl GroupConfigDefaults {
                     reason,
                 })?;
         }
-        for group_type in ["consumer", "streams"] {
+        for group_type in ["consumer", "share", "streams"] {
             let number = |what| self.number(configs, &format!("{group_type}.{what}"));
             let (session_ms, heartbeat_ms) = (
                 number("session.timeout.ms"),
@@ -120,17 +122,23 @@ impl GroupConfigDefaults {
         let default = || self.defaults(key).find_map(|it| number(&it.value));
         own.map(|own| own.min(max).max(min))
             .or_else(default)
+            .or_else(|| number(key.default))
             .unwrap_or(min)
     }
 
-    /// The list that is in effect for a group with these overrides.
+    /// The value that is in effect for a group with these overrides, as it is described.
     ///
     /// # Panics
     /// There is no such key.
-    pub fn list(&self, configs: &Configs, name: &str) -> Vec<String> {
+    pub fn text(&self, configs: &Configs, name: &str) -> String {
         let key = find_key(name).expect("the key is in the table");
-        let text = self.synonyms(key, configs).remove(0).value;
-        match ConfigValue::parse(ConfigType::List, &text) {
+        let first = self.synonyms(key, configs).into_iter().next();
+        first.map_or_else(|| key.default.to_owned(), |it| it.value)
+    }
+
+    /// The same for a list.
+    pub fn list(&self, configs: &Configs, name: &str) -> Vec<String> {
+        match ConfigValue::parse(ConfigType::List, &self.text(configs, name)) {
             Ok(ConfigValue::List(items)) => items,
             _ => Vec::new(),
         }
@@ -138,14 +146,31 @@ impl GroupConfigDefaults {
 
     /// The DescribeConfigs entries of a group with these overrides, ordered by name.
     pub fn describe(&self, configs: &Configs) -> Vec<DescribedConfig> {
-        let keys = GROUP_KEYS.iter();
-        let shown = keys.filter(|key| !key.is_internal || configs.contains_key(key.name));
-        let entries = shown.map(|key| {
+        self.describe_some(configs, |key| {
+            !key.is_internal || configs.contains_key(key.name)
+        })
+    }
+
+    /// The entries for the manual.
+    pub fn documented(&self) -> Vec<DescribedConfig> {
+        self.describe_some(&Configs::new(), |key| {
+            !key.is_internal || key.name.starts_with("ottla.")
+        })
+    }
+
+    fn describe_some(
+        &self,
+        configs: &Configs,
+        is_shown: impl Fn(&GroupKey) -> bool,
+    ) -> Vec<DescribedConfig> {
+        let entries = all_keys().filter(|key| is_shown(key)).map(|key| {
             let synonyms = self.synonyms(key, configs);
             DescribedConfig {
                 name: key.name,
-                value: Some(synonyms[0].value.clone()),
-                source: synonyms[0].source,
+                value: Some(self.text(configs, key.name)),
+                source: synonyms
+                    .first()
+                    .map_or(ConfigValueSource::Default, |it| it.source),
                 kind: key.kind,
                 read_only: false,
                 sensitive: false,
@@ -153,7 +178,9 @@ impl GroupConfigDefaults {
                 documentation: key.documentation,
             }
         });
-        entries.collect()
+        let mut entries: Vec<_> = entries.collect();
+        entries.sort_by_key(|entry| entry.name);
+        entries
     }
 
     /// All values of a key, the one in effect first.
@@ -161,7 +188,11 @@ impl GroupConfigDefaults {
         let own = configs.get(key.name).map(|text| DescribedSynonym {
             name: key.name,
             value: match ConfigValue::parse(key.kind, text) {
-                Ok(value @ (ConfigValue::String(_) | ConfigValue::List(_))) => value.to_string(),
+                Ok(
+                    value @ (ConfigValue::String(_)
+                    | ConfigValue::List(_)
+                    | ConfigValue::Boolean(_)),
+                ) => value.to_string(),
                 _ => self.number(configs, key.name).to_string(),
             },
             source: ConfigValueSource::Group,
@@ -176,12 +207,14 @@ impl GroupConfigDefaults {
             (ConfigValueSource::StaticBroker, &self.startup),
         ];
         let set = layers.into_iter();
-        set.filter_map(|(source, layer)| Some((source, layer.get(key.setting)?.as_str())))
+        set.filter_map(|(source, layer)| Some((source, layer.get(key.setting?)?.as_str())))
             .chain([(ConfigValueSource::Default, key.default)])
-            .map(|(source, value)| DescribedSynonym {
-                name: key.setting,
-                value: value.to_owned(),
-                source,
+            .filter_map(|(source, value)| {
+                Some(DescribedSynonym {
+                    name: key.setting?,
+                    value: value.to_owned(),
+                    source,
+                })
             })
     }
 
@@ -190,13 +223,16 @@ impl GroupConfigDefaults {
             let set = self.startup.get(setting);
             set.and_then(|text| number(text)).unwrap_or(default)
         };
-        (key.min.map_or(0, bound), key.max.map_or(i64::MAX, bound))
+        match key.rule {
+            GroupValueRule::Within(min, max) => (min, max),
+            _ => (key.min.map_or(0, bound), key.max.map_or(i64::MAX, bound)),
+        }
     }
 
     fn check(&self, key: &GroupKey, text: &str) -> Result<(), String> {
         match ConfigValue::parse(key.kind, text).map_err(|error| error.to_string())? {
-            ConfigValue::String(name) if name == key.default => Ok(()),
-            ConfigValue::String(_) => Err(format!("there is only {}", key.default)),
+            ConfigValue::Boolean(_) => Ok(()),
+            ConfigValue::String(text) => check_text(&key.rule, &text),
             ConfigValue::List(items) => {
                 let mut seen = BTreeSet::new();
                 match items
@@ -225,6 +261,28 @@ impl GroupConfigDefaults {
     }
 }
 
+fn check_text(rule: &GroupValueRule, text: &str) -> Result<(), String> {
+    match rule {
+        GroupValueRule::OneOf(known) if !known.contains(&text) => {
+            Err(format!("there is only {}", known.join(" or ")))
+        }
+        GroupValueRule::OffsetReset if ShareOffsetReset::parse(text).is_none() => Err(
+            "it has to be latest, earliest, or by_duration: and a duration such as PT1H".to_owned(),
+        ),
+        GroupValueRule::DeadLetterTopic if text.starts_with("__") => {
+            Err("the name of a dead-letter topic must not start with __".to_owned())
+        }
+        GroupValueRule::DeadLetterTopic if !text.is_empty() => TopicName::parse(text)
+            .map(drop)
+            .map_err(|error| error.to_string()),
+        _ => Ok(()),
+    }
+}
+
+fn all_keys() -> impl Iterator<Item = &'static GroupKey> {
+    GROUP_KEYS.iter().chain(SHARE_KEYS)
+}
+
 /// Whether items can be added to a key.
 pub(crate) fn is_group_list(name: &str) -> bool {
     find_key(name).is_ok_and(|key| key.kind == ConfigType::List)
@@ -244,7 +302,7 @@ fn number(text: &str) -> Option<i64> {
 }
 
 fn find_key(name: &str) -> Result<&'static GroupKey, InvalidGroupConfig> {
-    if let Some(key) = GROUP_KEYS.iter().find(|key| key.name == name) {
+    if let Some(key) = all_keys().find(|key| key.name == name) {
         return Ok(key);
     }
     let key = name.to_owned();
@@ -295,13 +353,18 @@ mod tests {
         assert_rejected("streams.num.standby.replicas", "3", "at most 2");
         assert_rejected("streams.initial.rebalance.delay.ms", "-1", "at least 0");
         assert_rejected("streams.assignor.name", "mine", "only sticky");
+        assert_rejected("share.delivery.count.limit", "11", "at most 10");
+        assert_rejected("share.auto.offset.reset", "none", "latest, earliest");
+        assert_rejected("errors.deadletterqueue.topic.name", "__t", "must not start");
+        assert_rejected("errors.deadletterqueue.topic.name", "a b", "is invalid");
+        assert_rejected("ottla.share.order", "offset", "only none or key");
+        assert_rejected("ottla.share.breaker.percent", "101", "at most 100");
         assert_rejected("streams.rack.aware.assignment.tags", "a, a", "twice");
     }
 
     #[test]
     fn unsupported_keys_are_rejected_by_name() {
-        assert_rejected("share.session.timeout.ms", "45000", "not available");
-        assert_rejected("errors.deadletterqueue.topic.name", "t", "not available");
+        assert_rejected("share.assignor.offload.enable", "true", "not available");
         assert_rejected("streams.num.warmup.replicas", "1", "not available");
         assert_rejected("session.timeout.ms", "45000", "unknown group config name");
     }

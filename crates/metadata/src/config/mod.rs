@@ -11,7 +11,9 @@ mod describe;
 mod group;
 mod group_table;
 mod key;
+mod offset_reset;
 mod resolved;
+mod share_table;
 mod table;
 mod validate;
 mod value;
@@ -27,6 +29,7 @@ pub use describe::{ConfigValueSource, DescribedConfig, DescribedSynonym};
 pub(crate) use group::is_group_list;
 pub use group::{GroupConfigDefaults, InvalidGroupConfig};
 pub use key::{ConfigType, ConfigVisibility, Synonym, TopicConfigKey, Unit};
+pub use offset_reset::ShareOffsetReset;
 pub use resolved::{
     CleanupPolicy, ThrottledReplicas, TopicCompression, TopicConfig, TopicFlushMode,
     TopicTimestampType,

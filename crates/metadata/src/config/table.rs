@@ -76,8 +76,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::Any,
         ),
         &[],
-        "Whether the topic can be a dead letter queue of share groups, which are not supported: \
-         true is rejected.",
+        "Whether share groups may write their dead letters to the topic.",
     ),
     public(
         (

@@ -94,12 +94,6 @@ fn check_supported(config: &TopicConfig) -> Result<(), InvalidConfig> {
             reason: "tiered storage is not available in this broker",
         });
     }
-    if config.dead_letter_queue_enabled {
-        return Err(InvalidConfig::Unsupported {
-            key: "errors.deadletterqueue.group.enable",
-            reason: "dead-letter queues are not available in this broker",
-        });
-    }
     Ok(())
 }
 
@@ -339,18 +333,14 @@ mod tests {
 
     #[test]
     fn unsupported_features_cannot_be_enabled_but_can_be_disabled() {
-        for key in [
-            "remote.storage.enable",
-            "errors.deadletterqueue.group.enable",
-        ] {
-            let refused = validate(&[(key, "true")]).unwrap_err();
-            assert!(matches!(refused, InvalidConfig::Unsupported { .. }));
-            assert!(
-                refused.to_string().starts_with(&format!("{key}=true")),
-                "{refused}"
-            );
-            assert_accepted(key, &["false"]);
-        }
+        let key = "remote.storage.enable";
+        let refused = validate(&[(key, "true")]).unwrap_err();
+        assert!(matches!(refused, InvalidConfig::Unsupported { .. }));
+        assert!(
+            refused.to_string().starts_with(&format!("{key}=true")),
+            "{refused}"
+        );
+        assert_accepted(key, &["false"]);
     }
 
     #[test]

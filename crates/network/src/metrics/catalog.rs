@@ -22,11 +22,12 @@ pub(super) fn definition(name: &str) -> &'static MetricDefinition {
 }
 
 /// The metrics by subject.
-pub const SECTIONS: [(&str, &[MetricDefinition]); 7] = [
+pub const SECTIONS: [(&str, &[MetricDefinition]); 8] = [
     ("Requests and connections", REQUESTS),
     ("Fetches", FETCHES),
     ("Cluster and partitions", PARTITIONS),
     ("Groups and transactions", COORDINATORS),
+    ("Share groups", SHARE_GROUPS),
     ("Disk", DISK),
     ("Compaction", COMPACTION),
     ("Process", PROCESS),
@@ -195,6 +196,18 @@ const COORDINATORS: &[MetricDefinition] = &[
         "ottla_transaction_producer_connections",
         "Transactional ids whose producer's connection is tracked.",
     ),
+];
+
+const SHARE_GROUPS: &[MetricDefinition] = &[
+    gauge("ottla_share_records", "Unfinished records of a share group that this broker has looked at: acquired, waiting (for a consumer, their backoff or their key) or archiving (for their dead letter).").by(&["group", "state"]),
+    counter("ottla_share_deliveries_total", "Deliveries of records by how they ended: accepted, released, rejected, expired, disconnected or closed.").by(&["group", "result"]),
+    counter("ottla_share_given_up_records_total", "Records that were rejected or have reached the delivery limit.").by(&["group"]),
+    gauge("ottla_share_open_breakers", "Partitions whose circuit breaker is open.").by(&["group"]),
+    counter("ottla_share_dead_letter_failures_total", "Attempts to write dead letters that failed and are repeated. The log says why."),
+    gauge("ottla_share_partitions", "Share partitions in memory: one for each group and each partition led here that it has fetched lately."),
+    gauge("ottla_share_sessions", "Share sessions, of group.share.max.share.sessions."),
+    gauge("ottla_share_session_partitions", "Partitions in all share sessions."),
+    gauge("ottla_share_coordinator_partitions", "Partitions of __share_group_state with a replica here."),
 ];
 
 const DISK: &[MetricDefinition] = &[

@@ -220,6 +220,7 @@ async fn serve(
             }
             let peer = Arc::new(peer);
             let end = connection::run(greeted, Arc::clone(&peer), Arc::clone(&network)).await;
+            network.service.on_close(&peer);
             if end.is_malformed() {
                 network.metrics.network.malformed();
             }

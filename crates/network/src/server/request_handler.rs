@@ -44,6 +44,9 @@ pub trait RequestHandler: Send + Sync + 'static {
     /// Called when a client has authenticated itself, or could not.
     fn on_sign_in(&self, _: &ClientPeer, _: &SignIn<'_>) {}
 
+    /// Called when a connection has ended, with all its requests.
+    fn on_close(&self, _: &ClientPeer) {}
+
     /// Called when connections are refused for lack of file descriptors: closes those that are not needed.
     fn on_file_shortage(&self) {}
 }

@@ -5,7 +5,7 @@
 //!
 //! | type | on the wire |
 //! |---|---|
-//! | `bool`, `i8`, `i16`, `u16`, `i32`, `i64` | big endian, fixed |
+//! | `bool`, `i8`, `i16`, `u16`, `i32`, `i64`, `TopicId` | big endian, fixed |
 //! | `StrBytes`, `GroupId` | compact string |
 //! | `Vec<T>` | compact array |
 //! | a declared struct | its fields, then tagged fields |
@@ -19,8 +19,10 @@ use anyhow::Result;
 use kafka_protocol::messages::GroupId;
 use kafka_protocol::protocol::StrBytes;
 use kafka_protocol::protocol::buf::{ByteBuf, ByteBufMut};
+use uuid::Uuid;
 
 use super::encoding::Encoding::Flexible;
+use crate::TopicId;
 
 /// Declares structs. A field is `name: Type`, then `= default` unless that is the type's, then
 /// `; versions RANGE` unless it is in all versions.
@@ -244,6 +246,17 @@ impl FieldCodec for GroupId {
 
     fn get<B: ByteBuf>(buffer: &mut B, version: i16) -> Result<Self> {
         FieldCodec::get(buffer, version).map(GroupId)
+    }
+}
+
+impl FieldCodec for TopicId {
+    fn put<B: ByteBufMut>(&self, buffer: &mut B, _version: i16) -> Result<()> {
+        buffer.put_u128(self.0.as_u128());
+        Ok(())
+    }
+
+    fn get<B: ByteBuf>(buffer: &mut B, _version: i16) -> Result<Self> {
+        Ok(TopicId(Uuid::from_u128(buffer.try_get_u128()?)))
     }
 }
 

@@ -122,17 +122,24 @@ impl Encoding {
         buffer: &mut B,
         mut read: impl FnMut(&mut B) -> anyhow::Result<T>,
     ) -> anyhow::Result<Option<Vec<T>>> {
-        let count = match self {
-            Encoding::Classic => usize::try_from(buffer.try_get_i32()?).ok(),
-            Encoding::Flexible => decode_compact_length(unsigned_varint(buffer)?),
-        };
-        let Some(count) = count else {
+        let Some(count) = self.nullable_count(buffer)? else {
             return Ok(None);
         };
         (0..count)
             .map(|_| read(buffer))
             .collect::<Result<_, _>>()
             .map(Some)
+    }
+
+    /// The length of an array or of bytes; `None` for null.
+    pub(super) fn nullable_count<B: ByteBuf>(
+        self,
+        buffer: &mut B,
+    ) -> anyhow::Result<Option<usize>> {
+        Ok(match self {
+            Encoding::Classic => usize::try_from(buffer.try_get_i32()?).ok(),
+            Encoding::Flexible => decode_compact_length(unsigned_varint(buffer)?),
+        })
     }
 
     pub(super) fn tagged_fields<B: ByteBuf>(

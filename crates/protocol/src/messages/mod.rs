@@ -9,6 +9,7 @@
 //! - [`delete_groups`]: version 3;
 //! - [`describe_log_dirs`]: version 5;
 //! - [`offset_commit`], [`offset_fetch`]: requests of version 10;
+//! - [`share_fetch`], [`share_acknowledge`], [`share_offsets`], [`share_state`]: all versions;
 //! - [`streams_group_heartbeat`], [`streams_group_describe`], [`streams_topology_description`]: all
 //!   versions;
 //! - [`txn_offset_commit`]: version 6;
@@ -25,6 +26,10 @@ pub mod list_offsets;
 mod newest_version;
 pub mod offset_commit;
 pub mod offset_fetch;
+pub mod share_acknowledge;
+pub mod share_fetch;
+pub mod share_offsets;
+pub mod share_state;
 pub mod streams_group_describe;
 pub mod streams_group_heartbeat;
 pub mod streams_topology_description;
@@ -47,6 +52,8 @@ pub use kafka_protocol::messages::{
     alter_configs_response::{self, AlterConfigsResponse},
     alter_partition_reassignments_request::{self, AlterPartitionReassignmentsRequest},
     alter_partition_reassignments_response::{self, AlterPartitionReassignmentsResponse},
+    alter_share_group_offsets_request::{self, AlterShareGroupOffsetsRequest},
+    alter_share_group_offsets_response::{self, AlterShareGroupOffsetsResponse},
     alter_user_scram_credentials_request::{self, AlterUserScramCredentialsRequest},
     alter_user_scram_credentials_response::{self, AlterUserScramCredentialsResponse},
     consumer_group_describe_request::{self, ConsumerGroupDescribeRequest},
@@ -65,6 +72,8 @@ pub use kafka_protocol::messages::{
     delete_acls_response::{self, DeleteAclsResponse},
     delete_records_request::{self, DeleteRecordsRequest},
     delete_records_response::{self, DeleteRecordsResponse},
+    delete_share_group_offsets_request::{self, DeleteShareGroupOffsetsRequest},
+    delete_share_group_offsets_response::{self, DeleteShareGroupOffsetsResponse},
     delete_topics_request::{self, DeleteTopicsRequest},
     delete_topics_response::{self, DeleteTopicsResponse},
     describe_acls_request::{self, DescribeAclsRequest},
@@ -135,6 +144,10 @@ pub use kafka_protocol::messages::{
     sasl_authenticate_response::{self, SaslAuthenticateResponse},
     sasl_handshake_request::{self, SaslHandshakeRequest},
     sasl_handshake_response::{self, SaslHandshakeResponse},
+    share_group_describe_request::{self, ShareGroupDescribeRequest},
+    share_group_describe_response::{self, ShareGroupDescribeResponse},
+    share_group_heartbeat_request::{self, ShareGroupHeartbeatRequest},
+    share_group_heartbeat_response::{self, ShareGroupHeartbeatResponse},
     sync_group_request::{self, SyncGroupRequest},
     sync_group_response::{self, SyncGroupResponse},
     unregister_broker_request::{self, UnregisterBrokerRequest},
@@ -153,6 +166,15 @@ pub use kafka_protocol::protocol::{
 pub use list_offsets::{ListOffsetsRequest, ListOffsetsResponse};
 pub use offset_commit::OffsetCommitRequest;
 pub use offset_fetch::OffsetFetchRequest;
+pub use share_acknowledge::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
+pub use share_fetch::{ShareFetchRequest, ShareFetchResponse};
+pub use share_offsets::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse};
+pub use share_state::{
+    DeleteShareGroupStateRequest, DeleteShareGroupStateResponse, InitializeShareGroupStateRequest,
+    InitializeShareGroupStateResponse, ReadShareGroupStateRequest, ReadShareGroupStateResponse,
+    ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse,
+    WriteShareGroupStateRequest, WriteShareGroupStateResponse,
+};
 pub use streams_group_describe::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
 pub use streams_group_heartbeat::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 pub use txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};

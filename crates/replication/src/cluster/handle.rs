@@ -170,7 +170,14 @@ impl Cluster {
         group: u64,
         question: Bytes,
     ) -> Result<Bytes, PeerConnectionError> {
-        let link = self.endpoint.connection(node, Channel::Control);
+        // Dead letters must not delay heartbeats.
+        let is_large = kind == PeerRequestKind::Share && question.len() > 64 << 10;
+        let channel = if is_large {
+            Channel::Data
+        } else {
+            Channel::Control
+        };
+        let link = self.endpoint.connection(node, channel);
         let link = link.ok_or(PeerConnectionError::Disconnected)?;
         link.request(kind, group, vec![question]).await
     }

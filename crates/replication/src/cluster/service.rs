@@ -17,7 +17,7 @@ impl PeerRequestHandler for Cluster {
     fn handle(&self, from: &RemoteBroker, call: IncomingRequest) -> ResponseFuture {
         match call.kind {
             PeerRequestKind::Heartbeat => ready(self.handle_heartbeat(from, call)),
-            PeerRequestKind::Metadata | PeerRequestKind::Transactions => {
+            PeerRequestKind::Metadata | PeerRequestKind::Transactions | PeerRequestKind::Share => {
                 match &self.metadata_handler {
                     Some(service) => service.handle(from, call),
                     None => ready(Err(PeerError::Unsupported)),

@@ -62,6 +62,7 @@ fn decode_request(
         PeerRequestKind::Heartbeat
         | PeerRequestKind::Metadata
         | PeerRequestKind::Transactions
+        | PeerRequestKind::Share
         | PeerRequestKind::StartTransfer
         | PeerRequestKind::Quota
         | PeerRequestKind::FetchFrames

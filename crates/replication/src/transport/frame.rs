@@ -42,6 +42,8 @@ pub enum PeerRequestKind {
     Transactions,
     /// Ask up to which offset the peer's log of the group is compacted.
     CompactedOffset,
+    /// A request about share groups.
+    Share,
 }
 
 /// Why a request was not carried out.
@@ -66,7 +68,7 @@ pub enum PeerError {
     Unavailable,
 }
 
-const KINDS: [PeerRequestKind; 12] = [
+const KINDS: [PeerRequestKind; 13] = [
     PeerRequestKind::Append,
     PeerRequestKind::Vote,
     PeerRequestKind::PreVote,
@@ -79,6 +81,7 @@ const KINDS: [PeerRequestKind; 12] = [
     PeerRequestKind::FetchFrames,
     PeerRequestKind::Transactions,
     PeerRequestKind::CompactedOffset,
+    PeerRequestKind::Share,
 ];
 
 const ERRORS: [PeerError; 6] = [

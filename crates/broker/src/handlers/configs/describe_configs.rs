@@ -101,6 +101,14 @@ fn describe(
                     call.broker.config.offsets_topic.replicas(brokers),
                 ),
                 (
+                    "share.coordinator.state.topic.replication.factor",
+                    call.broker
+                        .config
+                        .share_groups
+                        .state_topic
+                        .replicas(brokers),
+                ),
+                (
                     "transaction.state.log.replication.factor",
                     call.broker.config.transactions_topic.replicas(brokers),
                 ),

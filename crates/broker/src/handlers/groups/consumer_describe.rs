@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use ottla_broker_state::access::{Reply, VisibleResources};
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_coordinator::common::assignment::{TopicIdPartition, group_by_key};
 use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
 use ottla_coordinator::operations::{DescribeConsumerGroup, DescribedConsumerGroup, GroupRefusal};
 use ottla_coordinator::state::{ConsumerGroup, ModernGroupView};
 use ottla_metadata::image::MetadataImage;
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::consumer_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,
 };
@@ -20,7 +19,7 @@ use ottla_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, StrBytes,
 };
 
-use super::modern::{ServedProtocol, text};
+use super::modern::{ServedProtocol, check_described_topics, text};
 
 /// First version that tells classic members from others.
 const FIRST_WITH_MEMBER_TYPE: i16 = 1;
@@ -124,18 +123,7 @@ fn check_topics(group: &DescribedGroup, visible: &VisibleResources) -> Result<()
     let members = group.members.iter();
     let assignments = members.flat_map(|it| [&it.assignment, &it.target_assignment]);
     let topics = assignments.flat_map(|it| &it.topic_partitions);
-    let names: BTreeSet<&str> = topics.map(|it| it.topic_name.as_str()).collect();
-    if names
-        .iter()
-        .all(|name| visible.contain(AclResource::Topic(name)))
-    {
-        return Ok(());
-    }
-    let message = "The group has described topic(s) that the client is not authorized to describe.";
-    Err(GroupRefusal::new(
-        ErrorCode::TopicAuthorizationFailed,
-        message,
-    ))
+    check_described_topics(topics.map(|it| it.topic_name.as_str()), visible)
 }
 
 fn refused(refusal: GroupRefusal) -> DescribedGroup {

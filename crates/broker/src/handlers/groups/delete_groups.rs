@@ -1,9 +1,12 @@
-//! DeleteGroups: deletes groups without members, with their committed offsets.
+//! DeleteGroups: deletes groups without members, with their committed offsets or share state.
+
+use std::sync::Arc;
 
 use futures::future::join_all;
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::context::{BrokerContext, RequestContext};
+use ottla_broker_state::share::forget_topics;
 use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
 use ottla_coordinator::operations::DeleteGroups;
 use ottla_protocol::ErrorCode;
@@ -16,20 +19,11 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DeleteGroupsRequest) -> 
         call.is_authorized(Operation::Delete, AclResource::Group(group_id))
     });
     let deletions = groups.map(|(group_id, allowed)| {
-        let decision = allowed.then(|| {
-            let group_ids = vec![group_id.to_string()];
-            let input = GroupInput::DeleteGroups(DeleteGroups { group_ids });
-            call.broker
-                .groups
-                .submit(&group_id, input, |reply| match reply {
-                    Decision::DeleteGroups(mut groups) => Some(groups.pop()?.error),
-                    _ => None,
-                })
-        });
+        let broker = Arc::clone(call.broker);
         async move {
-            let code = match decision {
-                Some(decision) => decision.await.unwrap_or_else(|code| code),
-                None => ErrorCode::GroupAuthorizationFailed,
+            let code = match allowed {
+                true => delete_with_share_state(&broker, &group_id).await,
+                false => ErrorCode::GroupAuthorizationFailed,
             };
             DeletableGroupResult {
                 group_id,
@@ -45,4 +39,26 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DeleteGroupsRequest) -> 
             ..DeleteGroupsResponse::default()
         }
     })
+}
+
+async fn delete_with_share_state(broker: &Arc<BrokerContext>, group_id: &str) -> ErrorCode {
+    match delete(broker, group_id).await {
+        // The decision about a share group that still has state.
+        Ok(ErrorCode::CoordinatorNotAvailable) => match forget_topics(broker, group_id, None).await
+        {
+            Ok(_) => delete(broker, group_id).await.unwrap_or_else(|code| code),
+            Err(refusal) => refusal.error,
+        },
+        Ok(code) | Err(code) => code,
+    }
+}
+
+async fn delete(broker: &BrokerContext, group_id: &str) -> Result<ErrorCode, ErrorCode> {
+    let group_ids = vec![group_id.to_owned()];
+    let input = GroupInput::DeleteGroups(DeleteGroups { group_ids });
+    let decision = broker.groups.submit(group_id, input, |reply| match reply {
+        Decision::DeleteGroups(mut groups) => Some(groups.pop()?.error),
+        _ => None,
+    });
+    decision.await
 }

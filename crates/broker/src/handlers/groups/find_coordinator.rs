@@ -1,4 +1,4 @@
-//! FindCoordinator: the broker that leads the partition of a group or transactional id.
+//! FindCoordinator: the broker that leads the partition of a group, transactional id or share partition.
 //!
 //! The first such request creates the internal topic.
 
@@ -11,13 +11,14 @@ use ottla_broker_state::leader;
 use ottla_broker_state::limits::SHARDS_LOAD_TIMEOUT;
 use ottla_broker_state::shard::partition_of;
 use ottla_metadata::image::MetadataImage;
-use ottla_metadata::topic_name::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use ottla_network::server::ClientPeer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::find_coordinator_response::Coordinator;
 use ottla_protocol::messages::{
     BrokerId, FindCoordinatorRequest, FindCoordinatorResponse, StrBytes,
 };
+use ottla_share::key::SharePartitionKey;
 
 use crate::handlers::topics::auto_create;
 
@@ -26,6 +27,8 @@ const FIRST_WITH_KEYS: i16 = 4;
 /// Key types.
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
+const SHARE: i8 = 2;
+const FIRST_WITH_SHARE: i16 = 6;
 const NO_BROKER: BrokerId = BrokerId(-1);
 
 pub(crate) fn handle(call: RequestContext<'_>, request: FindCoordinatorRequest) -> Reply {
@@ -38,6 +41,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: FindCoordinatorRequest) 
     let requested: Vec<_> = requested.collect();
     let topic = match request.key_type {
         TRANSACTION => TRANSACTION_STATE,
+        SHARE => SHARE_GROUP_STATE,
         _ => CONSUMER_OFFSETS,
     };
     let needs_topic = requested.iter().any(|(_, allowed)| allowed.is_ok())
@@ -64,6 +68,12 @@ pub(crate) fn handle(call: RequestContext<'_>, request: FindCoordinatorRequest) 
                         .wait_until_loaded(SHARDS_LOAD_TIMEOUT)
                         .await
                 }
+                SHARE_GROUP_STATE => {
+                    broker
+                        .share_coordinators
+                        .wait_until_loaded(SHARDS_LOAD_TIMEOUT)
+                        .await
+                }
                 _ => broker.groups.wait_until_loaded(SHARDS_LOAD_TIMEOUT).await,
             }
             respond()
@@ -81,7 +91,11 @@ fn check(call: RequestContext<'_>, key_type: i8, key: &str) -> Result<(), ErrorC
             Err(ErrorCode::TransactionalIdAuthorizationFailed)
         }
         TRANSACTION => Ok(()),
-        // Share groups are not supported.
+        SHARE if call.version() < FIRST_WITH_SHARE => Err(ErrorCode::InvalidRequest),
+        SHARE if !call.is_authorized(Operation::ClusterAction, AclResource::Cluster) => {
+            Err(ErrorCode::ClusterAuthorizationFailed)
+        }
+        SHARE if key.parse::<SharePartitionKey>().is_ok() => Ok(()),
         _ => Err(ErrorCode::InvalidRequest),
     }
 }

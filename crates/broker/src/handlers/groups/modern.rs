@@ -1,8 +1,10 @@
-//! What the handlers of consumer groups and of streams groups do alike.
+//! What the handlers of consumer, share and streams groups do alike.
 
 use std::future::Future;
 
-use ottla_broker_state::access::Access;
+use std::collections::BTreeSet;
+
+use ottla_broker_state::access::{Access, VisibleResources};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_coordinator::machine::{GroupInput, GroupReply};
@@ -10,18 +12,18 @@ use ottla_coordinator::operations::{GroupRefusal, HeartbeatSender};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{GroupId, StrBytes};
 
-use crate::features::{GROUP_VERSION, STREAMS_VERSION};
+use crate::features::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, SUPPORTED_FEATURES};
 
-/// One of the two protocols.
 #[derive(Clone, Copy)]
-pub(super) enum ServedProtocol {
+pub(crate) enum ServedProtocol {
     Consumer,
+    Share,
     Streams,
 }
 
 impl ServedProtocol {
     /// Refuses unless the protocol is served, and the client may do this to the group.
-    pub(super) fn admit(
+    pub(crate) fn admit(
         self,
         call: RequestContext<'_>,
         operation: Operation,
@@ -40,6 +42,7 @@ impl ServedProtocol {
         let config = &call.broker.config.groups;
         let (name, feature, is_enabled) = match self {
             Self::Consumer => ("consumer", GROUP_VERSION, config.serves_consumer_groups),
+            Self::Share => ("share", SHARE_VERSION, true),
             Self::Streams => ("streams", STREAMS_VERSION, config.serves_streams_groups),
         };
         let message = if !is_enabled {
@@ -47,8 +50,10 @@ impl ServedProtocol {
                 "The {name} protocol is not in this broker's group.coordinator.rebalance.protocols."
             )
         } else if call.metadata_image().feature_level(feature) < 1 {
+            let supported = SUPPORTED_FEATURES.iter().find(|it| it.name == feature);
+            let level = supported.map_or(1, |it| it.max);
             format!(
-                "The {name} protocol is off in this cluster. When all brokers are upgraded, run: ottla cluster set-feature {feature} 1"
+                "The {name} protocol is off in this cluster. When all brokers are upgraded, run: ottla cluster set-feature {feature} {level}"
             )
         } else {
             return Ok(());
@@ -56,8 +61,8 @@ impl ServedProtocol {
         Err(GroupRefusal::new(ErrorCode::UnsupportedVersion, message))
     }
 
-    /// Asks about a group for one of the two describe APIs. Returns the client's operations too, if it wants them.
-    pub(super) fn describe<T>(
+    /// Asks about a group for one of the describe APIs. Returns the client's operations too, if it wants them.
+    pub(crate) fn describe<T>(
         self,
         call: RequestContext<'_>,
         (group_id, with_operations): (&GroupId, bool),
@@ -78,7 +83,7 @@ impl ServedProtocol {
 }
 
 /// Refuses unless the client may describe all of these topics.
-pub(super) fn authorize_topics<'a>(
+pub(crate) fn authorize_topics<'a>(
     call: RequestContext<'_>,
     mut topics: impl Iterator<Item = &'a str>,
 ) -> Result<(), GroupRefusal> {
@@ -88,8 +93,27 @@ pub(super) fn authorize_topics<'a>(
     }
 }
 
+/// Refuses unless the client may see all topics of a group's description.
+pub(crate) fn check_described_topics<'a>(
+    names: impl Iterator<Item = &'a str>,
+    visible: &VisibleResources,
+) -> Result<(), GroupRefusal> {
+    let names: BTreeSet<&str> = names.collect();
+    if names
+        .iter()
+        .all(|name| visible.contain(AclResource::Topic(name)))
+    {
+        return Ok(());
+    }
+    let message = "The group has described topic(s) that the client is not authorized to describe.";
+    Err(GroupRefusal::new(
+        ErrorCode::TopicAuthorizationFailed,
+        message,
+    ))
+}
+
 /// The sender of a heartbeat, as far as the connection and the header tell.
-pub(super) fn client_of(call: RequestContext<'_>) -> HeartbeatSender {
+pub(crate) fn client_of(call: RequestContext<'_>) -> HeartbeatSender {
     HeartbeatSender {
         client_id: call
             .header
@@ -102,6 +126,6 @@ pub(super) fn client_of(call: RequestContext<'_>) -> HeartbeatSender {
     }
 }
 
-pub(super) fn text(text: &str) -> StrBytes {
+pub(crate) fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }

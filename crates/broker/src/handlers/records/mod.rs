@@ -1,6 +1,5 @@
 //! Handlers of the APIs that read and write partitions.
 
-mod acks;
 pub mod delete_records;
 pub mod describe_producers;
 pub mod fetch;

@@ -16,6 +16,7 @@ use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::errors::{PartitionProduceError, append_error};
 use ottla_broker_state::leader::LeaderAddresses;
 use ottla_broker_state::limits::LEADER_LOOKUP_TIMEOUT;
+use ottla_broker_state::min_in_sync::{ReplicationWait, check_min_in_sync};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::is_internal;
 use ottla_network::server::ResponseAction;
@@ -31,7 +32,6 @@ use ottla_replication::{AppendError, AppendedBatch};
 use smallvec::SmallVec;
 use tokio::time::{Instant, timeout_at};
 
-use super::acks::{self, ReplicationWait};
 use super::hints;
 use super::replica_lookup::{check_leader, replica};
 use super::transactional::{self, PendingAppend};
@@ -297,7 +297,7 @@ fn propose(
     let replica = replica(call, topic, data.index)?;
     check_leader(&replica)?;
     let more_replicas = match request_rules.acks {
-        ACKS_ALL => acks::check_min_in_sync(call, topic, data.index, &replica)?,
+        ACKS_ALL => check_min_in_sync(call.broker, topic, data.index, &replica)?,
         _ => None,
     };
     let records = data.records.unwrap_or_default();

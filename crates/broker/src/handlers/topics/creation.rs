@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::context::{BrokerContext, RequestContext};
+use ottla_broker_state::internal_topics::internal_topic;
 use ottla_broker_state::leader;
 use ottla_broker_state::limits::{AUTO_CREATION_TIMEOUT, PARTITIONS_CREATED_TIMEOUT};
 use ottla_broker_state::partitions::PartitionId;
@@ -14,7 +15,6 @@ use ottla_protocol::messages::StrBytes;
 use ottla_protocol::{ErrorCode, TopicId};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::internal::internal_topic;
 use super::mutation_quota::{self, change_within_quota};
 
 /// Creates topics that a client needs: internal ones as they have to be, others with the broker's defaults. The future completes when they can
@@ -25,7 +25,7 @@ pub(crate) fn auto_create(
     names: Vec<String>,
 ) -> impl Future<Output = ()> + use<> {
     let topics = names.into_iter().map(|name| {
-        internal_topic(call, &name).unwrap_or_else(|| TopicSpec {
+        internal_topic(call.broker, &name).unwrap_or_else(|| TopicSpec {
             name,
             id: new_topic_id(call.broker),
             num_partitions: -1,

@@ -6,7 +6,6 @@ pub mod create_topics;
 mod creation;
 pub mod delete_topics;
 pub mod elect_leaders;
-mod internal;
 pub mod list_partition_reassignments;
 mod mutation_quota;
 

@@ -8,17 +8,20 @@ use ottla_protocol::records::Record;
 use ottla_transactions::record as transactions;
 use serde_json::{Value, json};
 
-use super::modern_groups::{consumer_json, streams_json};
+use super::modern_groups::{consumer_json, share_json, streams_json};
+use super::share_state::share_state_json;
 
 /// How records are decoded.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum RecordDecoder {
-    /// By the folder's name: __consumer_offsets-…, __transaction_state-… or __cluster_metadata-…
+    /// By the folder's name: __consumer_offsets-…, __transaction_state-…, __share_group_state-… or __cluster_metadata-…
     Auto,
     /// Groups and their offsets
     Offsets,
     /// Transactional ids and the states of their transactions
     Transactions,
+    /// Which records share groups have finished
+    ShareState,
     /// The cluster's metadata
     Metadata,
 }
@@ -35,6 +38,9 @@ impl RecordDecoder {
             }
             RecordDecoder::Auto if folder.starts_with("__cluster_metadata-") => {
                 Some(RecordDecoder::Metadata)
+            }
+            RecordDecoder::Auto if folder.starts_with("__share_group_state-") => {
+                Some(RecordDecoder::ShareState)
             }
             RecordDecoder::Auto => None,
             chosen => Some(chosen),
@@ -53,6 +59,14 @@ impl RecordDecoder {
                 let decoded = transactions::decode(record.key.as_deref(), record.value.as_deref());
                 match decoded.map_err(|error| error.to_string())? {
                     Some(decoded) => Ok(transaction_json(&decoded)),
+                    None => Ok(json!({"type": "unknown"})),
+                }
+            }
+            RecordDecoder::ShareState => {
+                let decoded =
+                    ottla_share::state::decode(record.key.as_deref(), record.value.as_deref());
+                match decoded.map_err(|error| error.to_string())? {
+                    Some(decoded) => Ok(share_state_json(&decoded)),
                     None => Ok(json!({"type": "unknown"})),
                 }
             }
@@ -78,6 +92,7 @@ fn group_json(record: &groups::GroupRecord) -> Value {
             "commits": marker.commits,
         }),
         groups::GroupRecord::Consumer { group_id, record } => consumer_json(group_id, record),
+        groups::GroupRecord::Share { group_id, record } => share_json(group_id, record),
         groups::GroupRecord::Streams { group_id, record } => streams_json(group_id, record),
         groups::GroupRecord::PartitionMetadataTombstone { group_id } => json!({
             "type": "consumer_group_partition_metadata",

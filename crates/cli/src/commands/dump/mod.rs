@@ -12,5 +12,6 @@ mod frames;
 mod indexes;
 mod modern_groups;
 mod run;
+mod share_state;
 
 pub(crate) use run::DumpArgs;

@@ -1,10 +1,13 @@
-//! The records of consumer and streams groups as JSON.
+//! The records of consumer, share and streams groups as JSON.
 
 use std::collections::BTreeMap;
 
-use ottla_coordinator::record::{ConsumerProtocol, MemberValue, ModernRecord, StreamsProtocol};
+use ottla_coordinator::record::{
+    ConsumerProtocol, MemberValue, ModernRecord, NamedPartitions, ShareProtocol, StreamsProtocol,
+};
 use ottla_coordinator::state::ModernProtocol;
 use ottla_coordinator::topology::InternalTopic;
+use ottla_protocol::TopicId;
 use serde_json::{Value, json};
 
 pub(super) fn consumer_json(group_id: &str, record: &ModernRecord<ConsumerProtocol>) -> Value {
@@ -16,15 +19,38 @@ pub(super) fn consumer_json(group_id: &str, record: &ModernRecord<ConsumerProtoc
             "is_classic": member.details.classic.is_some(),
         })
     };
-    let unit =
-        |(topic_id, partition): &(ottla_protocol::TopicId, i32)| format!("{topic_id}:{partition}");
-    let mut object = record_json(group_id, record, details, unit);
+    let mut object = record_json(group_id, record, details, partition_name);
     if let ModernRecord::Source(pattern, value) = record {
         object["type"] = json!("consumer_group_regex");
         object["regex"] = json!(pattern);
         object["value"] = json!(value.as_ref().map(|it| json!({"topics": it.topics})));
     }
     object
+}
+
+pub(super) fn share_json(group_id: &str, record: &ModernRecord<ShareProtocol>) -> Value {
+    let details =
+        |member: &MemberValue<ShareProtocol>| json!({"topics": member.subscription.topics});
+    let mut object = record_json(group_id, record, details, partition_name);
+    if let ModernRecord::Source((), value) = record {
+        let by_name = |topics: &BTreeMap<TopicId, NamedPartitions>| -> Value {
+            topics
+                .values()
+                .map(|it| (it.topic.clone(), json!(it.partitions)))
+                .collect()
+        };
+        object["type"] = json!("share_group_state_partitions");
+        object["value"] = json!(value.as_ref().map(|it| json!({
+            "initializing": by_name(&it.initializing),
+            "initialized": by_name(&it.initialized),
+            "deleting": it.deleting.values().collect::<Vec<_>>(),
+        })));
+    }
+    object
+}
+
+fn partition_name((topic_id, partition): &(TopicId, i32)) -> String {
+    format!("{topic_id}:{partition}")
 }
 
 pub(super) fn streams_json(group_id: &str, record: &ModernRecord<StreamsProtocol>) -> Value {

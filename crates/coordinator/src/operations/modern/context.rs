@@ -1,4 +1,4 @@
-//! A consumer or streams group while one step changes it.
+//! A modern group while one step changes it.
 //!
 //! The step works on a copy, to which each record is applied as it is written, so that later
 //! decisions see earlier ones. Nothing has happened until [`ModernContext::finish`] succeeds, so a

@@ -1,4 +1,4 @@
-//! What the consumer protocol and the streams protocol do alike.
+//! What the consumer, streams and share protocols do alike.
 //!
 //! - `context`: a group while one step changes it;
 //! - `membership`: who sends a heartbeat, and how members join and leave;

@@ -4,7 +4,7 @@
 use super::{GroupStep, ModernContext, Reconciled};
 use crate::common::sessions::MemberDeadlines;
 use crate::config::GroupTiming;
-use crate::record::{ConsumerProtocol, MemberId, StreamsProtocol};
+use crate::record::{ConsumerProtocol, MemberId, ShareProtocol, StreamsProtocol};
 use crate::state::ModernProtocol;
 
 /// When the removal of a member is tried again that did not fit the batch.
@@ -27,6 +27,10 @@ pub(crate) fn start_sessions(step: GroupStep<'_>) {
             if let Ok(mut context) = ModernContext::<ConsumerProtocol>::open(step, group_id) {
                 context.start_sessions(context.settings().consumer);
             }
+        } else if logged.share().is_some() {
+            if let Ok(mut context) = ModernContext::<ShareProtocol>::open(step, group_id) {
+                context.start_sessions(context.settings().share);
+            }
         } else if let Ok(mut context) = ModernContext::<StreamsProtocol>::open(step, group_id) {
             context.start_sessions(context.settings().streams);
             context.renew_endpoint_epoch();
@@ -34,7 +38,7 @@ pub(crate) fn start_sessions(step: GroupStep<'_>) {
     }
 }
 
-/// The timer of a member of a consumer or streams group has fired.
+/// The timer of a member of a modern group has fired.
 pub(crate) fn expire_member(step: GroupStep<'_>, group_id: &str, member_id: &str) {
     let sessions = &mut step.volatile.modern_mut(group_id).sessions;
     if !sessions.has_expired(group_id, member_id, step.now, step.out) {
@@ -45,6 +49,12 @@ pub(crate) fn expire_member(step: GroupStep<'_>, group_id: &str, member_id: &str
     if logged.is_some_and(|it| it.consumer().is_some()) {
         if let Ok(mut context) = ModernContext::<ConsumerProtocol>::open(step, group_id)
             && context.remove_members([member_id.clone()]).is_err()
+        {
+            context.retry_removal(&member_id);
+        }
+    } else if logged.is_some_and(|it| it.share().is_some()) {
+        if let Ok(mut context) = ModernContext::<ShareProtocol>::open(step, group_id)
+            && context.remove_member(&member_id).is_err()
         {
             context.retry_removal(&member_id);
         }

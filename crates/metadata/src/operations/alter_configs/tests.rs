@@ -252,8 +252,8 @@ fn invalid_changes_are_rejected_with_kafkas_error_code() {
         (
             Group,
             "g",
-            "share.session.timeout.ms",
-            "45000",
+            "share.assignor.offload.enable",
+            "true",
             ErrorCode::InvalidConfig,
         ),
         (

@@ -6,19 +6,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_broker_state::context::{BrokerContext, RequestContext};
-use ottla_broker_state::leader;
-use ottla_broker_state::partitions::OpenReplica;
 use ottla_metadata::image::TopicImage;
 use ottla_protocol::ErrorCode;
 use ottla_replication::Partition;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::context::BrokerContext;
+use crate::leader;
+use crate::partitions::OpenReplica;
+
 /// Time between two checks that enough replicas are still in sync.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A wait for more replicas than a majority, before the producer gets its response.
-pub(super) struct ReplicationWait {
+pub struct ReplicationWait {
     broker: Arc<BrokerContext>,
     partition: Partition,
     topic: TopicImage,
@@ -28,8 +29,8 @@ pub(super) struct ReplicationWait {
 
 /// Checks before an append that enough replicas are in sync. Returns the wait that has to follow the commit if the
 /// topic requires more than a majority.
-pub(super) fn check_min_in_sync(
-    call: RequestContext<'_>,
+pub fn check_min_in_sync(
+    broker: &Arc<BrokerContext>,
     topic: &TopicImage,
     number: i32,
     replica: &OpenReplica,
@@ -41,12 +42,12 @@ pub(super) fn check_min_in_sync(
     if wanted <= 1 {
         return Ok(None);
     }
-    if in_sync(call.broker, topic, number) < wanted {
+    if in_sync(broker, topic, number) < wanted {
         return Err(ErrorCode::NotEnoughReplicas);
     }
     let majority = replicas / 2 + 1;
     Ok((wanted > majority).then(|| ReplicationWait {
-        broker: Arc::clone(call.broker),
+        broker: Arc::clone(broker),
         partition: replica.partition.clone(),
         topic: topic.clone(),
         number,
@@ -60,7 +61,7 @@ fn in_sync(broker: &BrokerContext, topic: &TopicImage, number: i32) -> usize {
 
 impl ReplicationWait {
     /// Waits until they have what is committed here, for as long as enough replicas are in sync.
-    pub(super) async fn wait(self, deadline: Instant) -> Result<(), ErrorCode> {
+    pub async fn wait(self, deadline: Instant) -> Result<(), ErrorCode> {
         let replicated = self.partition.wait_until_replicated(self.wanted);
         tokio::pin!(replicated);
         let checking = async {

@@ -1,0 +1,83 @@
+//! Topics that the broker itself needs, which are created when they are first needed.
+
+use ottla_config::InternalTopicSettings;
+use ottla_metadata::operations::{CreateTopics, TopicSpec};
+use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
+use ottla_protocol::{ErrorCode, TopicId};
+
+use crate::context::BrokerContext;
+
+/// The logger of this file, by which users set its level.
+const LOGGER: &str = "ottla_broker::internal_topics";
+
+/// The topic of a coordinator, as it has to be; `None` for other names.
+pub fn internal_topic(broker: &BrokerContext, name: &str) -> Option<TopicSpec> {
+    let wanted = match name {
+        TRANSACTION_STATE => broker.config.transactions_topic,
+        CONSUMER_OFFSETS => broker.config.offsets_topic,
+        SHARE_GROUP_STATE => broker.config.share_groups.state_topic,
+        _ => return None,
+    };
+    Some(TopicSpec {
+        name: name.to_owned(),
+        id: TopicId(broker.random_uuid()),
+        num_partitions: wanted.partitions,
+        replication_factor: wanted.replicas(broker.metadata_cache.current().brokers().count()),
+        assignments: Vec::new(),
+        auto_replication_factor: true,
+        configs: configs(name, wanted)
+            .into_iter()
+            .map(|(key, value)| (key.to_owned(), Some(value)))
+            .collect(),
+    })
+}
+
+/// The configuration that Kafka gives these topics.
+fn configs(name: &str, wanted: InternalTopicSettings) -> Vec<(&'static str, String)> {
+    let fixed: &[_] = match name {
+        TRANSACTION_STATE => &[
+            ("cleanup.policy", "compact"),
+            ("compression.type", "uncompressed"),
+            ("unclean.leader.election.enable", "false"),
+        ],
+        SHARE_GROUP_STATE => &[
+            ("cleanup.policy", "delete"),
+            ("compression.type", "producer"),
+            // Kafka leaves this one to the broker's default, which would delete state.
+            ("retention.bytes", "-1"),
+            ("retention.ms", "-1"),
+        ],
+        _ => &[
+            ("cleanup.policy", "compact"),
+            ("compression.type", "producer"),
+        ],
+    };
+    let mut configs: Vec<_> = fixed
+        .iter()
+        .map(|(key, value)| (*key, (*value).to_owned()))
+        .collect();
+    configs.push(("segment.bytes", wanted.segment_bytes.to_string()));
+    let min_in_sync = wanted.min_in_sync;
+    configs.extend(min_in_sync.map(|count| ("min.insync.replicas", count.to_string())));
+    configs
+}
+
+/// The metadata shows afterwards whether it exists.
+pub(crate) async fn create_topic(broker: &BrokerContext, topic: TopicSpec) {
+    let outcomes = broker.metadata.create_topics(CreateTopics {
+        topics: vec![topic],
+        validate_only: false,
+        defaults: broker.dynamic_config.topic_defaults(),
+    });
+    for outcome in outcomes.await.unwrap_or_default() {
+        match outcome.result {
+            Ok(_) => {
+                tracing::info!(target: LOGGER, topic = %outcome.name, "Created a topic for share groups")
+            }
+            Err(refused) if refused.code == ErrorCode::TopicAlreadyExists => {}
+            Err(refused) => {
+                tracing::warn!(target: LOGGER, topic = %outcome.name, %refused, "Could not create a topic for share groups");
+            }
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! The jobs of the group coordinator: it has share partitions initialized or deleted, and is told the result.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures::StreamExt;
+use ottla_coordinator::machine::{GroupInput, GroupReply};
+use ottla_coordinator::operations::{
+    ForgetShareTopics, GroupRefusal, ShareInitialization, ShareInitialized, ShareTopicsDeleted,
+};
+use ottla_metadata::topic_name::SHARE_GROUP_STATE;
+use ottla_protocol::TopicId;
+use ottla_share::key::SharePartitionKey;
+use ottla_share::state::{ShareStateError, ShareStateOperation};
+use tokio::time::{Instant, timeout_at};
+
+use super::coordinator::{ShareFailure, operate_patiently};
+use crate::context::BrokerContext;
+use crate::internal_topics::{create_topic, internal_topic};
+use crate::limits::{SHARE_JOB_OPERATIONS_AT_ONCE_MAX, SHARE_JOB_TIMEOUT};
+use crate::partitions::PartitionId;
+
+/// The logger of this file, by which users set its level.
+const LOGGER: &str = "ottla_broker::share::jobs";
+
+/// The partitions of a job that did not succeed.
+type JobFailures = BTreeMap<PartitionId, ShareFailure>;
+
+/// For a heartbeat. What fails is handed out again by a later one.
+pub fn initialize_in_background(broker: &Arc<BrokerContext>, job: ShareInitialization) {
+    let own = Arc::clone(broker);
+    broker.share.spawn(async move {
+        let mut failures = initialize(&own, &job).await;
+        // It has a state, which is all that members need.
+        failures.retain(|_, it| *it != ShareFailure::Refused(ShareStateError::FencedStateEpoch));
+        if let Some(failure) = failures.values().next() {
+            tracing::warn!(target: LOGGER, group = ?job.group_id, partitions = failures.len(), error = %failure.message(), "Could not initialize share partitions in __share_group_state; they are assigned once that succeeds");
+        }
+        let _ = report_initialized(&own, job, &failures).await;
+    });
+}
+
+/// For AlterShareGroupOffsets.
+///
+/// # Errors
+/// The group coordinator does not take the result.
+pub async fn set_start_offsets(
+    broker: &Arc<BrokerContext>,
+    job: ShareInitialization,
+) -> Result<JobFailures, GroupRefusal> {
+    let failures = initialize(broker, &job).await;
+    report_initialized(broker, job, &failures).await?;
+    Ok(failures)
+}
+
+async fn initialize(broker: &Arc<BrokerContext>, job: &ShareInitialization) -> JobFailures {
+    let operations = job.start_offsets.iter().map(|(id, start_offset)| {
+        let operation = ShareStateOperation::Initialize {
+            state_epoch: job.state_epoch,
+            start_offset: *start_offset,
+            is_idempotent: true,
+        };
+        (*id, operation)
+    });
+    carry_out(broker, &job.group_id, operations.collect()).await
+}
+
+async fn report_initialized(
+    broker: &BrokerContext,
+    job: ShareInitialization,
+    failures: &JobFailures,
+) -> Result<(), GroupRefusal> {
+    let partitions = job.start_offsets.into_keys();
+    let input = GroupInput::ShareInitialized(ShareInitialized {
+        group_id: job.group_id.clone(),
+        state_epoch: job.state_epoch,
+        succeeded: partitions.filter(|id| !failures.contains_key(id)).collect(),
+    });
+    let reply = broker
+        .groups
+        .submit(&job.group_id, input, |reply| match reply {
+            GroupReply::ShareInitialized(result) => Some(result),
+            _ => None,
+        });
+    reply.await?
+}
+
+/// Deletes what a group without members has of these topics, or of all. Topics of which it has nothing are not
+/// in the result.
+///
+/// # Errors
+/// The group coordinator refuses.
+pub async fn forget_topics(
+    broker: &Arc<BrokerContext>,
+    group_id: &str,
+    topics: Option<BTreeSet<TopicId>>,
+) -> Result<BTreeMap<TopicId, Result<(), ShareFailure>>, GroupRefusal> {
+    let input = GroupInput::ForgetShareTopics(ForgetShareTopics {
+        group_id: group_id.to_owned(),
+        topics,
+    });
+    let job = broker.groups.submit(group_id, input, |reply| match reply {
+        GroupReply::ForgetShareTopics(result) => Some(result),
+        _ => None,
+    });
+    let job = job.await??;
+    let state_epoch = job.state_epoch;
+    let mut operations = Vec::new();
+    for (id, count) in &job.topics {
+        let delete = |number| ((*id, number), ShareStateOperation::Delete { state_epoch });
+        operations.extend((0..*count).map(delete));
+    }
+    let mut results: BTreeMap<_, _> = job.topics.keys().map(|id| (*id, Ok(()))).collect();
+    let failures = carry_out(broker, group_id, operations).await.into_iter();
+    results.extend(failures.map(|((id, _), failure)| (id, Err(failure))));
+    let succeeded = results.iter().filter(|(_, result)| result.is_ok());
+    let input = GroupInput::ShareTopicsDeleted(ShareTopicsDeleted {
+        group_id: job.group_id,
+        state_epoch,
+        succeeded: succeeded.map(|(id, _)| *id).collect(),
+    });
+    let reply = broker.groups.submit(group_id, input, |reply| match reply {
+        GroupReply::ShareTopicsDeleted(result) => Some(result),
+        _ => None,
+    });
+    reply.await?.map(|()| results)
+}
+
+async fn carry_out(
+    broker: &Arc<BrokerContext>,
+    group_id: &str,
+    operations: Vec<(PartitionId, ShareStateOperation)>,
+) -> JobFailures {
+    let deadline = Instant::now() + SHARE_JOB_TIMEOUT;
+    if !operations.is_empty()
+        && broker
+            .metadata_cache
+            .current()
+            .topic(SHARE_GROUP_STATE)
+            .is_none()
+        && let Some(topic) = internal_topic(broker, SHARE_GROUP_STATE)
+    {
+        // If it is not created, the operations fail.
+        let _ = timeout_at(deadline, create_topic(broker, topic)).await;
+    }
+    let results = futures::stream::iter(operations).map(|(id, operation)| async move {
+        let key = SharePartitionKey {
+            group_id: group_id.to_owned(),
+            topic_id: id.0,
+            partition: id.1,
+        };
+        let result = operate_patiently(broker, &key, operation, deadline).await;
+        result.err().map(|failure| (id, failure))
+    });
+    let results = results.buffer_unordered(SHARE_JOB_OPERATIONS_AT_ONCE_MAX);
+    results.filter_map(std::future::ready).collect().await
+}
