@@ -15,4 +15,6 @@ pub mod fetch;
 pub mod heartbeat;
 mod session;
 pub mod state;
+#[cfg(test)]
+mod tests;
 mod waiting;

@@ -33,7 +33,7 @@ pub(super) type PartitionResult<T = ()> = Result<T, GroupRefusal>;
 
 /// Acknowledgements that have taken effect, or were refused, and are not confirmed yet.
 pub(super) struct PendingAcknowledgements {
-    results: BTreeMap<PartitionId, PartitionResult<Option<UnsavedChange>>>,
+    results: BTreeMap<PartitionId, PartitionResult<UnsavedChange>>,
     /// By the end of the session.
     released: Vec<UnsavedChange>,
     deadline: Instant,
@@ -172,9 +172,6 @@ impl PendingAcknowledgements {
         };
         let apply = |id, batches: &[AcknowledgementBatch]| {
             check_partition(call, &image, id)?;
-            if batches.is_empty() {
-                return Ok(None);
-            }
             let batches = batches
                 .iter()
                 .map(|it| (it.first_offset, it.last_offset, &it.acknowledge_types[..]));
@@ -183,11 +180,12 @@ impl PendingAcknowledgements {
             let version = hosted
                 .acknowledge(holder, &acknowledgements)
                 .map_err(refusal)?;
-            Ok(Some((hosted, version)))
+            Ok((hosted, version))
         };
         Self {
             results: partitions
                 .into_iter()
+                .filter(|(_, batches)| !batches.is_empty())
                 .map(|(id, batches)| (id, apply(id, batches)))
                 .collect(),
             released: Vec::new(),
@@ -209,8 +207,8 @@ impl PendingAcknowledgements {
         let mut results = BTreeMap::new();
         for (id, result) in self.results {
             let result = match result {
-                Ok(Some(change)) => saved(change).await.map_err(GroupRefusal::from),
-                other => other.map(drop),
+                Ok(change) => saved(change).await.map_err(GroupRefusal::from),
+                Err(refusal) => Err(refusal),
             };
             results.insert(id, result);
         }

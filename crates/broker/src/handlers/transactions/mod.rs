@@ -10,4 +10,4 @@ mod request_producer;
 pub mod write_markers;
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

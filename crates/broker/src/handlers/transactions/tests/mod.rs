@@ -4,4 +4,4 @@ mod both_versions;
 mod describing;
 mod fencing;
 mod offsets;
-mod support;
+pub(crate) mod support;

@@ -36,7 +36,7 @@ pub(super) async fn node_with_topic() -> (TestNode, TestClient) {
 
 /// The protocol that a client uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ClientLevel {
+pub(crate) enum ClientLevel {
     /// One epoch for all transactions; partitions are added before the first write to them.
     One,
     /// An epoch for each transaction; partitions are added by the first write.
@@ -61,7 +61,7 @@ impl ClientLevel {
     }
 }
 
-pub(super) struct TransactionalWriter {
+pub(crate) struct TransactionalWriter {
     pub(super) client: TestClient,
     pub(super) level: ClientLevel,
     pub(super) transactional_id: &'static str,
@@ -73,7 +73,7 @@ pub(super) struct TransactionalWriter {
 
 impl TransactionalWriter {
     /// A client that has found its coordinator and has its producer id and epoch.
-    pub(super) async fn begin(
+    pub(crate) async fn begin(
         node: &TestNode,
         level: ClientLevel,
         transactional_id: &'static str,
@@ -152,7 +152,7 @@ impl TransactionalWriter {
 
     /// Writes to a partition of topic "t", which is added first if the client has to; returns the name of the error
     /// code.
-    pub(super) async fn write(&mut self, partition: i32, values: &[&str]) -> &'static str {
+    pub(crate) async fn write(&mut self, partition: i32, values: &[&str]) -> &'static str {
         if self.level == ClientLevel::One {
             let added = self.add(partition).await;
             if added != "NONE" {
@@ -203,7 +203,7 @@ impl TransactionalWriter {
     }
 
     /// Commits or aborts; returns the name of the error code.
-    pub(super) async fn end(&mut self, commits: bool) -> &'static str {
+    pub(crate) async fn end(&mut self, commits: bool) -> &'static str {
         let request = self.end_request(commits);
         let response = self
             .client
