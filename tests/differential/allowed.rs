@@ -80,11 +80,7 @@ const fn only_in(scenario: &'static str, allowed: AllowedDifference) -> AllowedD
 }
 
 /// Features that Ottla does not use.
-const FEATURES: &[&str] = &[
-    "eligible.leader.replicas.version",
-    "kraft.version",
-    "share.version",
-];
+const FEATURES: &[&str] = &["eligible.leader.replicas.version", "kraft.version"];
 
 #[rustfmt::skip] // one line per entry
 pub(crate) static ALLOWED: &[AllowedDifference] = &[
@@ -111,7 +107,7 @@ pub(crate) static ALLOWED: &[AllowedDifference] = &[
     in_api(ApiKey::ApiVersions, "ApiKeys[]", AllowedRule::OnlyKafka, "an API that Ottla does not serve"),
     in_api(ApiKey::ApiVersions, "FinalizedFeaturesEpoch", AllowedRule::NonNegative, "an offset in the cluster's metadata"),
     of(FEATURES, in_api(ApiKey::ApiVersions, "FinalizedFeatures[]", AllowedRule::OnlyKafka,
-        "features of Kafka's replication and of groups that Ottla does not serve")),
+        "features of Kafka's replication")),
     in_api(ApiKey::AlterPartitionReassignments, "*ErrorMessage", AllowedRule::Exists,
         "a sentence for people; Kafka has none where nothing is under way that could be cancelled, and an empty one where nothing is asked"),
     of(&["CONTROLLER"], in_api(ApiKey::DescribeQuorum, "Nodes[].Listeners[]", AllowedRule::OnlyKafka, "voters reach each other through the listener of controllers")),
@@ -135,7 +131,7 @@ pub(crate) static ALLOWED: &[AllowedDifference] = &[
     only_in("clients_without_a_right", in_api(ApiKey::DescribeUserScramCredentials, "(the whole answer)",
         AllowedRule::Exactly("never answers", "an answer"), "a client that may not describe the cluster: Kafka stumbles and forgets the answer")),
     of(FEATURES, in_api(ApiKey::ApiVersions, "SupportedFeatures[]", AllowedRule::OnlyKafka,
-        "features of Kafka's replication and of groups that Ottla does not serve")),
+        "features of Kafka's replication")),
     in_api(ApiKey::Produce, "*ErrorMessage", AllowedRule::Exists, "a sentence for people; Kafka has one only for single records"),
     only_in("limits_of_records", in_api(ApiKey::Produce, "*LogAppendTimeMs", AllowedRule::NonNegative, "the broker's clock, of a topic with log append time")),
     only_in("records_that_are_null", in_api(ApiKey::Produce, "(the whole answer)", AllowedRule::Exactly("never answers", "an answer"),
@@ -180,6 +176,21 @@ pub(crate) static ALLOWED: &[AllowedDifference] = &[
         "a sentence for people, in which Kafka names topics in no order")),
     only_in("streams_with_a_standby", in_api(ApiKey::StreamsGroupDescribe, "*StateChangelogTopics[].Partitions", AllowedRule::Exactly("0", "1"),
         "Kafka describes the partition counts of internal topics only from a group's second heartbeat on")),
+    in_api(ApiKey::ShareGroupHeartbeat, "ErrorMessage", AllowedRule::Exists, "a sentence for people; some of Kafka's refusals have none"),
+    in_api(ApiKey::ShareFetch, "*ErrorMessage", AllowedRule::Exists, "the same"),
+    in_api(ApiKey::ShareAcknowledge, "*ErrorMessage", AllowedRule::Exists, "the same"),
+    only_in("share_records_are_delivered", in_api(ApiKey::DescribeShareGroupOffsets, "*StartOffset", AllowedRule::NonNegative,
+        "Kafka stores a new start offset only with the next acknowledgement; the lag is the same")),
+    only_in("share_acknowledgements_are_refused", in_api(ApiKey::DescribeShareGroupOffsets, "*StartOffset", AllowedRule::Exactly("3", "4"), "the same")),
+    only_in("share_dead_letters", in_api(ApiKey::DescribeShareGroupOffsets, "*StartOffset", AllowedRule::Exactly("1", "2"), "the same")),
+    only_in("share_locks_are_renewed_and_end", in_api(ApiKey::DescribeShareGroupOffsets, "*StartOffset", AllowedRule::Exactly("0", "4"), "the same")),
+    only_in("share_members_come_and_go", in_api(ApiKey::ShareGroupHeartbeat, "HeartbeatIntervalMs", AllowedRule::Exactly("5000", "200"),
+        "the first member of a new group is asked back at once, for its partitions")),
+    only_in("share_state", in_api(ApiKey::ReadShareGroupStateSummary, "*LeaderEpoch", AllowedRule::Exactly("0", "3"),
+        "after a new initialization: Ottla keeps the epoch that fences earlier leaders, Kafka only in memory")),
+    only_in("share_settings", in_api(ApiKey::IncrementalAlterConfigs, "Responses[].ErrorCode", AllowedRule::Exactly("0", "40"),
+        "a dead-letter topic whose name no topic can have: Ottla refuses it at once")),
+    of(&["ottla-cause", "ottla-reason", "ottla-source"], in_api(ApiKey::Fetch, "*Headers[]", AllowedRule::OnlyOttla, "a dead letter says more about its record")),
     in_api(ApiKey::DescribeLogDirs, "*PartitionSize", AllowedRule::NonNegative, "a log of Ottla's holds what its Raft group needs beside the records"),
     in_api(ApiKey::DescribeLogDirs, "Results[].UsableBytes", AllowedRule::NonNegative, "read at another moment"),
 ];

@@ -192,7 +192,30 @@ fn records_of(batch: &Batch) -> Value {
     records.map(one).collect()
 }
 
+/// The records of a batch of dead letters, which each broker makes itself.
+fn dead_letters(batch: &Batch) -> Option<Value> {
+    let records: Vec<Record> = batch
+        .records(1 << 20)
+        .ok()?
+        .collect::<Result<_, _>>()
+        .ok()?;
+    records
+        .first()?
+        .headers
+        .iter()
+        .find(|it| it.key.starts_with(b"__dlq."))?;
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    let letters = records.iter().map(|record| {
+        let headers = record.headers.iter().map(|it| json!({ "Name": text(&it.key), "Value": it.value.as_deref().map(text) }));
+        json!({ "Key": record.key.as_deref().map(text), "Value": record.value.as_deref().map(text), "Headers": headers.collect::<Value>() })
+    });
+    Some(json!({ "BaseOffset": batch.header.base_offset, "Letters": letters.collect::<Value>() }))
+}
+
 fn describe_batch(batch: &Batch) -> Value {
+    if let Some(letters) = dead_letters(batch) {
+        return letters;
+    }
     let header = batch.header;
     let payload = match EndTransactionMarker::read(batch).filter(|_| header.attributes.is_control())
     {

@@ -105,6 +105,9 @@ fn start() -> Result<(BrokerProcess, BrokerProcess), String> {
         .with("group.consumer.assignment.interval.ms", "0")
         .with("group.consumer.min.heartbeat.interval.ms", "10")
         .with("group.consumer.min.session.timeout.ms", "100")
+        .with("group.share.assignment.interval.ms", "0")
+        .with("group.share.min.record.lock.duration.ms", "1000")
+        .with("share.coordinator.state.topic.num.partitions", "1")
         .with("group.streams.assignment.interval.ms", "0")
         .with("group.streams.initial.rebalance.delay.ms", "0")
         // Clients may do everything until there are ACLs.

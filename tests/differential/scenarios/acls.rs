@@ -7,7 +7,7 @@ use ottla_protocol::api::ApiKey;
 use serde_json::{Value, json};
 
 use super::consumer_groups::{self, with};
-use super::streams_groups;
+use super::{share_groups, streams_groups};
 use crate::batches;
 use crate::broker_pair::BrokerPair;
 
@@ -256,6 +256,7 @@ fn request(pair: &mut BrokerPair, api: ApiKey, older: i16, body: &Value) {
 
 fn topic_requests(pair: &mut BrokerPair) {
     modern_groups(pair, ("unguarded-consumers", "unguarded-streams"), GUARDED);
+    share_group(pair, "unguarded-share", GUARDED);
     let id = format!("$id:{GUARDED}");
     let named = |partitions: Value| json!([{ "Name": GUARDED, "Partitions": partitions }]);
     request(
@@ -405,6 +406,29 @@ fn modern_groups(pair: &mut BrokerPair, (consumers, streams): (&str, &str), topi
     }
 }
 
+/// The requests of a share group that use a topic. The group is deleted, if that is allowed.
+fn share_group(pair: &mut BrokerPair, group: &str, topic: &str) {
+    share_groups::alter_offset(pair, group, topic, 9, 0);
+    share_groups::describe_offsets(pair, group, topic);
+    share_groups::delete_offsets(pair, group, topic);
+    let join = with(
+        &share_groups::enter(group, "a", topic),
+        json!({ "MemberEpoch": -1 }),
+    );
+    pair.request(ApiKey::ShareGroupHeartbeat, 1, join);
+    pair.request(
+        ApiKey::ShareGroupDescribe,
+        1,
+        json!({ "GroupIds": [group] }),
+    );
+    let topics =
+        json!([{ "TopicId": format!("$id:{topic}"), "Partitions": [{ "PartitionIndex": 9 }] }]);
+    for (api, epoch) in [(ApiKey::ShareFetch, 0), (ApiKey::ShareAcknowledge, -1)] {
+        pair.request(api, 2, json!({ "GroupId": group, "MemberId": "a", "ShareSessionEpoch": epoch, "Topics": topics }));
+    }
+    pair.request(ApiKey::DeleteGroups, 2, json!({ "GroupsNames": [group] }));
+}
+
 fn group_requests(pair: &mut BrokerPair) {
     offsets(pair, GUARDED);
     request(
@@ -447,6 +471,7 @@ fn group_requests(pair: &mut BrokerPair) {
         json!({ "TransactionalId": "unguarded", "GroupId": GUARDED, "ProducerId": 1, "ProducerEpoch": 0 }),
     );
     modern_groups(pair, (GUARDED, GUARDED), "not-there");
+    share_group(pair, GUARDED, GUARDED);
 }
 
 fn transaction_requests(pair: &mut BrokerPair) {
@@ -492,6 +517,16 @@ fn transaction_requests(pair: &mut BrokerPair) {
 }
 
 fn cluster_requests(pair: &mut BrokerPair) {
+    let state = share_groups::state_request(GUARDED, GUARDED, json!({ "Partition": -1 }));
+    for api in [
+        ApiKey::InitializeShareGroupState,
+        ApiKey::ReadShareGroupState,
+        ApiKey::WriteShareGroupState,
+        ApiKey::DeleteShareGroupState,
+        ApiKey::ReadShareGroupStateSummary,
+    ] {
+        pair.request(api, 0, state.clone());
+    }
     request(
         pair,
         ApiKey::DescribeCluster,

@@ -15,6 +15,8 @@ mod quorum;
 mod reading;
 mod records;
 mod settings;
+mod share_groups;
+mod share_records;
 mod streams_groups;
 mod topics;
 mod transactional;
@@ -124,6 +126,15 @@ pub(crate) static ALL: &[DifferentialScenario] = &[
     ("streams_with_fixed_names", streams_groups::static_members),
     ("streams_that_are_not_ready", streams_groups::statuses),
     ("streams_are_refused", streams_groups::refused),
+    ("share_members_come_and_go", share_groups::members),
+    ("share_members_are_refused", share_groups::refused),
+    ("share_offsets", share_groups::offsets),
+    ("share_state", share_groups::state),
+    ("share_records_are_delivered", share_records::delivered),
+    ("share_acknowledgements_are_refused", share_records::refused),
+    ("share_locks_are_renewed_and_end", share_records::locks),
+    ("share_dead_letters", share_records::dead_letters),
+    ("share_settings", share_records::settings),
     ("transactions_with_one_epoch", transactions::one_epoch),
     ("transactions_with_an_epoch_each", transactions::epoch_each),
     ("transactions_that_take_too_long", transactions::too_late),
