@@ -5,8 +5,15 @@
 mod log;
 mod records;
 mod requests;
+mod share;
 
 use criterion::{criterion_group, criterion_main};
 
-criterion_group!(hot_paths, records::measure, requests::measure, log::measure);
+criterion_group!(
+    hot_paths,
+    records::measure,
+    requests::measure,
+    log::measure,
+    share::measure
+);
 criterion_main!(hot_paths);

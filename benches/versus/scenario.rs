@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use crate::brokers::ContenderBrokers;
 use crate::figures::MeasuredFigures;
 use crate::scenarios::{
-    bulk, cleaning, cold, group, handshakes, idle, leader_faults, paced, transactions,
+    bulk, cleaning, cold, group, handshakes, idle, leader_faults, paced, queue, transactions,
 };
 
 /// A scenario. The order is that of the table; the comments are the titles there.
@@ -47,6 +47,8 @@ pub(crate) enum VersusScenario {
     Connections,
     /// A group of the consumer protocol with 1,000 members and 10,000 partitions: 5,000 heartbeats a second, and joins
     Group,
+    /// A share group whose 16 workers accept records of 1 KiB from six partitions; and one with 1,000 partitions
+    Queue,
     /// 1 KiB records that the page cache holds, read after a restart of the broker
     OldReads,
     /// A paced producer, alone and while a consumer reads what no memory holds
@@ -146,6 +148,7 @@ impl VersusScenario {
             VersusScenario::Topics => idle::topics(brokers).await,
             VersusScenario::Connections => idle::connections(brokers).await,
             VersusScenario::Group => group::measure(brokers).await,
+            VersusScenario::Queue => queue::measure(brokers).await,
             VersusScenario::OldReads => bulk::after_restart(brokers).await,
             VersusScenario::ColdReads => cold::measure(brokers).await,
             VersusScenario::Cleaning => cleaning::measure(brokers).await,

@@ -76,7 +76,7 @@ pub(super) async fn connect(
         client_id: "idle".to_owned(),
         connect_timeout: PATIENCE,
         request_timeout: PATIENCE,
-        response_bytes_max: 1 << 20,
+        response_bytes_max: 64 << 20,
         security: ConnectionSecurity::default(),
     };
     let mut open = Vec::new();

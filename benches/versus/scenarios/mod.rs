@@ -8,6 +8,7 @@ pub(crate) mod handshakes;
 pub(crate) mod idle;
 pub(crate) mod leader_faults;
 pub(crate) mod paced;
+pub(crate) mod queue;
 pub(crate) mod transactions;
 
 use crate::figures::{Figure, MeasuredFigures, lower_is_better};
