@@ -3,17 +3,21 @@
 //! A group is leaderless while its leader is unknown, dead, or has not announced its leadership. The most
 //! preferred of its live replicas starts an election at once, the next one a step later, and so on,
 //! repeatedly until there is a leader. Raft decides who wins; the delays only keep the replicas of a group
-//! from competing.
+//! from competing. An election that begins voids the one before, so the delays double with each term that ends
+//! without a leader: on slow disks none would be finished otherwise.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ottla_protocol::LeaderEpoch;
 use ottla_protocol::types::NodeId;
 
 /// Additional delay for each replica further down in the order of preference.
 const RANK_DELAY: Duration = Duration::from_millis(150);
 /// How long a candidate waits before it starts another election.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// How often the delays double.
+const DOUBLINGS_MAX: i32 = 4;
 /// How long a live leader may take to announce its leadership.
 const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_millis(600);
 /// Elections started in one pass; others wait for the next.
@@ -28,6 +32,7 @@ const LEADERLESS_PER_DELAY: usize = 50;
 pub(super) struct GroupElectionState {
     pub(super) group: u64,
     pub(super) state: CampaignState,
+    pub(super) term: LeaderEpoch,
     /// The replicas that may be elected, preferred leader first.
     pub(super) candidates: Vec<NodeId>,
 }
@@ -57,7 +62,11 @@ pub(super) struct ElectionPlanner {
 #[derive(Debug, Clone, Copy)]
 struct LeaderlessGroup {
     since: Duration,
+    /// Of this replica; after a failed term, of any.
     last_campaign: Option<Duration>,
+    term: LeaderEpoch,
+    /// How often the term has changed since.
+    terms_begun: i32,
 }
 
 impl ElectionPlanner {
@@ -82,7 +91,15 @@ impl ElectionPlanner {
             let mut orphan = before.remove(&view.group).unwrap_or(LeaderlessGroup {
                 since: now,
                 last_campaign: None,
+                term: view.term,
+                terms_begun: 0,
             });
+            if std::mem::replace(&mut orphan.term, view.term) != view.term {
+                orphan.terms_begun = orphan.terms_begun.saturating_add(1);
+                if orphan.terms_begun > 1 {
+                    orphan.last_campaign = Some(now);
+                }
+            }
             let grace_period = match view.state {
                 CampaignState::Led | CampaignState::LedLocally => continue,
                 CampaignState::MustNotVote => {
@@ -98,9 +115,10 @@ impl ElectionPlanner {
                 .filter(|node| **node == me || is_alive(**node));
             let rank = alive.take_while(|node| **node != me).count();
             let rank = u32::try_from(rank).expect("groups are small");
+            let patience = 1 << (orphan.terms_begun - 1).clamp(0, DOUBLINGS_MAX);
             let due = match orphan.last_campaign {
                 None => orphan.since + grace_period + step * rank,
-                Some(stood) => stood + again + step / 3 * rank,
+                Some(stood) => stood + (again + step / 3 * rank) * patience,
             };
             if now >= due && stand.len() < ELECTIONS_PER_PASS_MAX {
                 orphan.last_campaign = Some(now);
@@ -127,6 +145,7 @@ mod tests {
         GroupElectionState {
             group,
             state: standing,
+            term: LeaderEpoch(1),
             candidates: ALL.into(),
         }
     }
@@ -150,6 +169,25 @@ mod tests {
         assert_eq!(campaigns_at(2, &[3])[..2], [0, 100]);
         assert_eq!(campaigns_at(3, &[2])[0], 150);
         assert_eq!(campaigns_at(3, &[])[0], 0);
+    }
+
+    #[test]
+    fn an_election_that_takes_long_is_left_alone_after_a_few_terms() {
+        let mut planners: [ElectionPlanner; 3] = Default::default();
+        let (mut term, mut begun_at) = (LeaderEpoch(1), 0);
+        let is_finished = |at: &u64| {
+            for (planner, me) in planners.iter_mut().zip(ALL) {
+                let views = [GroupElectionState {
+                    term,
+                    ..view(9, CampaignState::Leaderless)
+                }];
+                if !planner.plan(ms(*at), me, views, |_| true).is_empty() {
+                    (term, begun_at) = (LeaderEpoch(term.0 + 1), *at);
+                }
+            }
+            at - begun_at >= 1_000
+        };
+        assert!((0..4_000).step_by(50).find(is_finished).is_some());
     }
 
     #[test]

@@ -351,6 +351,7 @@ impl Cluster {
                     } else {
                         standing
                     },
+                    term: partition.leader_epoch(),
                     candidates,
                 })
         });

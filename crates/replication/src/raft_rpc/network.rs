@@ -160,7 +160,7 @@ impl RaftPeerClient {
     ) -> Rpc<VoteResponse<TypeConfig>> {
         let body = vec![wire::encode_vote_request(request)];
         let answer = self
-            .request(Channel::Control, kind, body, option.soft_ttl())
+            .request(Channel::Control, kind, body, option.hard_ttl())
             .await?;
         wire::decode_vote_response(answer).map_err(malformed)
     }
