@@ -28,10 +28,20 @@ pub(super) async fn run(broker: Arc<BrokerContext>, hosted: Arc<HostedShareParti
     let failure = tokio::select! {
         biased;
         () = hosted.log.wait_until_leadership_lost(hosted.leader_epoch) => UNLOADED.into(),
+        () = wait_until_closed(&broker, &hosted) => UNLOADED.into(),
         failure = serve(&broker, &hosted) => failure,
     };
     tracing::debug!(target: LOGGER, group = ?hosted.key.group_id, partition = %hosted.log.log().name(), reason = ?failure, "Unloaded a share partition");
     broker.share.remove(&hosted, failure);
+}
+
+/// A replica that is deleted or has stopped never learns of another leader, and its log cannot be opened again
+/// while this task has it.
+async fn wait_until_closed(broker: &BrokerContext, hosted: &HostedSharePartition) {
+    let (key, mut changes) = (&hosted.key, broker.partitions.changes());
+    while broker.partitions.find(key.topic_id, key.partition).is_ok()
+        && changes.changed().await.is_ok()
+    {}
 }
 
 async fn serve(broker: &Arc<BrokerContext>, hosted: &Arc<HostedSharePartition>) -> ShareFailure {
