@@ -32,7 +32,7 @@ impl Config {
 }
 
 /// The maximum width of the column with the settings: the sources of longer ones are not aligned.
-const WIDTH_MAX: usize = 60;
+const WIDTH_MAX: usize = 58;
 
 /// A properties file in which all settings are commented out: each with its description and default.
 pub fn template() -> String {

@@ -17,13 +17,7 @@ fn the_default_file_of_kafka_is_valid() {
             "listener CONTROLLER://:9093 is left out: controllers need none of their own here",
         ]
     );
-    assert_eq!(
-        warnings,
-        [
-            "not supported, so ignored: share.coordinator.state.topic.min.isr, \
-          share.coordinator.state.topic.replication.factor"
-        ]
-    );
+    assert_eq!(warnings, [""; 0]);
     assert_eq!(config.node_id.0, 1);
     assert_eq!(config.listeners.len(), 1);
     assert_eq!(config.listeners[0].bind.to_string(), ":9092");

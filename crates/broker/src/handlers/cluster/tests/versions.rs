@@ -49,6 +49,7 @@ async fn every_version_returns_apis_and_newer_ones_features() {
                 "group.version",
                 "kraft.version",
                 "metadata.version",
+                "share.version",
                 "streams.version",
                 "transaction.version",
             ],
@@ -58,6 +59,7 @@ async fn every_version_returns_apis_and_newer_ones_features() {
             &[
                 "group.version",
                 "metadata.version",
+                "share.version",
                 "streams.version",
                 "transaction.version",
             ]
