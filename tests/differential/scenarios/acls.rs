@@ -105,6 +105,7 @@ pub(crate) fn managed(pair: &mut BrokerPair) {
 
 pub(crate) fn missing_rights(pair: &mut BrokerPair) {
     pair.create_topic(GUARDED, 1, &[]);
+    share_groups::wait_for_coordinators(pair, GUARDED);
     for key_type in [0, 1] {
         let body = json!({ "Key": GUARDED, "KeyType": key_type });
         pair.wait_until(ApiKey::FindCoordinator, 2, body, |answer| {

@@ -25,6 +25,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterShareGroupOffsetsRe
     }
     let image = call.metadata_image();
     let (mut start_offsets, mut topics) = (BTreeMap::new(), Vec::new());
+    let mut is_all_denied = !request.topics.is_empty();
     for asked in request.topics {
         let topic = match call.is_authorized(Operation::Read, AclResource::Topic(&asked.topic_name))
         {
@@ -33,6 +34,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterShareGroupOffsetsRe
                 .ok_or(ErrorCode::UnknownTopicOrPartition),
             false => Err(ErrorCode::TopicAuthorizationFailed),
         };
+        is_all_denied &= matches!(topic, Err(ErrorCode::TopicAuthorizationFailed));
         let partitions = asked.partitions.iter().map(|it| {
             let result = topic.and_then(|topic| {
                 topic
@@ -50,6 +52,10 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterShareGroupOffsetsRe
             .with_topic_id(topic.map(|it| it.id.0).unwrap_or_default())
             .with_partitions(partitions.collect());
         topics.push(response.with_topic_name(asked.topic_name));
+    }
+    // No group is created for that.
+    if is_all_denied {
+        return access.now(AlterShareGroupOffsetsResponse::default().with_responses(topics));
     }
     let input = GroupInput::AlterShareOffsets(AlterShareOffsets {
         group_id: request.group_id.to_string(),

@@ -34,10 +34,11 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ShareFetchRequest) -> Re
     );
     let deadline =
         Instant::now() + Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-    let named = by_partition(&request.topics);
+    let mut named = by_partition(&request.topics);
     let added = named.keys().copied().collect();
-    let acknowledges = named.values().any(|batches| !batches.is_empty());
-    let begun = key.and_then(|key| Ok((begin(call, &request, &key, added, acknowledges)?, key)));
+    named.retain(|_, batches| !batches.is_empty());
+    let begun =
+        key.and_then(|key| Ok((begin(call, &request, &key, added, !named.is_empty())?, key)));
     let ((session, mode), key) = match begun {
         Ok(begun) => begun,
         // Late, so that the client does not ask again at once.

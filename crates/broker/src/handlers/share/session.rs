@@ -33,7 +33,7 @@ pub(super) type PartitionResult<T = ()> = Result<T, GroupRefusal>;
 
 /// Acknowledgements that have taken effect, or were refused, and are not confirmed yet.
 pub(super) struct PendingAcknowledgements {
-    results: BTreeMap<PartitionId, PartitionResult<UnsavedChange>>,
+    results: BTreeMap<PartitionId, PartitionResult<Option<UnsavedChange>>>,
     /// By the end of the session.
     released: Vec<UnsavedChange>,
     deadline: Instant,
@@ -172,6 +172,9 @@ impl PendingAcknowledgements {
         };
         let apply = |id, batches: &[AcknowledgementBatch]| {
             check_partition(call, &image, id)?;
+            if batches.is_empty() {
+                return Ok(None);
+            }
             let batches = batches
                 .iter()
                 .map(|it| (it.first_offset, it.last_offset, &it.acknowledge_types[..]));
@@ -180,13 +183,16 @@ impl PendingAcknowledgements {
             let version = hosted
                 .acknowledge(holder, &acknowledgements)
                 .map_err(refusal)?;
-            Ok((hosted, version))
+            Ok(Some((hosted, version)))
         };
+        // As in Kafka, a request without acknowledgements gets only errors.
+        let has_none = partitions.values().all(|batches| batches.is_empty());
+        let results = partitions
+            .into_iter()
+            .map(|(id, batches)| (id, apply(id, batches)));
         Self {
-            results: partitions
-                .into_iter()
-                .filter(|(_, batches)| !batches.is_empty())
-                .map(|(id, batches)| (id, apply(id, batches)))
+            results: results
+                .filter(|(_, result)| !has_none || result.is_err())
                 .collect(),
             released: Vec::new(),
             deadline: Instant::now() + call.broker.config.share_groups.write_timeout,
@@ -207,8 +213,8 @@ impl PendingAcknowledgements {
         let mut results = BTreeMap::new();
         for (id, result) in self.results {
             let result = match result {
-                Ok(change) => saved(change).await.map_err(GroupRefusal::from),
-                Err(refusal) => Err(refusal),
+                Ok(Some(change)) => saved(change).await.map_err(GroupRefusal::from),
+                other => other.map(drop),
             };
             results.insert(id, result);
         }
