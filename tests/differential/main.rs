@@ -123,7 +123,11 @@ fn start() -> Result<(BrokerProcess, BrokerProcess), String> {
             "transaction.abort.timed.out.transaction.cleanup.interval.ms",
             "200",
         );
-    let kafka = BrokerProcess::start(BrokerKind::Kafka, settings.clone())?;
+    let with_plugin = settings.clone().with(
+        "group.streams.topology.description.plugin.class",
+        "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin",
+    );
+    let kafka = BrokerProcess::start(BrokerKind::Kafka, with_plugin)?;
     let ottla = BrokerProcess::start(BrokerKind::Ottla, settings)?;
     Ok((kafka, ottla))
 }

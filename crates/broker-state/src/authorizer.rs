@@ -165,6 +165,7 @@ mod tests {
             principal: Principal::anonymous(),
             groups: Default::default(),
             may_delegate: false,
+            software: Default::default(),
         }
     }
 

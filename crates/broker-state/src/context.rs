@@ -22,6 +22,7 @@ use crate::authorizer::{AclResource, Authorizer, Operation};
 use crate::client_quotas::ClientQuotas;
 use crate::dynamic_config::DynamicConfig;
 use crate::fetch_session::FetchSessionCache;
+use crate::groups::TopologyDescriptions;
 use crate::groups::{GroupShards, LagMeter, PatternResolver};
 use crate::loggers::Loggers;
 use crate::metadata_cache::MetadataCache;
@@ -31,6 +32,7 @@ use crate::producer_ids::ProducerIds;
 use crate::purgatory::Purgatory;
 use crate::share::{ShareManager, ShareShards};
 use crate::stored_users::ClusterUsers;
+use crate::telemetry::ClientTelemetry;
 use crate::transactions::{ProducerConnections, TransactionShards, TransactionVerifier};
 
 /// The components of a running broker.
@@ -44,6 +46,8 @@ pub struct BrokerContext {
     pub audit: AuditLog,
     /// What clients use of their quotas.
     pub client_quotas: ClientQuotas,
+    /// The metrics that they push.
+    pub telemetry: ClientTelemetry,
     /// The cluster metadata.
     pub metadata_cache: Arc<MetadataCache>,
     /// The users in it.
@@ -56,6 +60,8 @@ pub struct BrokerContext {
     pub lag_meter: Arc<LagMeter>,
     /// Matches their regular expressions.
     pub pattern_resolver: Arc<PatternResolver>,
+    /// How the members of streams groups describe their topologies.
+    pub topology_descriptions: TopologyDescriptions,
     /// The share coordinators on this broker.
     pub share_coordinators: Arc<ShareShards>,
     /// The sessions and locks of share groups.

@@ -17,6 +17,7 @@
 //! - [`stored_users`], [`authorizer`], [`errors`]: who clients are, what they may do, and Kafka's error codes;
 //! - [`audit`]: the audit log;
 //! - [`client_quotas`]: what clients use of their quotas;
+//! - [`telemetry`]: the metrics that they push;
 //! - [`loggers`]: log levels.
 //!
 //! Log lines name their logger, a module below `ottla_broker`: users set levels for these names.
@@ -45,5 +46,6 @@ pub mod purgatory;
 pub mod shard;
 pub mod share;
 pub mod stored_users;
+pub mod telemetry;
 pub mod topic_settings;
 pub mod transactions;

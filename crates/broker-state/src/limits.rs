@@ -138,3 +138,10 @@ pub const DEAD_LETTER_WRITES_AT_ONCE_MAX: usize = 8;
 
 /// A decompressed batch whose keys are needed for their order, or whose records are copied into dead letters.
 pub const SHARE_UNPACKED_BYTES_MAX: usize = 64 << 20;
+
+/// Pushes of client metrics that are being decoded. Each can take 60 times `telemetry.max.bytes`.
+pub const TELEMETRY_PUSHES_AT_ONCE_MAX: usize = 1;
+
+/// The description of one topology, and those of all streams groups.
+pub const TOPOLOGY_DESCRIPTION_BYTES_MAX: usize = 1 << 20;
+pub const TOPOLOGY_DESCRIPTIONS_BYTES_MAX: usize = 16 << 20;

@@ -140,6 +140,11 @@ impl AuditedChange {
                 let names = vec![request.voter_id.to_string()];
                 (Activity::Delete, "voter", names)
             }
+            Request::UnregisterController(request) => (
+                Activity::Delete,
+                "controller",
+                vec![request.controller_id.to_string()],
+            ),
             Request::UnregisterBroker(request) => {
                 let names = vec![request.broker_id.0.to_string()];
                 (Activity::Delete, "broker", names)

@@ -16,7 +16,9 @@ use ottla_protocol::request::{Request, RequestHeader};
 use ottla_protocol::response::Response;
 
 use crate::audited_changes::AuditedChange;
-use crate::handlers::{cluster, configs, groups, records, security, share, topics, transactions};
+use crate::handlers::{
+    cluster, configs, groups, records, security, share, telemetry, topics, transactions,
+};
 
 /// Calls the handler of a request's API.
 pub struct Dispatch {
@@ -77,6 +79,9 @@ impl RequestHandler for Dispatch {
             }
             Request::StreamsGroupHeartbeat(request) => {
                 groups::streams_heartbeat::handle(call, request)
+            }
+            Request::StreamsGroupTopologyDescriptionUpdate(request) => {
+                groups::streams_description_update::handle(call, request)
             }
             Request::StreamsGroupDescribe(request) => {
                 groups::streams_describe::handle(call, request)
@@ -162,6 +167,16 @@ impl RequestHandler for Dispatch {
                 security::alter_user_scram_credentials::handle(call, request)
             }
             Request::DescribeQuorum(request) => cluster::describe_quorum::handle(call, request),
+            Request::UnregisterController(request) => {
+                cluster::unregister_controller::handle(call, request)
+            }
+            Request::GetTelemetrySubscriptions(request) => {
+                telemetry::get_subscriptions::handle(call, request)
+            }
+            Request::PushTelemetry(request) => telemetry::push::handle(call, request),
+            Request::AlterReplicaLogDirs(request) => {
+                cluster::alter_replica_log_dirs::handle(call, request)
+            }
             Request::UnregisterBroker(request) => cluster::unregister_broker::handle(call, request),
             Request::AddRaftVoter(request) => cluster::voters::add(call, request),
             Request::RemoveRaftVoter(request) => cluster::voters::remove(call, request),
@@ -180,6 +195,7 @@ impl RequestHandler for Dispatch {
     }
 
     fn on_close(&self, peer: &ClientPeer) {
+        self.broker.telemetry.disconnect(peer.connection_id);
         // A shutdown is no failure of the deliveries that are under way.
         if !self.broker.purgatory.is_stopped() {
             self.broker.share.disconnect(peer.connection_id);

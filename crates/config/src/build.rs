@@ -6,12 +6,14 @@ use std::net::IpAddr;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
+use ottla_metadata::config::CORDONED_LOG_DIRS;
 use ottla_protocol::types::NodeId;
 use ottla_replication::{CleanerConfig, ScrubConfig};
 use ottla_transactions::config::TransactionConfig;
 
 use super::address::HostPort;
 use super::authorizer::{authorizer, super_users};
+use super::cordon;
 use super::error::{ConfigError, InvalidValueReason};
 use super::founding::founding_user;
 use super::groups::groups;
@@ -25,7 +27,7 @@ use super::typed::ConcurrentTransactionRetries;
 use super::typed::{
     Config, DelegationTokenSettings, FetchLimits, FlushSetting, InternalTopicSettings, LagLimits,
     LogSettings, NetworkLimits, ProducerLimits, QuotaWindows, ReplicaSelector, SecurityLimits,
-    TopicCreationSettings, TransactionSettings,
+    TelemetryLimits, TopicCreationSettings, TransactionSettings,
 };
 
 /// A valid configuration, with notes and warnings about it.
@@ -77,6 +79,7 @@ impl Config {
             node_id: NodeId(int(settings.number(settings.effective_name("node.id")))),
             rack: settings.text("broker.rack"),
             data_dir: data_dirs(&settings).concat().into(),
+            is_cordoned: !settings.items(CORDONED_LOG_DIRS).is_empty(),
             http,
             http_asks_for_users: settings.text("ottla.http.authentication").as_deref()
                 != Some("none"),
@@ -107,6 +110,10 @@ impl Config {
                 ..internal_topic("transaction.state.log", &settings)
             },
             lags: lags(&settings),
+            telemetry: TelemetryLimits {
+                bytes_max: size(settings.number("telemetry.max.bytes")),
+                series_max: size(settings.number("ottla.telemetry.series.max")),
+            },
             settings,
         };
         Ok(BuiltConfig {
@@ -141,6 +148,14 @@ fn check_node(settings: &MergedSettings, report: &mut ConfigReport) {
         .contains(&"broker".to_owned())
     {
         settings.reject("process.roles", InvalidValueReason::NoBrokerRole, report);
+    }
+    let cordoned = settings.items(CORDONED_LOG_DIRS).join(",");
+    if !cordon::is_valid(data_dirs(settings).concat().as_ref(), &cordoned) {
+        settings.reject(
+            CORDONED_LOG_DIRS,
+            InvalidValueReason::OutOfRange(cordon::CORDON_RULE),
+            report,
+        );
     }
     if data_dirs(settings).len() > 1 {
         settings.reject(

@@ -11,6 +11,7 @@ use super::report::ConfigReport;
 use super::typed::Config;
 
 const DYNAMIC: &[&str] = &[
+    "cordoned.log.dirs",
     "errors.deadletterqueue.auto.create.topics.enable",
     "errors.deadletterqueue.topic.name.prefix",
     "group.consumer.assignment.interval.ms",

@@ -8,6 +8,7 @@
 mod address;
 mod authorizer;
 mod build;
+mod cordon;
 mod dynamic;
 mod environment;
 mod error;
@@ -39,6 +40,7 @@ mod tests;
 pub use address::{AddressError, HostPort};
 pub use authorizer::AuthorizerSettings;
 pub use build::BuiltConfig;
+pub use cordon::CORDON_RULE;
 pub use dynamic::{classify_setting, is_dynamic};
 pub use error::{ConfigError, ConfigProblem, InvalidValueReason, ListenerProblem};
 pub use founding::FoundingUserSettings;
@@ -58,5 +60,5 @@ pub use tls::TlsProblem;
 pub use typed::{
     ConcurrentTransactionRetries, Config, DelegationTokenSettings, FetchLimits, FlushSetting,
     InternalTopicSettings, LagLimits, LogSettings, NetworkLimits, ProducerLimits, QuotaWindows,
-    ReplicaSelector, SecurityLimits, TopicCreationSettings,
+    ReplicaSelector, SecurityLimits, TelemetryLimits, TopicCreationSettings,
 };

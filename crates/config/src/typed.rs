@@ -29,6 +29,8 @@ pub struct Config {
     pub rack: Option<String>,
     /// `log.dirs`, which can have only one directory so far.
     pub data_dir: PathBuf,
+    /// By the static `cordoned.log.dirs`; the metadata knows what holds now.
+    pub is_cordoned: bool,
     /// `ottla.http.address`; `None` disables the HTTP port.
     pub http: Option<HostPort>,
     /// `ottla.http.authentication`: whether only users may read the metrics, if there are any.
@@ -60,6 +62,7 @@ pub struct Config {
     /// `__transaction_state`.
     pub transactions_topic: InternalTopicSettings,
     pub lags: LagLimits,
+    pub telemetry: TelemetryLimits,
     pub(super) settings: MergedSettings,
 }
 
@@ -223,6 +226,15 @@ pub struct LagLimits {
     pub listed_max: usize,
     /// `ottla.group.lag.interval.ms`.
     pub interval: Duration,
+}
+
+/// Limits of the metrics that clients push.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TelemetryLimits {
+    /// `telemetry.max.bytes`
+    pub bytes_max: usize,
+    /// `ottla.telemetry.series.max`
+    pub series_max: usize,
 }
 
 impl Config {

@@ -23,7 +23,7 @@ pub fn plan_growth(
 ) -> Vec<TargetReplicas> {
     let active: Vec<NodeId> = image
         .brokers()
-        .filter(|broker| broker.is_active())
+        .filter(|broker| broker.is_active() && !image.is_cordoned(broker.id))
         .map(|broker| broker.id)
         .collect();
     let slots = at_once_max.saturating_sub(image.moving().count());

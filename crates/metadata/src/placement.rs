@@ -9,7 +9,7 @@
 //! partition of the cluster ended, so that many small topics spread like one large one. Followers
 //! go to the racks after the leader's, at a distance that grows with each round, and within those
 //! to each broker in turn, so that the partitions led by one broker have followers on all others.
-//! The first replica, the preferred leader, is never on a fenced broker.
+//! The first replica, the preferred leader, is never on a fenced broker. Cordoned ones get none.
 
 use std::collections::BTreeMap;
 
@@ -29,12 +29,14 @@ pub struct PartitionAssignment {
 /// Why replicas cannot be placed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlacementError {
-    #[error("All brokers are currently fenced or in controlled shutdown.")]
+    #[error(
+        "All brokers are currently fenced or in controlled shutdown, or have all their log directories cordoned."
+    )]
     NoActiveBroker,
     /// A broker hosts at most one replica of a partition.
     #[error(
         "The target replication factor of {wanted} cannot be reached because only {registered} broker(s) are \
-         registered."
+         registered or some brokers have all their log directories cordoned."
     )]
     TooFewBrokers { wanted: usize, registered: usize },
 }
@@ -65,7 +67,11 @@ impl<'a> ReplicaPlacer<'a> {
     /// Groups the brokers by rack, active ones apart from the others.
     pub fn new(image: &'a MetadataImage) -> Self {
         let mut racks: BTreeMap<Option<&str>, Rack<'a>> = BTreeMap::new();
-        for broker in image.brokers() {
+        let usable: Vec<_> = image
+            .brokers()
+            .filter(|it| !image.is_cordoned(it.id))
+            .collect();
+        for &broker in &usable {
             let rack = racks.entry(broker.rack.as_deref()).or_default();
             match broker.is_active() {
                 true => rack.active.push(broker),
@@ -81,7 +87,7 @@ impl<'a> ReplicaPlacer<'a> {
         Self {
             racks,
             leaders,
-            registered: image.brokers().count(),
+            registered: usable.len(),
         }
     }
 
@@ -206,6 +212,7 @@ mod tests {
             image.apply(&MetadataRecord::RegisterBroker(RegisterBrokerRecord {
                 start_count: 1,
                 record_level: 0,
+                is_statically_cordoned: false,
                 broker_id: NodeId(id),
                 incarnation_id: Uuid::nil(),
                 broker_epoch: BrokerEpoch(0),

@@ -42,7 +42,7 @@ macro_rules! for_each_api {
             DescribeGroups = 15, DescribeGroupsRequest => DescribeGroupsResponse, 0..=6, advertised 0, flexible 5;
             /// The groups of this broker.
             ListGroups = 16, ListGroupsRequest => ListGroupsResponse, 0..=5, advertised 0, flexible 3;
-            /// Agree on how to authenticate; no listener asks for it yet.
+            /// Agree on how to authenticate.
             // No version is flexible.
             SaslHandshake = 17, SaslHandshakeRequest => SaslHandshakeResponse, 0..=1, advertised 0, flexible 32767;
             /// Which APIs, versions and features are here.
@@ -77,9 +77,11 @@ macro_rules! for_each_api {
             DescribeConfigs = 32, DescribeConfigsRequest => DescribeConfigsResponse, 1..=4, advertised 1, flexible 4;
             /// Replace configurations.
             AlterConfigs = 33, AlterConfigsRequest => AlterConfigsResponse, 0..=2, advertised 0, flexible 2;
+            /// Name the log directory for replicas of a broker.
+            AlterReplicaLogDirs = 34, AlterReplicaLogDirsRequest => AlterReplicaLogDirsResponse, 1..=2, advertised 1, flexible 2;
             /// What the log directories hold and how full they are.
             DescribeLogDirs = 35, DescribeLogDirsRequest => DescribeLogDirsResponse, 1..=5, advertised 1, flexible 2;
-            /// Authenticate; no listener asks for it yet.
+            /// Authenticate.
             SaslAuthenticate = 36, SaslAuthenticateRequest => SaslAuthenticateResponse, 0..=2, advertised 0, flexible 2;
             /// Add partitions to topics.
             CreatePartitions = 37, CreatePartitionsRequest => CreatePartitionsResponse, 0..=3, advertised 0, flexible 2;
@@ -130,6 +132,10 @@ macro_rules! for_each_api {
             ConsumerGroupHeartbeat = 68, ConsumerGroupHeartbeatRequest => ConsumerGroupHeartbeatResponse, 0..=1, advertised 0, flexible 0;
             /// The members of consumer groups, what they have and what they are to get.
             ConsumerGroupDescribe = 69, ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse, 0..=1, advertised 0, flexible 0;
+            /// Which metrics a client is to push.
+            GetTelemetrySubscriptions = 71, GetTelemetrySubscriptionsRequest => GetTelemetrySubscriptionsResponse, 0..=0, advertised 0, flexible 0;
+            /// Report a client's metrics.
+            PushTelemetry = 72, PushTelemetryRequest => PushTelemetryResponse, 0..=0, advertised 0, flexible 0;
             /// Which resources have configurations of their own.
             ListConfigResources = 74, ListConfigResourcesRequest => ListConfigResourcesResponse, 0..=1, advertised 0, flexible 0;
             /// Partitions of topics, page by page.
@@ -166,6 +172,10 @@ macro_rules! for_each_api {
             AlterShareGroupOffsets = 91, AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse, 0..=0, advertised 0, flexible 0;
             /// Have a share group without members forget topics.
             DeleteShareGroupOffsets = 92, DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse, 0..=0, advertised 0, flexible 0;
+            /// Describe the processors of a streams group, for tools.
+            StreamsGroupTopologyDescriptionUpdate = 93, StreamsGroupTopologyDescriptionUpdateRequest => StreamsGroupTopologyDescriptionUpdateResponse, 0..=0, advertised 0, flexible 0;
+            /// Forget a controller that votes no more.
+            UnregisterController = 94, UnregisterControllerRequest => UnregisterControllerResponse, 0..=0, advertised 0, flexible 0;
         }
     };
 }

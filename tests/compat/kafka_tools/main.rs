@@ -4,6 +4,7 @@
 //! those of Apache Kafka; `OTTLA_COMPAT_BROKERS=kafka` verifies them.
 
 mod alter_configs;
+mod client_metrics;
 mod cluster;
 mod configs;
 mod console;
@@ -21,7 +22,7 @@ use std::process::ExitCode;
 use ottla_tests::{BrokerProcess, Requirement, Suite, Tool};
 
 fn main() -> ExitCode {
-    let mut suite = Suite::new(&[Requirement::JavaSuites]);
+    let mut suite = Suite::new(&[Requirement::JavaSuites, Requirement::PythonProgram]);
     topics::add_to(&mut suite);
     console::add_to(&mut suite);
     offsets::add_to(&mut suite);
@@ -32,6 +33,7 @@ fn main() -> ExitCode {
     dump_log::add_to(&mut suite);
     configs::add_to(&mut suite);
     alter_configs::add_to(&mut suite);
+    client_metrics::add_to(&mut suite);
     cluster::add_to(&mut suite);
     three_brokers::add_to(&mut suite);
     suite.run()

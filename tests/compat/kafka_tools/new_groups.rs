@@ -7,14 +7,14 @@ use std::time::Duration;
 use ottla_tests::group_member::MemberKind;
 use ottla_tests::java::JavaCaseRunner;
 use ottla_tests::process::ChildProcess;
-use ottla_tests::{BrokerProcess, BrokerSettings, Suite, Tool, ToolOutput, wait};
+use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool, ToolOutput, wait};
 
 use crate::dump_log::{dump, files};
 use crate::groups::{described_offsets, groups, table_rows};
 use crate::{create_topic, produce_lines, tool};
 
 /// Longer than a member needs to start, join and commit, or to leave, on a slow and busy machine.
-const MEMBER_MAX: Duration = Duration::from_secs(90);
+pub(crate) const MEMBER_MAX: Duration = Duration::from_secs(90);
 
 pub(crate) fn add_to(suite: &mut Suite) {
     suite
@@ -28,13 +28,18 @@ fn streams_groups(broker: &BrokerProcess) -> Tool {
 }
 
 /// Creates a topic with three records.
-fn fill(broker: &BrokerProcess, topic: &str) {
+pub(crate) fn fill(broker: &BrokerProcess, topic: &str) {
     create_topic(broker, topic, &[]);
     produce_lines(broker, topic, "0\n1\n2\n");
 }
 
 /// Starts a member of the group `name`, and waits until it has committed all records of [`fill`].
-fn join(broker: &BrokerProcess, kind: MemberKind, name: &str, folder: &Path) -> ChildProcess {
+pub(crate) fn join(
+    broker: &BrokerProcess,
+    kind: MemberKind,
+    name: &str,
+    folder: &Path,
+) -> ChildProcess {
     let started = kind.start(&broker.bootstrap(), name, name, "tester", folder);
     let member = started.unwrap_or_else(|reason| panic!("{reason}"));
     let has_committed = || member.log().contains(" committed 0 3 ").then_some(());
@@ -43,7 +48,7 @@ fn join(broker: &BrokerProcess, kind: MemberKind, name: &str, folder: &Path) -> 
     member
 }
 
-fn leave(mut member: ChildProcess) {
+pub(crate) fn leave(mut member: ChildProcess) {
     member.terminate();
     assert!(member.wait(MEMBER_MAX).is_some(), "{}", member.log());
 }
@@ -107,6 +112,13 @@ fn streams(broker: &BrokerProcess) {
     members.expect_text("ACTIVE: 0:[0]").expect_text("tester-");
     let offsets = run(&["--describe"]);
     assert_eq!(row(&offsets, name), [name, name, "0", "0"], "{offsets}");
+    // Kafka needs a plug-in for it.
+    if broker.kind() == BrokerKind::Ottla {
+        let topology = run(&["--describe", "--topology"]);
+        topology
+            .expect_text("Sub-topology: 0")
+            .expect_text(&format!("(topics: [{name}])"));
+    }
     leave(member);
     let state = run(&["--describe", "--state"]);
     assert!(row(&state, name).ends_with(&["Empty", "0"]), "{state}");

@@ -202,6 +202,11 @@ pub(crate) fn unalterable(pair: &mut BrokerPair) {
             json!({ "timeoutMs": 10_000, "FeatureUpdates": [] }),
         ),
         (ApiKey::UnregisterBroker, json!({ "BrokerId": 7 })),
+        (ApiKey::UnregisterController, json!({ "ControllerId": 7 })),
+        (
+            ApiKey::AlterReplicaLogDirs,
+            json!({ "Dirs": [{ "Path": "/", "Topics": [{ "Name": "t", "Partitions": [0] }] }] }),
+        ),
     ] {
         pair.request_in_all_versions(api, body);
     }

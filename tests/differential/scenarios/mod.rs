@@ -5,6 +5,7 @@ mod cluster;
 mod compaction;
 mod configs;
 mod consumer_groups;
+mod cordons;
 mod frames;
 mod groups;
 mod migration;
@@ -18,6 +19,7 @@ mod settings;
 mod share_groups;
 mod share_records;
 mod streams_groups;
+mod telemetry;
 mod topics;
 mod transactional;
 mod transactions;
@@ -126,6 +128,13 @@ pub(crate) static ALL: &[DifferentialScenario] = &[
     ("streams_with_fixed_names", streams_groups::static_members),
     ("streams_that_are_not_ready", streams_groups::statuses),
     ("streams_are_refused", streams_groups::refused),
+    (
+        "streams_describe_their_topologies",
+        streams_groups::descriptions,
+    ),
+    ("telemetry_subscriptions", telemetry::subscriptions),
+    ("telemetry_pushes", telemetry::pushes),
+    ("cordoned_log_directory", cordons::cordoned),
     ("share_members_come_and_go", share_groups::members),
     ("share_members_are_refused", share_groups::refused),
     ("share_offsets", share_groups::offsets),

@@ -90,6 +90,13 @@ pub(crate) fn refused(pair: &mut BrokerPair) {
     for broker in [7, -1] {
         pair.request(ApiKey::UnregisterBroker, 0, json!({ "BrokerId": broker }));
     }
+    for controller in [1, 7, -1] {
+        pair.request(
+            ApiKey::UnregisterController,
+            0,
+            json!({ "ControllerId": controller }),
+        );
+    }
     for version in supported_versions(ApiKey::AddRaftVoter) {
         for (cluster, voter, directory) in [
             (json!("another"), 1, NOBODY),

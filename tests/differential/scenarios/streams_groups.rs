@@ -240,3 +240,34 @@ pub(crate) fn refused(pair: &mut BrokerPair) {
         pair.request(HEARTBEAT, 1, stay(group, member, -1));
     }
 }
+
+pub(crate) fn descriptions(pair: &mut BrokerPair) {
+    let group = "described";
+    pair.create_topic(group, 1, &[]);
+    pair.request(HEARTBEAT, 1, start(group, "a", reading(group)));
+    let source =
+        json!({ "Name": "in", "NodeType": 1, "SourceTopics": [group], "Successors": ["out"] });
+    let sink = json!({ "Name": "out", "NodeType": 3, "SinkTopic": "results" });
+    let of = |nodes: Value| json!({ "Subtopologies": [{ "SubtopologyId": "0", "Nodes": nodes }] });
+    let update = json!({ "GroupId": group, "MemberId": "a", "TopologyEpoch": 1, "TopologyDescription": of(json!([source, sink])) });
+    for fields in [
+        json!({ "GroupId": "" }),
+        json!({ "GroupId": "missing" }),
+        json!({ "MemberId": "" }),
+        json!({ "MemberId": "nobody" }),
+        json!({ "TopologyEpoch": 2 }),
+        json!({ "TopologyDescription": of(json!([{ "Name": "odd", "NodeType": 4 }])) }),
+        json!({ "TopologyDescription": { "GlobalStores": [{ "Source": source, "Processor": sink }] } }),
+        json!({}),
+    ] {
+        pair.request(
+            ApiKey::StreamsGroupTopologyDescriptionUpdate,
+            0,
+            with(&update, fields),
+        );
+        describe(pair, group);
+    }
+    beat_and_describe(pair, 1, stay(group, "a", -1));
+    pair.request(ApiKey::DeleteGroups, 2, json!({ "GroupsNames": [group] }));
+    describe(pair, group);
+}

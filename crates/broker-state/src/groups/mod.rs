@@ -4,14 +4,17 @@
 //! - [`lag`]: their number and lag, for the metrics;
 //! - [`patterns`]: matching their regular expressions;
 //! - [`records`]: encoding of the records in `__consumer_offsets`;
-//! - [`shards`]: the state machines of the partitions that are open here.
+//! - [`shards`]: the state machines of the partitions that are open here;
+//! - [`topology_descriptions`]: what tools show of streams groups.
 
 mod facts;
 mod lag;
 mod patterns;
 mod records;
 mod shards;
+mod topology_descriptions;
 
 pub use lag::{GroupLags, GroupPartitionLag, LagMeter};
 pub use patterns::PatternResolver;
 pub use shards::{GroupShards, start};
+pub use topology_descriptions::TopologyDescriptions;

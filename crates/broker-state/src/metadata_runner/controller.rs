@@ -311,6 +311,7 @@ mod tests {
             image.apply(&MetadataRecord::RegisterBroker(RegisterBrokerRecord {
                 start_count: 1,
                 record_level: 0,
+                is_statically_cordoned: false,
                 broker_id: NodeId(id.abs()),
                 incarnation_id: Uuid::nil(),
                 broker_epoch: BrokerEpoch(7),

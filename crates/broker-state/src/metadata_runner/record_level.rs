@@ -80,6 +80,7 @@ mod tests {
                 voter_policy: VoterPolicy::AsNeeded,
                 start_count: 1,
                 record_level: *record_level,
+                is_statically_cordoned: false,
             }));
         }
         image
@@ -97,6 +98,7 @@ mod tests {
             directories: Vec::new(),
             start_count: 1,
             record_level: 1,
+            is_statically_cordoned: false,
         };
         assert!(!is_complete(&image(&[]), &own));
         assert!(!is_complete(&image(&[(1, 0), (2, 1)]), &own));

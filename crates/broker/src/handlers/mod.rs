@@ -4,10 +4,12 @@
 //! - [`records`]: producing, fetching and looking up offsets;
 //! - [`topics`]: creating, changing and deleting topics;
 //! - [`groups`]: consumer groups and their offsets;
+//! - [`share`]: share groups;
 //! - [`transactions`]: transactions, for their coordinator and for the partitions that they write to;
 //! - [`cluster`]: versions, brokers, topics and log directories;
 //! - [`configs`]: settings of topics, brokers and groups;
-//! - [`security`]: users with passwords, and quotas.
+//! - [`security`]: users with passwords, and quotas;
+//! - [`telemetry`]: the metrics of clients.
 
 pub mod cluster;
 pub mod configs;
@@ -15,5 +17,6 @@ pub mod groups;
 pub mod records;
 pub mod security;
 pub mod share;
+pub mod telemetry;
 pub mod topics;
 pub mod transactions;

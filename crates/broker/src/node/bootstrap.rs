@@ -252,6 +252,7 @@ pub(super) async fn register_broker(
         directories: vec![meta.directory_id],
         start_count: meta.starts,
         record_level: RECORD_LEVEL,
+        is_statically_cordoned: config.is_cordoned,
     };
     retry_until_committed(|| metadata.bootstrap_cluster(found.clone())).await?;
     retry_until_committed(|| metadata.register(registration.clone())).await?;

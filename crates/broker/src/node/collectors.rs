@@ -26,6 +26,7 @@ pub(super) fn register(
             collect_broker(&broker, page);
             collect_in_sync(&broker, page);
             collect_groups(&broker, page);
+            broker.telemetry.write_metrics(page);
             page.sample("ottla_quota_clients", broker.client_quotas.clients());
             collect_logging(broker.loggers.writer_stats(), page);
             let free_bytes = network.memory().available_bytes() as u64;
@@ -116,6 +117,10 @@ fn collect_groups(broker: &BrokerContext, page: &mut MetricsPage) {
     broker
         .share
         .write_metrics(page, broker.config.lags.listed_max);
+    page.sample(
+        "ottla_topology_description_bytes",
+        broker.topology_descriptions.size_bytes(),
+    );
     if broker.config.lags.listed_max > 0 {
         broker.lag_meter.latest().write(page);
     }

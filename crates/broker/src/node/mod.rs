@@ -25,6 +25,8 @@ mod cluster_components;
 mod cluster_discovery;
 mod collectors;
 mod controlled_shutdown;
+#[cfg(test)]
+mod cordon_tests;
 mod founding_user;
 mod listener_keys;
 mod local_administrator;

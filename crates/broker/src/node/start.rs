@@ -394,6 +394,8 @@ fn broker_context(
         pattern_resolver: Arc::default(),
         share_coordinators,
         share: ShareManager::default(),
+        topology_descriptions: Default::default(),
+        telemetry: Default::default(),
         transactions,
         producer_connections: ProducerConnections::default(),
         transaction_verifier: TransactionVerifier::default(),

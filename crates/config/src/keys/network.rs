@@ -151,4 +151,18 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingValidator::AtLeast(1),
         "Length of a window in controller.quota.window.num.",
     ),
+    SettingDefinition::new(
+        "telemetry.max.bytes",
+        SettingType::Int,
+        Some("1048576"),
+        SettingValidator::AtLeast(1),
+        "Maximum size of the metrics that a client pushes at once, also after decompression.",
+    ),
+    SettingDefinition::new(
+        "ottla.telemetry.series.max",
+        SettingType::Int,
+        Some("10000"),
+        SettingValidator::AtLeast(0),
+        "Maximum number of series that the metrics of all clients add to those of a broker.",
+    ),
 ];

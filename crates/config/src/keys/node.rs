@@ -33,6 +33,13 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          a replica in their own.",
     ),
     SettingDefinition::new(
+        "cordoned.log.dirs",
+        SettingType::List,
+        Some(""),
+        SettingValidator::Any,
+        "With * or its log directory, this broker keeps its replicas and gets no new ones.",
+    ),
+    SettingDefinition::new(
         "log.dirs",
         SettingType::List,
         Some("./ottla-data"),

@@ -71,6 +71,7 @@ pub const LEADER_THROTTLED_RATE: &str = "leader.replication.throttled.rate";
 
 /// The limit on what a broker receives as a follower.
 pub const FOLLOWER_THROTTLED_RATE: &str = "follower.replication.throttled.rate";
+pub const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 
 /// Parses one of the two throttle rates.
 ///

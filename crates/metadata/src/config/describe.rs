@@ -53,6 +53,8 @@ pub enum ConfigValueSource {
     Default,
     /// A log level of a broker.
     BrokerLogger,
+    /// Set on a subscription to the metrics of clients.
+    ClientMetrics,
     /// Set on the group.
     Group,
 }
@@ -75,6 +77,7 @@ impl ConfigValueSource {
             ConfigValueSource::StaticBroker => 4,
             ConfigValueSource::Default => 5,
             ConfigValueSource::BrokerLogger => 6,
+            ConfigValueSource::ClientMetrics => 7,
             ConfigValueSource::Group => 8,
         }
     }

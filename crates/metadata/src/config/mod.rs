@@ -14,14 +14,16 @@ mod key;
 mod offset_reset;
 mod resolved;
 mod share_table;
+mod subscription;
 mod table;
 mod validate;
 mod value;
 
 pub(crate) use broker::list_setting_default;
 pub use broker::{
-    BrokerSettingStatus, DynamicBrokerConfigs, FOLLOWER_THROTTLED_RATE, InvalidBrokerConfig,
-    LEADER_THROTTLED_RATE, dynamic_topic_default_setting, topic_default_setting,
+    BrokerSettingStatus, CORDONED_LOG_DIRS, DynamicBrokerConfigs, FOLLOWER_THROTTLED_RATE,
+    InvalidBrokerConfig, LEADER_THROTTLED_RATE, dynamic_topic_default_setting,
+    topic_default_setting,
 };
 pub use check::ConfigValidator;
 pub use defaults::{InvalidDefault, TopicConfigDefaults};
@@ -34,6 +36,7 @@ pub use resolved::{
     CleanupPolicy, ThrottledReplicas, TopicCompression, TopicConfig, TopicFlushMode,
     TopicTimestampType,
 };
+pub use subscription::{CLIENT_SELECTORS, DEFAULT_PUSH_INTERVAL_MS, MetricsSubscription};
 pub use table::{TOPIC_KEYS, topic_key};
 pub use validate::InvalidConfig;
 pub use value::{ConfigValue, ParseError};

@@ -95,6 +95,7 @@ impl MetadataImage {
             in_controlled_shutdown: record.in_controlled_shutdown,
             voter_policy: record.voter_policy,
             record_level: record.record_level,
+            is_statically_cordoned: record.is_statically_cordoned,
         };
         self.unregistered_brokers.remove(&record.broker_id);
         self.brokers.insert(record.broker_id, Arc::new(broker));

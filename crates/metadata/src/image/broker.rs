@@ -29,6 +29,8 @@ pub struct BrokerRegistration {
     pub start_count: u64,
     /// The newest record level that it reads.
     pub record_level: i16,
+    /// Whether it was started with `cordoned.log.dirs`.
+    pub is_statically_cordoned: bool,
 }
 
 impl BrokerRegistration {

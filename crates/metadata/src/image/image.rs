@@ -222,6 +222,22 @@ impl MetadataImage {
             .find(|other| *other != name)
     }
 
+    /// Whether a broker is to get no new replicas (KIP-1066). It has checked the setting's value itself.
+    pub fn is_cordoned(&self, id: NodeId) -> bool {
+        let resource = ConfigResourceId {
+            kind: ResourceType::Broker,
+            name: id.to_string(),
+        };
+        match self
+            .configs
+            .get(&resource)
+            .and_then(|it| it.get(crate::config::CORDONED_LOG_DIRS))
+        {
+            Some(directories) => !directories.trim().is_empty(),
+            None => self.broker(id).is_some_and(|it| it.is_statically_cordoned),
+        }
+    }
+
     /// The configurations of a resource, unparsed.
     pub fn config(&self, resource: &ConfigResourceId) -> Option<&Arc<Configs>> {
         match resource.kind {
@@ -235,6 +251,16 @@ impl MetadataImage {
     /// The resources other than topics that have configurations, in order.
     pub fn resources_with_configs(&self) -> impl Iterator<Item = &ConfigResourceId> {
         self.configs.keys()
+    }
+
+    /// The configurations of all resources of one type other than topics.
+    pub fn configs_of(&self, kind: ResourceType) -> impl Iterator<Item = &Arc<Configs>> {
+        let first = ConfigResourceId {
+            kind,
+            name: String::new(),
+        };
+        let from_first = self.configs.range(first..);
+        from_first.map_while(move |(resource, configs)| (resource.kind == kind).then_some(configs))
     }
 
     /// The Raft group id of the next partition.

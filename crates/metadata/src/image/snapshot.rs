@@ -103,6 +103,7 @@ fn broker_record(broker: &BrokerRegistration) -> MetadataRecord {
         log_dirs: broker.directories.clone(),
         voter_policy: broker.voter_policy,
         record_level: broker.record_level,
+        is_statically_cordoned: broker.is_statically_cordoned,
     })
 }
 

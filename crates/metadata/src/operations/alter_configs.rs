@@ -14,8 +14,8 @@ use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::partition_plan::too_large;
 use super::{CreationDefaults, MetadataError};
 use crate::config::{
-    BrokerSettingStatus, ConfigType, DynamicBrokerConfigs, GroupConfigDefaults, is_group_list,
-    list_setting_default, topic_default_setting, topic_key,
+    BrokerSettingStatus, CORDONED_LOG_DIRS, ConfigType, DynamicBrokerConfigs, GroupConfigDefaults,
+    MetricsSubscription, is_group_list, list_setting_default, topic_default_setting, topic_key,
 };
 use crate::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use crate::record::{ConfigRecord, MetadataRecord};
@@ -102,12 +102,7 @@ impl AlterConfigs {
             ResourceType::Topic => self.check_topic(image, &resource.name, &next)?,
             ResourceType::Broker => self.check_broker(image, &resource.name, &current, &next)?,
             ResourceType::Group => check_group(&self.defaults.groups, &resource.name, &next)?,
-            ResourceType::ClientMetrics => {
-                return Err(MetadataError::new(
-                    ErrorCode::InvalidConfig,
-                    "this broker does not support client metrics",
-                ));
-            }
+            ResourceType::ClientMetrics => check_subscription(image, resource, &next)?,
         }
         Ok(difference(resource, &current, &next))
     }
@@ -205,6 +200,27 @@ fn check_group(
         .map_err(|error| MetadataError::new(ErrorCode::InvalidConfig, error.to_string()))
 }
 
+/// Each request about the metrics of a client is matched against all.
+const SUBSCRIPTIONS_MAX: usize = 100;
+
+fn check_subscription(
+    image: &MetadataImage,
+    resource: &ConfigResourceId,
+    next: &Configs,
+) -> Result<(), MetadataError> {
+    if resource.name.is_empty() {
+        return Err(invalid("a subscription needs a name"));
+    }
+    if image.config(resource).is_none()
+        && image.configs_of(resource.kind).count() >= SUBSCRIPTIONS_MAX
+    {
+        return Err(invalid(format!(
+            "there are {SUBSCRIPTIONS_MAX} subscriptions already: delete one"
+        )));
+    }
+    MetricsSubscription::parse(next).map(drop)
+}
+
 fn invalid(message: impl Into<String>) -> MetadataError {
     MetadataError::new(ErrorCode::InvalidRequest, message)
 }
@@ -259,9 +275,10 @@ fn list_of<'a>(
         ResourceType::Topic => topic_key(key)
             .filter(|key| key.kind == ConfigType::List)
             .and_then(|key| key.default),
+        ResourceType::Broker if key == CORDONED_LOG_DIRS => Some(""),
         ResourceType::Broker => list_setting_default(key),
         ResourceType::Group => is_group_list(key).then_some(""),
-        ResourceType::ClientMetrics => None,
+        ResourceType::ClientMetrics => MetricsSubscription::is_list(key).then_some(""),
     };
     let default = default.ok_or_else(|| {
         MetadataError::new(

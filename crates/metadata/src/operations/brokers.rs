@@ -36,6 +36,9 @@ pub struct RegisterBroker {
     /// The newest record level that it reads.
     #[serde(default)]
     pub record_level: i16,
+    /// Whether it was started with `cordoned.log.dirs`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_statically_cordoned: bool,
 }
 
 /// Fences or unfences a broker.
@@ -86,6 +89,7 @@ impl RegisterBroker {
             voter_policy: known.map_or(VoterPolicy::AsNeeded, |known| known.voter_policy),
             start_count: self.start_count,
             record_level: self.record_level,
+            is_statically_cordoned: self.is_statically_cordoned,
         };
         Ok((MetadataRecord::RegisterBroker(record), broker_epoch))
     }

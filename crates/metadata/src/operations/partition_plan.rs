@@ -150,6 +150,9 @@ impl<'a> PartitionPlan<'a> {
             if !seen.insert(*id) {
                 return Err(format!("to broker {id} more than once"));
             }
+            if self.image.is_cordoned(*id) {
+                return Err(format!("to broker {id}, whose log directory is cordoned"));
+            }
             any_active |= broker.is_active();
         }
         if replicas.len() != expected {

@@ -148,6 +148,13 @@ fn assign(
     };
     for node in replicas {
         let known = partition.directory(*node);
+        if known.is_none() && image.is_cordoned(*node) {
+            let message = format!("broker {node} is assigned, whose log directory is cordoned");
+            return Err(MetadataError::new(
+                ErrorCode::InvalidReplicaAssignment,
+                message,
+            ));
+        }
         if known.is_none() || partition.adding.contains(node) {
             next.adding.push(*node);
         }

@@ -207,6 +207,7 @@ fn register_broker() -> impl Strategy<Value = RegisterBrokerRecord> {
             voter_policy: rest.3,
             start_count: rest.4,
             record_level: rest.5,
+            is_statically_cordoned: rest.5 % 2 == 1,
         }
     })
 }

@@ -15,6 +15,7 @@
 //! | vote | int8: 1 always, -1 never, absent as needed | 10000 |
 //! | starts | int64, 0 if absent | 10001 |
 //! | record level | int16, 0 if absent | 10002 |
+//! | statically cordoned | bool, false if absent | 10003 |
 
 use ottla_protocol::BrokerEpoch;
 use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter, tag_bytes};
@@ -49,6 +50,8 @@ pub struct RegisterBrokerRecord {
     pub start_count: u64,
     /// The newest record level that it reads; see [`super::level`].
     pub record_level: i16,
+    /// Whether it was started with `cordoned.log.dirs`.
+    pub is_statically_cordoned: bool,
 }
 
 /// Whether a broker votes on the metadata.
@@ -87,6 +90,7 @@ const LOG_DIRS_TAG: u32 = 0;
 pub(super) const VOTE_TAG: u32 = 10_000;
 const STARTS_TAG: u32 = 10_001;
 const RECORD_LEVEL_TAG: u32 = 10_002;
+const CORDONED_TAG: u32 = 10_003;
 
 impl RegisterBrokerRecord {
     pub(super) fn size_bytes_max(&self) -> usize {
@@ -95,7 +99,7 @@ impl RegisterBrokerRecord {
             .iter()
             .map(|one| 20 + one.name.len() + one.host.len());
         let features = self.features.iter().map(|one| 16 + one.name.len());
-        100 + endpoints.sum::<usize>()
+        110 + endpoints.sum::<usize>()
             + features.sum::<usize>()
             + self.rack.as_ref().map_or(0, String::len)
             + 16 * self.log_dirs.len()
@@ -127,6 +131,9 @@ impl RegisterBrokerRecord {
         if self.record_level != 0 {
             tags.push((RECORD_LEVEL_TAG, tag_bytes(|to| to.i16(self.record_level))));
         }
+        if self.is_statically_cordoned {
+            tags.push((CORDONED_TAG, tag_bytes(|to| to.bool(true))));
+        }
         to.tags(&tags);
     }
 
@@ -146,6 +153,7 @@ impl RegisterBrokerRecord {
             voter_policy: VoterPolicy::AsNeeded,
             start_count: 0,
             record_level: 0,
+            is_statically_cordoned: false,
         };
         from.tags(|tag, from| {
             match tag {
@@ -153,6 +161,7 @@ impl RegisterBrokerRecord {
                 VOTE_TAG => record.voter_policy = VoterPolicy::from_code(from.i8()?),
                 STARTS_TAG => record.start_count = u64::try_from(from.i64()?).unwrap_or(0),
                 RECORD_LEVEL_TAG => record.record_level = from.i16()?,
+                CORDONED_TAG => record.is_statically_cordoned = from.bool()?,
                 _ => {}
             }
             Ok(())

@@ -122,6 +122,7 @@ impl MetricsAccess {
             principal,
             groups: ClientGroups::default(),
             may_delegate: false,
+            software: Default::default(),
         };
         match (access.is_authorized)(&peer) {
             true => Ok(()),

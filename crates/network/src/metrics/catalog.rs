@@ -22,12 +22,13 @@ pub(super) fn definition(name: &str) -> &'static MetricDefinition {
 }
 
 /// The metrics by subject.
-pub const SECTIONS: [(&str, &[MetricDefinition]); 8] = [
+pub const SECTIONS: [(&str, &[MetricDefinition]); 9] = [
     ("Requests and connections", REQUESTS),
     ("Fetches", FETCHES),
     ("Cluster and partitions", PARTITIONS),
     ("Groups and transactions", COORDINATORS),
     ("Share groups", SHARE_GROUPS),
+    ("What clients report", CLIENTS),
     ("Disk", DISK),
     ("Compaction", COMPACTION),
     ("Process", PROCESS),
@@ -196,6 +197,7 @@ const COORDINATORS: &[MetricDefinition] = &[
         "ottla_transaction_producer_connections",
         "Transactional ids whose producer's connection is tracked.",
     ),
+    gauge("ottla_topology_description_bytes", "Memory for the descriptions of the topologies of streams groups, of 16 MiB."),
 ];
 
 const SHARE_GROUPS: &[MetricDefinition] = &[
@@ -208,6 +210,29 @@ const SHARE_GROUPS: &[MetricDefinition] = &[
     gauge("ottla_share_sessions", "Share sessions, of group.share.max.share.sessions."),
     gauge("ottla_share_session_partitions", "Partitions in all share sessions."),
     gauge("ottla_share_coordinator_partitions", "Partitions of __share_group_state with a replica here."),
+];
+
+const PUSHED_LABELS: &[&str] = &["name", "attributes", "client_id", "client_instance_id"];
+
+const CLIENTS: &[MetricDefinition] = &[
+    gauge(
+        "ottla_client_gauge",
+        "The last values that connected clients have pushed for a subscription (KIP-714).",
+    )
+    .by(PUSHED_LABELS),
+    counter("ottla_client_counter_total", "The same for their counters.").by(PUSHED_LABELS),
+    gauge(
+        "ottla_client_series",
+        "Series of these two, of ottla.telemetry.series.max.",
+    ),
+    counter(
+        "ottla_client_omitted_samples_total",
+        "Pushed values that this limit has left out.",
+    ),
+    gauge(
+        "ottla_client_instances",
+        "Connections whose clients have asked for their subscriptions.",
+    ),
 ];
 
 const DISK: &[MetricDefinition] = &[

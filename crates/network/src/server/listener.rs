@@ -183,6 +183,7 @@ async fn accept(
             principal: Principal::anonymous(),
             groups: ClientGroups::default(),
             may_delegate: false,
+            software: Default::default(),
         };
         let place = security.place(&network.unauthenticated).await;
         let greeting = (Arc::clone(&security), place);

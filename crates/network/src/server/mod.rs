@@ -14,6 +14,7 @@
 //! - [`close_reason`]: why connections are closed, and how that is logged.
 
 mod client_groups;
+mod client_software;
 mod close_reason;
 mod connection;
 mod connection_quotas;
@@ -35,6 +36,7 @@ mod unauthenticated;
 mod work_time;
 
 pub use client_groups::ClientGroups;
+pub use client_software::ClientSoftware;
 pub use greeting::{ListenerSecurity, ListenerTls};
 pub use handler_reply::{HandlerReply, ResponseAction};
 pub use listener::{Acceptor, SocketServer};

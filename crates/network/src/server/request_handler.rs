@@ -84,6 +84,7 @@ pub struct ClientPeer {
     pub groups: ClientGroups,
     /// Whether it may ask for delegation tokens: it has proven who it is, and not with such a token.
     pub may_delegate: bool,
+    pub software: super::ClientSoftware,
 }
 
 /// Whether a request can be pipelined: handled while others of its connection are still in flight. That applies to

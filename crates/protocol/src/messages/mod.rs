@@ -13,6 +13,7 @@
 //! - [`streams_group_heartbeat`], [`streams_group_describe`], [`streams_topology_description`]: all
 //!   versions;
 //! - [`txn_offset_commit`]: version 6;
+//! - [`unregister_controller`]: all versions;
 //! - [`write_txn_markers`]: version 2;
 //! - `declare`, `newest_version`, `encoding`: helpers for these.
 
@@ -34,6 +35,7 @@ pub mod streams_group_describe;
 pub mod streams_group_heartbeat;
 pub mod streams_topology_description;
 pub mod txn_offset_commit;
+pub mod unregister_controller;
 pub mod write_txn_markers;
 
 pub use add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
@@ -52,6 +54,8 @@ pub use kafka_protocol::messages::{
     alter_configs_response::{self, AlterConfigsResponse},
     alter_partition_reassignments_request::{self, AlterPartitionReassignmentsRequest},
     alter_partition_reassignments_response::{self, AlterPartitionReassignmentsResponse},
+    alter_replica_log_dirs_request::{self, AlterReplicaLogDirsRequest},
+    alter_replica_log_dirs_response::{self, AlterReplicaLogDirsResponse},
     alter_share_group_offsets_request::{self, AlterShareGroupOffsetsRequest},
     alter_share_group_offsets_response::{self, AlterShareGroupOffsetsResponse},
     alter_user_scram_credentials_request::{self, AlterUserScramCredentialsRequest},
@@ -108,6 +112,8 @@ pub use kafka_protocol::messages::{
     fetch_response::{self, FetchResponse},
     find_coordinator_request::{self, FindCoordinatorRequest},
     find_coordinator_response::{self, FindCoordinatorResponse},
+    get_telemetry_subscriptions_request::{self, GetTelemetrySubscriptionsRequest},
+    get_telemetry_subscriptions_response::{self, GetTelemetrySubscriptionsResponse},
     heartbeat_request::{self, HeartbeatRequest},
     heartbeat_response::{self, HeartbeatResponse},
     incremental_alter_configs_request::{self, IncrementalAlterConfigsRequest},
@@ -136,6 +142,8 @@ pub use kafka_protocol::messages::{
     offset_for_leader_epoch_response::{self, OffsetForLeaderEpochResponse},
     produce_request::{self, ProduceRequest},
     produce_response::{self, ProduceResponse},
+    push_telemetry_request::{self, PushTelemetryRequest},
+    push_telemetry_response::{self, PushTelemetryResponse},
     remove_raft_voter_request::{self, RemoveRaftVoterRequest},
     remove_raft_voter_response::{self, RemoveRaftVoterResponse},
     renew_delegation_token_request::{self, RenewDelegationTokenRequest},
@@ -177,5 +185,9 @@ pub use share_state::{
 };
 pub use streams_group_describe::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
 pub use streams_group_heartbeat::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+pub use streams_topology_description::{
+    StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
+};
 pub use txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
+pub use unregister_controller::{UnregisterControllerRequest, UnregisterControllerResponse};
 pub use write_txn_markers::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};

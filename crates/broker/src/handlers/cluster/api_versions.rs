@@ -26,7 +26,15 @@ const FIRST_WITH_DESTINATION: i16 = 5;
 pub(crate) fn handle(call: RequestContext<'_>, request: ApiVersionsRequest) -> Reply {
     let image = call.metadata_image();
     let response = match check(call, &image, &request) {
-        Ok(()) => served(call, &image),
+        Ok(()) => {
+            if call.version() >= FIRST_WITH_SOFTWARE {
+                call.peer.software.set(
+                    &request.client_software_name,
+                    &request.client_software_version,
+                );
+            }
+            served(call, &image)
+        }
         Err(code) => {
             api_versions_response::ApiVersionsResponse::default().with_error_code(code.code())
         }

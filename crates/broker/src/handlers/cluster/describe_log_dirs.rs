@@ -30,8 +30,12 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
         None => topics(call, request.0.topics.as_deref()),
         Some(_) => Vec::new(),
     };
+    let is_cordoned = call.metadata_image().is_cordoned(call.broker.node_id);
     access.later(async move {
-        let described = blocking(move || describe(&directory, topics));
+        let described = blocking(move || DescribeLogDirsResult {
+            is_cordoned,
+            ..describe(&directory, topics)
+        });
         DescribeLogDirsResponse {
             results: described.await.into_iter().collect(),
             ..DescribeLogDirsResponse::default()

@@ -158,6 +158,7 @@ mod tests {
                 voter_policy: VoterPolicy::AsNeeded,
                 start_count: 1,
                 record_level: 0,
+                is_statically_cordoned: false,
             }));
         }
         let voter = |node| QuorumReplicaState {

@@ -1,5 +1,6 @@
 //! Handlers of the APIs that describe the cluster.
 
+pub mod alter_replica_log_dirs;
 pub mod api_versions;
 mod cluster_view;
 pub mod describe_cluster;
@@ -9,6 +10,7 @@ pub mod describe_topic_partitions;
 pub mod metadata;
 pub mod sasl;
 pub mod unregister_broker;
+pub mod unregister_controller;
 pub mod update_features;
 pub mod voters;
 

@@ -10,8 +10,10 @@ use futures::future::Either;
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::limits::ALTER_CONFIGS_TIMEOUT;
+use ottla_config::CORDON_RULE;
+use ottla_metadata::config::CORDONED_LOG_DIRS;
 use ottla_metadata::image::{ConfigResourceId, ResourceType};
-use ottla_metadata::operations::{AlterConfigs, ConfigAlteration, ResourceChange};
+use ottla_metadata::operations::{AlterConfigs, ConfigAlteration, KeyChange, ResourceChange};
 use ottla_protocol::ErrorCode;
 use tokio::time::timeout;
 
@@ -65,6 +67,30 @@ pub(super) fn check_alterable(
     Ok(kind)
 }
 
+/// The controller does not know a broker's paths.
+fn check_cordon(
+    call: RequestContext<'_>,
+    broker: &str,
+    change: &ConfigAlteration,
+) -> Result<(), ConfigFailure> {
+    let value = match change {
+        ConfigAlteration::Replace(configs) => configs.get(CORDONED_LOG_DIRS),
+        ConfigAlteration::Update(changes) => match changes.get(CORDONED_LOG_DIRS) {
+            Some(KeyChange::Set(value) | KeyChange::Append(value)) => Some(value),
+            Some(KeyChange::Subtract(_) | KeyChange::Delete) | None => None,
+        },
+    };
+    match value {
+        Some(_) if broker.is_empty() => Err(ConfigFailure::invalid(format!(
+            "{CORDONED_LOG_DIRS} can only be set for one broker"
+        ))),
+        Some(value) if !call.broker.config.can_cordon(value) => Err(ConfigFailure::invalid(
+            format!("{CORDONED_LOG_DIRS} must be {CORDON_RULE}"),
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// Applies the changes that have not failed yet, and returns the results for all resources.
 pub(super) fn apply_changes(
     call: RequestContext<'_>,
@@ -75,7 +101,14 @@ pub(super) fn apply_changes(
     let mut positions = Vec::new();
     let mut resources = Vec::new();
     for (position, one) in wanted.into_iter().enumerate() {
-        outcomes.push(match (one.change, ResourceType::from_code(one.kind)) {
+        let kind = ResourceType::from_code(one.kind);
+        let change = one.change.and_then(|change| {
+            if let (Some(change), Some(ResourceType::Broker)) = (&change, kind) {
+                check_cordon(call, &one.name, change)?;
+            }
+            Ok(change)
+        });
+        outcomes.push(match (change, kind) {
             (Ok(Some(change)), Some(kind)) => {
                 let name = one.name;
                 let resource = ConfigResourceId { kind, name };

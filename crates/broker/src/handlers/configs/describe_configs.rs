@@ -4,7 +4,7 @@
 use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
-use ottla_metadata::config::ConfigValueSource;
+use ottla_metadata::config::{ConfigValueSource, MetricsSubscription};
 use ottla_metadata::image::{ConfigResourceId, Configs, ResourceType};
 use ottla_metadata::topic_name::TopicName;
 use ottla_protocol::ErrorCode;
@@ -129,7 +129,11 @@ fn describe(
             if name.is_empty() {
                 return Err(ConfigFailure::invalid("no subscription is named"));
             }
-            Ok(entries::of_subscription(shown))
+            let configs = of_resource(call, ResourceType::ClientMetrics, name);
+            Ok(entries::of_resource(
+                MetricsSubscription::describe(&configs),
+                shown,
+            ))
         }
         ConfigurableResource::Group => {
             if name.is_empty() {

@@ -27,7 +27,7 @@ pub(super) struct EntryOptions {
     pub(super) documentation: bool,
 }
 
-/// Entries of a topic or group.
+/// Entries of a topic, group or subscription.
 pub(super) fn of_resource(entries: Vec<DescribedConfig>, shown: EntryOptions) -> ConfigEntries {
     entries.into_iter().map(|one| entry(one, shown)).collect()
 }
@@ -203,39 +203,6 @@ pub(super) fn unknown_settings(
             .with_documentation(None)
     });
     entries.collect()
-}
-
-/// Entries of a client metrics subscription: the defaults, since subscriptions cannot be created
-/// here.
-pub(super) fn of_subscription(shown: EntryOptions) -> ConfigEntries {
-    let entry = |name, value, kind: SettingType, text| {
-        DescribeConfigsResourceResult::default()
-            .with_name(StrBytes::from_static_str(name))
-            .with_value(Some(StrBytes::from_static_str(value)))
-            .with_config_source(ConfigValueSource::Default.code())
-            .with_config_type(kind.code())
-            .with_documentation(documentation(text, shown))
-    };
-    vec![
-        entry(
-            "interval.ms",
-            "300000",
-            SettingType::Int,
-            "Milliseconds between two reports of a client.",
-        ),
-        entry(
-            "match",
-            "",
-            SettingType::List,
-            "Which clients are to report: selectors and patterns.",
-        ),
-        entry(
-            "metrics",
-            "",
-            SettingType::List,
-            "What they are to report: prefixes of names of metrics.",
-        ),
-    ]
 }
 
 /// The dynamic default configuration of all brokers, as it was written.

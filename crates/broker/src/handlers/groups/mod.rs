@@ -16,6 +16,7 @@ pub mod offset_commit;
 pub mod offset_delete;
 pub mod offset_fetch;
 pub mod streams_describe;
+pub mod streams_description_update;
 pub mod streams_heartbeat;
 mod streams_wire;
 pub mod sync_group;

@@ -1,5 +1,7 @@
 //! StreamsGroupDescribe: the topologies of streams groups, their members and their tasks.
 
+use std::sync::Arc;
+
 use futures::future::join_all;
 use ottla_broker_state::access::{Reply, VisibleResources};
 use ottla_broker_state::authorizer::{AclResource, Operation};
@@ -21,8 +23,10 @@ use super::modern::{ServedProtocol, text};
 use super::streams_wire::{topics_of, write_endpoint, write_offsets, write_pairs, write_tasks};
 
 const ASSIGNOR: &str = "sticky";
-/// Kafka keeps descriptions of processors (KIP-1331) only with a plug-in, and says this without one.
+/// The statuses of the description of the processors (KIP-1331).
+const DESCRIPTION_NOT_REQUESTED: i8 = 0;
 const DESCRIPTION_NOT_STORED: i8 = 1;
+const DESCRIPTION_AVAILABLE: i8 = 3;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: StreamsGroupDescribeRequest) -> Reply {
     let (access, groups) = call.authorize_each(request.group_ids, |group_id| {
@@ -37,17 +41,25 @@ pub(crate) fn handle(call: RequestContext<'_>, request: StreamsGroupDescribeRequ
     });
     let (group_ids, answers): (Vec<_>, Vec<_>) = groups.unzip();
     let (_, visible) = call.visible(Operation::Describe);
-    let topology_description_status = match request.include_topology_description {
-        true => DESCRIPTION_NOT_STORED,
-        false => 0,
-    };
+    let (broker, is_requested) = (
+        Arc::clone(call.broker),
+        request.include_topology_description,
+    );
     access.later(async move {
         let answers = group_ids.into_iter().zip(join_all(answers).await);
         let groups = answers.map(|(group_id, answer)| {
             let group = answer.and_then(|(described, authorized_operations)| {
                 check_topics(&described, &visible)?;
+                let topology_description =
+                    is_requested.then(|| broker.topology_descriptions.get(&group_id));
+                let topology_description_status = match topology_description {
+                    None => DESCRIPTION_NOT_REQUESTED,
+                    Some(None) => DESCRIPTION_NOT_STORED,
+                    Some(Some(_)) => DESCRIPTION_AVAILABLE,
+                };
                 Ok(DescribedGroup {
                     authorized_operations,
+                    topology_description: topology_description.flatten(),
                     topology_description_status,
                     ..description(&described)
                 })

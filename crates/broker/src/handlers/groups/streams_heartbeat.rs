@@ -33,11 +33,13 @@ use crate::handlers::topics::{create_for_client, new_topic_id};
 
 /// How many topics a status names that could not be created.
 const FAILURES_SHOWN_MAX: usize = 3;
+const FIRST_WITH_DESCRIPTIONS: i16 = 1;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: StreamsGroupHeartbeatRequest) -> Reply {
     let (access, admitted) =
         ServedProtocol::Streams.admit(call, Operation::Read, &request.group_id);
     let (group_id, member_id) = (request.group_id.clone(), request.member_id.clone());
+    let is_joining = request.member_epoch == 0;
     let heartbeat = admitted.and_then(|()| {
         let heartbeat = Box::new(input(call, request));
         heartbeat
@@ -78,7 +80,13 @@ pub(crate) fn handle(call: RequestContext<'_>, request: StreamsGroupHeartbeatReq
         if let Some((status, failure)) = missing.zip(failure) {
             *status = StreamsStatus::new(status.code, format!("{}; {failure}.", status.detail));
         }
-        response(member_id, *reply)
+        let descriptions = &broker.topology_descriptions;
+        StreamsGroupHeartbeatResponse {
+            topology_description_required: call.version() >= FIRST_WITH_DESCRIPTIONS
+                && reply.member_epoch > 0
+                && descriptions.is_required(&group_id, is_joining, broker.clock.now_ms()),
+            ..response(member_id, *reply)
+        }
     })
 }
 

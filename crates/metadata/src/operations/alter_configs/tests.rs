@@ -260,7 +260,7 @@ fn invalid_changes_are_rejected_with_kafkas_error_code() {
             ClientMetrics,
             "s",
             "interval.ms",
-            "100",
+            "soon",
             ErrorCode::InvalidConfig,
         ),
     ] {

@@ -281,7 +281,7 @@ async fn invalid_changes_are_rejected_as_in_kafka() {
         (
             CLIENT_METRICS,
             "s",
-            &[("interval.ms", SET, Some("100"))],
+            &[("interval.ms", SET, Some("soon"))],
             "INVALID_CONFIG",
         ),
         (

@@ -1,0 +1,73 @@
+//! AlterReplicaLogDirs: names the log directory for replicas of this broker. It has one, so a replica that is here
+//! is where it should be, and any other directory is unknown.
+
+use std::collections::BTreeMap;
+
+use ottla_broker_state::access::Reply;
+use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::partitions::ReplicaUnavailable;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::alter_replica_log_dirs_response::{
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
+};
+use ottla_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
+
+pub(crate) fn handle(call: RequestContext<'_>, request: AlterReplicaLogDirsRequest) -> Reply {
+    let (access, allowed) = call.authorize(Operation::Alter, AclResource::Cluster);
+    // Of a partition that is named twice the last counts, as in Kafka.
+    let mut codes: BTreeMap<_, BTreeMap<i32, i16>> = BTreeMap::new();
+    for directory in request.dirs {
+        let checked = match allowed {
+            true => check_directory(call, &directory.path),
+            false => Err(ErrorCode::ClusterAuthorizationFailed),
+        };
+        for topic in directory.topics {
+            for partition in topic.partitions {
+                let result = checked.and_then(|()| check_replica(call, &topic.name, partition));
+                let code = result.map_or_else(|error| error.code(), |()| 0);
+                codes
+                    .entry(topic.name.clone())
+                    .or_default()
+                    .insert(partition, code);
+            }
+        }
+    }
+    let results = codes.into_iter().map(|(name, partitions)| {
+        let partitions = partitions.into_iter().map(|(partition, code)| {
+            AlterReplicaLogDirPartitionResult::default()
+                .with_partition_index(partition)
+                .with_error_code(code)
+        });
+        AlterReplicaLogDirTopicResult::default()
+            .with_topic_name(name)
+            .with_partitions(partitions.collect())
+    });
+    access.now(AlterReplicaLogDirsResponse::default().with_results(results.collect()))
+}
+
+fn check_directory(call: RequestContext<'_>, path: &str) -> Result<(), ErrorCode> {
+    let broker = call.broker;
+    if !broker.config.is_data_dir(path) {
+        Err(ErrorCode::LogDirNotFound)
+    } else if broker.directory.failure().is_some() {
+        Err(ErrorCode::KafkaStorageError)
+    } else if call.metadata_image().is_cordoned(broker.node_id) {
+        Err(ErrorCode::InvalidReplicaAssignment)
+    } else {
+        Ok(())
+    }
+}
+
+fn check_replica(call: RequestContext<'_>, topic: &str, partition: i32) -> Result<(), ErrorCode> {
+    let image = call.metadata_image();
+    let topic = image
+        .topic(topic)
+        .filter(|it| it.partition(partition).is_some());
+    let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    match call.broker.partitions.find(topic.id, partition) {
+        Ok(_) => Ok(()),
+        Err(ReplicaUnavailable::NotHosted) => Err(ErrorCode::ReplicaNotAvailable),
+        Err(ReplicaUnavailable::Offline) => Err(ErrorCode::KafkaStorageError),
+    }
+}
