@@ -22,6 +22,8 @@ const FLAGS: &str = "--cfg ottla_sim --cfg tokio_unstable";
 
 /// The simulator's option for short runs with only a consumer or streams group.
 const GROUPS_OPTION: &str = "--workload=groups";
+/// The same with only a share group.
+const QUEUE_OPTION: &str = "--workload=queue";
 
 #[derive(Args)]
 pub(crate) struct SimArgs {
@@ -40,8 +42,9 @@ pub(crate) struct SimArgs {
     /// Test transactions in all runs
     #[arg(long)]
     bank: bool,
-    /// `groups`: short runs with only a consumer or streams group, and faults of its coordinator
-    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups"])]
+    /// `groups`: short runs with only a consumer or streams group, and faults of its coordinator;
+    /// `queue`: the same with a share group and its dead letters
+    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups", "queue"])]
     workload: Option<String>,
     /// Compute the trace of a run from everything that is sent and no log lines, to compare it with
     /// that of another commit
@@ -96,8 +99,10 @@ fn simulator_options(arguments: &SimArgs) -> Vec<&'static str> {
     if arguments.bank {
         simulator_options.push("--bank");
     }
-    if arguments.workload.is_some() {
-        simulator_options.push(GROUPS_OPTION);
+    match arguments.workload.as_deref() {
+        Some("queue") => simulator_options.push(QUEUE_OPTION),
+        Some(_) => simulator_options.push(GROUPS_OPTION),
+        None => {}
     }
     if arguments.traffic {
         simulator_options.push("--traffic");

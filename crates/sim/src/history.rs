@@ -6,6 +6,8 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
+use crate::queue_history::QueueEvent;
+
 /// The name of a partition's directory: `topic-partition`.
 pub type PartitionName = String;
 
@@ -301,6 +303,8 @@ pub struct RunHistory {
     pub events: Vec<HistoryEvent>,
     /// What the members of the consumer or streams group observed, in order and with the time.
     pub group_events: Vec<(Duration, GroupEvent)>,
+    /// The same for the share group.
+    pub queue_events: Vec<(Duration, QueueEvent)>,
     /// The highest offset of each partition up to which clients know that records are committed.
     pub committed: BTreeMap<PartitionName, i64>,
     /// Writers whose records may be in the log more than once, because they are not idempotent.

@@ -5,6 +5,7 @@
 //! Everything follows from one seed. In reading order:
 //!
 //! - [`history`]: what clients observed, in order, and what the disks held at the end;
+//! - [`queue_history`]: the same for a share group;
 //! - [`oracle`]: the invariants that a history must satisfy, one file for each;
 //! - `world`, only with `--cfg ottla_sim`: the nodes, the clients, the faults, a run.
 //!
@@ -13,5 +14,6 @@
 
 pub mod history;
 pub mod oracle;
+pub mod queue_history;
 #[cfg(ottla_sim)]
 pub mod world;

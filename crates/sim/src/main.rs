@@ -22,7 +22,7 @@ fn main() -> std::process::ExitCode {
     }
     let Some(seed) = arguments.first().and_then(|seed| seed.parse().ok()) else {
         eprintln!(
-            "usage: ottla-sim SEED [--bank | --workload=groups] [--bytes | --traffic] [PLANTED] [error|warn|info|debug|trace]"
+            "usage: ottla-sim SEED [--bank | --workload=groups|queue] [--bytes | --traffic] [PLANTED] [error|warn|info|debug|trace]"
         );
         eprintln!("       ottla-sim planted      lists what can be planted");
         return std::process::ExitCode::FAILURE;
@@ -38,6 +38,7 @@ fn main() -> std::process::ExitCode {
             (None, Err(_)) if argument == "--traffic" => depth = TraceScope::Traffic,
             (None, Err(_)) if argument == "--bank" => about = RunFocus::Transactions,
             (None, Err(_)) if argument == "--workload=groups" => about = RunFocus::Groups,
+            (None, Err(_)) if argument == "--workload=queue" => about = RunFocus::Queue,
             (None, Err(_)) => {
                 eprintln!("{argument} is neither a fault that can be planted nor a log level");
                 return std::process::ExitCode::FAILURE;
@@ -51,12 +52,13 @@ fn main() -> std::process::ExitCode {
         "bad"
     };
     let group = report.group.map(|counts| format!("{counts}, "));
+    let queue = report.queue.map(|counts| format!("{counts}, "));
     println!(
         "seed {seed}: {verdict}, {:.0} s, {} faults, {} records acknowledged, {}{} events, trace {:016x}",
         report.simulated_time.as_secs_f64(),
         report.fault_count,
         report.acknowledged_records,
-        group.unwrap_or_default(),
+        group.or(queue).unwrap_or_default(),
         report.trace.events,
         report.trace.checksum,
     );

@@ -3,10 +3,11 @@
 
 use std::process::Command;
 
-fn run(seed: &str) -> String {
+fn run(arguments: &[&str]) -> String {
     let program = env!("CARGO_BIN_EXE_ottla-sim");
     let output = Command::new(program)
-        .args([seed, "--bytes"])
+        .args(arguments)
+        .arg("--bytes")
         .output()
         .expect("the simulator starts");
     String::from_utf8(output.stdout).expect("the output is text")
@@ -14,9 +15,16 @@ fn run(seed: &str) -> String {
 
 #[test]
 fn a_seed_repeats_its_run_byte_for_byte_and_another_seed_differs() {
-    let once = run("11");
+    let once = run(&["11"]);
     assert!(once.contains("trace"), "{once}");
-    assert_eq!(once, run("11"));
+    assert_eq!(once, run(&["11"]));
     let trace = |line: &str| line.split_whitespace().last().map(str::to_owned);
-    assert_ne!(trace(&once), trace(&run("12")));
+    assert_ne!(trace(&once), trace(&run(&["12"])));
+}
+
+#[test]
+fn a_run_with_a_queue_repeats_too() {
+    let once = run(&["11", "--workload=queue"]);
+    assert!(once.contains("deliveries"), "{once}");
+    assert_eq!(once, run(&["11", "--workload=queue"]));
 }

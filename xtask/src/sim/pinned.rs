@@ -3,11 +3,11 @@
 //! | column | contents |
 //! |---|---|
 //! | seed | the seed |
-//! | kind | `ordinary`, `bank` for a run with `--bank`, or `groups` for one with `--workload groups` |
+//! | kind | `ordinary`, `bank` for a run with `--bank`, or `groups` or `queue` for one with that `--workload` |
 //! | found | the fault |
 
-use super::GROUPS_OPTION;
 use super::seeds::SeedRun;
+use super::{GROUPS_OPTION, QUEUE_OPTION};
 use crate::shell::{self, CommandResult};
 
 const FILE: &str = "tests/seeds.tsv";
@@ -29,6 +29,7 @@ fn parse(line: &str, options: &[&'static str]) -> Option<SeedRun> {
         "ordinary" => {}
         "bank" => options.push("--bank"),
         "groups" => options.push(GROUPS_OPTION),
+        "queue" => options.push(QUEUE_OPTION),
         _ => return None,
     }
     columns.next()?;

@@ -5,12 +5,14 @@
 use std::path::Path;
 use std::sync::Mutex;
 
-use super::GROUPS_OPTION;
 use super::seeds::{run_one, side_by_side};
+use super::{GROUPS_OPTION, QUEUE_OPTION};
 use crate::shell::{self, CommandResult};
 
 /// The faults that are always looked for in runs with only a group: many others have none.
 const OF_GROUPS: [&str; 1] = ["free-while-revoking"];
+/// The faults of share groups, which no other runs have.
+const OF_QUEUES: [&str; 2] = ["acknowledgement-not-saved", "late-fetch-frees-lock"];
 
 /// Plants one fault, or all one after the other, and tries up to `seeds` seeds for each.
 pub(super) fn find(
@@ -39,9 +41,10 @@ pub(super) fn find(
 }
 
 fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &[&str]) -> bool {
-    let options = match OF_GROUPS.contains(&planted) {
-        true => &[GROUPS_OPTION],
-        false => options,
+    let options = match planted {
+        _ if OF_GROUPS.contains(&planted) => &[GROUPS_OPTION],
+        _ if OF_QUEUES.contains(&planted) => &[QUEUE_OPTION],
+        _ => options,
     };
     let found = Mutex::new(None);
     side_by_side(first, seeds, |seed| {

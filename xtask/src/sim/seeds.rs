@@ -9,6 +9,16 @@ use crate::shell::{self, CommandResult};
 
 /// The number of processes at a time.
 const PROCESSES: usize = 2;
+/// What a run with a share group counts.
+const QUEUE_WORDS: [&str; 7] = [
+    "elections,",
+    "deliveries,",
+    "locks,",
+    "acceptances,",
+    "refusals,",
+    "letters,",
+    "pruned,",
+];
 
 /// A seed with the simulator's options.
 pub(super) struct SeedRun {
@@ -70,6 +80,11 @@ pub(super) fn run_all(program: &Path, runs: &[SeedRun]) -> CommandResult {
             totals.migrations,
             totals.commits
         );
+    }
+    if totals.queue != [0; QUEUE_WORDS.len()] {
+        let counts = totals.queue.iter().zip(QUEUE_WORDS);
+        let counts: Vec<_> = counts.map(|(sum, word)| format!("{sum} {word}")).collect();
+        println!("share groups: {}", counts.join(" ").trim_end_matches(','));
     }
     match bad.is_empty() {
         true => Ok(()),
@@ -146,6 +161,7 @@ struct Totals {
     hand_overs: u64,
     migrations: u64,
     commits: u64,
+    queue: [u64; QUEUE_WORDS.len()],
 }
 
 impl Totals {
@@ -166,7 +182,11 @@ impl Totals {
                 "hand-overs," => self.hand_overs += number(pair[0]),
                 "migrations," => self.migrations += number(pair[0]),
                 "commits," => self.commits += number(pair[0]),
-                _ => {}
+                word => {
+                    if let Some(index) = QUEUE_WORDS.iter().position(|it| *it == word) {
+                        self.queue[index] += number(pair[0]);
+                    }
+                }
             }
         }
     }

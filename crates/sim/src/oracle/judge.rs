@@ -3,7 +3,8 @@
 use super::{
     acked_never_lost, commits_stay, everything_progresses_after_heal, group_one_owner, hw_monotone,
     newest_stays, no_aborted_read, no_duplicate, no_stuck_lso, nothing_damaged, nothing_invented,
-    nothing_twice, nothing_unseen, offsets_gapless, raft_log_matching, reads_stay, replicas_agree,
+    nothing_twice, nothing_unseen, offsets_gapless, queue_finished_stays, queue_key_order,
+    queue_lock_exclusive, queue_nothing_lost, raft_log_matching, reads_stay, replicas_agree,
     txn_atomic,
 };
 use crate::history::{InvariantViolation, RunHistory};
@@ -26,6 +27,10 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
     ("nothing_unseen", nothing_unseen::check),
     ("commits_stay", commits_stay::check),
     ("group_one_owner", group_one_owner::check),
+    ("queue_nothing_lost", queue_nothing_lost::check),
+    ("queue_finished_stays", queue_finished_stays::check),
+    ("queue_lock_exclusive", queue_lock_exclusive::check),
+    ("queue_key_order", queue_key_order::check),
     ("newest_stays", newest_stays::check),
     ("no_aborted_read", no_aborted_read::check),
     ("txn_atomic", txn_atomic::check),

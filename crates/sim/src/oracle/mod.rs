@@ -16,6 +16,13 @@ mod nothing_invented;
 mod nothing_twice;
 mod nothing_unseen;
 mod offsets_gapless;
+pub(crate) mod queue_facts;
+mod queue_finished_stays;
+mod queue_key_order;
+mod queue_lock_exclusive;
+mod queue_nothing_lost;
+#[cfg(test)]
+mod queue_testing;
 mod raft_log_matching;
 mod reads_stay;
 pub(crate) mod replicas_agree;

@@ -134,6 +134,9 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     if swarm.modern_group.is_some() {
         set.extend(workload::broker_settings());
     }
+    if let Some(state) = swarm.queue {
+        set.extend(workload::queue_broker_settings(state));
+    }
     let flags = Flags {
         listen: vec![format!("{}:{CLIENT_PORT}", host_name(broker))],
         advertise: vec![format!("{}:{CLIENT_PORT}", host_name(broker))],

@@ -9,6 +9,7 @@
 //! - [`nemesis`]: the injected faults and their schedule;
 //! - [`replicas`]: the logs as the disks have them at the end;
 //! - `group_counts`: how much happened in the consumer or streams group;
+//! - `queue_counts`: the same for the share group;
 //! - [`trace`]: a checksum of everything that happened;
 //! - [`run`](mod@run): from a seed to a result.
 
@@ -16,6 +17,7 @@ mod broker;
 mod evidence;
 mod group_counts;
 mod nemesis;
+mod queue_counts;
 mod replicas;
 mod run;
 mod sequences;
@@ -25,5 +27,6 @@ mod trace;
 mod workload;
 
 pub use group_counts::GroupCounts;
+pub use queue_counts::QueueCounts;
 pub use run::{RunFocus, RunReport, run};
 pub use trace::{RunTrace, TraceScope, show};

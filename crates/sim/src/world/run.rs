@@ -10,6 +10,7 @@ use turmoil::{Builder, Sim};
 use super::broker::{BROKERS, host_name, run_host};
 use super::group_counts::GroupCounts;
 use super::nemesis::{BrokerHandle, FaultScheduler, InjectedFault, LATENCY_MAX, kill_process};
+use super::queue_counts::QueueCounts;
 use super::shared::{RunPhase, RunState};
 use super::swarm::RunConfig;
 use super::trace::{self, RunTrace, TraceScope};
@@ -22,6 +23,8 @@ use crate::oracle::replicas_agree::differences_between_replicas;
 const FAULTY_PHASE: Duration = Duration::from_secs(40);
 /// The same in a run with only a group: six of its sessions.
 const GROUP_FAULTY_PHASE: Duration = Duration::from_secs(9);
+/// The same with only a queue, whose seconds cost more.
+const QUEUE_FAULTY_PHASE: Duration = Duration::from_secs(7);
 /// The time that one step simulates. Messages arrive between steps; timers are exact with any.
 const STEP: Duration = Duration::from_millis(1);
 /// The same in a run with only a group, where most steps would find nothing to do.
@@ -51,6 +54,7 @@ pub struct RunReport {
     /// The number of acknowledged records.
     pub acknowledged_records: usize,
     pub group: Option<GroupCounts>,
+    pub queue: Option<QueueCounts>,
     pub trace: RunTrace,
 }
 
@@ -63,6 +67,8 @@ pub enum RunFocus {
     Transactions,
     /// A consumer or streams group alone, in a short run.
     Groups,
+    /// A share group alone, in a short run.
+    Queue,
 }
 
 /// Simulates a cluster with this seed.
@@ -88,6 +94,7 @@ impl SimulationRun {
             RunFocus::Seeded => RunConfig::from_seed(seed),
             RunFocus::Transactions => RunConfig::with_transactions(seed),
             RunFocus::Groups => RunConfig::with_only_group(seed),
+            RunFocus::Queue => RunConfig::with_only_queue(seed),
         };
         tracing::info!(?swarm, "A run starts");
         let mut sim = Builder::new()
@@ -169,6 +176,7 @@ impl SimulationRun {
             fault_count: self.nemesis.faults(),
             acknowledged_records: acknowledged(&history),
             group: GroupCounts::of(&history),
+            queue: QueueCounts::of(&history),
             trace: RunTrace {
                 events: 0,
                 checksum: 0,
@@ -187,6 +195,7 @@ impl SimulationRun {
         tracing::info!("Faults are injected from now on");
         let began = self.sim.elapsed();
         let faulty_phase = match self.swarm.has_only_group() {
+            true if self.swarm.queue.is_some() => QUEUE_FAULTY_PHASE,
             true => GROUP_FAULTY_PHASE,
             false => FAULTY_PHASE,
         };

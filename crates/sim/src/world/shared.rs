@@ -15,6 +15,7 @@ use super::swarm::RunConfig;
 use crate::history::{
     ClientNumber, GroupEvent, HistoryEvent, PartitionName, RecordValue, RunHistory,
 };
+use crate::queue_history::QueueEvent;
 
 /// The topic that the writers write to.
 pub(super) const TOPIC: &str = "t";
@@ -100,11 +101,20 @@ impl RunState {
         self.0.lock().history.group_events.push((at, event));
     }
 
+    /// Its time is made later than that of the event before, so that times give the order.
+    pub(super) fn record_queue_event(&self, at: Duration, event: QueueEvent) {
+        tracing::debug!(?event, "A client of the queue observed an event");
+        let events = &mut self.0.lock().history.queue_events;
+        let earliest = events.last().map(|it| it.0 + Duration::from_nanos(1));
+        events.push((at.max(earliest.unwrap_or_default()), event));
+    }
+
     pub(super) fn set_coordinator(&self, broker: Option<i32>) {
         self.0.lock().coordinator = broker;
     }
 
-    /// The coordinator of the consumer or streams group, as far as its members know.
+    /// The coordinator of the consumer or streams group, as far as its members know. For a share group,
+    /// the leader of its state, of its dead letters or of one of its partitions.
     pub(super) fn coordinator(&self) -> Option<i32> {
         self.0.lock().coordinator
     }

@@ -52,6 +52,14 @@ pub(super) enum WriterMode {
     AcksNone,
 }
 
+/// How the brokers keep `__share_group_state`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct ShareStateConfig {
+    /// The time between two prunings, and the age at which a snapshot is written again.
+    pub(super) prune_ms: u64,
+    pub(super) updates_per_snapshot: u64,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct RunConfig {
     pub(super) flush: FlushMode,
@@ -73,6 +81,8 @@ pub(super) struct RunConfig {
     pub(super) group_members: u32,
     /// A second group, with members of the newer protocols.
     pub(super) modern_group: Option<GroupKind>,
+    /// A share group, which is then the only client.
+    pub(super) queue: Option<ShareStateConfig>,
     /// The number of clients that transfer money in transactions.
     pub(super) bankers: u32,
     /// Whether a client writes to a compacted topic.
@@ -142,6 +152,7 @@ impl RunConfig {
                 _ => 0,
             },
             modern_group: has_modern_group.then(|| GroupKind::draw(&mut of_group)),
+            queue: None,
             writes_compacted_topic: !may_lose && Random::new(mix(seed ^ 7)).chance(1, 2),
             creates_topics: random.chance(1, 4),
             reassigns_replicas: moves,
@@ -193,6 +204,7 @@ impl RunConfig {
             commits_offsets: false,
             group_members: 0,
             modern_group: Some(GroupKind::draw(&mut random)),
+            queue: None,
             bankers: 0,
             writes_compacted_topic: false,
             creates_topics: false,
@@ -201,7 +213,21 @@ impl RunConfig {
         }
     }
 
-    /// Whether the consumer or streams group is the only client; faults then aim at its coordinator.
+    /// The same with a share group.
+    pub(super) fn with_only_queue(seed: u64) -> RunConfig {
+        let mut random = Random::new(mix(seed ^ 13));
+        RunConfig {
+            modern_group: None,
+            queue: Some(ShareStateConfig {
+                prune_ms: 500 + random.below(2_500),
+                updates_per_snapshot: [0, 2, 5, 20][random.below(4) as usize],
+            }),
+            ..RunConfig::with_only_group(seed)
+        }
+    }
+
+    /// Whether a consumer, streams or share group is the only client; faults then aim at the brokers
+    /// that it depends on.
     pub(super) fn has_only_group(&self) -> bool {
         self.writers.is_empty()
     }

@@ -9,6 +9,7 @@
 //! - `compacted_writer`: writes keyed records to a compacted topic;
 //! - `group_member`: shares the partitions with the other members of a group;
 //! - `groups`: the members of a consumer or streams group, all on one host;
+//! - `queue`: the producer and the workers of a share group, all on one host;
 //! - `topic_creator`: creates and deletes topics;
 //! - `reassigner`: reassigns replicas and changes the voters of the metadata partition.
 
@@ -19,6 +20,7 @@ mod connect;
 mod group_member;
 mod groups;
 mod offset_prober;
+mod queue;
 mod reader;
 mod reassigner;
 mod record_deleter;
@@ -27,5 +29,6 @@ mod topic_creator;
 mod writer;
 
 pub(super) use groups::broker_settings;
+pub(super) use queue::queue_broker_settings;
 pub(super) use reader::value_of;
 pub(super) use start::start_clients;

@@ -7,8 +7,8 @@ use tokio::time::timeout;
 use turmoil::Sim;
 
 use super::{
-    bank, committer, compacted_writer, group_member, groups, offset_prober, reader, reassigner,
-    record_deleter, topic_creator, writer,
+    bank, committer, compacted_writer, group_member, groups, offset_prober, queue, reader,
+    reassigner, record_deleter, topic_creator, writer,
 };
 use crate::world::shared::RunState;
 use crate::world::swarm::RunConfig;
@@ -27,6 +27,10 @@ pub(in crate::world) fn start_clients(
         names.push(text.clone());
         text
     };
+    if swarm.queue.is_some() {
+        sim.client(name("queue".to_owned()), queue::run_queue(shared.clone()));
+        return names;
+    }
     if let Some(kind) = swarm.modern_group {
         let is_alone = swarm.has_only_group();
         sim.client(

@@ -143,27 +143,27 @@ impl Group {
     }
 }
 
-pub(super) fn group_id() -> GroupId {
+pub(in crate::world) fn group_id() -> GroupId {
     GroupId(text("modern"))
 }
 
-pub(super) fn text(text: impl Into<String>) -> StrBytes {
+pub(in crate::world) fn text(text: impl Into<String>) -> StrBytes {
     StrBytes::from_string(text.into())
 }
 
 /// All members are on one host, so their times are in order.
-pub(super) fn now() -> Duration {
+pub(in crate::world) fn now() -> Duration {
     turmoil::sim_elapsed().unwrap_or_default()
 }
 
-pub(super) fn chance(once_in: u64) -> bool {
+pub(in crate::world) fn chance(once_in: u64) -> bool {
     with_random(|random| random.chance(1, once_in))
 }
 
-pub(super) fn pick<T: Copy>(choices: &[T]) -> T {
+pub(in crate::world) fn pick<T: Copy>(choices: &[T]) -> T {
     choices[with_random(|random| random.below(choices.len() as u64)) as usize]
 }
 
-pub(super) fn random_duration(ms_max: u64) -> Duration {
+pub(in crate::world) fn random_duration(ms_max: u64) -> Duration {
     Duration::from_millis(with_random(|random| random.below(ms_max)))
 }

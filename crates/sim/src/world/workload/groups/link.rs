@@ -12,13 +12,13 @@ use crate::world::broker::{BROKERS, CLIENT_PORT, host_name};
 
 /// The time for a request that waits for no other member: short enough to find the next
 /// coordinator within a session.
-pub(super) const REQUEST_MAX: Duration = Duration::from_millis(500);
+pub(in crate::world) const REQUEST_MAX: Duration = Duration::from_millis(500);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// The last version that asks for one group.
 const FIND_VERSION: i16 = 3;
 
 #[derive(Default)]
-pub(super) struct CoordinatorLink(Option<(i32, BrokerConnection)>);
+pub(in crate::world) struct CoordinatorLink(Option<(i32, BrokerConnection)>);
 
 impl CoordinatorLink {
     /// The broker that it is connected to.
@@ -27,7 +27,7 @@ impl CoordinatorLink {
     }
 
     /// `None` if there is no response in time.
-    pub(super) async fn call<R: ApiRequest>(
+    pub(in crate::world) async fn call<R: ApiRequest>(
         &mut self,
         request: &R,
         version: i16,
@@ -46,7 +46,7 @@ impl CoordinatorLink {
     }
 
     /// The error of a response; `None` if it only says to look for the coordinator again.
-    pub(super) fn check(&mut self, code: i16) -> Option<ErrorCode> {
+    pub(in crate::world) fn check(&mut self, code: i16) -> Option<ErrorCode> {
         match ErrorCode::from_code(code) {
             ErrorCode::CoordinatorLoadInProgress => None,
             ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator => {
@@ -76,7 +76,7 @@ async fn find() -> Option<(i32, BrokerConnection)> {
     }
 }
 
-async fn open(broker: i32) -> Option<BrokerConnection> {
+pub(in crate::world) async fn open(broker: i32) -> Option<BrokerConnection> {
     let options = ConnectionOptions {
         client_id: "member".to_owned(),
         connect_timeout: REQUEST_MAX,

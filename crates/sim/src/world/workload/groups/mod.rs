@@ -17,4 +17,6 @@ mod modern;
 mod supervisor;
 
 pub(in crate::world) use group::broker_settings;
+pub(super) use group::{chance, group_id, now, pick, random_duration, text};
+pub(super) use link::{CoordinatorLink, REQUEST_MAX, open};
 pub(super) use supervisor::run_group;
