@@ -19,7 +19,7 @@ pub fn key_of(value: RecordValue) -> Option<u64> {
 
 /// What a worker says about a record, with Kafka's codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outcome {
+pub enum WorkOutcome {
     Accept = 1,
     Release = 2,
     Reject = 3,
@@ -28,7 +28,7 @@ pub enum Outcome {
 
 /// The answer to the acknowledgements of one request for one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum QueueVerdict {
     Confirmed,
     /// The member does not hold one of the records, so none was changed.
     Refused,
@@ -56,12 +56,12 @@ pub enum QueueEvent {
         member: ClientNumber,
         /// Unique within a run. A session has one connection, and one request at a time.
         session: u64,
-        acknowledgements: Vec<(QueueRecord, Outcome)>,
+        acknowledgements: Vec<(QueueRecord, WorkOutcome)>,
     },
     /// Its response arrived, and the broker still had the session.
     Answered {
         request: u64,
-        verdicts: BTreeMap<i32, Verdict>,
+        verdicts: BTreeMap<i32, QueueVerdict>,
         deliveries: Vec<(QueueRecord, RecordValue)>,
     },
     /// The dead-letter topic had this letter at the end.

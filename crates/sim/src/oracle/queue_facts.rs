@@ -12,14 +12,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::history::{ClientNumber, RecordValue, ReplicaSnapshot, RunHistory};
-use crate::queue_history::{Outcome, QueueEvent, QueueRecord, Verdict};
+use crate::queue_history::{QueueEvent, QueueRecord, QueueVerdict, WorkOutcome};
 
 /// The clocks of two hosts differ by a step of the simulation at most.
 const CLOCK_ERROR_MAX: Duration = Duration::from_millis(10);
 
 /// A request that has delivered or acknowledged a record.
 #[derive(Clone, Copy)]
-pub(crate) struct Exchange {
+pub(crate) struct QueueExchange {
     pub(crate) member: ClientNumber,
     session: u64,
     pub(crate) sent: Duration,
@@ -28,9 +28,9 @@ pub(crate) struct Exchange {
 }
 
 pub(crate) struct Acknowledgement {
-    pub(crate) by: Exchange,
-    pub(crate) outcome: Outcome,
-    pub(crate) verdict: Verdict,
+    pub(crate) by: QueueExchange,
+    pub(crate) outcome: WorkOutcome,
+    pub(crate) verdict: QueueVerdict,
 }
 
 #[derive(Default)]
@@ -38,7 +38,7 @@ pub(crate) struct RecordFacts {
     pub(crate) is_produced: bool,
     /// As it was produced, delivered and copied.
     pub(crate) values: Vec<RecordValue>,
-    pub(crate) deliveries: Vec<Exchange>,
+    pub(crate) deliveries: Vec<QueueExchange>,
     /// In the order in which they were sent.
     pub(crate) acknowledgements: Vec<Acknowledgement>,
     /// For each dead letter, whether it says that the record was rejected.
@@ -60,13 +60,15 @@ pub(crate) struct QueueFacts {
 
 impl RecordFacts {
     /// Whether this may have been said of it, with an effect, before a time.
-    pub(crate) fn may_have(&self, outcome: Outcome, before: Duration) -> bool {
+    pub(crate) fn may_have(&self, outcome: WorkOutcome, before: Duration) -> bool {
         let mut all = self.acknowledgements.iter();
-        all.any(|it| it.outcome == outcome && it.verdict != Verdict::Refused && it.by.sent < before)
+        all.any(|it| {
+            it.outcome == outcome && it.verdict != QueueVerdict::Refused && it.by.sent < before
+        })
     }
 
     /// The earliest times at which the lock of a delivery expires, and at which it is given back.
-    fn lock_ends(&self, delivery: &Exchange, lock_duration: Duration) -> (Duration, Duration) {
+    fn lock_ends(&self, delivery: &QueueExchange, lock_duration: Duration) -> (Duration, Duration) {
         let lasts = lock_duration.saturating_sub(CLOCK_ERROR_MAX);
         let mut expires = delivery.sent + lasts;
         let all = self.acknowledgements.iter();
@@ -74,9 +76,9 @@ impl RecordFacts {
             let is_over = own.by.sent <= delivery.sent && own.by.answered < Duration::MAX;
             match own.outcome {
                 _ if is_over => {}
-                Outcome::Renew => {
+                WorkOutcome::Renew => {
                     let is_timely = own.by.session == delivery.session && own.by.answered < expires;
-                    if is_timely && own.verdict == Verdict::Confirmed {
+                    if is_timely && own.verdict == QueueVerdict::Confirmed {
                         expires = own.by.sent + lasts;
                     }
                 }
@@ -125,7 +127,7 @@ impl QueueFacts {
                     acknowledgements,
                 } => {
                     let answer = answers.remove(request);
-                    let by = Exchange {
+                    let by = QueueExchange {
                         member: *member,
                         session: *session,
                         sent: *at,
@@ -159,9 +161,9 @@ impl QueueFacts {
 
     fn add_exchange(
         &mut self,
-        by: Exchange,
-        acknowledgements: &[(QueueRecord, Outcome)],
-        answer: Option<Answer<'_>>,
+        by: QueueExchange,
+        acknowledgements: &[(QueueRecord, WorkOutcome)],
+        answer: Option<RecordedAnswer<'_>>,
     ) {
         for &(record, outcome) in acknowledgements {
             let verdict = answer.and_then(|(verdicts, _)| verdicts.get(&record.0).copied());
@@ -169,7 +171,7 @@ impl QueueFacts {
             its.acknowledgements.push(Acknowledgement {
                 by,
                 outcome,
-                verdict: verdict.unwrap_or(Verdict::Unknown),
+                verdict: verdict.unwrap_or(QueueVerdict::Unknown),
             });
         }
         let Some((_, deliveries)) = answer else {
@@ -185,7 +187,12 @@ impl QueueFacts {
     }
 
     /// Whether the member that got a delivery is certain to have its lock at a time.
-    pub(crate) fn is_held(&self, record: QueueRecord, delivery: &Exchange, at: Duration) -> bool {
+    pub(crate) fn is_held(
+        &self,
+        record: QueueRecord,
+        delivery: &QueueExchange,
+        at: Duration,
+    ) -> bool {
         let (expires, given_back) = self.records[&record].lock_ends(delivery, self.lock_duration);
         let until = expires.min(given_back);
         (delivery.answered..until).contains(&at)
@@ -194,7 +201,7 @@ impl QueueFacts {
     }
 
     /// Whether the sender of an acknowledgement is certain to have had the lock when that arrived.
-    pub(crate) fn is_timely(&self, record: QueueRecord, acknowledgement: &Exchange) -> bool {
+    pub(crate) fn is_timely(&self, record: QueueRecord, acknowledgement: &QueueExchange) -> bool {
         let its = &self.records[&record];
         its.deliveries.iter().any(|delivery| {
             let (expires, given_back) = its.lock_ends(delivery, self.lock_duration);
@@ -211,7 +218,10 @@ impl QueueFacts {
     }
 }
 
-type Answer<'a> = (&'a BTreeMap<i32, Verdict>, &'a [(QueueRecord, RecordValue)]);
+type RecordedAnswer<'a> = (
+    &'a BTreeMap<i32, QueueVerdict>,
+    &'a [(QueueRecord, RecordValue)],
+);
 
 /// Of a committed record, which the replica with the newest last entry has.
 fn term_of(history: &RunHistory, (partition, offset): QueueRecord) -> Option<i32> {

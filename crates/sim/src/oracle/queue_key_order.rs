@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::queue_facts::QueueFacts;
 use crate::history::RunHistory;
-use crate::queue_history::{Outcome, QueueRecord, key_of};
+use crate::queue_history::{QueueRecord, WorkOutcome, key_of};
 
 pub(super) fn check(history: &RunHistory) -> Vec<String> {
     let facts = QueueFacts::of(history);
@@ -31,8 +31,8 @@ pub(super) fn check(history: &RunHistory) -> Vec<String> {
 
 fn may_be_finished(facts: &QueueFacts, record: QueueRecord, at: Duration) -> bool {
     let its = &facts.records[&record];
-    let is_given_up = |is_rejected: &bool| !is_rejected || its.may_have(Outcome::Reject, at);
-    let has_ended = its.may_have(Outcome::Accept, at) || its.letters.iter().any(is_given_up);
+    let is_given_up = |is_rejected: &bool| !is_rejected || its.may_have(WorkOutcome::Reject, at);
+    let has_ended = its.may_have(WorkOutcome::Accept, at) || its.letters.iter().any(is_given_up);
     let mut deliveries = its.deliveries.iter();
     (has_ended || !facts.is_drained)
         && !deliveries.any(|it| it.sent > at || facts.is_held(record, it, at))
@@ -42,21 +42,21 @@ fn may_be_finished(facts: &QueueFacts, record: QueueRecord, at: Duration) -> boo
 mod tests {
     use super::*;
     use crate::oracle::queue_testing::QueueScript;
-    use crate::queue_history::Verdict;
+    use crate::queue_history::QueueVerdict;
 
     #[test]
     fn a_record_waits_until_the_one_before_it_is_finished_for_good() {
         let first = || QueueScript::ordered().delivered(1, 0);
         let second = |outcome| {
-            let script = first().acknowledged(1, 0, outcome, Verdict::Unknown);
+            let script = first().acknowledged(1, 0, outcome, QueueVerdict::Unknown);
             script.delivered(2, 1)
         };
-        assert_eq!(check(&second(Outcome::Accept).end()), [""; 0]);
-        let given_up = second(Outcome::Release).letter(0, false);
+        assert_eq!(check(&second(WorkOutcome::Accept).end()), [""; 0]);
+        let given_up = second(WorkOutcome::Release).letter(0, false);
         assert_eq!(check(&given_up.end()), [""; 0]);
-        assert_eq!(check(&second(Outcome::Release).end()).len(), 1);
+        assert_eq!(check(&second(WorkOutcome::Release).end()).len(), 1);
         assert_eq!(
-            check(&second(Outcome::Accept).delivered(1, 0).end()).len(),
+            check(&second(WorkOutcome::Accept).delivered(1, 0).end()).len(),
             1
         );
         let both_held = first().delivered(2, 1).polled(1).letter(0, false);

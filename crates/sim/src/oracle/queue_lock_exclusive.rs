@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::queue_facts::QueueFacts;
 use crate::history::RunHistory;
-use crate::queue_history::{QueueRecord, Verdict};
+use crate::queue_history::{QueueRecord, QueueVerdict};
 
 pub(super) fn check(history: &RunHistory) -> Vec<String> {
     let facts = QueueFacts::of(history);
@@ -33,7 +33,7 @@ fn intrusions(facts: &QueueFacts, record: QueueRecord) -> Vec<String> {
         for other in &its.acknowledgements {
             let (by, outcome) = (other.by, other.outcome);
             let is_rival = by.member != holder && by.sent > lock.answered;
-            let is_confirmed = other.verdict == Verdict::Confirmed;
+            let is_confirmed = other.verdict == QueueVerdict::Confirmed;
             if is_rival && is_confirmed && facts.is_held(record, lock, by.answered) {
                 violations.push(format!(
                     "{outcome:?} of record {record:?} was confirmed to member {} at {:.3?}, when member {holder} held it",
@@ -50,7 +50,7 @@ fn refusals(facts: &QueueFacts) -> Vec<String> {
     let mut are_timely = BTreeMap::new();
     for (record, its) in &facts.records {
         let all = its.acknowledgements.iter();
-        for by in all.filter_map(|it| (it.verdict == Verdict::Refused).then_some(it.by)) {
+        for by in all.filter_map(|it| (it.verdict == QueueVerdict::Refused).then_some(it.by)) {
             let all = are_timely.entry((by.sent, by.member, record.0));
             *all.or_insert(true) &= facts.is_timely(*record, &by);
         }
@@ -68,7 +68,7 @@ fn refusals(facts: &QueueFacts) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::oracle::queue_testing::QueueScript;
-    use crate::queue_history::Outcome::{Accept, Release, Renew};
+    use crate::queue_history::WorkOutcome::{Accept, Release, Renew};
 
     fn held() -> QueueScript {
         QueueScript::new().delivered(1, 0)
@@ -81,25 +81,29 @@ mod tests {
         assert_eq!(again(held().wait(1_000)), 0);
         assert_eq!(again(held().new_leader()), 0);
         assert_eq!(
-            again(held().acknowledged(1, 0, Release, Verdict::Unknown)),
+            again(held().acknowledged(1, 0, Release, QueueVerdict::Unknown)),
             0
         );
         let renewed = held()
             .wait(600)
-            .acknowledged(1, 0, Renew, Verdict::Confirmed);
+            .acknowledged(1, 0, Renew, QueueVerdict::Confirmed);
         assert_eq!(again(renewed.wait(600)), 1);
         assert_eq!(check(&held().delivered(2, 0).end()), [""; 0]);
     }
 
     #[test]
     fn finds_a_confirmation_for_another_member() {
-        let script = held().acknowledged(2, 0, Release, Verdict::Confirmed);
+        let script = held().acknowledged(2, 0, Release, QueueVerdict::Confirmed);
         assert_eq!(check(&script.polled(1).end()).len(), 1);
     }
 
     #[test]
     fn only_a_late_acknowledgement_may_be_refused() {
-        let refused = |ms| held().wait(ms).acknowledged(1, 0, Accept, Verdict::Refused);
+        let refused = |ms| {
+            held()
+                .wait(ms)
+                .acknowledged(1, 0, Accept, QueueVerdict::Refused)
+        };
         assert_eq!(check(&refused(1_000).end()), [""; 0]);
         assert_eq!(check(&refused(0).end()).len(), 1);
     }

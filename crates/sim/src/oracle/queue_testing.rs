@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::testing::{PARTITION, entry};
 use crate::history::{ClientNumber, RecordValue, ReplicaSnapshot, RunHistory};
-use crate::queue_history::{KEYS, Outcome, QueueEvent, QueueRecord, Verdict};
+use crate::queue_history::{KEYS, QueueEvent, QueueRecord, QueueVerdict, WorkOutcome};
 
 /// The first offset of the records that show who has led.
 const WITNESSES: i64 = 100;
@@ -74,8 +74,8 @@ impl QueueScript {
         self,
         member: ClientNumber,
         offset: i64,
-        outcome: Outcome,
-        verdict: Verdict,
+        outcome: WorkOutcome,
+        verdict: QueueVerdict,
     ) -> Self {
         self.exchange(member, Some((offset, outcome, verdict)), Vec::new())
     }
@@ -109,7 +109,7 @@ impl QueueScript {
     fn exchange(
         self,
         member: ClientNumber,
-        said: Option<(i64, Outcome, Verdict)>,
+        said: Option<(i64, WorkOutcome, QueueVerdict)>,
         deliveries: Vec<(QueueRecord, RecordValue)>,
     ) -> Self {
         let request = self.events.len() as u64;

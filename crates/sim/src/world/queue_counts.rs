@@ -5,7 +5,7 @@ use std::fmt;
 
 use crate::history::RunHistory;
 use crate::oracle::queue_facts::QueueFacts;
-use crate::queue_history::{Outcome, QueueEvent, Verdict};
+use crate::queue_history::{QueueEvent, QueueVerdict, WorkOutcome};
 
 #[derive(Debug, Default)]
 pub struct QueueCounts {
@@ -41,9 +41,9 @@ impl QueueCounts {
                 .iter()
                 .map(|it| (it.outcome, it.verdict));
             counts.acceptances +=
-                usize::from(said.any(|it| it == (Outcome::Accept, Verdict::Confirmed)));
+                usize::from(said.any(|it| it == (WorkOutcome::Accept, QueueVerdict::Confirmed)));
             let all = its.acknowledgements.iter();
-            counts.refusals += all.filter(|it| it.verdict == Verdict::Refused).count();
+            counts.refusals += all.filter(|it| it.verdict == QueueVerdict::Refused).count();
             counts.letters += its.letters.len();
         }
         (!history.queue_events.is_empty()).then_some(counts)

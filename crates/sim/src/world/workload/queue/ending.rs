@@ -10,7 +10,7 @@ use ottla_protocol::messages::share_offsets::ShareOffsetsGroupQuery;
 use ottla_protocol::records::Record;
 use tokio::time::sleep;
 
-use super::setup::{LETTER_TOPIC, PARTITIONS, Queue, STATE_TOPIC};
+use super::setup::{LETTER_TOPIC, PARTITIONS, STATE_TOPIC, SimulatedQueue};
 use crate::queue_history::QueueEvent;
 use crate::world::workload::connect::RETRY_DELAY;
 use crate::world::workload::groups::{CoordinatorLink, group_id};
@@ -45,7 +45,7 @@ pub(super) async fn wait_for_no_lag() {
     }
 }
 
-pub(super) async fn read_letters(queue: &Queue, client: &Client) {
+pub(super) async fn read_letters(queue: &SimulatedQueue, client: &Client) {
     let end = offset_of(client, LETTER_TOPIC, OffsetSpec::Latest).await;
     let mut position = 0;
     while position < end {
@@ -66,7 +66,7 @@ pub(super) async fn read_letters(queue: &Queue, client: &Client) {
     }
 }
 
-fn parse_letter(queue: &Queue, letter: &Record) -> Option<QueueEvent> {
+fn parse_letter(queue: &SimulatedQueue, letter: &Record) -> Option<QueueEvent> {
     let header = |name: &str| {
         let header = letter.headers.iter().rfind(|it| it.key == name)?;
         std::str::from_utf8(header.value.as_deref()?).ok()

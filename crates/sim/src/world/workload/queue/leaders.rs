@@ -9,7 +9,7 @@ use ottla_client::BrokerConnection;
 use ottla_protocol::messages::{MetadataRequest, MetadataResponse};
 use tokio::time::{sleep, timeout};
 
-use super::setup::{LETTER_TOPIC, Queue, STATE_TOPIC};
+use super::setup::{LETTER_TOPIC, STATE_TOPIC, SimulatedQueue};
 use crate::queue_history::QueueEvent;
 use crate::world::broker::BROKERS;
 use crate::world::shared::TOPIC;
@@ -18,7 +18,7 @@ use crate::world::workload::groups::{open, pick};
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const METADATA_VERSION: i16 = 12;
 
-pub(super) async fn watch_leaders(queue: Rc<Queue>) {
+pub(super) async fn watch_leaders(queue: Rc<SimulatedQueue>) {
     // The epoch and the leader of each partition.
     let mut known: BTreeMap<(&str, i32), (i32, i32)> = BTreeMap::new();
     let mut connections: [Option<BrokerConnection>; BROKERS as usize] = Default::default();

@@ -14,9 +14,9 @@ use ottla_protocol::records::Batches;
 use tokio::time::{sleep, timeout};
 
 use super::setup::{PARTITIONS, WRITE_TIMEOUT_MS};
-use super::worker::Worker;
+use super::worker::QueueWorker;
 use crate::history::RecordValue;
-use crate::queue_history::{Outcome, QueueEvent, QueueRecord, Verdict};
+use crate::queue_history::{QueueEvent, QueueRecord, QueueVerdict, WorkOutcome};
 use crate::world::workload::groups::{chance, group_id, open, pick, random_duration};
 use crate::world::workload::value_of;
 
@@ -28,10 +28,10 @@ const REQUEST_MAX: Duration = Duration::from_millis(WRITE_TIMEOUT_MS + 200);
 const IDLE_PAUSE: Duration = Duration::from_millis(100);
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-type Acknowledgements = [(QueueRecord, Outcome)];
+type DueAcknowledgements = [(QueueRecord, WorkOutcome)];
 
 struct Session<'a> {
-    worker: &'a Worker,
+    worker: &'a QueueWorker,
     broker: i32,
     connection: BrokerConnection,
     id: u64,
@@ -40,14 +40,14 @@ struct Session<'a> {
 
 /// What a response says.
 #[derive(Default)]
-struct Answer {
-    verdicts: BTreeMap<i32, Verdict>,
+struct SessionAnswer {
+    verdicts: BTreeMap<i32, QueueVerdict>,
     deliveries: Vec<(QueueRecord, RecordValue)>,
     has_redelivery: bool,
     has_error: bool,
 }
 
-pub(super) async fn run_sessions(worker: &Worker, broker: i32) {
+pub(super) async fn run_sessions(worker: &QueueWorker, broker: i32) {
     loop {
         if !worker.partitions_at(broker).is_empty() {
             if let Some(connection) = Box::pin(open(broker)).await {
@@ -121,8 +121,8 @@ impl Session<'_> {
         (self.epoch > 0 && !queue.misbehaves(80)).then_some(())
     }
 
-    async fn fetch(&self, partitions: &[i32], due: &Acknowledgements) -> Option<Answer> {
-        let is_renew_ack = due.iter().any(|it| it.1 == Outcome::Renew);
+    async fn fetch(&self, partitions: &[i32], due: &DueAcknowledgements) -> Option<SessionAnswer> {
+        let is_renew_ack = due.iter().any(|it| it.1 == WorkOutcome::Renew);
         let unless_renewing = |limit: i32| if is_renew_ack { 0 } else { limit };
         let wait = FETCH_WAIT_MAX.min(self.worker.next_due(self.broker));
         let others = PARTITIONS.into_iter().filter(|it| !partitions.contains(it));
@@ -147,7 +147,7 @@ impl Session<'_> {
         };
         let response = self.call(&request).await?;
         self.check_session(response.error_code)?;
-        let mut answer = Answer::default();
+        let mut answer = SessionAnswer::default();
         for partition in response.responses.iter().flat_map(|it| &it.partitions) {
             let (number, leader) = (partition.partition_index, &partition.current_leader);
             self.take_verdict(
@@ -164,18 +164,18 @@ impl Session<'_> {
         Some(answer)
     }
 
-    async fn acknowledge(&self, due: &Acknowledgements) -> Option<Answer> {
+    async fn acknowledge(&self, due: &DueAcknowledgements) -> Option<SessionAnswer> {
         let request = ShareAcknowledgeRequest {
             group_id: Some(group_id().0),
             member_id: Some(self.worker.member_id()),
             share_session_epoch: self.epoch,
-            is_renew_ack: due.iter().any(|it| it.1 == Outcome::Renew),
+            is_renew_ack: due.iter().any(|it| it.1 == WorkOutcome::Renew),
             topics: self.topics(&[], due),
             ..ShareAcknowledgeRequest::default()
         };
         let response = self.call(&request).await?;
         self.check_session(response.error_code)?;
-        let mut answer = Answer::default();
+        let mut answer = SessionAnswer::default();
         for partition in response.responses.iter().flat_map(|it| &it.partitions) {
             let (number, leader) = (partition.partition_index, &partition.current_leader);
             self.take_verdict(&mut answer, number, partition.error_code, leader);
@@ -184,7 +184,7 @@ impl Session<'_> {
     }
 
     /// Adjacent offsets are one batch, with a type for each.
-    fn topics(&self, fetched: &[i32], due: &Acknowledgements) -> Vec<AcknowledgeTopic> {
+    fn topics(&self, fetched: &[i32], due: &DueAcknowledgements) -> Vec<AcknowledgeTopic> {
         let mut batches: BTreeMap<_, _> = fetched.iter().map(|it| (*it, Vec::new())).collect();
         for run in due.chunk_by(|(one, _), (next, _)| (one.0, one.1 + 1) == *next) {
             let ((partition, first_offset), _) = run[0];
@@ -231,20 +231,32 @@ impl Session<'_> {
         None
     }
 
-    fn take_verdict(&self, answer: &mut Answer, partition: i32, code: i16, leader: &ShareLeader) {
+    fn take_verdict(
+        &self,
+        answer: &mut SessionAnswer,
+        partition: i32,
+        code: i16,
+        leader: &ShareLeader,
+    ) {
         let verdict = match ErrorCode::from_code(code) {
-            ErrorCode::None => Verdict::Confirmed,
+            ErrorCode::None => QueueVerdict::Confirmed,
             // The second is for offsets that a new leader has not delivered yet.
-            ErrorCode::InvalidRecordState | ErrorCode::InvalidRequest => Verdict::Refused,
+            ErrorCode::InvalidRecordState | ErrorCode::InvalidRequest => QueueVerdict::Refused,
             error => {
                 self.take_error(answer, partition, error, leader);
-                Verdict::Unknown
+                QueueVerdict::Unknown
             }
         };
         answer.verdicts.insert(partition, verdict);
     }
 
-    fn take_error(&self, answer: &mut Answer, number: i32, error: ErrorCode, hint: &ShareLeader) {
+    fn take_error(
+        &self,
+        answer: &mut SessionAnswer,
+        number: i32,
+        error: ErrorCode,
+        hint: &ShareLeader,
+    ) {
         answer.has_error = true;
         match error {
             ErrorCode::NotLeaderOrFollower => self.worker.set_leader(number, hint.leader_id),
@@ -258,7 +270,7 @@ impl Session<'_> {
 }
 
 /// An acquired offset without a record gets a value that was never produced.
-fn take_records(answer: &mut Answer, partition: &ShareFetchedPartition) {
+fn take_records(answer: &mut SessionAnswer, partition: &ShareFetchedPartition) {
     let slices = partition.records.iter().flat_map(|it| &it.0);
     let batches = slices.flat_map(|it| Batches(it.bytes.clone())).flatten();
     let records = batches.flat_map(|it| it.records(BATCH_BYTES_MAX).into_iter().flatten());

@@ -47,7 +47,7 @@ pub(in crate::world) fn queue_broker_settings(state: ShareStateConfig) -> Vec<St
     ]
 }
 
-pub(super) struct Queue {
+pub(super) struct SimulatedQueue {
     pub(super) shared: RunState,
     pub(super) topic_id: TopicId,
     pub(super) lock_duration: Duration,
@@ -60,9 +60,9 @@ pub(super) struct Queue {
     pub(super) has_delivered: Cell<bool>,
 }
 
-impl Queue {
+impl SimulatedQueue {
     /// Creates its topic, and gives the group random settings.
-    pub(super) async fn create(shared: RunState, client: &Client) -> Queue {
+    pub(super) async fn create(shared: RunState, client: &Client) -> SimulatedQueue {
         let (topic_id, _) = tokio::join!(
             create_topic(client, TOPIC, PARTITIONS.len() as i32, &[]),
             replicate_offsets_topic(client),
@@ -93,7 +93,7 @@ impl Queue {
         ];
         tracing::info!(?settings, "The share group gets its settings");
         configure_group(client, &settings).await;
-        let queue = Queue {
+        let queue = SimulatedQueue {
             shared,
             topic_id,
             lock_duration: Duration::from_millis(lock_ms),

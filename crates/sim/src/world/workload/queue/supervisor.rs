@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use super::ending::{is_state_pruned, read_letters, wait_for_no_lag};
 use super::leaders::watch_leaders;
-use super::setup::{PARTITIONS, Queue, RECORD_LIMIT_MIN, create_letter_topic};
+use super::setup::{PARTITIONS, RECORD_LIMIT_MIN, SimulatedQueue, create_letter_topic};
 use super::worker::run_worker;
 use crate::history::RecordValue;
 use crate::queue_history::{KEYS, QueueEvent, key_of};
@@ -31,7 +31,7 @@ pub(in crate::world) async fn run_queue(shared: RunState) -> turmoil::Result {
     let client = connect(&shared).await;
     let mut tasks = JoinSet::new();
     tasks.spawn_local(create_letter_topic(client.clone()));
-    let queue = Rc::new(Queue::create(shared.clone(), &client).await);
+    let queue = Rc::new(SimulatedQueue::create(shared.clone(), &client).await);
     tasks.spawn_local(watch_leaders(Rc::clone(&queue)));
     for _ in 0..pick(&[3, 4]) {
         tasks.spawn_local(run_worker(Rc::clone(&queue)));
@@ -52,7 +52,7 @@ pub(in crate::world) async fn run_queue(shared: RunState) -> turmoil::Result {
 }
 
 /// The first delivery ends the start phase. Returns the tasks that wait for acknowledgements.
-async fn produce(queue: &Rc<Queue>, client: &Client) -> JoinSet<()> {
+async fn produce(queue: &Rc<SimulatedQueue>, client: &Client) -> JoinSet<()> {
     let config = ProducerConfig {
         delivery_timeout: Duration::from_secs(12),
         create_topics: false,
@@ -85,7 +85,7 @@ async fn produce(queue: &Rc<Queue>, client: &Client) -> JoinSet<()> {
 
 /// Hands a record to the producer. The future that it returns waits for the acknowledgement.
 async fn send(
-    queue: Rc<Queue>,
+    queue: Rc<SimulatedQueue>,
     producer: &Producer,
     partition: i32,
     value: RecordValue,

@@ -11,9 +11,9 @@ use ottla_protocol::messages::{ShareGroupHeartbeatRequest, StrBytes, TopicName};
 use tokio::time::sleep;
 
 use super::session::run_sessions;
-use super::setup::{HEARTBEAT_MS, PARTITIONS, Queue};
+use super::setup::{HEARTBEAT_MS, PARTITIONS, SimulatedQueue};
 use crate::history::{ClientNumber, RecordValue};
-use crate::queue_history::{KEYS, Outcome, QueueRecord};
+use crate::queue_history::{KEYS, QueueRecord, WorkOutcome};
 use crate::world::broker::BROKERS;
 use crate::world::shared::TOPIC;
 use crate::world::workload::groups::{
@@ -28,8 +28,8 @@ const HEARTBEATS_OF_A_LIFE: u64 = 30;
 const POISON_EVERY: u64 = 23;
 const HEARTBEAT_VERSION: i16 = 1;
 
-pub(super) struct Worker {
-    pub(super) queue: Rc<Queue>,
+pub(super) struct QueueWorker {
+    pub(super) queue: Rc<SimulatedQueue>,
     pub(super) member: ClientNumber,
     /// 0 batch optimized, 1 record limit.
     pub(super) acquire_mode: i8,
@@ -42,17 +42,17 @@ pub(super) struct Worker {
 /// What a worker is going to say about a record.
 #[derive(Clone, Copy)]
 struct Plan {
-    outcome: Outcome,
+    outcome: WorkOutcome,
     due: Duration,
     /// The lock has probably ended by then.
     is_late: bool,
 }
 
 /// Starts again as a new member whenever it has ended.
-pub(super) async fn run_worker(queue: Rc<Queue>) {
+pub(super) async fn run_worker(queue: Rc<SimulatedQueue>) {
     loop {
         sleep(random_duration(DOWN_MS_MAX)).await;
-        let worker = Worker {
+        let worker = QueueWorker {
             member: queue.shared.new_request_id() as ClientNumber,
             queue: Rc::clone(&queue),
             acquire_mode: chance(2).into(),
@@ -69,7 +69,7 @@ pub(super) async fn run_worker(queue: Rc<Queue>) {
     }
 }
 
-impl Worker {
+impl QueueWorker {
     pub(super) fn member_id(&self) -> StrBytes {
         text(format!("worker-{}", self.member))
     }
@@ -143,7 +143,7 @@ impl Worker {
     }
 
     /// What it has to say now. Late acknowledgements go alone: the others would be refused with them.
-    pub(super) fn take_due(&self, broker: i32) -> Vec<(QueueRecord, Outcome)> {
+    pub(super) fn take_due(&self, broker: i32) -> Vec<(QueueRecord, WorkOutcome)> {
         let mut plans = self.plans.borrow_mut();
         let mut are_late = None;
         let due = plans.extract_if(.., |record, plan| {
@@ -153,17 +153,17 @@ impl Worker {
         });
         let due: Vec<_> = due.map(|(record, plan)| (record, plan.outcome)).collect();
         let plan = Plan {
-            outcome: Outcome::Accept,
+            outcome: WorkOutcome::Accept,
             due: now() + self.queue.lock_duration * 3 / 5,
             is_late: false,
         };
-        let renewed = due.iter().filter(|it| it.1 == Outcome::Renew);
+        let renewed = due.iter().filter(|it| it.1 == WorkOutcome::Renew);
         plans.extend(renewed.map(|it| (it.0, plan)));
         due
     }
 
     /// Sends acknowledgements once more whose fate it does not know.
-    pub(super) fn repeat(&self, acknowledgements: &[(QueueRecord, Outcome)]) {
+    pub(super) fn repeat(&self, acknowledgements: &[(QueueRecord, WorkOutcome)]) {
         let plans = acknowledgements.iter().map(|&(record, outcome)| {
             let plan = Plan {
                 outcome,
@@ -195,10 +195,10 @@ impl Worker {
             let is_poison = (value / KEYS).is_multiple_of(POISON_EVERY)
                 && !(queue.has_breaker && queue.is_healed());
             let outcome = match () {
-                () if is_poison || queue.misbehaves(9) => Outcome::Release,
-                () if queue.misbehaves(15) => Outcome::Reject,
-                () if renews => Outcome::Renew,
-                () => Outcome::Accept,
+                () if is_poison || queue.misbehaves(9) => WorkOutcome::Release,
+                () if queue.misbehaves(15) => WorkOutcome::Reject,
+                () if renews => WorkOutcome::Renew,
+                () => WorkOutcome::Accept,
             };
             let plan = Plan {
                 outcome,
