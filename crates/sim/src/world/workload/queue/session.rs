@@ -50,7 +50,8 @@ struct SessionAnswer {
 pub(super) async fn run_sessions(worker: &QueueWorker, broker: i32) {
     loop {
         if !worker.partitions_at(broker).is_empty() {
-            if let Some(connection) = Box::pin(open(broker)).await {
+            // A connection has no time limit of its own for a first response that is lost.
+            if let Ok(Some(connection)) = timeout(REQUEST_MAX, Box::pin(open(broker))).await {
                 let mut session = Session {
                     worker,
                     broker,
