@@ -192,7 +192,7 @@ fn is_of_coordinator(code: i16) -> bool {
     )
 }
 
-fn by_topic<'a, T>(
+pub(super) fn by_topic<'a, T>(
     partitions: impl Iterator<Item = (&'a TopicPartition, T)>,
 ) -> BTreeMap<&'a str, Vec<(i32, T)>> {
     let mut topics: BTreeMap<&str, Vec<(i32, T)>> = BTreeMap::new();
@@ -211,7 +211,7 @@ fn commit((number, committed): (i32, &CommittedOffset)) -> OffsetCommitRequestPa
         .with_committed_metadata(Some(str_bytes(&committed.metadata)))
 }
 
-fn outcomes<'a>(results: impl Iterator<Item = (&'a str, i32, i16)>) -> PerPartition<()> {
+pub(super) fn outcomes<'a>(results: impl Iterator<Item = (&'a str, i32, i16)>) -> PerPartition<()> {
     let outcome = |(topic, number, code): (&str, i32, i16)| {
         let name = TopicPartition::new(topic, number);
         let outcome = partition_outcome(&name, code);
@@ -220,7 +220,7 @@ fn outcomes<'a>(results: impl Iterator<Item = (&'a str, i32, i16)>) -> PerPartit
     results.map(outcome).collect()
 }
 
-fn partition_outcome(name: &TopicPartition, error_code: i16) -> Result<(), ClientError> {
+pub(super) fn partition_outcome(name: &TopicPartition, error_code: i16) -> Result<(), ClientError> {
     match ErrorCode::from_code(error_code) {
         ErrorCode::None => Ok(()),
         code => Err(ClientError::refused(name.to_string(), code, None)),

@@ -39,7 +39,7 @@ pub struct GroupListing {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct GroupDescription {
     pub id: String,
-    /// `classic`, `consumer` or `streams`.
+    /// `classic`, `consumer`, `streams` or `share`.
     pub group_type: &'static str,
     /// Such as `Stable` or `Empty`.
     pub state: String,
@@ -136,7 +136,10 @@ impl Admin<'_> {
             if is_missing(&other) {
                 other = self.describe_streams_group(group).await;
             }
-            // A group that changes its type in between is missed by all three.
+            if is_missing(&other) {
+                other = self.describe_share_group(group).await;
+            }
+            // A group that changes its type in between is missed by all.
             found = match is_missing(&other) {
                 true => self.describe_classic_group(group).await,
                 false => other,

@@ -5,6 +5,7 @@
 //! - `describe`: list and describe topics;
 //! - `offsets`: look up offsets;
 //! - `records`: delete records;
+//! - `batches`: read and append single batches;
 //! - `configs`: read and change configs;
 //! - `cluster`: describe the cluster;
 //! - `features`: its features;
@@ -13,6 +14,7 @@
 //! - `coordinators`: requests to group coordinators;
 //! - `groups`: list, describe and delete groups;
 //! - `modern_groups`: describe consumer and streams groups;
+//! - `share_groups`: describe share groups, and their start offsets;
 //! - `assignment`: the assignment of a group member;
 //! - `group_offsets`: read, commit and delete offsets of a group;
 //! - `users`, `acls`, `delegation_tokens`, `quotas`: security;
@@ -21,6 +23,7 @@
 mod acls;
 mod assignment;
 mod authorization;
+mod batches;
 mod cluster;
 mod configs;
 mod coordinators;
@@ -36,6 +39,7 @@ mod quorum;
 mod quotas;
 mod reassignments;
 mod records;
+mod share_groups;
 mod topics;
 mod users;
 
@@ -43,6 +47,7 @@ mod users;
 mod tests;
 
 pub use acls::{AclBinding, AclBindingFilter};
+pub use batches::{AppendFailure, ReadBatches};
 pub use cluster::{ClusterDescription, DescribedBroker};
 pub use configs::{
     AlterConfigOp, ConfigEntry, ConfigOperation, ConfigResource, ConfigSource, ConfigSynonym,
@@ -57,5 +62,6 @@ pub use offsets::ListedOffset;
 pub use quorum::{QuorumDescription, QuorumMember};
 pub use quotas::{EntityQuotas, QuotaChange, QuotaEntityParts};
 pub use reassignments::{OngoingReassignment, PartitionReassignment};
+pub use share_groups::{SHARE_GROUP, ShareOffset};
 pub use topics::{CreateTopicResult, NewPartitions, NewTopic};
 pub use users::{PasswordChange, ScramAlteration, ScramUser};

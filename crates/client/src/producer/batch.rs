@@ -63,9 +63,9 @@ impl BatchOutcome {
 
 /// Producer id and epoch.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct ProducerIdentity {
-    pub(super) id: i64,
-    pub(super) epoch: ProducerEpoch,
+pub(crate) struct ProducerIdentity {
+    pub(crate) id: i64,
+    pub(crate) epoch: ProducerEpoch,
 }
 
 /// Producer id, epoch and first sequence of a batch, by which brokers recognize duplicates.

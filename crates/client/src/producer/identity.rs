@@ -8,7 +8,7 @@ use crate::client::Client;
 use crate::error::ClientError;
 
 /// Requests a producer id from any broker, once. Without a transactional id every broker can assign one.
-pub(super) async fn init_producer_id(client: &Client) -> Result<ProducerIdentity, ClientError> {
+pub(crate) async fn init_producer_id(client: &Client) -> Result<ProducerIdentity, ClientError> {
     let build = |_| {
         InitProducerIdRequest::default()
             .with_transactional_id(None)

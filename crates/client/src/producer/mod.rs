@@ -32,5 +32,6 @@ mod tests;
 pub use config::{Acks, ProducerConfig};
 pub use error::ProducerError;
 pub use handle::Producer;
+pub(crate) use identity::init_producer_id;
 pub use partitioner::{murmur2, partition_for_key};
 pub use record::{Delivery, ProducerRecord, RecordMetadata};

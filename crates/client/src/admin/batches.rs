@@ -1,0 +1,183 @@
+//! Reading and appending single batches, for callers that keep offsets and sequence numbers themselves.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use ottla_protocol::messages::{BrokerId, FetchRequest, ProduceRequest, TopicName};
+use ottla_protocol::records::{Batch, BatchError, Batches, ProducerStamp};
+use ottla_protocol::{ErrorCode, NodeId, Offset};
+
+use super::Admin;
+use crate::client::LeaderResponse;
+use crate::error::ClientError;
+use crate::partition::TopicPartition;
+use crate::producer::init_producer_id;
+use crate::wire::{Request, str_bytes};
+
+/// The last version of Fetch and Produce with topic names.
+const LAST_WITH_NAMES: i16 = 12;
+/// Of one read, unless its first batch is larger.
+const READ_BYTES_MAX: i32 = 256 * 1024;
+
+#[derive(Clone, Debug)]
+pub struct ReadBatches {
+    /// Whole batches, also those of markers and of aborted transactions. The first may begin before the offset.
+    pub batches: Vec<Batch>,
+    pub high_watermark: Offset,
+}
+
+#[derive(Clone, Debug)]
+pub struct AppendFailure {
+    pub error: ClientError,
+    /// False if it is certain that this call has not written the batch.
+    pub may_be_written: bool,
+}
+
+impl Admin<'_> {
+    /// The next batches from an offset on, without waiting for any.
+    pub async fn read_batches(
+        &self,
+        partition: &TopicPartition,
+        from: Offset,
+    ) -> Result<ReadBatches, ClientError> {
+        let asked = FetchPartition::default()
+            .with_partition(partition.partition)
+            .with_fetch_offset(from.0)
+            .with_partition_max_bytes(READ_BYTES_MAX);
+        let topic = FetchTopic::default()
+            .with_topic(TopicName(str_bytes(&partition.topic)))
+            .with_partitions(vec![asked]);
+        let request = &FetchRequest::default()
+            .with_replica_id(BrokerId(-1))
+            .with_max_bytes(READ_BYTES_MAX)
+            .with_topics(vec![topic]);
+        self.on_leader(partition, |leader| async move {
+            let response = self.send_with_names(leader, request).await?;
+            let found = response.responses.into_iter().flat_map(|it| it.partitions);
+            let results = found.map(|it| {
+                let read = as_result(it.error_code).and_then(|()| {
+                    Ok(ReadBatches {
+                        batches: whole_batches(Batches(it.records.unwrap_or_default()))?,
+                        high_watermark: Offset(it.high_watermark),
+                    })
+                });
+                (partition.clone(), read)
+            });
+            Ok(results.collect())
+        })
+        .await
+    }
+
+    /// Appends a batch with `acks=all` and returns its first offset. Retries can repeat a batch without a producer id.
+    pub async fn append_batch(
+        &self,
+        partition: &TopicPartition,
+        batch: &Batch,
+    ) -> Result<Offset, AppendFailure> {
+        let data = PartitionProduceData::default()
+            .with_index(partition.partition)
+            .with_records(Some(batch.to_bytes()));
+        let topic = TopicProduceData::default()
+            .with_name(TopicName(str_bytes(&partition.topic)))
+            .with_partition_data(vec![data]);
+        let request = &ProduceRequest::default()
+            .with_transactional_id(None)
+            .with_acks(-1)
+            .with_timeout_ms(self.broker_timeout_ms())
+            .with_topic_data(vec![topic]);
+        let attempts = &AtomicU32::new(0);
+        let appended = self.on_leader(partition, |leader| async move {
+            attempts.fetch_add(1, Ordering::Relaxed);
+            let response = self.send_with_names(leader, request).await?;
+            let found = response
+                .responses
+                .iter()
+                .flat_map(|it| &it.partition_responses);
+            let results = found.map(|it| {
+                (
+                    partition.clone(),
+                    as_result(it.error_code).map(|()| Offset(it.base_offset)),
+                )
+            });
+            Ok(results.collect())
+        });
+        appended.await.map_err(|error| AppendFailure {
+            may_be_written: attempts.load(Ordering::Relaxed) > u32::from(is_refusal(&error)),
+            error,
+        })
+    }
+
+    /// A new idempotent producer, at sequence 0.
+    pub async fn new_producer(&self) -> Result<ProducerStamp, ClientError> {
+        let identity = self.client.retry(|_| init_producer_id(self.client)).await?;
+        Ok(ProducerStamp {
+            producer_id: identity.id,
+            producer_epoch: identity.epoch,
+            base_sequence: 0,
+            transactional: false,
+        })
+    }
+
+    async fn on_leader<T, F: Future<Output = LeaderResponse<T>>>(
+        &self,
+        partition: &TopicPartition,
+        ask: impl Fn(NodeId) -> F,
+    ) -> Result<T, ClientError> {
+        let requests = BTreeMap::from([(partition.clone(), ())]);
+        let results = self
+            .client
+            .request_by_leader(requests, |leader, _| ask(leader));
+        results
+            .await
+            .remove(partition)
+            .expect("every partition is in the result")
+    }
+
+    async fn send_with_names<R: Request + Clone>(
+        &self,
+        node: NodeId,
+        request: &R,
+    ) -> Result<R::Response, ClientError> {
+        let view = self.client.view();
+        let broker = view
+            .brokers
+            .get(&node)
+            .ok_or(ClientError::UnknownBroker(node))?;
+        self.client
+            .send_to_address(&broker.address, LAST_WITH_NAMES, |_| request.clone())
+            .await
+    }
+}
+
+fn as_result(error_code: i16) -> Result<(), ErrorCode> {
+    match ErrorCode::from_code(error_code) {
+        ErrorCode::None => Ok(()),
+        code => Err(code),
+    }
+}
+
+/// Whether a broker has turned a batch down before it came to the log.
+fn is_refusal(error: &ClientError) -> bool {
+    matches!(
+        error.code(),
+        Some(
+            ErrorCode::MessageTooLarge
+                | ErrorCode::RecordListTooLarge
+                | ErrorCode::InvalidRecord
+                | ErrorCode::InvalidTimestamp
+                | ErrorCode::InvalidTopicException
+                | ErrorCode::TopicAuthorizationFailed
+        )
+    )
+}
+
+/// Kafka cuts off the last batch at the size limit.
+fn whole_batches(batches: Batches) -> Result<Vec<Batch>, ErrorCode> {
+    let whole = batches.take_while(|it| !matches!(it, Err(BatchError::Truncated { .. })));
+    let checked = whole.map(|it| it.and_then(|batch| batch.verify_crc().map(|()| batch)));
+    checked
+        .collect::<Result<_, _>>()
+        .map_err(|_| ErrorCode::CorruptMessage)
+}
