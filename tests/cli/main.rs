@@ -3,6 +3,7 @@
 mod authorized_broker;
 mod cluster;
 mod configs;
+mod dead_letters;
 mod dump;
 mod files;
 mod groups;
@@ -10,10 +11,12 @@ mod health;
 mod member;
 mod perf;
 mod profiles;
+mod redrive;
 mod run;
 mod secured;
 mod security;
 mod serve;
+mod share_groups;
 mod topics;
 
 use std::process::ExitCode;
@@ -23,6 +26,9 @@ use ottla_tests::Suite;
 fn main() -> ExitCode {
     let mut suite = Suite::new(&[]);
     groups::add(&mut suite);
+    share_groups::add(&mut suite);
+    dead_letters::add(&mut suite);
+    redrive::add(&mut suite);
     configs::add(&mut suite);
     health::add(&mut suite);
     secured::add(&mut suite);

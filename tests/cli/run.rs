@@ -15,6 +15,16 @@ pub(crate) fn ottla(broker: &BrokerProcess, arguments: &[&str]) -> Tool {
     offline(arguments).args(["-b", &broker.bootstrap()])
 }
 
+/// Like [`ottla`], for arguments without spaces in one line.
+pub(crate) fn ottla_line(broker: &BrokerProcess, line: &str) -> Tool {
+    ottla(broker, &line.split(' ').collect::<Vec<_>>())
+}
+
+/// What the command prints with `--json`.
+pub(crate) fn json_of(broker: &BrokerProcess, line: &str) -> Vec<Value> {
+    json_lines(&ottla_line(broker, line).arg("--json").succeed())
+}
+
 /// Creates a topic, and produces each line as a record to partition 0.
 pub(crate) fn create_topic_with(broker: &BrokerProcess, name: &str, partitions: u32, lines: &str) {
     let count = partitions.to_string();

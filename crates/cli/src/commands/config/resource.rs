@@ -28,7 +28,7 @@ enum ConfigResourceKind {
     Topic,
     /// A broker
     Broker,
-    /// A consumer group
+    /// A consumer, streams or share group
     Group,
     /// The log levels of a broker
     BrokerLogger,

@@ -4,6 +4,7 @@ use clap::Args;
 use ottla_client::TopicPartition;
 use serde_json::json;
 
+use super::positions::is_share;
 use super::selection::{self, TopicSelection, parse_selection};
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
@@ -47,7 +48,15 @@ impl DeleteOffsetsArgs {
             .into_iter()
             .collect();
         let admin = client.admin();
-        let outcomes = admin.delete_group_offsets(&self.group, &partitions).await?;
+        let described = admin.describe_group(&self.group).await;
+        let outcomes = if !described.is_ok_and(|it| is_share(&it)) {
+            admin.delete_group_offsets(&self.group, &partitions).await?
+        } else if self.topic.iter().all(TopicSelection::is_whole) {
+            admin.delete_share_offsets(&self.group, &partitions).await?
+        } else {
+            let text = "a share group's offsets are deleted by topic: name no partitions";
+            return Err(CommandError::Usage(text.to_owned()));
+        };
         let outcomes = outcomes
             .into_iter()
             .map(|(partition, outcome)| outcome.map(|()| partition));

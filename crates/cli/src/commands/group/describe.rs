@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use ottla_client::admin::{GroupDescription, GroupMember};
+use ottla_client::admin::{GroupDescription, GroupMember, SHARE_GROUP};
 use ottla_client::{Client, ClientError, TopicPartition};
 use serde_json::{Value, json};
 
@@ -64,7 +64,7 @@ impl DescribeGroupArgs {
 
 async fn describe(client: &Client, group: &str) -> Result<GroupDetails, ClientError> {
     let group = client.admin().describe_group(group).await?;
-    let positions = positions::positions(client, &group.id, &group.members).await?;
+    let positions = positions::positions(client, &group.id, Some(&group)).await?;
     Ok(GroupDetails { group, positions })
 }
 
@@ -134,15 +134,15 @@ impl GroupDetails {
             ));
         }
         if !group.members.is_empty() {
-            let is_streams = group.group_type == STREAMS;
             let rows: Vec<Vec<String>> = group
                 .members
                 .iter()
-                .map(|it| member_row(it, is_streams))
+                .map(|it| member_row(it, group.group_type))
                 .collect();
             let holdings: &[&str] = match group.epochs {
                 None => &["ASSIGNED"],
-                Some(_) if is_streams => &["EPOCH", "ACTIVE", "STANDBY"],
+                Some(_) if group.group_type == STREAMS => &["EPOCH", "ACTIVE", "STANDBY"],
+                Some(_) if group.group_type == SHARE_GROUP => &["EPOCH", "ASSIGNED"],
                 Some(_) => &["PROTOCOL", "EPOCH", "ASSIGNED", "TARGET"],
             };
             let heads = [&["MEMBER", "INSTANCE", "CLIENT", "HOST"], holdings].concat();
@@ -170,8 +170,13 @@ impl GroupDetails {
         lines
     }
 
+    /// The partitions of a share group have no owners.
     fn owners(&self) -> BTreeMap<&TopicPartition, &GroupMember> {
-        let members = self.group.members.iter();
+        let members = self
+            .group
+            .members
+            .iter()
+            .filter(|_| !positions::is_share(&self.group));
         let owned = members.flat_map(|member| member.assigned.iter().map(move |own| (own, member)));
         owned.collect()
     }
@@ -184,7 +189,7 @@ fn partitions_json(partitions: &[TopicPartition]) -> Value {
         .collect()
 }
 
-fn member_row(member: &GroupMember, is_streams: bool) -> Vec<String> {
+fn member_row(member: &GroupMember, group_type: &str) -> Vec<String> {
     let names = |partitions: &[TopicPartition]| {
         partitions
             .iter()
@@ -200,7 +205,10 @@ fn member_row(member: &GroupMember, is_streams: bool) -> Vec<String> {
     ];
     match &member.progress {
         None => cells.push(names(&member.assigned)),
-        Some(it) if is_streams => {
+        Some(it) if group_type == SHARE_GROUP => {
+            cells.extend([it.epoch.to_string(), names(&member.assigned)])
+        }
+        Some(it) if group_type == STREAMS => {
             cells.extend([
                 it.epoch.to_string(),
                 it.active_tasks.join(" "),
@@ -244,6 +252,7 @@ mod tests {
             progress: None,
         };
         let position = |partition, committed| GroupPosition {
+            share_lag: None,
             partition,
             committed,
             end: Some(Offset(9)),

@@ -19,7 +19,8 @@ use crate::table;
 /// Show the lag of groups, once or repeatedly
 ///
 /// Lag is the log end offset minus the committed offset. Where the group has not committed an offset it is unknown: shown
-/// as -, and not counted.
+/// as -, and not counted. For a share group, COMMITTED is the start offset, and the lag counts the records that are
+/// not finished.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -124,8 +125,7 @@ impl GroupLagArgs {
 async fn lag_of(client: &Client, group: String) -> Result<GroupLag, ClientError> {
     // Describing needs the right to all its topics; the offsets of some can be had without.
     let described = client.admin().describe_group(&group).await;
-    let members = described.as_ref().map_or(&[][..], |it| &it.members);
-    let positions = positions::positions(client, &group, members).await?;
+    let positions = positions::positions(client, &group, described.as_ref().ok()).await?;
     if positions.is_empty() {
         // A group that does not exist has no offsets either, but must not look like one without lag.
         described?;
@@ -174,6 +174,7 @@ mod tests {
     #[test]
     fn each_group_has_its_partitions_and_a_total() {
         let position = |number, committed| GroupPosition {
+            share_lag: None,
             partition: TopicPartition::new("t", number),
             committed: Some(committed),
             end: Some(Offset(10)),

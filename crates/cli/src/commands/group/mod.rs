@@ -4,8 +4,10 @@
 //! - `positions`: committed offsets, log end offsets and lag, for the latter two;
 //! - `reset_offsets`, `target`, `offsets_file`: resetting offsets;
 //! - `delete`, `delete_offsets`: deleting;
+//! - `dead_letters`: the records that a share group has given up;
 //! - `selection`: topics and partitions as flags name them.
 
+mod dead_letters;
 mod delete;
 mod delete_offsets;
 mod describe;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_client::admin::{CommittedOffset, GroupMember, ListedOffset};
+use ottla_client::admin::{GroupDescription, ListedOffset, SHARE_GROUP, ShareOffset};
 use ottla_client::client::PerPartition;
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_protocol::{ErrorCode, Offset};
@@ -11,15 +11,19 @@ use serde_json::{Value, json};
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct GroupPosition {
     pub(super) partition: TopicPartition,
+    /// Of a share group, the start offset.
     pub(super) committed: Option<Offset>,
     /// The log end offset; `None` if the leader did not return it.
     pub(super) end: Option<Offset>,
+    /// The lag of a share group, which does not count the records after the start offset that are finished.
+    pub(super) share_lag: Option<i64>,
 }
 
 impl GroupPosition {
     /// The log end offset minus the committed offset. Negative if the log has become shorter.
     pub(super) fn lag(&self) -> Option<i64> {
-        Some(self.end?.saturating_sub(self.committed?))
+        self.share_lag
+            .or_else(|| Some(self.end?.saturating_sub(self.committed?)))
     }
 
     pub(super) fn to_json(&self) -> Value {
@@ -63,14 +67,13 @@ pub(super) fn total_lag(positions: &[GroupPosition]) -> i64 {
 pub(super) async fn positions(
     client: &Client,
     group: &str,
-    members: &[GroupMember],
+    described: Option<&GroupDescription>,
 ) -> Result<Vec<GroupPosition>, ClientError> {
-    let committed = client.admin().group_offsets(group).await?;
-    let committed = committed
-        .into_iter()
-        .map(|(partition, offset)| Ok((partition, offset?.offset)))
-        .collect::<Result<BTreeMap<_, Offset>, ClientError>>()?;
-    let assigned = members.iter().flat_map(|member| &member.assigned);
+    let committed = committed(client, group, described.is_some_and(is_share)).await?;
+    let assigned = described
+        .iter()
+        .flat_map(|it| &it.members)
+        .flat_map(|member| &member.assigned);
     let mut partitions: BTreeSet<TopicPartition> =
         committed.keys().chain(assigned).cloned().collect();
     let topics: BTreeSet<_> = partitions.iter().map(|one| one.topic.clone()).collect();
@@ -86,7 +89,8 @@ pub(super) async fn positions(
     }
     let ends = lookup_offsets(client, &partitions, OffsetSpec::Latest).await;
     let position = |partition: TopicPartition| GroupPosition {
-        committed: committed.get(&partition).copied(),
+        committed: committed.get(&partition).and_then(|it| it.start),
+        share_lag: committed.get(&partition).and_then(|it| it.lag),
         end: ends
             .get(&partition)
             .and_then(|end| Some(end.as_ref().ok()?.offset)),
@@ -95,15 +99,29 @@ pub(super) async fn positions(
     Ok(partitions.into_iter().map(position).collect())
 }
 
-/// The group's committed offsets by partition.
+pub(super) fn is_share(group: &GroupDescription) -> bool {
+    group.group_type == SHARE_GROUP
+}
+
+/// The group's committed offsets or start offsets by partition.
 pub(super) async fn committed(
     client: &Client,
     group: &str,
-) -> Result<BTreeMap<TopicPartition, CommittedOffset>, ClientError> {
+    is_share: bool,
+) -> Result<BTreeMap<TopicPartition, ShareOffset>, ClientError> {
+    if is_share {
+        return client.admin().share_offsets(group).await;
+    }
     let committed = client.admin().group_offsets(group).await?;
-    let known = committed
-        .into_iter()
-        .map(|(partition, offset)| Ok((partition, offset?)));
+    let known = committed.into_iter().map(|(partition, offset)| {
+        Ok((
+            partition,
+            ShareOffset {
+                start: Some(offset?.offset),
+                lag: None,
+            },
+        ))
+    });
     known.collect()
 }
 
@@ -126,6 +144,7 @@ mod tests {
 
     fn position(committed: Option<i64>, end: Option<i64>) -> GroupPosition {
         GroupPosition {
+            share_lag: None,
             partition: TopicPartition::new("t", 0),
             committed: committed.map(Offset),
             end: end.map(Offset),

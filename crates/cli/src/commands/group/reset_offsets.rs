@@ -25,7 +25,7 @@ use crate::table;
 /// Reset a group's offsets; without --execute only show the new ones
 ///
 /// Only for groups without members. An offset that is out of range is moved to the nearer end of the log, with a
-/// warning.
+/// warning. A share group gets new start offsets, and forgets which later records it has finished.
 #[derive(Args, Debug)]
 #[command(
     group = ArgGroup::new("which").required(true),
@@ -39,7 +39,7 @@ Examples:
   ottla group reset-offsets billing --topic orders --shift-by -100 --execute
   ottla group reset-offsets billing --from-file offsets.csv --execute")]
 pub(crate) struct ResetOffsetsArgs {
-    /// The group's id; created if it does not exist
+    /// The group's id; created as a consumer group if it does not exist
     #[arg(value_name = "GROUP")]
     group: String,
 
@@ -95,8 +95,8 @@ impl ResetOffsetsArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let target = self.target()?;
         let client = self.connect.client_without_settings().await?;
-        self.check_empty(&client).await?;
-        let plan = self.plan(&client, &target).await?;
+        let is_share = self.check_empty(&client).await?;
+        let plan = self.plan(&client, &target, is_share).await?;
         self.print(&plan)?;
         if !self.execute {
             eprintln!("nothing is changed: use --execute to commit the new offsets");
@@ -105,12 +105,18 @@ impl ResetOffsetsArgs {
         if plan.is_empty() {
             return Ok(());
         }
-        let offsets: BTreeMap<TopicPartition, CommittedOffset> = plan
-            .iter()
-            .map(|step| (step.partition.clone(), CommittedOffset::new(step.to)))
-            .collect();
+        let offsets = plan.iter().map(|step| (step.partition.clone(), step.to));
         let admin = client.admin();
-        let outcomes = admin.commit_group_offsets(&self.group, &offsets).await?;
+        let outcomes = if is_share {
+            admin
+                .set_share_offsets(&self.group, &offsets.collect())
+                .await?
+        } else {
+            let offsets = offsets.map(|(partition, to)| (partition, CommittedOffset::new(to)));
+            admin
+                .commit_group_offsets(&self.group, &offsets.collect())
+                .await?
+        };
         let mut count = 0;
         report_each(outcomes.into_values(), |()| {
             count += 1;
@@ -131,17 +137,17 @@ impl ResetOffsetsArgs {
         target.ok_or_else(|| CommandError::Usage("there is no target".to_owned()))
     }
 
-    /// While a group has members, only they can commit offsets.
-    async fn check_empty(&self, client: &Client) -> Result<(), CommandError> {
+    /// While a group has members, only they can commit offsets. Returns whether it is a share group.
+    async fn check_empty(&self, client: &Client) -> Result<bool, CommandError> {
         match client.admin().describe_group(&self.group).await {
-            Ok(group) if group.state == "Empty" => Ok(()),
+            Ok(group) if group.state == "Empty" => Ok(positions::is_share(&group)),
             Ok(group) => Err(CommandError::Failed(format!(
                 "group {} is in state {} with {} members: offsets can be reset while it is Empty",
                 group.id,
                 group.state,
                 group.members.len()
             ))),
-            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(()),
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(false),
             Err(error) => Err(error.into()),
         }
     }
@@ -150,8 +156,9 @@ impl ResetOffsetsArgs {
         &self,
         client: &Client,
         target: &ResetTarget,
+        is_share: bool,
     ) -> Result<Vec<PlannedOffset>, CommandError> {
-        let committed = positions::committed(client, &self.group).await?;
+        let committed = positions::committed(client, &self.group, is_share).await?;
         let partitions: BTreeSet<TopicPartition> = match target {
             _ if self.all_topics => committed.keys().cloned().collect(),
             ResetTarget::Listed(offsets) => {
@@ -176,7 +183,9 @@ impl ResetOffsetsArgs {
         };
         let mut plan = Vec::new();
         for partition in partitions {
-            let from = committed.get(&partition).map(|committed| committed.offset);
+            let from = committed
+                .get(&partition)
+                .and_then(|committed| committed.start);
             let known = PartitionOffsets {
                 start: starts.get(&partition).copied().unwrap_or_default(),
                 end: ends.get(&partition).copied().unwrap_or_default(),

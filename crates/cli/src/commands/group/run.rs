@@ -2,10 +2,10 @@
 
 use clap::Subcommand;
 
-use super::{delete, delete_offsets, describe, lag, list, reset_offsets};
+use super::{dead_letters, delete, delete_offsets, describe, lag, list, reset_offsets};
 use crate::failure::CommandError;
 
-/// List, describe, reset and delete consumer groups, and see how far behind they are
+/// List, describe, reset and delete groups, see how far behind they are, and handle dead letters
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupCommand {
     List(list::ListGroupsArgs),
@@ -14,6 +14,8 @@ pub(crate) enum GroupCommand {
     ResetOffsets(reset_offsets::ResetOffsetsArgs),
     DeleteOffsets(delete_offsets::DeleteOffsetsArgs),
     Delete(delete::DeleteGroupArgs),
+    #[command(subcommand)]
+    DeadLetters(dead_letters::DeadLettersCommand),
 }
 
 impl GroupCommand {
@@ -24,6 +26,7 @@ impl GroupCommand {
             GroupCommand::Lag(lag) => lag.run().await,
             GroupCommand::ResetOffsets(reset) => reset.run().await,
             GroupCommand::DeleteOffsets(delete) => delete.run().await,
+            GroupCommand::DeadLetters(command) => command.run().await,
             GroupCommand::Delete(delete) => delete.run().await,
         }
     }

@@ -14,6 +14,12 @@ pub(super) struct TopicSelection {
     partitions: Option<Vec<i32>>,
 }
 
+impl TopicSelection {
+    pub(super) fn is_whole(&self) -> bool {
+        self.partitions.is_none()
+    }
+}
+
 impl From<&TopicPartition> for TopicSelection {
     fn from(partition: &TopicPartition) -> TopicSelection {
         TopicSelection {

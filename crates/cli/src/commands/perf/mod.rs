@@ -14,4 +14,5 @@ mod pace;
 mod produce;
 mod run;
 
+pub(crate) use pace::parse_rate;
 pub(crate) use run::PerfCommand;

@@ -42,7 +42,7 @@ impl SendSchedule {
 }
 
 /// Parses a rate: a positive number of records per second.
-pub(super) fn parse_rate(text: &str) -> Result<f64, String> {
+pub(crate) fn parse_rate(text: &str) -> Result<f64, String> {
     let rate = text.parse::<f64>().ok();
     rate.filter(|rate| rate.is_finite() && *rate >= 0.001)
         .ok_or_else(|| format!("\"{text}\" is not a number of records a second"))

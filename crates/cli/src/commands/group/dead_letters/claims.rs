@@ -1,0 +1,195 @@
+//! Writes the batch of a claim, and finishes the claims of other runs, which may be dead or at work.
+//!
+//! Two things keep a batch from being written twice. The target is searched for it first, which holds for any time
+//! that has passed; and the broker knows its producer id and sequence, which holds for a request that is under way.
+
+use ottla_client::admin::AppendFailure;
+use ottla_client::{Client, TopicPartition};
+use ottla_platform::clock::{Clock, SystemClock};
+use ottla_protocol::records::{BatchBuilder, Compression, ProducerStamp, Record};
+use ottla_protocol::{ErrorCode, ProducerEpoch};
+
+use super::account::{Claim, LedgerEntry, name_of};
+use super::letter::Letter;
+use super::mailbox::Mailbox;
+use super::reader::if_exists;
+use crate::failure::CommandError;
+
+/// The header of a redriven record: `orders-0@17`, where it was before.
+const REDRIVEN_FROM: &str = "ottla-redriven-from";
+/// The most that the frame of a record, or of a header, takes.
+const FRAME_BYTES: usize = 32;
+
+enum Search {
+    Found,
+    Absent,
+    /// Records are deleted where the batch would be.
+    Unknown,
+}
+
+/// An upper bound of what the record takes in a batch.
+pub(super) fn size_bytes(letter: &Letter, record: &Record) -> usize {
+    let length = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, |it| it.len());
+    let headers = record
+        .headers
+        .iter()
+        .map(|it| String::from_utf8_lossy(&it.key).len() + length(&it.value) + FRAME_BYTES);
+    let own = REDRIVEN_FROM.len() + letter.origin().len() + 2 * FRAME_BYTES;
+    length(&record.key) + length(&record.value) + headers.sum::<usize>() + own
+}
+
+/// Appends the records of a valid claim, and returns the entry with the result, if there is one, and what went wrong.
+pub(super) async fn send(
+    client: &Client,
+    claim: &Claim,
+    records: &[(Letter, Record)],
+) -> (Option<LedgerEntry>, Option<CommandError>) {
+    let mut batch = BatchBuilder::new(Compression::None).with_producer(ProducerStamp {
+        producer_id: claim.producer,
+        producer_epoch: ProducerEpoch(claim.epoch),
+        base_sequence: claim.sequence,
+        transactional: false,
+    });
+    let now_ms = SystemClock::default().now_ms();
+    for (letter, record) in records {
+        let (origin, kept) = (
+            letter.origin(),
+            record
+                .headers
+                .iter()
+                .filter(|it| it.key != REDRIVEN_FROM.as_bytes()),
+        );
+        let kept: Vec<_> = kept
+            .map(|it| (String::from_utf8_lossy(&it.key), it.value.as_deref()))
+            .collect();
+        let mut headers: Vec<_> = kept.iter().map(|(key, value)| (&**key, *value)).collect();
+        headers.push((REDRIVEN_FROM, Some(origin.as_bytes())));
+        batch.push(
+            now_ms,
+            record.key.as_deref(),
+            record.value.as_deref(),
+            &headers,
+        );
+    }
+    let batch = batch.build().expect("only compression fails");
+    match client.admin().append_batch(&target(claim), &batch).await {
+        Ok(_) => (Some(LedgerEntry::Sent(claim.id)), None),
+        Err(AppendFailure {
+            error,
+            may_be_written: false,
+        }) => (Some(LedgerEntry::Refused(claim.id)), Some(error.into())),
+        // The broker remembers the last five batches of a producer, and refuses older ones.
+        Err(failure) => match search(client, claim).await {
+            Ok(Search::Found) => (Some(LedgerEntry::Sent(claim.id)), None),
+            _ => (None, Some(failure.error.into())),
+        },
+    }
+}
+
+/// Finishes all pending claims. Returns how many of their letters are redriven, and how many are not.
+pub(super) async fn finish_pending(mailbox: &mut Mailbox) -> Result<(usize, usize), CommandError> {
+    let pending: Vec<Claim> = mailbox.ledger.account.pending().cloned().collect();
+    let (mut redriven, mut failed) = (0, 0);
+    for claim in pending {
+        let (count, target) = (
+            claim.letters.len(),
+            crate::escape::escaped(&target(&claim).to_string()),
+        );
+        match finish(mailbox, &claim).await {
+            Ok(None) => {}
+            Ok(Some(entry @ LedgerEntry::Sent(_))) => {
+                mailbox.ledger.append(&[entry]).await?;
+                redriven += count;
+            }
+            Ok(Some(entry)) => {
+                mailbox.ledger.append(&[entry]).await?;
+                eprintln!(
+                    "ottla: {count} letters of an earlier run are uncertain and are not sent again: \
+                     records that it needs or may have written to {target} are deleted"
+                );
+                failed += count;
+            }
+            Err(CommandError::Failed(text)) => {
+                eprintln!(
+                    "ottla: {count} letters of an earlier run for {target} stay pending: {text}"
+                );
+                failed += count;
+            }
+            Err(other) => return Err(other),
+        }
+    }
+    Ok((redriven, failed))
+}
+
+/// `None` if another run has finished it.
+async fn finish(mailbox: &mut Mailbox, claim: &Claim) -> Result<Option<LedgerEntry>, CommandError> {
+    mailbox
+        .ledger
+        .append(&[LedgerEntry::Join(claim.id)])
+        .await?;
+    if !mailbox.ledger.account.is_pending(claim.id) {
+        return Ok(None);
+    }
+    match search(&mailbox.client, claim).await? {
+        Search::Found => return Ok(Some(LedgerEntry::Sent(claim.id))),
+        Search::Unknown => return Ok(Some(LedgerEntry::Uncertain(claim.id))),
+        Search::Absent => {}
+    }
+    let mut records = Vec::new();
+    for (name, place) in claim.letters.iter() {
+        let letter = mailbox
+            .letter_at(place)
+            .await?
+            .filter(|it| name_of(it) == name);
+        let record = match &letter {
+            Some(letter) => mailbox.record_of(letter).await?,
+            None => None,
+        };
+        // A shorter batch would not be taken for a repetition of the whole one.
+        let Some(both) = letter.zip(record) else {
+            return Ok(Some(LedgerEntry::Uncertain(claim.id)));
+        };
+        records.push(both);
+    }
+    match send(&mailbox.client, claim, &records).await {
+        (_, Some(error)) => Err(error),
+        (entry, None) => Ok(entry),
+    }
+}
+
+async fn search(client: &Client, claim: &Claim) -> Result<Search, CommandError> {
+    let topic = if_exists(client.admin().describe_topic(&claim.topic).await)?;
+    if topic.is_none_or(|it| it.id != claim.topic_id) {
+        return Ok(Search::Unknown);
+    }
+    let (mut next, mut end, mut has_gap) = (claim.from, None, false);
+    while end.is_none_or(|end| next < end) {
+        let read = match client.admin().read_batches(&target(claim), next).await {
+            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                return Ok(Search::Unknown);
+            }
+            read => read?,
+        };
+        if read.batches.is_empty() {
+            has_gap |= next < read.high_watermark;
+            break;
+        }
+        end.get_or_insert(read.high_watermark);
+        for header in read.batches.iter().map(|it| it.header) {
+            if (header.producer_id, header.base_sequence) == (claim.producer, claim.sequence) {
+                return Ok(Search::Found);
+            }
+            has_gap |= header.base_offset > next;
+            next = header.next_offset();
+        }
+    }
+    Ok(if has_gap {
+        Search::Unknown
+    } else {
+        Search::Absent
+    })
+}
+
+fn target(claim: &Claim) -> TopicPartition {
+    TopicPartition::new(claim.topic.as_str(), claim.partition)
+}

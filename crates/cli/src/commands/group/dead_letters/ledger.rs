@@ -1,0 +1,159 @@
+//! The topic `<dead-letter topic>.handled`. Its partition 0 puts the entries of all runs into one order.
+
+use ottla_client::admin::NewTopic;
+use ottla_client::cluster::TopicMetadata;
+use ottla_client::{Client, OffsetSpec, TopicPartition};
+use ottla_platform::clock::{Clock, SystemClock};
+use ottla_protocol::records::{BatchBuilder, Compression};
+use ottla_protocol::{ErrorCode, Offset};
+
+use super::account::{Account, LedgerEntry};
+use super::reader::{PartitionReader, if_exists, offset_of};
+use crate::failure::CommandError;
+
+/// A record whose entry is lost could be redriven again, so none may expire.
+const CONFIGS: [(&str, &str); 3] = [
+    ("cleanup.policy", "delete"),
+    ("retention.ms", "-1"),
+    ("retention.bytes", "-1"),
+];
+
+pub(super) struct Ledger {
+    client: Client,
+    group: String,
+    reader: PartitionReader,
+    exists: bool,
+    /// That of the letters: the ledger has to last as long as they do.
+    replication_factor: Option<i16>,
+    /// Of all groups.
+    entries_read: i64,
+    pub(super) account: Account,
+}
+
+pub(super) fn ledger_topic(dead_letter_topic: &str) -> String {
+    format!("{dead_letter_topic}.handled")
+}
+
+impl Ledger {
+    /// Reads the entries of the group. Creates nothing.
+    pub(super) async fn open(
+        client: &Client,
+        letters: &TopicMetadata,
+        group: &str,
+    ) -> Result<Ledger, CommandError> {
+        let partition = TopicPartition::new(ledger_topic(&letters.name), 0);
+        let replicas = letters.partitions.first().map(|it| it.replicas.len());
+        let mut ledger = Ledger {
+            client: client.clone(),
+            group: group.to_owned(),
+            exists: if_exists(client.admin().describe_topic(&partition.topic).await)?.is_some(),
+            reader: PartitionReader::new(client, partition, Offset::ZERO),
+            replication_factor: replicas.and_then(|it| i16::try_from(it).ok()),
+            entries_read: 0,
+            account: Account::default(),
+        };
+        if ledger.exists {
+            let end = offset_of(client, &ledger.reader.partition, OffsetSpec::Latest).await?;
+            ledger.read_to(end, &[]).await?;
+            if ledger.entries_read < end.0 {
+                let topic = &ledger.reader.partition.topic;
+                eprintln!(
+                    "warning: records of {topic} were deleted: their letters count as open again"
+                );
+            }
+        }
+        Ok(ledger)
+    }
+
+    /// Appends entries and reads up to them. Returns how many letters each has taken.
+    pub(super) async fn append(
+        &mut self,
+        entries: &[LedgerEntry],
+    ) -> Result<Vec<usize>, CommandError> {
+        if entries.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.create().await?;
+        let (mut batch, now_ms) = (
+            BatchBuilder::new(Compression::Zstd),
+            SystemClock::default().now_ms(),
+        );
+        for entry in entries {
+            let value = serde_json::to_vec(entry).map_err(CommandError::failed)?;
+            batch.push(now_ms, Some(self.group.as_bytes()), Some(&value), &[]);
+        }
+        let batch = batch.build().map_err(CommandError::failed)?;
+        let first = self
+            .client
+            .admin()
+            .append_batch(&self.reader.partition, &batch)
+            .await
+            .map_err(|it| it.error)?;
+        let end = Offset(first.0.saturating_add(entries.len() as i64));
+        let ids: Vec<_> = entries.iter().map(taker_id).collect();
+        match self.read_to(end, &ids).await? {
+            (taken, read_end) if read_end == end => Ok(taken),
+            _ => Err(CommandError::Failed(format!(
+                "{} does not have the entries that were just written",
+                self.reader.partition
+            ))),
+        }
+    }
+
+    /// Returns how many letters the entries with these ids have taken, and the end of the last entry.
+    async fn read_to(
+        &mut self,
+        end: Offset,
+        ids: &[Option<u64>],
+    ) -> Result<(Vec<usize>, Offset), CommandError> {
+        let (mut taken, mut read_end) = (vec![0; ids.len()], Offset::ZERO);
+        while let Some(record) = self.reader.next_before(end).await? {
+            self.entries_read += 1;
+            read_end = Offset(record.offset.0.saturating_add(1));
+            if record.key.as_deref() != Some(self.group.as_bytes()) {
+                continue;
+            }
+            let entry =
+                serde_json::from_slice(&record.value.unwrap_or_default()).map_err(|_| {
+                    CommandError::Failed(format!(
+                        "{} has no entry that this version of ottla knows at offset {}",
+                        self.reader.partition, record.offset
+                    ))
+                })?;
+            let own = taker_id(&entry).and_then(|id| ids.iter().position(|it| *it == Some(id)));
+            let count = self.account.apply(entry).map_err(CommandError::Failed)?;
+            own.into_iter().for_each(|index| taken[index] += count);
+        }
+        Ok((taken, read_end))
+    }
+
+    async fn create(&mut self) -> Result<(), CommandError> {
+        if self.exists {
+            return Ok(());
+        }
+        let topic = NewTopic {
+            name: self.reader.partition.topic.to_string(),
+            partitions: Some(1),
+            replication_factor: self.replication_factor,
+            configs: CONFIGS
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .to_vec(),
+            ..NewTopic::default()
+        };
+        let outcomes = self.client.admin().create_topics(&[topic], false).await?;
+        let mut errors = outcomes.into_iter().filter_map(Result::err);
+        if let Some(error) = errors.find(|it| it.code() != Some(ErrorCode::TopicAlreadyExists)) {
+            return Err(error.into());
+        }
+        self.exists = true;
+        Ok(())
+    }
+}
+
+fn taker_id(entry: &LedgerEntry) -> Option<u64> {
+    match entry {
+        LedgerEntry::Claim(claim) => Some(claim.id),
+        LedgerEntry::Discard { id, .. } => Some(*id),
+        _ => None,
+    }
+}

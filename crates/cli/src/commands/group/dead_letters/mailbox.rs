@@ -1,0 +1,272 @@
+//! The dead letters of a group, and the options that select some of them.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+
+use clap::Args;
+use ottla_client::admin::ConfigResource;
+use ottla_client::cluster::TopicMetadata;
+use ottla_client::{Client, OffsetSpec, TopicPartition};
+use ottla_platform::clock::{Clock, SystemClock};
+use ottla_protocol::Offset;
+use ottla_protocol::records::Record;
+
+use super::account::{LetterState, RecordSet, name_of};
+use super::ledger::{Ledger, ledger_topic};
+use super::letter::{Letter, LetterPlace, parse_place};
+use super::reader::{PartitionReader, if_exists, offset_of};
+use crate::connect::ConnectArgs;
+use crate::failure::CommandError;
+use crate::timestamps::parse_timestamp;
+
+const TOPIC_CONFIG: &str = "errors.deadletterqueue.topic.name";
+const CAUSES: [&str; 6] = [
+    "rejected",
+    "released",
+    "expired",
+    "disconnected",
+    "closed",
+    "unknown",
+];
+/// How many partitions with records of letters are read side by side.
+const READERS_MAX: usize = 16;
+/// How many topics are remembered.
+const TOPICS_MAX: usize = 10_000;
+
+/// A letter is selected if all options agree.
+#[derive(Args, Debug)]
+pub(super) struct LetterSelection {
+    /// Only letters whose last delivery ended like this; may be repeated
+    #[arg(long, value_name = "CAUSE", value_parser = CAUSES)]
+    cause: Vec<String>,
+
+    /// Only letters whose reason contains this text, in upper or lower case
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+
+    /// Only letters written at this time or later: 2026-11-23T10:00:00Z, 2026-11-23, -2h
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
+    since: Option<i64>,
+
+    /// Only letters written before this time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
+    until: Option<i64>,
+
+    /// Only records with this key
+    #[arg(long, value_name = "KEY")]
+    key: Option<String>,
+
+    /// Only this letter, as `list` prints it; may be repeated
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = parse_place)]
+    letter: Vec<LetterPlace>,
+
+    /// At most this many letters
+    #[arg(short = 'n', long, value_name = "COUNT")]
+    limit: Option<u64>,
+}
+
+fn parse_time(text: &str) -> Result<i64, String> {
+    parse_timestamp(text, SystemClock::default().now_ms())
+}
+
+impl LetterSelection {
+    /// All but the key, which may have to be fetched.
+    fn matches(&self, letter: &Letter) -> bool {
+        let time = letter.record.timestamp;
+        (self.cause.is_empty() || self.cause.contains(&letter.cause))
+            && (self.letter.is_empty() || self.letter.contains(&letter.place))
+            && self.since.is_none_or(|since| time >= since)
+            && self.until.is_none_or(|until| time < until)
+            && self
+                .reason
+                .as_ref()
+                .is_none_or(|it| letter.reason.to_lowercase().contains(&it.to_lowercase()))
+    }
+}
+
+pub(super) struct Mailbox {
+    pub(super) client: Client,
+    pub(super) group: String,
+    pub(super) topic: String,
+    pub(super) ledger: Ledger,
+    /// Later letters are left alone: a redriven record that fails again would go round for ever.
+    ends: Vec<(TopicPartition, Offset)>,
+    readers: VecDeque<PartitionReader>,
+    topics: HashMap<String, Option<Arc<TopicMetadata>>>,
+}
+
+/// One pass over the letters, partition by partition.
+pub(super) struct LetterScan<'a> {
+    selection: &'a LetterSelection,
+    states: &'a [LetterState],
+    readers: VecDeque<(PartitionReader, Offset)>,
+    seen: RecordSet,
+    left: u64,
+}
+
+impl Mailbox {
+    pub(super) async fn open(connect: &ConnectArgs, group: &str) -> Result<Mailbox, CommandError> {
+        let client = connect.client_without_settings().await?;
+        let configs = client
+            .admin()
+            .describe_configs(&ConfigResource::Group(group.to_owned()), false)
+            .await?;
+        let topic = configs
+            .into_iter()
+            .find(|it| it.name == TOPIC_CONFIG)
+            .and_then(|it| it.value);
+        let topic = topic.filter(|it| !it.is_empty()).ok_or_else(|| {
+            let command = format!("ottla config alter group {group} --set {TOPIC_CONFIG}=dlq.NAME");
+            CommandError::Failed(format!(
+                "group {group} has no dead-letter topic: set one with `{command}`"
+            ))
+        })?;
+        let mut ends = Vec::new();
+        let described = client.admin().describe_topic(&topic).await?;
+        for number in (0..).take(described.partitions.len()) {
+            let partition = TopicPartition::new(topic.as_str(), number);
+            let end = offset_of(&client, &partition, OffsetSpec::Latest).await?;
+            ends.push((partition, end));
+        }
+        Ok(Mailbox {
+            ledger: Ledger::open(&client, &described, group).await?,
+            group: group.to_owned(),
+            readers: VecDeque::new(),
+            topics: HashMap::new(),
+            client,
+            topic,
+            ends,
+        })
+    }
+
+    /// Whether a topic has the letters or their ledger.
+    pub(super) fn is_own_topic(&self, name: &str) -> bool {
+        name == self.topic || name == ledger_topic(&self.topic)
+    }
+
+    /// The selected letters in one of these states.
+    pub(super) fn scan<'a>(
+        &self,
+        selection: &'a LetterSelection,
+        states: &'a [LetterState],
+    ) -> LetterScan<'a> {
+        let reader = |(partition, end): &(TopicPartition, Offset)| {
+            (
+                PartitionReader::new(&self.client, partition.clone(), Offset::ZERO),
+                *end,
+            )
+        };
+        LetterScan {
+            selection,
+            states,
+            readers: self.ends.iter().map(reader).collect(),
+            seen: RecordSet::default(),
+            left: selection.limit.unwrap_or(u64::MAX),
+        }
+    }
+
+    pub(super) async fn letter_at(
+        &mut self,
+        place: LetterPlace,
+    ) -> Result<Option<Letter>, CommandError> {
+        let record = self
+            .read(&TopicPartition::new(self.topic.as_str(), place.0), place.1)
+            .await?;
+        Ok(record.and_then(|it| Letter::parse(&self.group, place.0, it)))
+    }
+
+    /// The record of a letter: its copy, or else the original if that is still there.
+    pub(super) async fn record_of(
+        &mut self,
+        letter: &Letter,
+    ) -> Result<Option<Record>, CommandError> {
+        if letter.is_copy() {
+            return Ok(Some(letter.record.clone()));
+        }
+        let topic = self.topic_named(&letter.partition.topic).await?;
+        // A topic that was created again has other records at the same offsets.
+        let id = letter.source.rsplit_once(':').map(|(id, _)| id);
+        match topic.is_some_and(|topic| id.is_none_or(|id| id == topic.id.to_string())) {
+            true => self.read(&letter.partition, letter.offset).await,
+            false => Ok(None),
+        }
+    }
+
+    pub(super) async fn topic_named(
+        &mut self,
+        name: &str,
+    ) -> Result<Option<Arc<TopicMetadata>>, CommandError> {
+        if let Some(known) = self.topics.get(name) {
+            return Ok(known.clone());
+        }
+        if self.topics.len() >= TOPICS_MAX {
+            self.topics.clear();
+        }
+        let topic = if_exists(self.client.admin().describe_topic(name).await)?;
+        self.topics.insert(name.to_owned(), topic.clone());
+        Ok(topic)
+    }
+
+    async fn read(
+        &mut self,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Result<Option<Record>, CommandError> {
+        let count = self
+            .topic_named(&partition.topic)
+            .await?
+            .map_or(0, |it| it.partitions.len());
+        if !usize::try_from(partition.partition).is_ok_and(|it| it < count) {
+            return Ok(None);
+        }
+        let known = self
+            .readers
+            .iter()
+            .position(|it| it.partition == *partition);
+        let known = known.and_then(|index| self.readers.remove(index));
+        let mut reader =
+            known.unwrap_or_else(|| PartitionReader::new(&self.client, partition.clone(), offset));
+        let record = reader.record_at(offset).await;
+        self.readers.push_front(reader);
+        self.readers.truncate(READERS_MAX);
+        record
+    }
+}
+
+impl LetterScan<'_> {
+    pub(super) async fn next(
+        &mut self,
+        mailbox: &mut Mailbox,
+    ) -> Result<Option<(Letter, LetterState)>, CommandError> {
+        while let Some((reader, end)) = self.readers.front_mut().filter(|_| self.left > 0) {
+            let Some(record) = reader.next_before(*end).await? else {
+                self.readers.pop_front();
+                continue;
+            };
+            let letter = Letter::parse(&mailbox.group, reader.partition.partition, record);
+            let Some(letter) = letter.filter(|it| self.selection.matches(it)) else {
+                continue;
+            };
+            let state = match self
+                .seen
+                .insert(name_of(&letter))
+                .map_err(CommandError::Failed)?
+            {
+                true => mailbox.ledger.account.state(name_of(&letter)),
+                false => LetterState::Repeated,
+            };
+            if !self.states.contains(&state) {
+                continue;
+            }
+            if let Some(key) = &self.selection.key {
+                let found = mailbox.record_of(&letter).await?.and_then(|it| it.key);
+                if found.as_deref() != Some(key.as_bytes()) {
+                    continue;
+                }
+            }
+            self.left -= 1;
+            return Ok(Some((letter, state)));
+        }
+        Ok(None)
+    }
+}

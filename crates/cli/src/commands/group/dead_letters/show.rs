@@ -1,0 +1,123 @@
+//! `ottla group dead-letters show`.
+
+use clap::Args;
+use ottla_protocol::records::Record;
+use serde_json::{Map, Value};
+
+use super::account::{LetterState, name_of};
+use super::letter::{Letter, LetterPlace, parse_place, shown};
+use super::mailbox::Mailbox;
+use crate::commands::group::positions::number_or_dash;
+use crate::connect::ConnectArgs;
+use crate::encoding::insert_bytes;
+use crate::failure::CommandError;
+use crate::output::Output;
+use crate::timestamps::format_timestamp;
+
+const FIELD_BYTES_MAX: usize = 4096;
+const HEADERS_MAX: usize = 100;
+
+/// Show one dead letter: why the record was given up, and its key, value and headers
+///
+/// A record that was not copied into the letter is read from its topic. Long fields are cut, except with --json.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla group dead-letters show mailers 0:17
+  ottla group dead-letters show mailers 0:17 --json | jq -r .value")]
+pub(crate) struct ShowLetterArgs {
+    /// The share group's id
+    #[arg(value_name = "GROUP")]
+    group: String,
+
+    /// The letter, as `list` prints it
+    #[arg(value_name = "PARTITION:OFFSET", value_parser = parse_place)]
+    letter: LetterPlace,
+
+    /// Print a JSON object
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+impl ShowLetterArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let mut mailbox = Mailbox::open(&self.connect, &self.group).await?;
+        let letter = mailbox.letter_at(self.letter).await?.ok_or_else(|| {
+            CommandError::Failed(format!(
+                "{} has no letter of group {} at {}",
+                mailbox.topic, self.group, self.letter
+            ))
+        })?;
+        let state = mailbox.ledger.account.state(name_of(&letter));
+        let record = mailbox.record_of(&letter).await?;
+        if record.is_none() {
+            eprintln!("warning: the record was not copied, and is no longer in its topic");
+        }
+        let mut output = Output::new();
+        if self.json {
+            let mut object = letter.to_json(state);
+            object.extend(record.iter().flat_map(record_json));
+            output.json(&object)?;
+        } else {
+            for (name, text) in fields(&letter, state, record.as_ref()) {
+                output.line(&format!("{name:<12}{text}"))?;
+            }
+        }
+        Ok(output.finish()?)
+    }
+}
+
+fn record_json(record: &Record) -> Map<String, Value> {
+    let pair = |key: Option<&[u8]>, value: Option<&[u8]>| {
+        let mut object = Map::new();
+        insert_bytes(&mut object, "key", key);
+        insert_bytes(&mut object, "value", value);
+        object
+    };
+    let mut object = pair(record.key.as_deref(), record.value.as_deref());
+    let headers = record
+        .headers
+        .iter()
+        .map(|it| pair(Some(&it.key), it.value.as_deref()));
+    object.insert("headers".to_owned(), headers.collect());
+    object
+}
+
+fn fields(
+    letter: &Letter,
+    state: LetterState,
+    record: Option<&Record>,
+) -> Vec<(&'static str, String)> {
+    let bytes = |bytes: Option<&[u8]>| shown(bytes, FIELD_BYTES_MAX);
+    let text = |text: &str| bytes(Some(text.as_bytes()));
+    let mut fields = vec![
+        ("letter", letter.place.to_string()),
+        ("time", format_timestamp(letter.record.timestamp)),
+        ("record", text(&letter.origin())),
+        ("state", state.name().to_owned()),
+        ("deliveries", number_or_dash(letter.deliveries)),
+        ("cause", text(&letter.cause)),
+        ("reason", text(&letter.reason)),
+    ];
+    if let Some(record) = record {
+        fields.push(("key", bytes(record.key.as_deref())));
+        for header in record.headers.iter().take(HEADERS_MAX) {
+            fields.push((
+                "header",
+                format!(
+                    "{}={}",
+                    bytes(Some(&header.key)),
+                    bytes(header.value.as_deref())
+                ),
+            ));
+        }
+        if record.headers.len() > HEADERS_MAX {
+            fields.push(("header", format!("… ({} headers)", record.headers.len())));
+        }
+        fields.push(("value", bytes(record.value.as_deref())));
+    }
+    fields
+}
