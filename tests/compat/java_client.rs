@@ -1,5 +1,5 @@
-//! The unmodified Java client (kafka-clients): producer, consumer with and without groups, admin
-//! client.
+//! The unmodified Java client (kafka-clients): producer, consumer with and without groups, share
+//! consumer, admin client.
 //!
 //! The cases are written in Java, in `compat/java/*Cases.java`. This program lists them, so that
 //! they can be selected without Java, and runs them one after the other in one JVM.
@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use std::sync::{Arc, Mutex};
 
 use ottla_tests::java::{self, JavaCaseRunner};
-use ottla_tests::{BrokerProcess, BrokerSettings, Requirement, Suite};
+use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Requirement, Suite};
 
 const CASES: &[&str] = &[
     "idempotent_producer_writes_each_record_once",
@@ -109,6 +109,16 @@ const CASES: &[&str] = &[
     "transactions_are_listed_and_described",
     "a_producer_is_fenced_by_an_admin",
     "a_hanging_transaction_is_aborted_by_an_admin",
+    "share_consumer_accepts_implicitly_what_it_has_polled",
+    "share_consumer_gets_released_records_again",
+    "share_consumer_leaves_dead_letters",
+    "share_consumer_loses_a_lock_that_expires",
+    "share_consumer_keeps_a_lock_that_it_renews",
+    "share_consumer_takes_whole_batches_by_default",
+    "share_consumers_with_a_record_limit_divide_a_batch",
+    "ottla_backoff_grows_and_holds_up_no_other_record",
+    "ottla_breaker_slows_deliveries_until_one_succeeds",
+    "ottla_order_by_key_holds_up_only_the_failing_key",
 ];
 
 /// The running JVMs, each with the address of the broker that it uses; a suite with two kinds of
@@ -116,7 +126,9 @@ const CASES: &[&str] = &[
 type Jvms = Arc<Mutex<Vec<(String, JavaCaseRunner)>>>;
 
 fn main() -> ExitCode {
-    let settings = BrokerSettings::default().with_quick_groups();
+    let settings = BrokerSettings::default()
+        .with_quick_groups()
+        .with_quick_shares();
     let mut suite = Suite::new(&[Requirement::JavaSuites]).with_settings(settings);
     suite.case("every_java_case_is_listed_here", |_| {
         assert_eq!(
@@ -133,6 +145,10 @@ fn main() -> ExitCode {
 }
 
 fn run(jvms: &Jvms, broker: &BrokerProcess, name: &str) {
+    // Kafka does not have the settings that these are about.
+    if name.starts_with("ottla_") && broker.kind() == BrokerKind::Kafka {
+        return;
+    }
     let mut jvms = jvms.lock().unwrap_or_else(|poisoned| {
         // The previous case failed, perhaps with its JVM: start new ones.
         let mut jvms = poisoned.into_inner();

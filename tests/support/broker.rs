@@ -86,6 +86,15 @@ impl BrokerSettings {
             .with_for_new_groups("heartbeat.interval.ms", "500")
     }
 
+    /// The same for share groups, which may also have short locks.
+    pub fn with_quick_shares(self) -> BrokerSettings {
+        self.with("group.share.assignment.interval.ms", "0")
+            .with("group.share.min.heartbeat.interval.ms", "500")
+            .with("group.share.heartbeat.interval.ms", "500")
+            .with("group.share.min.record.lock.duration.ms", "1000")
+            .with("share.coordinator.state.topic.num.partitions", "3")
+    }
+
     /// Sets the session timeout of consumer and streams groups, whose members cannot choose it, and a
     /// heartbeat each second. librdkafka drops its connection if a response takes longer than that.
     pub fn with_group_sessions(self, timeout: Duration) -> BrokerSettings {

@@ -21,7 +21,9 @@ pub fn run(
     suite_name: &str,
     program: fn() -> Result<Command, String>,
 ) -> ExitCode {
-    let settings = BrokerSettings::default().with_quick_groups();
+    let settings = BrokerSettings::default()
+        .with_quick_groups()
+        .with_quick_shares();
     let mut suite = Suite::new(&[need]).with_settings(settings);
     let names = match program() {
         Ok(command) => case_names(command),

@@ -49,7 +49,12 @@ impl JavaCaseRunner {
     /// Runs a case, and fails the test if the case fails.
     pub fn run(&mut self, name: &str) {
         writeln!(self.names, "{name}").expect("the JVM is running");
-        match self.results.recv_timeout(CASE_MAX) {
+        let mut result = self.results.recv_timeout(CASE_MAX);
+        while let Some(note) = result.as_ref().ok().and_then(|it| it.strip_prefix("NOTE ")) {
+            eprintln!("{note}");
+            result = self.results.recv_timeout(CASE_MAX);
+        }
+        match result {
             Ok(result) if result == format!("PASS {name}") => {}
             Ok(result) => panic!("{}", result.replace("\\n", "\n")),
             Err(RecvTimeoutError::Timeout) => panic!("{name} has not ended after {CASE_MAX:?}"),

@@ -25,6 +25,7 @@ func allCases() []namedCase {
 		clusterCases(),
 		versionCases(),
 		transactionCases(),
+		shareCases(),
 	} {
 		all = append(all, some...)
 	}

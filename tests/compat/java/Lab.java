@@ -12,12 +12,14 @@ import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
+import org.apache.kafka.common.serialization.StringDeserializer;
 
 /** Helpers for all cases: clients of one broker, new topics, and checks. */
 public final class Lab {
@@ -73,6 +75,19 @@ public final class Lab {
                     List.of("session.timeout.ms", "heartbeat.interval.ms", "partition.assignment.strategy"));
         }
         return new KafkaConsumer<>(all, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    }
+
+    KafkaShareConsumer<String, String> shareConsumer(String group, Map<String, Object> settings) {
+        Map<String, Object> all = new HashMap<>(settings);
+        all.put("bootstrap.servers", bootstrap);
+        all.put("group.id", group);
+        all.putIfAbsent("fetch.max.wait.ms", 100);
+        return new KafkaShareConsumer<>(all, new StringDeserializer(), new StringDeserializer());
+    }
+
+    /** Prints figures of a case, for people. */
+    static void note(String format, Object... values) {
+        System.out.println("NOTE " + format.formatted(values));
     }
 
     /** A name that no other case and no earlier run uses. */

@@ -12,7 +12,7 @@ import java.util.Map;
  * <p>{@code Main --list} prints the names of all cases for one broker, {@code Main --list-racks}
  * those for several in racks. {@code Main HOST:PORT} reads names of either kind from stdin and prints one
  * line for each on stdout: {@code PASS name}, or {@code FAIL name reason} with line breaks written as
- * {@code \n}. The client library logs to stderr.
+ * {@code \n}. Lines that begin with {@code NOTE} may come before it. The client library logs to stderr.
  */
 public final class Main {
     private Main() {}
@@ -50,6 +50,8 @@ public final class Main {
         AdminCases.addTo(cases);
         ConfigCases.addTo(cases);
         TransactionCases.addTo(cases);
+        ShareCases.addTo(cases);
+        OutageCases.addTo(cases);
         return cases;
     }
 

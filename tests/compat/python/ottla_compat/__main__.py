@@ -21,6 +21,7 @@ from . import (
     group_member,
     offset_cases,
     producer_cases,
+    share_cases,
     transaction_cases,
 )
 from .cases import CASES
@@ -36,6 +37,7 @@ MODULES = [
     admin_cases,
     config_cases,
     group_admin_cases,
+    share_cases,
     transaction_cases,
 ]
 # The time limit of a case.

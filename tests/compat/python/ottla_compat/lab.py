@@ -12,6 +12,7 @@ from confluent_kafka import (
     KafkaException,
     Message,
     Producer,
+    ShareConsumer,
     TopicPartition,
 )
 from confluent_kafka.admin import AdminClient, NewTopic
@@ -66,6 +67,9 @@ class Lab:
             chosen = {name: chosen[name] for name in chosen if name not in CLASSIC_SETTINGS}
             chosen["group.protocol"] = "consumer"
         return Consumer(self._settings(chosen))
+
+    def share_consumer(self, group: str, settings: Mapping[str, Any]) -> ShareConsumer:
+        return ShareConsumer(self._settings({"group.id": group, **settings}))
 
     def _settings(self, own: Mapping[str, Any]) -> dict[str, Any]:
         defaults = {"bootstrap.servers": self.bootstrap, "socket.timeout.ms": 15_000}
