@@ -1,7 +1,7 @@
 //! `cargo xtask prove`: the long tests, with an optimised build. Not part of CI.
 //!
 //! This file has only the command lines; the programs are `crash`, `chaos`, `bulk`, `churn`,
-//! `frameworks` and `rolls` of `ottla-tests`, the random runs of the coordinator, and the fuzz
+//! `frameworks`, `queues` and `rolls` of `ottla-tests`, the random runs of the coordinator, and the fuzz
 //! targets. Each run, good or bad, adds a line to [`results`](crate::results).
 
 use std::path::PathBuf;
@@ -119,6 +119,22 @@ enum LongTest {
         #[arg(long, default_value_t = 5)]
         minutes: u32,
     },
+    /// Let fifty Java workers of a share group misbehave, kill and pause them, and kill brokers: each
+    /// record has to be accepted or a dead letter, and none may come back after its acceptance
+    Queue {
+        /// How long the faults go on
+        #[arg(long, default_value_t = 10)]
+        minutes: u64,
+        /// Seed of the faults; a new one each time by default
+        #[arg(long)]
+        seed: Option<u64>,
+    },
+    /// Kill a redrive of dead letters half way and run it again: each record has to be written once
+    Redrive {
+        /// How many dead letters there are
+        #[arg(long, default_value_t = 100_000)]
+        letters: u32,
+    },
     /// Roll and delete the segments of a busy partition while consumers and followers read it; no
     /// resources may leak
     Rolls {
@@ -185,10 +201,18 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
             seed,
             kinds,
         } => members(*minutes, seed.unwrap_or_else(new_seed), kinds),
-        LongTest::Migration { minutes } => {
-            run_churn("migration", "migration", &[format!("--minutes={minutes}")])
-        }
+        LongTest::Migration { minutes } => run_watcher(
+            "migration",
+            ["churn", "migration"],
+            &[format!("--minutes={minutes}")],
+        ),
         LongTest::WordCount { minutes } => word_count(*minutes),
+        LongTest::Queue { minutes, seed } => queue(*minutes, seed.unwrap_or_else(new_seed)),
+        LongTest::Redrive { letters } => run_watcher(
+            "redrive",
+            ["queues", "redrive"],
+            &[format!("--letters={letters}")],
+        ),
         LongTest::Rolls { rolls } => run_rolls(*rolls),
         LongTest::Groups { steps, seed } => groups(*steps, seed.unwrap_or_else(new_seed)),
         LongTest::Fuzz { minutes, targets } => {
@@ -262,22 +286,27 @@ fn run_bulk(generator: &str, bulk: &BulkArgs) -> CommandResult {
 }
 
 fn churn(minutes: u64, seed: u64) -> CommandResult {
-    run_churn(
+    run_watcher(
         "churn",
-        "crowd",
+        ["churn", "crowd"],
         &[format!("--minutes={minutes}"), format!("--seed={seed}")],
     )
 }
 
 fn members(minutes: u64, seed: u64, kinds: &[String]) -> CommandResult {
     let options = [format!("--minutes={minutes}"), format!("--seed={seed}")];
-    run_churn("members", "members", &[&options, kinds].concat())
+    run_watcher("members", ["churn", "members"], &[&options, kinds].concat())
+}
+
+fn queue(minutes: u64, seed: u64) -> CommandResult {
+    let options = [format!("--minutes={minutes}"), format!("--seed={seed}")];
+    run_watcher("queue", ["queues", "workers"], &options)
 }
 
 /// The program only starts and watches processes, so it needs no optimised build.
-fn run_churn(test: &str, subcommand: &str, options: &[String]) -> CommandResult {
+fn run_watcher(test: &str, [program, subcommand]: [&str; 2], options: &[String]) -> CommandResult {
     let broker = broker_under_test()?;
-    let program = ["--package", "ottla-tests", "--bin", "churn"];
+    let program = ["--package", "ottla-tests", "--bin", program];
     shell::run(shell::cargo().arg("build").args(program))?;
     let mut command = shell::cargo();
     command
