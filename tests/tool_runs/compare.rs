@@ -1,12 +1,9 @@
-//! Runs the tools with both brokers and compares the output line by line; or only with Ottla, if it
-//! does not support the API that the run needs.
+//! Runs the tools with both brokers and compares the output line by line.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::thread;
 use std::time::Duration;
-
-use ottla_protocol::api::SERVED;
 
 use crate::allowed::{self, UnmatchedLines};
 use crate::normalized::{self, NormalizedOutput};
@@ -16,8 +13,6 @@ use crate::runs::ToolRun;
 
 /// Longer than any tool needs on a slow and busy machine.
 const TOOL_MAX: Duration = Duration::from_secs(60);
-/// Parts of error messages without an exception, the more specific first.
-const UNSUPPORTED_MESSAGES: [&str; 2] = ["does not support", "unexpected error"];
 
 /// Runs all command lines with both brokers. Fails if there are differences that are not allowed.
 pub(crate) fn compare_both(
@@ -44,40 +39,7 @@ pub(crate) fn compare_both(
         }
         codes.push(expected.code.unwrap_or(-1));
     }
-    Ok(ToolRunResult::Compared { codes, uses })
-}
-
-/// Runs the tool with Ottla, which does not support what it needs: the tool has to end by itself,
-/// with an error that says so.
-pub(crate) fn expect_rejection(
-    run: &ToolRun,
-    ottla: &PreparedBroker,
-) -> Result<ToolRunResult, String> {
-    let served = run
-        .unsupported_apis
-        .iter()
-        .find(|api| SERVED.iter().any(|row| row.name == **api));
-    if let Some(api) = served {
-        return Err(format!("{api} is supported now: compare the run"));
-    }
-    let [line] = run.lines else {
-        return Err("a run that is rejected must have a single line".to_owned());
-    };
-    let finished = ottla.run(line, run.stdin, TOOL_MAX);
-    let is_in_output = |words: &&str| {
-        let texts = [&finished.stdout, &finished.stderr];
-        texts.iter().any(|text| text.contains(*words))
-    };
-    let reason = normalized::exception(&finished).or_else(|| {
-        UNSUPPORTED_MESSAGES
-            .into_iter()
-            .find(is_in_output)
-            .map(str::to_owned)
-    });
-    match (finished.code, reason) {
-        (Some(code), Some(reason)) => Ok(ToolRunResult::Unsupported { code, reason }),
-        _ => Err(format!("the output has no reason: {finished}")),
-    }
+    Ok(ToolRunResult { codes, uses })
 }
 
 /// Describes the differences that are not allowed, and records the allowed ones.

@@ -3,8 +3,7 @@
 //!
 //! `runs` has the table of runs, `prepared_broker` fills both brokers, `normalized` removes the parts of the
 //! output that differ in each run, and `allowed` lists the allowed differences with their reasons.
-//! A run that needs an API that Ottla does not support is only done with Ottla, where the tool has
-//! to end soon with a reason. One broker of each kind serves all runs, in the order of the table.
+//! One broker of each kind serves all runs, in the order of the table.
 //! The result of a complete run is compared with docs/tools.md.
 //!
 //! The suite `kafka_tools` has explicit expectations; here the output with Kafka is the
@@ -63,10 +62,7 @@ impl ToolComparison {
         let both_respond = || kafka.check_responds().and_then(|()| ottla.check_responds());
         both_respond()?; // otherwise each of the remaining runs would wait for its timeout
         let compared = catch_unwind(AssertUnwindSafe(|| {
-            let outcome = match run.unsupported_apis {
-                [] => compare::compare_both(run, kafka, ottla),
-                _ => compare::expect_rejection(run, ottla),
-            };
+            let outcome = compare::compare_both(run, kafka, ottla);
             both_respond().and(outcome)
         }));
         match compared.unwrap_or_else(|panic| Err(trial::panic_message(&*panic).to_owned())) {

@@ -34,7 +34,7 @@ pub(crate) fn normalize(
         .lines()
         .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
         .filter(|line| !line.is_empty())
-        .map(|line| without_rate(with_placeholders(&line)))
+        .map(|line| with_sorted_offsets(without_rate(with_placeholders(&line))))
         .collect();
     match view {
         ComparisonMode::Lines => {}
@@ -53,7 +53,7 @@ pub(crate) fn normalize(
 }
 
 /// The first exception in the output that is not just a wrapper.
-pub(crate) fn exception(finished: &ToolOutput) -> Option<String> {
+fn exception(finished: &ToolOutput) -> Option<String> {
     let ToolOutput { stdout, stderr, .. } = finished;
     [stderr, stdout]
         .iter()
@@ -74,6 +74,20 @@ fn without_rate(mut line: String) -> String {
         line.push_str("RATE}");
     }
     line
+}
+
+/// kafka-verifiable-share-consumer prints acknowledged offsets in the order of a set, which each JVM chooses anew.
+fn with_sorted_offsets(line: String) -> String {
+    const NAME: &str = "\"offsets\":[";
+    let parts = line
+        .split_once(NAME)
+        .and_then(|(before, rest)| Some((before, rest.split_once(']')?)));
+    let Some((before, (offsets, after))) = parts else {
+        return line;
+    };
+    let mut offsets: Vec<&str> = offsets.split(',').collect();
+    offsets.sort_unstable();
+    format!("{before}{NAME}{}]{after}", offsets.join(","))
 }
 
 /// Replaces words that depend on the broker or the time.

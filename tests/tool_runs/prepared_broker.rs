@@ -4,10 +4,14 @@
 //! |---|---|
 //! | topic `lines` | one partition, ten records `0` to `9`, each in its own batch, 1 s apart |
 //! | topic `empty` | one partition |
+//! | topic `single` | one partition, one record |
 //! | topic `pair` | two partitions, with configs |
 //! | topics named after what a run does to them | one partition, three records |
 //! | groups with such names, and `left` | committed offset 4 of `lines`, no members |
 //! | group `reading` | one member, which has read `lines` |
+//! | group `sharing` | a share group with one member, which has accepted `lines` |
+//! | other share groups | do not exist yet, and will start at the earliest offset |
+//! | topic `dlq.lines` | one partition, for dead letters |
 //! | files | input files for the tools, in the folder of this broker |
 
 use std::collections::BTreeMap;
@@ -17,7 +21,7 @@ use std::time::Duration;
 use ottla_client::admin::CommittedOffset;
 use ottla_client::{Client, Producer, ProducerConfig, ProducerRecord, TopicPartition};
 use ottla_protocol::Offset;
-use ottla_tests::client::{connect, create_topic};
+use ottla_tests::client::{configure_group, connect, create_topic};
 use ottla_tests::process::ChildProcess;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Tool, ToolOutput, probe, wait};
 use tempfile::TempDir;
@@ -41,6 +45,8 @@ const GROUPS: &[&str] = &[
 /// The number of records in the topic `lines`.
 const LINES: i64 = 10;
 const READING: &str = "reading";
+const SHARING: &str = "sharing";
+const SHARE_GROUPS: &[&str] = &[SHARING, "shares", "releases", "rejects", "perf-shares"];
 /// The time for a JVM on a busy machine to start and join its group.
 const JOIN_MAX: Duration = Duration::from_secs(60);
 
@@ -66,13 +72,14 @@ const FILES: &[(&str, &str)] = &[
 pub(crate) struct PreparedBroker {
     pub(crate) broker: BrokerProcess,
     pub(crate) folder: TempDir,
-    _reader: ChildProcess,
+    _members: [ChildProcess; 2],
 }
 
 impl PreparedBroker {
     /// Starts the broker and creates its contents.
     pub(crate) fn start(kind: BrokerKind) -> Result<PreparedBroker, String> {
         let settings = BrokerSettings::default()
+            .with_quick_shares()
             .with(
                 "authorizer.class.name",
                 "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -80,6 +87,10 @@ impl PreparedBroker {
             .with("allow.everyone.if.no.acl.found", "true")
             .with("group.initial.rebalance.delay.ms", "0")
             .with("node.id", "1")
+            // In a slow run, one broker could remove an empty group before the other.
+            .with("offsets.retention.check.interval.ms", "86400000")
+            .with("share.coordinator.state.topic.replication.factor", "1")
+            .with("share.coordinator.state.topic.min.isr", "1")
             .with("offsets.topic.num.partitions", "1")
             .with("offsets.topic.replication.factor", "1")
             .with("transaction.state.log.num.partitions", "1")
@@ -94,6 +105,7 @@ impl PreparedBroker {
         let client = runtime.block_on(connect(&broker));
         runtime.block_on(create_contents(&client));
         let reader = start_reader(&broker, &folder)?;
+        let worker = start_worker(&broker, &folder)?;
         wait::until("the member has committed", JOIN_MAX, || {
             let committed = runtime.block_on(client.admin().group_offsets(READING));
             let first = committed.ok()?.into_values().next()?;
@@ -101,11 +113,17 @@ impl PreparedBroker {
                 .is_ok_and(|first| first.offset == Offset(LINES))
                 .then_some(())
         });
+        wait::until("the worker has accepted", JOIN_MAX, || {
+            let offsets = runtime
+                .block_on(client.admin().share_offsets(SHARING))
+                .ok()?;
+            offsets.values().any(|it| it.lag == Some(0)).then_some(())
+        });
         client.close();
         Ok(PreparedBroker {
             broker,
             folder,
-            _reader: reader,
+            _members: [reader, worker],
         })
     }
 
@@ -146,11 +164,23 @@ async fn create_contents(client: &Client) {
     create_topic(client, "lines", 1, &[FOR_EVER]).await;
     send(client, "lines", LINES).await;
     create_topic(client, "empty", 1, &[FOR_EVER]).await;
+    create_topic(client, "single", 1, &[FOR_EVER]).await;
+    send(client, "single", 1).await;
     let own = [("cleanup.policy", "compact,delete"), ("flush.ms", "9")];
     create_topic(client, "pair", 2, &own).await;
     for topic in TOPICS {
         create_topic(client, topic, 1, &[FOR_EVER]).await;
         send(client, topic, 3).await;
+    }
+    create_topic(
+        client,
+        "dlq.lines",
+        1,
+        &[("errors.deadletterqueue.group.enable", "true")],
+    )
+    .await;
+    for group in SHARE_GROUPS {
+        configure_group(client, group, &[("share.auto.offset.reset", "earliest")]).await;
     }
     let lines = TopicPartition::new("lines", 0);
     let fourth = BTreeMap::from([(lines, CommittedOffset::new(Offset(4)))]);
@@ -188,5 +218,14 @@ fn start_reader(broker: &BrokerProcess, folder: &TempDir) -> Result<ChildProcess
         .args(["--command-property", "client.id=reader"])
         .args(["--command-property", "auto.commit.interval.ms=1000"])
         .spawn(&folder.path().join("reader.log"))
+        .map_err(|error| format!("cannot run java: {error}"))
+}
+
+fn start_worker(broker: &BrokerProcess, folder: &TempDir) -> Result<ChildProcess, String> {
+    Tool::kafka("org.apache.kafka.tools.consumer.ConsoleShareConsumer")
+        .args(["--bootstrap-server", &broker.bootstrap()])
+        .args(["--topic", "lines", "--group", SHARING])
+        .args(["--command-property", "client.id=worker"])
+        .spawn(&folder.path().join("worker.log"))
         .map_err(|error| format!("cannot run java: {error}"))
 }

@@ -15,17 +15,12 @@ const SECTION: GeneratedSection = GeneratedSection {
     command: "cargo xtask docs --tools",
 };
 
-/// The result of a run.
-pub(crate) enum ToolRunResult {
-    /// The output of both brokers was the same, except for allowed differences.
-    Compared {
-        /// The exit codes of the command lines.
-        codes: Vec<i32>,
-        /// Indexes in [`ALLOWED`].
-        uses: BTreeSet<usize>,
-    },
-    /// Ottla does not support what the run needs.
-    Unsupported { code: i32, reason: String },
+/// The result of a run in which the output of both brokers was the same, except for allowed differences.
+pub(crate) struct ToolRunResult {
+    /// The exit codes of the command lines.
+    pub(crate) codes: Vec<i32>,
+    /// Indexes in [`ALLOWED`].
+    pub(crate) uses: BTreeSet<usize>,
 }
 
 /// Checks that every allowed difference was needed, and that the document has the current results.
@@ -35,11 +30,7 @@ pub(crate) fn check_results(
 ) -> Result<(), String> {
     let used: BTreeSet<usize> = outcomes
         .iter()
-        .filter_map(|(_, outcome)| match outcome {
-            ToolRunResult::Compared { uses, .. } => Some(uses),
-            ToolRunResult::Unsupported { .. } => None,
-        })
-        .flatten()
+        .flat_map(|(_, outcome)| &outcome.uses)
         .copied()
         .collect();
     let unused: Vec<&str> = (0..ALLOWED.len())
@@ -59,19 +50,13 @@ fn render(
     outcomes: &[(&ToolRun, ToolRunResult)],
     kafka_version: &str,
 ) -> Result<String, fmt::Error> {
-    let (mut same, mut allowed, mut refused) = (0, 0, 0);
-    for (_, outcome) in outcomes {
-        match outcome {
-            ToolRunResult::Compared { uses, .. } if uses.is_empty() => same += 1,
-            ToolRunResult::Compared { .. } => allowed += 1,
-            ToolRunResult::Unsupported { .. } => refused += 1,
-        }
-    }
+    let same = outcomes.iter().filter(|(_, it)| it.uses.is_empty()).count();
+    let allowed = outcomes.len() - same;
     let mut text = String::new();
     writeln!(
         text,
-        "\nOf {} runs of the tools of Apache Kafka {kafka_version}, {same} say the same of both brokers, {allowed} say the same but for\n\
-         what is allowed below, and {refused} need what Ottla does not serve yet.\n\n\
+        "\nOf {} runs of the tools of Apache Kafka {kafka_version}, {same} say the same of both brokers, and {allowed} say the same but for\n\
+         what is allowed below.\n\n\
          | run | exit codes | found |\n|---|---|---|",
         outcomes.len()
     )?;
@@ -98,21 +83,17 @@ fn render(
 }
 
 fn write_row(text: &mut String, run: &ToolRun, outcome: &ToolRunResult) -> fmt::Result {
-    let (codes, found) = match outcome {
-        ToolRunResult::Compared { codes, uses } => {
-            let numbers: Vec<String> = uses.iter().map(|entry| (entry + 1).to_string()).collect();
-            let found = match numbers.as_slice() {
-                [] => "same".to_owned(),
-                numbers => format!("same but for {}", numbers.join(", ")),
-            };
-            let codes: Vec<String> = codes.iter().map(i32::to_string).collect();
-            (codes.join(", "), found)
-        }
-        ToolRunResult::Unsupported { code, reason } => {
-            let lacks = run.unsupported_apis.join(", ");
-            (code.to_string(), format!("not served: {lacks}; {reason}"))
-        }
+    let numbers: Vec<String> = outcome
+        .uses
+        .iter()
+        .map(|entry| (entry + 1).to_string())
+        .collect();
+    let found = match numbers.as_slice() {
+        [] => "same".to_owned(),
+        numbers => format!("same but for {}", numbers.join(", ")),
     };
+    let codes: Vec<String> = outcome.codes.iter().map(i32::to_string).collect();
+    let codes = codes.join(", ");
     writeln!(text, "| {} | {codes} | {found} |", run.name)
 }
 

@@ -20,9 +20,6 @@ pub(crate) struct ToolRun {
     pub(crate) lines: &'static [&'static str],
     pub(crate) stdin: &'static str,
     pub(crate) view: ComparisonMode,
-    /// The APIs that the run needs and Ottla does not support: then there is no comparison, and the
-    /// tool has to fail with a clear error.
-    pub(crate) unsupported_apis: &'static [&'static str],
 }
 
 const fn run(name: &'static str, lines: &'static [&'static str]) -> ToolRun {
@@ -31,7 +28,6 @@ const fn run(name: &'static str, lines: &'static [&'static str]) -> ToolRun {
         lines,
         stdin: "",
         view: ComparisonMode::Lines,
-        unsupported_apis: &[],
     }
 }
 
@@ -53,16 +49,7 @@ impl ToolRun {
             ..self
         }
     }
-
-    const fn lacks(self, apis: &'static [&'static str]) -> ToolRun {
-        ToolRun {
-            unsupported_apis: apis,
-            ..self
-        }
-    }
 }
-
-const TELEMETRY: &[&str] = &["GetTelemetrySubscriptions", "PushTelemetry"];
 
 #[rustfmt::skip] // one line per run
 pub(crate) static ALL: &[ToolRun] = &[
@@ -110,8 +97,26 @@ pub(crate) static ALL: &[ToolRun] = &[
         "consumer.ConsoleConsumer {at} --topic lines --partition 0 --offset 7 --isolation-level read_committed --max-messages 3 --timeout-ms 30000 --formatter-property print.offset=true --formatter-property print.timestamp=true",
     ]),
     run("kafka-console-share-consumer", &[
-        "consumer.ConsoleShareConsumer {at} --topic lines --group shares --max-messages 1 --timeout-ms 20000",
-    ]).lacks(&["ShareGroupHeartbeat", "ShareFetch", "ShareAcknowledge"]),
+        "consumer.ConsoleShareConsumer {at} --topic lines --group shares --max-messages 4 --timeout-ms 30000 --command-property share.acquire.mode=record_limit --command-property max.poll.records=4 --formatter-property print.offset=true --formatter-property print.delivery=true",
+        "consumer.group.ShareGroupCommand {at} --describe --group shares",
+    ]),
+    run("kafka-console-share-consumer --release", &[
+        "consumer.ConsoleShareConsumer {at} --topic single --group releases --release --max-messages 3 --timeout-ms 30000 --formatter-property print.delivery=true",
+    ]),
+    run("kafka-console-share-consumer --reject, with dead letters", &[
+        "ConfigCommand {at} --alter --entity-type groups --entity-name rejects --add-config errors.deadletterqueue.topic.name=dlq.lines,errors.deadletterqueue.copy.record.enable=true",
+        "consumer.ConsoleShareConsumer {at} --topic lines --group rejects --reject --max-messages 1 --timeout-ms 30000 --command-property max.poll.records=1",
+        "consumer.ConsoleConsumer {at} --topic dlq.lines --partition 0 --offset earliest --max-messages 1 --timeout-ms 30000 --formatter-property print.headers=true --formatter-property headers.separator=;",
+    ]),
+    run("kafka-console-share-consumer, in a group of another type", &[
+        "consumer.ConsoleShareConsumer {at} --topic lines --group reading --max-messages 1 --timeout-ms 30000",
+    ]),
+    run("kafka-verifiable-share-consumer", &[
+        "VerifiableShareConsumer {at} --topic lines --group-id verifies --offset-reset-strategy earliest --acknowledgement-mode sync --max-messages 10 --verbose",
+    ]),
+    run("kafka-verifiable-share-consumer --ack-pattern", &[
+        "VerifiableShareConsumer {at} --topic lines --group-id patterns --offset-reset-strategy earliest --acknowledgement-mode sync --ack-pattern accept,reject,renew --max-messages 10",
+    ]),
 
     run("kafka-consumer-groups --list", &["consumer.group.ConsumerGroupCommand {at} --list"]).any_order(),
     run("kafka-consumer-groups --describe --offsets", &[
@@ -150,16 +155,30 @@ pub(crate) static ALL: &[ToolRun] = &[
         "consumer.group.ConsumerGroupCommand {at} --delete --group reading",
     ]),
 
-    run("kafka-share-groups --list", &["consumer.group.ShareGroupCommand {at} --list"]),
-    run("kafka-share-groups --describe --offsets", &["consumer.group.ShareGroupCommand {at} --describe --offsets --group shares"])
-        .lacks(&["ShareGroupDescribe", "DescribeShareGroupOffsets"]),
-    run("kafka-share-groups --describe --members", &["consumer.group.ShareGroupCommand {at} --describe --members --group shares"])
-        .lacks(&["ShareGroupDescribe"]),
-    run("kafka-share-groups --reset-offsets", &["consumer.group.ShareGroupCommand {at} --reset-offsets --to-earliest --topic lines --execute --group shares"])
-        .lacks(&["ShareGroupDescribe", "AlterShareGroupOffsets"]),
-    run("kafka-share-groups --delete-offsets", &["consumer.group.ShareGroupCommand {at} --delete-offsets --topic lines --group shares"])
-        .lacks(&["DeleteShareGroupOffsets"]),
-    run("kafka-share-groups --delete", &["consumer.group.ShareGroupCommand {at} --delete --group shares"]),
+    run("kafka-share-groups --list", &["consumer.group.ShareGroupCommand {at} --list --state"]).any_order(),
+    run("kafka-share-groups --describe --offsets", &[
+        "consumer.group.ShareGroupCommand {at} --describe --offsets --verbose --group sharing",
+        "consumer.group.ShareGroupCommand {at} --describe --offsets --group never-was",
+    ]),
+    run("kafka-share-groups --describe --members", &["consumer.group.ShareGroupCommand {at} --describe --members --group sharing"]),
+    run("kafka-share-groups --describe --state", &["consumer.group.ShareGroupCommand {at} --describe --state --group sharing"]),
+    run("kafka-share-groups --reset-offsets", &[
+        "consumer.group.ShareGroupCommand {at} --reset-offsets --to-datetime 2023-11-14T22:13:22.500Z --topic lines --execute --group shares",
+        "consumer.group.ShareGroupCommand {at} --describe --offsets --group shares",
+    ]),
+    run("kafka-share-groups --reset-offsets, of a group with members", &[
+        "consumer.group.ShareGroupCommand {at} --reset-offsets --to-earliest --topic lines --execute --group sharing",
+    ]),
+    run("kafka-share-groups --delete-offsets", &[
+        "consumer.group.ShareGroupCommand {at} --delete-offsets --topic lines --group shares",
+        "consumer.group.ShareGroupCommand {at} --describe --offsets --group shares",
+        "consumer.group.ShareGroupCommand {at} --delete-offsets --topic lines --group sharing",
+    ]),
+    run("kafka-share-groups --delete", &[
+        "consumer.group.ShareGroupCommand {at} --delete --group shares",
+        "consumer.group.ShareGroupCommand {at} --delete --group shares",
+        "consumer.group.ShareGroupCommand {at} --delete --group sharing",
+    ]),
     run("kafka-streams-groups --list", &["streams.StreamsGroupCommand {at} --list"]),
     run("kafka-groups --list", &["GroupsCommand {at} --list"]).any_order(),
 
@@ -187,8 +206,7 @@ pub(crate) static ALL: &[ToolRun] = &[
         "ConfigCommand {at} --alter --entity-type groups --entity-name altered --add-config consumer.session.timeout.ms=50000",
         "ConfigCommand {at} --describe --entity-type groups --entity-name altered",
     ]),
-    run("kafka-configs --alter, a share group", &["ConfigCommand {at} --alter --entity-type groups --entity-name shares --add-config share.auto.offset.reset=earliest"])
-        .lacks(&["ShareGroupHeartbeat"]),
+    run("kafka-configs --alter, a share group", &["ConfigCommand {at} --alter --entity-type groups --entity-name shares --add-config share.delivery.count.limit=3"]),
     run("kafka-configs --describe, groups", &["ConfigCommand {at} --describe --entity-type groups"]).any_order(),
     run("kafka-configs --alter, a user's quota and password", &["ConfigCommand {at} --alter --entity-type users --entity-name ann --add-config consumer_byte_rate=1000,SCRAM-SHA-256=[password=secret]"]),
     run("kafka-configs --alter, a user's quota", &["ConfigCommand {at} --alter --entity-type users --entity-name ann --add-config consumer_byte_rate=1000"]),
@@ -199,9 +217,8 @@ pub(crate) static ALL: &[ToolRun] = &[
 
     run("kafka-client-metrics --list", &["ClientMetricsCommand {at} --list"]),
     run("kafka-client-metrics --describe", &["ClientMetricsCommand {at} --describe --name watch"]),
-    run("kafka-client-metrics --alter", &["ClientMetricsCommand {at} --alter --name watch --metrics org.apache.kafka.producer. --interval 30000"])
-        .lacks(TELEMETRY),
-    run("kafka-client-metrics --delete", &["ClientMetricsCommand {at} --delete --name watch"]).lacks(TELEMETRY),
+    run("kafka-client-metrics --alter", &["ClientMetricsCommand {at} --alter --name watch --metrics org.apache.kafka.producer. --interval 30000"]),
+    run("kafka-client-metrics --delete", &["ClientMetricsCommand {at} --delete --name watch"]),
 
     run("kafka-acls --add", &["AclCommand {at} --add --allow-principal User:ann --operation Read --topic lines"]),
     run("kafka-acls --list", &["AclCommand {at} --list"]),
@@ -253,8 +270,7 @@ pub(crate) static ALL: &[ToolRun] = &[
         "ProducerPerformance {at} --topic perf --num-records 1000 --record-size 100 --throughput -1 --transactional-id t --transaction-duration-ms 100 --command-property max.block.ms=5000",
     ]).no_numbers(),
     run("kafka-consumer-perf-test", &["ConsumerPerformance {at} --topic lines --group perf --num-records 10 --timeout 30000"]).no_numbers(),
-    run("kafka-share-consumer-perf-test", &["ShareConsumerPerformance {at} --topic lines --group shares --num-records 10 --timeout 10000"])
-        .lacks(&["ShareGroupHeartbeat", "ShareFetch"]),
+    run("kafka-share-consumer-perf-test", &["ShareConsumerPerformance {at} --topic lines --group perf-shares --num-records 10 --timeout 30000"]).no_numbers(),
     run("kafka-verifiable-producer", &["VerifiableProducer {at} --topic verified --max-messages 20"]),
 
     run("kafka-reassign-partitions --generate", &["reassign.ReassignPartitionsCommand {at} --generate --topics-to-move-json-file {folder}/move.json --broker-list 1"]),
