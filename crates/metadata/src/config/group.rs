@@ -197,7 +197,14 @@ impl GroupConfigDefaults {
             },
             source: ConfigValueSource::Group,
         });
-        own.into_iter().chain(self.defaults(key)).collect()
+        // Kafka names the default of a key without a broker setting after the key.
+        let default = (own.is_some() && key.setting.is_none()).then(|| DescribedSynonym {
+            name: key.name,
+            value: key.default.to_owned(),
+            source: ConfigValueSource::Default,
+        });
+        let defaults = self.defaults(key).chain(default);
+        own.into_iter().chain(defaults).collect()
     }
 
     fn defaults(&self, key: &GroupKey) -> impl Iterator<Item = DescribedSynonym> {
@@ -397,7 +404,9 @@ mod tests {
 
     #[test]
     fn an_override_is_shown_before_the_default() {
-        let entries = GroupConfigDefaults::default().describe(&configs(&[(SESSION, "50000")]));
+        let reset = "share.auto.offset.reset";
+        let entries = GroupConfigDefaults::default()
+            .describe(&configs(&[(SESSION, "50000"), (reset, "earliest")]));
         let shown = |name: &str| {
             let entry = entries.iter().find(|entry| entry.name == name).unwrap();
             (
@@ -407,6 +416,7 @@ mod tests {
             )
         };
         assert_eq!(shown(SESSION), ("50000", ConfigValueSource::Group, 2));
+        assert_eq!(shown(reset), ("earliest", ConfigValueSource::Group, 2));
         assert_eq!(shown(HEARTBEAT), ("5000", ConfigValueSource::Default, 1));
         assert!(GROUP_KEYS.is_sorted_by(|one, next| one.name < next.name));
     }
