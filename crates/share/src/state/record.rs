@@ -160,7 +160,7 @@ pub fn decode(
         return Ok(None);
     }
     let key = SharePartitionKey {
-        group_id: from.old_string()?.into(),
+        group_id: from.old_string()?,
         topic_id: TopicId(from.uuid()?),
         partition: from.i32()?,
     };
