@@ -100,12 +100,12 @@ fn others(broker: &BrokerProcess) {
             "broker",
             "--default",
             "--set",
-            "log.retention.ms=604800001",
+            "log.cleaner.backoff.ms=15001",
         ],
     )
     .succeed();
-    let seen = value(broker, &["broker", "--default"], "log.retention.ms");
-    assert_eq!(seen, Some("604800001".into()));
+    let seen = value(broker, &["broker", "--default"], "log.cleaner.backoff.ms");
+    assert_eq!(seen, Some("15001".into()));
     ottla(
         broker,
         &[
@@ -114,7 +114,7 @@ fn others(broker: &BrokerProcess) {
             "broker",
             "--default",
             "--unset",
-            "log.retention.ms",
+            "log.cleaner.backoff.ms",
         ],
     )
     .succeed();
