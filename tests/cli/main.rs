@@ -1,16 +1,23 @@
 //! The commands of the `ottla` program with a running broker: their output and exit codes.
 
+mod analyze;
+mod apply;
 mod authorized_broker;
+mod backup;
+mod backup_faults;
 mod cluster;
 mod configs;
 mod dead_letters;
+mod diagnosis;
 mod dump;
 mod files;
 mod groups;
 mod health;
 mod member;
 mod perf;
+mod plan;
 mod profiles;
+mod records;
 mod redrive;
 mod run;
 mod secured;
@@ -40,5 +47,11 @@ fn main() -> ExitCode {
     profiles::add(&mut suite);
     topics::add(&mut suite);
     cluster::add(&mut suite);
+    diagnosis::add(&mut suite);
+    analyze::add(&mut suite);
+    plan::add(&mut suite);
+    apply::add(&mut suite);
+    backup::add(&mut suite);
+    backup_faults::add(&mut suite);
     suite.run()
 }

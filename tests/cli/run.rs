@@ -1,7 +1,7 @@
 //! Helpers that run the program.
 
 use ottla_tests::broker::ottla_program;
-use ottla_tests::{BrokerProcess, Tool, ToolOutput};
+use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Tool, ToolOutput};
 use serde_json::Value;
 
 /// The command `ottla` with these arguments, without a broker.
@@ -18,6 +18,17 @@ pub(crate) fn ottla(broker: &BrokerProcess, arguments: &[&str]) -> Tool {
 /// Like [`ottla`], for arguments without spaces in one line.
 pub(crate) fn ottla_line(broker: &BrokerProcess, line: &str) -> Tool {
     ottla(broker, &line.split(' ').collect::<Vec<_>>())
+}
+
+/// Like [`ottla_line`], with the brokers at these addresses.
+pub(crate) fn ottla_at(bootstrap: &str, line: &str) -> Tool {
+    offline(&line.split(' ').collect::<Vec<_>>()).args(["-b", bootstrap])
+}
+
+/// A broker for one case alone.
+pub(crate) fn own_broker(kind: BrokerKind) -> BrokerProcess {
+    let settings = BrokerSettings::default().with_quick_shares();
+    BrokerProcess::start(kind, settings).expect("the broker starts")
 }
 
 /// What the command prints with `--json`.

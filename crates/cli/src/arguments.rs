@@ -7,8 +7,8 @@ use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
-    acl, cluster, completions, config, consume, dump, group, health, man, perf, produce, profile,
-    quota, role, serve, token, topic, user,
+    acl, apply, backup, cluster, completions, config, consume, doctor, dump, group, health, man,
+    perf, plan, produce, profile, quota, restore, role, serve, token, topic, user,
 };
 use crate::version::version;
 
@@ -34,7 +34,7 @@ Examples:
   echo 'hello' | ottla produce orders
   ottla consume orders --from earliest --exit-at-end
   ottla group lag --watch
-  ottla --profile prod health";
+  ottla --profile prod cluster health";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum OttlaCommand {
@@ -57,7 +57,13 @@ pub(crate) enum OttlaCommand {
     Token(token::TokenCommand),
     #[command(subcommand)]
     Quota(quota::QuotaCommand),
+    Apply(apply::ApplyArgs),
+    Backup(backup::BackupArgs),
+    Restore(restore::RestoreArgs),
     Health(health::HealthArgs),
+    Doctor(doctor::DoctorArgs),
+    #[command(subcommand)]
+    Plan(plan::PlanCommand),
     Produce(produce::ProduceArgs),
     Consume(consume::ConsumeArgs),
     #[command(subcommand)]

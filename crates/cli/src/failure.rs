@@ -6,6 +6,8 @@ use std::process::ExitCode;
 
 use ottla_client::ClientError;
 
+use crate::escape::escaped;
+
 /// Why a command failed.
 #[derive(Debug)]
 pub(crate) enum CommandError {
@@ -22,6 +24,14 @@ pub(crate) enum CommandError {
 impl CommandError {
     pub(crate) fn failed(what: impl fmt::Display) -> Self {
         CommandError::Failed(what.to_string())
+    }
+
+    /// Prints the reasons why a command was not begun.
+    pub(crate) fn refused(reasons: &[String]) -> Self {
+        for reason in reasons {
+            eprintln!("ottla: {}", escaped(reason));
+        }
+        CommandError::Failed("nothing is changed".to_owned())
     }
 
     /// Prints the error and returns the exit status.

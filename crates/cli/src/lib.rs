@@ -6,9 +6,10 @@
 //! - [`arguments`]: the command line;
 //! - [`commands`]: one file per command;
 //! - [`connect`], [`profiles`], [`properties`]: how a command connects to the cluster;
-//! - [`confirm`]: confirmation of destructive commands;
-//! - [`output`], [`table`], [`outcomes`], [`progress`], [`failure`]: data to stdout, messages to stderr, exit
-//!   codes;
+//! - [`survey`], [`topic_configs`], [`scan`]: what several commands read from a cluster;
+//! - [`confirm`], [`interruption`]: confirmation of destructive commands, and Ctrl-C;
+//! - [`output`], [`table`], [`outcomes`], [`findings`], [`progress`], [`countdown`], [`failure`]: data to stdout,
+//!   messages to stderr, exit codes;
 //! - [`durations`], `timestamps`, [`quantities`], [`principals`], [`encoding`], [`escape`]: parsing and printing of values;
 //! - [`logging`], `log_writer`, [`version`].
 
@@ -16,10 +17,13 @@ mod arguments;
 mod commands;
 mod confirm;
 mod connect;
+mod countdown;
 mod durations;
 mod encoding;
 mod escape;
 mod failure;
+mod findings;
+mod interruption;
 mod log_writer;
 mod logging;
 mod outcomes;
@@ -30,8 +34,11 @@ mod program;
 mod progress;
 mod properties;
 mod quantities;
+mod scan;
+mod survey;
 mod table;
 mod timestamps;
+mod topic_configs;
 mod version;
 
 pub use program::run;

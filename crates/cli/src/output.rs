@@ -23,6 +23,10 @@ impl Output {
         self.writer.write_all(b"\n")
     }
 
+    pub(crate) fn lines(&mut self, lines: &[String]) -> io::Result<()> {
+        lines.iter().try_for_each(|line| self.line(line))
+    }
+
     pub(crate) fn json(&mut self, value: &impl Serialize) -> io::Result<()> {
         serde_json::to_writer(&mut self.writer, value).map_err(io::Error::from)?;
         self.writer.write_all(b"\n")

@@ -37,6 +37,23 @@ pub(crate) fn format_quantity(number: f64) -> String {
     }
 }
 
+/// Formats a size for people: `512 B`, `1.5 GiB`.
+pub(crate) fn format_bytes(bytes: f64) -> String {
+    let mut units = UNITS.into_iter().rev();
+    match units.find(|(_, factor)| bytes >= *factor as f64) {
+        Some((unit, factor)) => format!("{:.1} {unit}iB", bytes / factor as f64),
+        None => format!("{bytes:.0} B"),
+    }
+}
+
+/// For example `1 topic`, `2 topics`.
+pub(crate) fn counted(count: impl TryInto<u64>, noun: &str) -> String {
+    match count.try_into().unwrap_or(0) {
+        1 => format!("1 {noun}"),
+        count => format!("{count} {noun}s"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -27,3 +27,6 @@ pub const INFLATED_BYTES_MAX: usize = 512 * 1024 * 1024;
 
 /// Requests about groups in flight at once, each to its coordinator.
 pub const GROUPS_IN_FLIGHT_MAX: usize = 16;
+
+/// Resources whose configs are requested at a time.
+pub const CONFIGS_IN_FLIGHT_MAX: usize = 16;

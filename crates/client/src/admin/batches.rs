@@ -42,16 +42,34 @@ impl Admin<'_> {
         partition: &TopicPartition,
         from: Offset,
     ) -> Result<ReadBatches, ClientError> {
+        self.read_up_to(partition, from, READ_BYTES_MAX).await
+    }
+
+    /// Like [`read_batches`](Self::read_batches), but at most one.
+    pub async fn read_one_batch(
+        &self,
+        partition: &TopicPartition,
+        from: Offset,
+    ) -> Result<ReadBatches, ClientError> {
+        self.read_up_to(partition, from, 1).await
+    }
+
+    async fn read_up_to(
+        &self,
+        partition: &TopicPartition,
+        from: Offset,
+        bytes_max: i32,
+    ) -> Result<ReadBatches, ClientError> {
         let asked = FetchPartition::default()
             .with_partition(partition.partition)
             .with_fetch_offset(from.0)
-            .with_partition_max_bytes(READ_BYTES_MAX);
+            .with_partition_max_bytes(bytes_max);
         let topic = FetchTopic::default()
             .with_topic(TopicName(str_bytes(&partition.topic)))
             .with_partitions(vec![asked]);
         let request = &FetchRequest::default()
             .with_replica_id(BrokerId(-1))
-            .with_max_bytes(READ_BYTES_MAX)
+            .with_max_bytes(bytes_max)
             .with_topics(vec![topic]);
         self.on_leader(partition, |leader| async move {
             let response = self.send_with_names(leader, request).await?;

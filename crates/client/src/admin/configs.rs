@@ -1,7 +1,8 @@
-//! Reading and changing configs of topics, brokers, groups and log levels.
+//! Reading and changing configs of topics, brokers, groups, log levels and subscriptions to client metrics.
 
 use std::fmt;
 
+use futures::StreamExt;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult,
@@ -9,11 +10,15 @@ use ottla_protocol::messages::describe_configs_response::{
 use ottla_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
 };
-use ottla_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
+use ottla_protocol::messages::{
+    DescribeConfigsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest,
+};
 use ottla_protocol::{ErrorCode, NodeId};
 
 use super::Admin;
+use super::authorization::check;
 use crate::error::ClientError;
+use crate::limits::CONFIGS_IN_FLIGHT_MAX;
 use crate::wire::{StrBytes, str_bytes};
 
 /// A resource that has configs.
@@ -25,6 +30,8 @@ pub enum ConfigResource {
     AllBrokers,
     BrokerLogger(NodeId),
     Group(String),
+    /// A subscription to metrics of clients (KIP-714).
+    ClientMetrics(String),
 }
 
 impl ConfigResource {
@@ -35,6 +42,7 @@ impl ConfigResource {
             ConfigResource::Broker(id) => (4, id.to_string()),
             ConfigResource::AllBrokers => (4, String::new()),
             ConfigResource::BrokerLogger(id) => (8, id.to_string()),
+            ConfigResource::ClientMetrics(name) => (16, name.clone()),
             ConfigResource::Group(name) => (32, name.clone()),
         }
     }
@@ -43,9 +51,10 @@ impl ConfigResource {
     fn broker(&self) -> Option<NodeId> {
         match self {
             ConfigResource::Broker(id) | ConfigResource::BrokerLogger(id) => Some(*id),
-            ConfigResource::Topic(_) | ConfigResource::AllBrokers | ConfigResource::Group(_) => {
-                None
-            }
+            ConfigResource::Topic(_)
+            | ConfigResource::AllBrokers
+            | ConfigResource::Group(_)
+            | ConfigResource::ClientMetrics(_) => None,
         }
     }
 }
@@ -58,6 +67,7 @@ impl fmt::Display for ConfigResource {
             ConfigResource::AllBrokers => formatter.write_str("all brokers"),
             ConfigResource::BrokerLogger(id) => write!(formatter, "the loggers of broker {id}"),
             ConfigResource::Group(name) => write!(formatter, "group {name}"),
+            ConfigResource::ClientMetrics(name) => write!(formatter, "subscription {name}"),
         }
     }
 }
@@ -129,6 +139,7 @@ pub enum ConfigSource {
     /// Dynamic log level.
     BrokerLogger,
     Group,
+    ClientMetrics,
     /// Any other source, by Kafka's number.
     Other(i8),
 }
@@ -142,6 +153,7 @@ impl From<i8> for ConfigSource {
             4 => ConfigSource::StaticBroker,
             5 => ConfigSource::Default,
             6 => ConfigSource::BrokerLogger,
+            7 => ConfigSource::ClientMetrics,
             8 => ConfigSource::Group,
             other => ConfigSource::Other(other),
         }
@@ -180,6 +192,48 @@ impl Admin<'_> {
                         subject: resource.to_string(),
                     })?;
             entries(&resource.to_string(), result)
+        };
+        self.client.retry(attempt).await
+    }
+
+    /// Describes the configs of many resources, and passes each result to `visit` in the order of `resources`.
+    pub async fn describe_each_configs(
+        &self,
+        resources: &[ConfigResource],
+        mut visit: impl FnMut(&ConfigResource, Result<Vec<ConfigEntry>, ClientError>),
+    ) {
+        let described = resources.iter().map(|resource| async move {
+            (resource, self.describe_configs(resource, false).await)
+        });
+        let mut described = futures::stream::iter(described).buffered(CONFIGS_IN_FLIGHT_MAX);
+        while let Some((resource, entries)) = described.next().await {
+            visit(resource, entries);
+        }
+    }
+
+    /// The groups and the subscriptions to client metrics that may have configs. Kafka lists them from 4.1 on.
+    pub async fn list_config_resources(&self) -> Result<Vec<ConfigResource>, ClientError> {
+        let build = |version| match version {
+            0 => ListConfigResourcesRequest::default(),
+            _ => ListConfigResourcesRequest::default().with_resource_types(vec![16, 32]),
+        };
+        let attempt = |_| async {
+            let response = self.client.send_to_any_node(build).await?;
+            let needed = "DESCRIBE_CONFIGS on the cluster";
+            check(
+                "the resources with configs",
+                response.error_code,
+                None,
+                needed,
+            )?;
+            let listed = response.config_resources.iter().map(|listed| {
+                let name = listed.resource_name.to_string();
+                match listed.resource_type {
+                    32 => ConfigResource::Group(name),
+                    _ => ConfigResource::ClientMetrics(name),
+                }
+            });
+            Ok(listed.collect())
         };
         self.client.retry(attempt).await
     }

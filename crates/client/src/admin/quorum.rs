@@ -46,6 +46,8 @@ pub struct QuorumMember {
     pub directory: Uuid,
     /// The offset after the last record.
     pub log_end_offset: Offset,
+    /// When the leader last heard from it, by the leader's clock; −1 if unknown.
+    pub last_fetch_ms: i64,
 }
 
 impl Admin<'_> {
@@ -127,5 +129,6 @@ fn member(state: &ReplicaState) -> QuorumMember {
         node: NodeId(state.replica_id.0),
         directory: state.replica_directory_id,
         log_end_offset: Offset(state.log_end_offset),
+        last_fetch_ms: state.last_fetch_timestamp,
     }
 }

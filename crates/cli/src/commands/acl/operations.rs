@@ -5,7 +5,7 @@ use ottla_metadata::acl::{Operation, ResourceType};
 use super::text::type_word;
 
 /// Parses the name of an operation, in upper or lower case: `describe-configs`, `DESCRIBE_CONFIGS`, `DescribeConfigs`.
-pub(super) fn parse_operation(text: &str) -> Result<Operation, String> {
+pub(in crate::commands) fn parse_operation(text: &str) -> Result<Operation, String> {
     let letters = |text: &str| text.replace(['-', '_'], "").to_ascii_lowercase();
     let mut all = Operation::ALL.iter();
     let found = all.find(|operation| letters(operation.name()) == letters(text));
@@ -16,12 +16,12 @@ pub(super) fn parse_operation(text: &str) -> Result<Operation, String> {
 }
 
 /// For example `describe-configs`.
-pub(super) fn word(operation: Operation) -> String {
+pub(in crate::commands) fn word(operation: Operation) -> String {
     operation.name().to_ascii_lowercase().replace('_', "-")
 }
 
 /// Refuses an operation that brokers never ask about for such a resource: its ACL would do nothing.
-pub(super) fn check_operation(
+pub(in crate::commands) fn check_operation(
     operation: Operation,
     resource_type: ResourceType,
 ) -> Result<(), String> {

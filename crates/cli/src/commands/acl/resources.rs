@@ -8,51 +8,51 @@ use crate::principals::parse_principal;
 
 #[derive(Args, Debug, Default)]
 #[command(next_help_heading = "Resources")]
-pub(super) struct ResourceArgs {
+pub(in crate::commands) struct ResourceArgs {
     /// A topic; 'orders-*' is all whose names begin with orders-, '*' is all; may be repeated, as the following
     #[arg(short, long, value_name = "TOPIC")]
-    pub(super) topic: Vec<String>,
+    pub(in crate::commands) topic: Vec<String>,
 
     /// A consumer group
     #[arg(short, long, value_name = "GROUP")]
-    pub(super) group: Vec<String>,
+    pub(in crate::commands) group: Vec<String>,
 
     /// The transactional id of a producer
     #[arg(long, value_name = "ID")]
-    pub(super) transactional_id: Vec<String>,
+    pub(in crate::commands) transactional_id: Vec<String>,
 
     /// The cluster: users, ACLs, quotas, brokers and their settings, and the creation of topics
     #[arg(long)]
-    pub(super) cluster: bool,
+    pub(in crate::commands) cluster: bool,
 
     /// A user, whose delegation tokens others may create or see
     #[arg(long, value_name = "PRINCIPAL")]
-    pub(super) user: Vec<String>,
+    pub(in crate::commands) user: Vec<String>,
 
     /// The id of a delegation token
     #[arg(long, value_name = "ID")]
-    pub(super) delegation_token: Vec<String>,
+    pub(in crate::commands) delegation_token: Vec<String>,
 
     /// The names are prefixes, as if they ended with *
     #[arg(long)]
-    prefixed: bool,
+    pub(in crate::commands) prefixed: bool,
 
     /// A name that ends with * is only a name
     #[arg(long, conflicts_with = "prefixed")]
-    literal: bool,
+    pub(in crate::commands) literal: bool,
 }
 
 /// The resources of a type that an ACL is for.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct ResourcePattern {
-    pub(super) resource_type: ResourceType,
-    pub(super) pattern_type: PatternType,
-    pub(super) name: String,
+pub(in crate::commands) struct ResourcePattern {
+    pub(in crate::commands) resource_type: ResourceType,
+    pub(in crate::commands) pattern_type: PatternType,
+    pub(in crate::commands) name: String,
 }
 
 impl ResourceArgs {
     /// All that are named.
-    pub(super) fn patterns(&self) -> Result<Vec<ResourcePattern>, CommandError> {
+    pub(in crate::commands) fn patterns(&self) -> Result<Vec<ResourcePattern>, CommandError> {
         let mut patterns = Vec::new();
         for (resource_type, names) in [
             (ResourceType::Topic, &self.topic),

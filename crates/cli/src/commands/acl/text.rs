@@ -39,7 +39,7 @@ fn resource(acl: &AclEntry) -> String {
 }
 
 /// The option that names resources of this type, without its dashes.
-pub(super) fn type_word(resource_type: ResourceType) -> String {
+pub(in crate::commands) fn type_word(resource_type: ResourceType) -> String {
     resource_type.name().to_ascii_lowercase().replace('_', "-")
 }
 

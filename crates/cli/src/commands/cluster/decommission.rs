@@ -3,7 +3,7 @@
 //! Each pass starts from the cluster's current state, so that an interrupted run can be repeated.
 
 use std::collections::BTreeMap;
-use std::io::{self, IsTerminal, Write};
+use std::io;
 use std::time::Duration;
 
 use clap::Args;
@@ -16,6 +16,7 @@ use tokio::time::sleep;
 use super::reassignment_plan::{PartitionReplicas, TooFewBrokers, plan};
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
+use crate::countdown::Countdown;
 use crate::failure::CommandError;
 use crate::output::Output;
 
@@ -71,7 +72,7 @@ impl DecommissionArgs {
         let partitions = first.to_move.len() + first.moving;
         let what = format!("move {partitions} partitions off broker {leaving} and unregister it");
         self.confirm.ask(&what)?;
-        move_all(&client, leaving).await?;
+        move_all(&client, leaving, partitions).await?;
         unregister(&client, leaving).await?;
         if self.json {
             output.json(&json!({"node": leaving.0, "moved": partitions, "unregistered": true}))?;
@@ -150,14 +151,13 @@ async fn remaining(client: &Client, leaving: NodeId) -> Result<RemainingReplicas
 }
 
 /// Reassigns partitions until the broker hosts none.
-async fn move_all(client: &Client, leaving: NodeId) -> Result<(), CommandError> {
-    let mut line = ProgressLine::default();
+async fn move_all(client: &Client, leaving: NodeId, total: usize) -> Result<(), CommandError> {
+    let mut countdown = Countdown::start("moving partitions", total as u64);
     loop {
         let remaining = remaining(client, leaving).await?;
         let partitions = remaining.to_move.len() + remaining.moving;
-        line.print(partitions);
+        countdown.set(total.saturating_sub(partitions) as u64);
         if partitions == 0 {
-            line.finish();
             return Ok(());
         }
         let room = MOVING_AT_ONCE_MAX.saturating_sub(remaining.moving);
@@ -179,26 +179,4 @@ async fn unregister(client: &Client, leaving: NodeId) -> Result<(), CommandError
         admin.remove_voter(voter).await?;
     }
     Ok(admin.unregister_broker(leaving).await?)
-}
-
-/// The number of partitions left, on standard error if that is a terminal.
-#[derive(Default)]
-struct ProgressLine {
-    has_printed: bool,
-}
-
-impl ProgressLine {
-    fn print(&mut self, partitions: usize) {
-        if io::stderr().is_terminal() {
-            self.has_printed = true;
-            // Overwrites the previous line. A failed write is no reason to stop.
-            let _ = write!(io::stderr(), "\r\x1b[K{partitions} partitions left");
-        }
-    }
-
-    fn finish(&self) {
-        if self.has_printed {
-            eprintln!();
-        }
-    }
 }

@@ -1,8 +1,11 @@
-//! `ottla cluster`: one file per subcommand, and the pure planner of [`decommission`].
+//! `ottla cluster`: one file per subcommand, the pure planner of [`decommission`], and the pure [`checks`] of
+//! [`health`].
 
+pub(super) mod checks;
 mod decommission;
 mod describe;
 mod features;
+mod health;
 mod leaders;
 mod reassignment_plan;
 mod run;

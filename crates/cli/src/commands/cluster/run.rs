@@ -2,13 +2,14 @@
 
 use clap::Subcommand;
 
-use super::{decommission, describe, features, leaders, secret, voters};
+use super::{decommission, describe, features, health, leaders, secret, voters};
 use crate::failure::CommandError;
 
-/// Describe the cluster, decommission brokers, and manage voters, leaders and features
+/// Describe and check the cluster, decommission brokers, and manage voters, leaders and features
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
     Describe(describe::DescribeClusterArgs),
+    Health(health::ClusterHealthArgs),
     Decommission(decommission::DecommissionArgs),
     AddVoter(voters::AddVoterArgs),
     RemoveVoter(voters::RemoveVoterArgs),
@@ -22,6 +23,7 @@ impl ClusterCommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         match self {
             ClusterCommand::Describe(describe) => describe.run().await,
+            ClusterCommand::Health(health) => health.run().await,
             ClusterCommand::Decommission(decommission) => decommission.run().await,
             ClusterCommand::AddVoter(add) => add.run().await,
             ClusterCommand::RemoveVoter(remove) => remove.run().await,

@@ -67,6 +67,7 @@ fn source_name(source: ConfigSource) -> &'static str {
         ConfigSource::Default => "default",
         ConfigSource::BrokerLogger => "logger",
         ConfigSource::Group => "group",
+        ConfigSource::ClientMetrics => "subscription",
         ConfigSource::Other(_) => "elsewhere",
     }
 }

@@ -13,7 +13,7 @@ pub(super) struct ConfigResourceArgs {
     #[arg(value_enum, value_name = "KIND")]
     kind: ConfigResourceKind,
 
-    /// The topic's or group's name, or the broker's id
+    /// The name of the topic, group or subscription, or the broker's id
     #[arg(value_name = "NAME", required_unless_present = "default")]
     name: Option<String>,
 
@@ -32,6 +32,8 @@ enum ConfigResourceKind {
     Group,
     /// The log levels of a broker
     BrokerLogger,
+    /// A subscription to metrics of clients
+    ClientMetrics,
 }
 
 impl ConfigResourceArgs {
@@ -52,6 +54,7 @@ impl ConfigResourceArgs {
         Ok(match self.kind {
             ConfigResourceKind::Topic => ConfigResource::Topic(name.clone()),
             ConfigResourceKind::Group => ConfigResource::Group(name.clone()),
+            ConfigResourceKind::ClientMetrics => ConfigResource::ClientMetrics(name.clone()),
             ConfigResourceKind::Broker => ConfigResource::Broker(id()?),
             ConfigResourceKind::BrokerLogger => ConfigResource::BrokerLogger(id()?),
         })

@@ -1,11 +1,13 @@
-//! `ottla dump`: prints files of a data directory, without a broker and without writing anything.
+//! `ottla dump`: prints files of a data directory, and backups, without a broker and without writing anything.
 //!
 //! - `run`: the command;
 //! - `files`: the files that a path refers to;
 //! - `frames`: batches and raft-only frames as lines and as JSON;
 //! - `decode`: records of Kafka's internal topics;
+//! - `backups`: files of `ottla backup`;
 //! - `indexes`: index files.
 
+mod backups;
 mod decode;
 mod files;
 mod frames;

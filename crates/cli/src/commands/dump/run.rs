@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 
 use super::decode::RecordDecoder;
 use super::files::{self, SegmentFile};
-use super::{frames, indexes};
+use super::{backups, frames, indexes};
+use crate::commands::backup::file::is_backup;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::progress::TransferProgress;
@@ -20,7 +21,7 @@ use crate::progress::TransferProgress;
 /// The largest decompressed size of one batch.
 const INFLATED_BYTES_MAX: usize = 512 * 1024 * 1024;
 
-/// Print the files of a log: batches and raft-only frames, records, indexes; also while a broker runs
+/// Print the files of a log (batches, raft-only frames, records, indexes), also while a broker runs; or a backup
 ///
 /// Nothing is written and no broker is contacted. A corrupt file is reported with the position, and the exit status
 /// is 1.
@@ -31,9 +32,10 @@ Examples:
   ottla dump ottla-data/orders-0 --records
   ottla dump ottla-data/__consumer_offsets-* --records --json
   ottla dump ottla-data/orders-0/00000000000000000000.raftindex
-  ottla dump ottla-data                                   every log there")]
+  ottla dump ottla-data                                   every log there
+  ottla dump monday.backup                                checks it too")]
 pub(crate) struct DumpArgs {
-    /// A segment's .log or one of its index files, a partition's folder, or a data directory
+    /// A segment's .log or one of its index files, a partition's folder, a data directory, or a backup
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
 
@@ -73,6 +75,17 @@ impl DumpArgs {
             is_corrupt: false,
         };
         for path in &self.paths {
+            if is_backup(path) {
+                match backups::print(path, self.records, self.json, &mut session.output) {
+                    Err(CommandError::Failed(text)) => {
+                        let _ = session.output.flush();
+                        eprintln!("ottla: {text}");
+                        session.is_corrupt = true;
+                    }
+                    printed => printed?,
+                }
+                continue;
+            }
             match files::find(path) {
                 Err(error) => {
                     session.report_corrupt(&path.display().to_string(), &error.to_string())

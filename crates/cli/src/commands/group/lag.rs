@@ -9,8 +9,10 @@ use ottla_platform::clock::{Clock, SystemClock};
 use serde_json::{Value, json};
 
 use super::positions::{self, GroupPosition};
+use super::record_age;
 use crate::connect::ConnectArgs;
 use crate::durations::parse_duration;
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
@@ -21,6 +23,9 @@ use crate::table;
 /// Lag is the log end offset minus the committed offset. Where the group has not committed an offset it is unknown: shown
 /// as -, and not counted. For a share group, COMMITTED is the start offset, and the lag counts the records that are
 /// not finished.
+///
+/// SECONDS is the age of the oldest record that the group has not committed, by its timestamp. It is read from the
+/// topic, and is - without the right to.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -32,7 +37,11 @@ pub(crate) struct GroupLagArgs {
     #[arg(value_name = "GROUP")]
     groups: Vec<String>,
 
-    /// Repeat until Ctrl-C
+    /// Show the lag in seconds too
+    #[arg(short, long)]
+    seconds: bool,
+
+    /// Repeat until Ctrl-C, with the lag in seconds
     #[arg(short, long)]
     watch: bool,
 
@@ -51,6 +60,8 @@ pub(crate) struct GroupLagArgs {
 struct GroupLag {
     group: String,
     positions: Vec<GroupPosition>,
+    /// For each position; `None` if it was not asked for.
+    seconds: Option<Vec<Option<f64>>>,
 }
 
 impl GroupLagArgs {
@@ -91,7 +102,7 @@ impl GroupLagArgs {
         };
         let mut outcomes = Vec::new();
         for group in groups {
-            outcomes.push(lag_of(client, group).await);
+            outcomes.push(lag_of(client, group, self.seconds || self.watch).await);
         }
         let mut lags = Vec::new();
         let result = report_each(outcomes, |lag| {
@@ -122,7 +133,11 @@ impl GroupLagArgs {
     }
 }
 
-async fn lag_of(client: &Client, group: String) -> Result<GroupLag, ClientError> {
+async fn lag_of(
+    client: &Client,
+    group: String,
+    with_seconds: bool,
+) -> Result<GroupLag, ClientError> {
     // Describing needs the right to all its topics; the offsets of some can be had without.
     let described = client.admin().describe_group(&group).await;
     let positions = positions::positions(client, &group, described.as_ref().ok()).await?;
@@ -130,36 +145,67 @@ async fn lag_of(client: &Client, group: String) -> Result<GroupLag, ClientError>
         // A group that does not exist has no offsets either, but must not look like one without lag.
         described?;
     }
-    Ok(GroupLag { group, positions })
+    let seconds = match with_seconds {
+        true => Some(record_age::lags_in_seconds(client, &positions).await),
+        false => None,
+    };
+    Ok(GroupLag {
+        group,
+        positions,
+        seconds,
+    })
 }
 
 impl GroupLag {
     fn to_json(&self, now_ms: i64) -> Value {
         let partitions = self.positions.iter().map(GroupPosition::to_json);
-        json!({
+        let mut object = json!({
             "timestamp": now_ms,
             "group": self.group,
             "lag": positions::total_lag(&self.positions),
             "partitions": partitions.collect::<Vec<Value>>(),
-        })
+        });
+        if let Some(seconds) = &self.seconds {
+            object["lag_seconds"] = json!(self.seconds_max());
+            for (index, seconds) in seconds.iter().enumerate() {
+                object["partitions"][index]["lag_seconds"] = json!(seconds);
+            }
+        }
+        object
+    }
+
+    fn seconds_max(&self) -> Option<f64> {
+        self.seconds
+            .iter()
+            .flatten()
+            .flatten()
+            .copied()
+            .reduce(f64::max)
     }
 }
 
 /// A row for each partition, and one with the total of each group.
 fn to_lines(groups: &[GroupLag]) -> Vec<String> {
-    let heads: Vec<&str> = ["GROUP"].into_iter().chain(positions::HEADS).collect();
+    let mut heads: Vec<&str> = ["GROUP"].into_iter().chain(positions::HEADS).collect();
+    if groups.iter().any(|group| group.seconds.is_some()) {
+        heads.push(">SECONDS");
+    }
     let mut rows = Vec::new();
     for group in groups {
-        let with_name = |cells: Vec<String>| [vec![group.group.clone()], cells].concat();
-        rows.extend(
-            group
-                .positions
-                .iter()
-                .map(|position| with_name(position.cells())),
-        );
+        // A cell without a head is not shown.
+        let row = |cells: Vec<String>, seconds: Option<f64>| {
+            let seconds = positions::number_or_dash(seconds.map(f64::round));
+            [vec![escaped(&group.group)], cells, vec![seconds]].concat()
+        };
+        for (index, position) in group.positions.iter().enumerate() {
+            rows.push(row(
+                position.cells(),
+                group.seconds.as_ref().and_then(|it| it[index]),
+            ));
+        }
         let total = positions::total_lag(&group.positions).to_string();
         let cells = ["(all)", "", "", "", total.as_str()];
-        rows.push(with_name(cells.map(str::to_owned).to_vec()));
+        rows.push(row(cells.map(str::to_owned).to_vec(), group.seconds_max()));
     }
     table::lines(&heads, &rows)
 }
@@ -182,6 +228,7 @@ mod tests {
         let group = GroupLag {
             group: "g".to_owned(),
             positions: vec![position(0, Offset(4)), position(1, Offset(10))],
+            seconds: None,
         };
         let expected = "\
 GROUP  TOPIC  PARTITION  COMMITTED  END  LAG

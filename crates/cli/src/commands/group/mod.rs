@@ -2,6 +2,7 @@
 //!
 //! - `list`, `describe`, `lag`: reading;
 //! - `positions`: committed offsets, log end offsets and lag, for the latter two;
+//! - `record_age`: lag in seconds;
 //! - `reset_offsets`, `target`, `offsets_file`: resetting offsets;
 //! - `delete`, `delete_offsets`: deleting;
 //! - `dead_letters`: the records that a share group has given up;
@@ -15,6 +16,7 @@ mod lag;
 mod list;
 mod offsets_file;
 mod positions;
+mod record_age;
 mod reset_offsets;
 mod run;
 mod selection;

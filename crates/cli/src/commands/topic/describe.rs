@@ -132,7 +132,10 @@ fn source_name(source: ConfigSource) -> &'static str {
         | ConfigSource::DynamicBrokerDefault
         | ConfigSource::StaticBroker => "broker",
         ConfigSource::Default => "default",
-        ConfigSource::BrokerLogger | ConfigSource::Group | ConfigSource::Other(_) => "elsewhere",
+        ConfigSource::BrokerLogger
+        | ConfigSource::Group
+        | ConfigSource::ClientMetrics
+        | ConfigSource::Other(_) => "elsewhere",
     }
 }
 

@@ -1,11 +1,14 @@
-//! `ottla topic`: one file per subcommand.
+//! `ottla topic`: one file per subcommand, and the pure [`statistics`] and [`advice`] of [`analyze`].
 
+mod advice;
 mod alter;
+mod analyze;
 mod create;
 mod delete;
 mod describe;
 mod list;
 mod run;
+mod statistics;
 mod two_replicas;
 
 pub(crate) use run::TopicCommand;

@@ -2,15 +2,16 @@
 
 use clap::Subcommand;
 
-use super::{alter, create, delete, describe, list};
+use super::{alter, analyze, create, delete, describe, list};
 use crate::failure::CommandError;
 
-/// Create, list, describe, alter and delete topics
+/// Create, list, describe, analyze, alter and delete topics
 #[derive(Debug, Subcommand)]
 pub(crate) enum TopicCommand {
     Create(create::CreateTopicArgs),
     List(list::ListTopicsArgs),
     Describe(describe::DescribeTopicArgs),
+    Analyze(analyze::AnalyzeTopicArgs),
     Alter(alter::AlterTopicArgs),
     Delete(delete::DeleteTopicArgs),
 }
@@ -21,6 +22,7 @@ impl TopicCommand {
             TopicCommand::Create(create) => create.run().await,
             TopicCommand::List(list) => list.run().await,
             TopicCommand::Describe(describe) => describe.run().await,
+            TopicCommand::Analyze(analyze) => analyze.run().await,
             TopicCommand::Alter(alter) => alter.run().await,
             TopicCommand::Delete(delete) => delete.run().await,
         }

@@ -1,0 +1,128 @@
+//! Lets the cluster check changes, and makes them.
+
+use ottla_client::admin::{ConfigResource, NewPartitions, NewTopic, QuotaChange};
+use ottla_client::{Client, ClientError};
+use ottla_metadata::acl::AclEntry;
+
+use super::diff::PlannedChange;
+use crate::commands::acl::change as acl_change;
+use crate::countdown::Countdown;
+use crate::topic_configs::alteration;
+
+/// What the cluster would refuse. It cannot check ACLs and deletions in advance.
+pub(super) async fn check(client: &Client, changes: &[PlannedChange]) -> Vec<String> {
+    let mut refusals = Vec::new();
+    let mut countdown = Countdown::start("checking", changes.len() as u64);
+    for change in changes {
+        refusals.extend(
+            send(client, change, true)
+                .await
+                .err()
+                .map(|error| error.to_string()),
+        );
+        countdown.add(1);
+    }
+    refusals
+}
+
+/// Stops at the first error, and returns with it how many changes were made for certain.
+pub(super) async fn make(
+    client: &Client,
+    changes: &[PlannedChange],
+) -> Result<(), (usize, ClientError)> {
+    let mut countdown = Countdown::start("applying", changes.len() as u64);
+    let mut made = 0;
+    // The first ACL of a resource can shut out whoever creates the second, so they go together.
+    let are_acls = |one: &PlannedChange, next: &PlannedChange| {
+        acl_of(one).is_some() && std::mem::discriminant(one) == std::mem::discriminant(next)
+    };
+    for together in changes.chunk_by(are_acls) {
+        let acls: Vec<AclEntry> = together.iter().filter_map(acl_of).cloned().collect();
+        let outcome = match &together[0] {
+            PlannedChange::CreateAcl(_) => acl_change::create(client, acls, false)
+                .await
+                .and_then(all_succeeded),
+            PlannedChange::DeleteAcl(_) => acl_change::delete(client, acls)
+                .await
+                .and_then(all_succeeded),
+            change => send(client, change, false).await,
+        };
+        outcome.map_err(|error| (made, error))?;
+        made += together.len();
+        countdown.set(made as u64);
+    }
+    Ok(())
+}
+
+fn acl_of(change: &PlannedChange) -> Option<&AclEntry> {
+    match change {
+        PlannedChange::CreateAcl(acl) | PlannedChange::DeleteAcl(acl) => Some(acl),
+        _ => None,
+    }
+}
+
+fn all_succeeded<T>(outcomes: Vec<Result<T, ClientError>>) -> Result<(), ClientError> {
+    outcomes
+        .into_iter()
+        .try_for_each(|outcome| outcome.map(drop))
+}
+
+/// Any change but one of ACLs.
+async fn send(
+    client: &Client,
+    change: &PlannedChange,
+    validate_only: bool,
+) -> Result<(), ClientError> {
+    let admin = client.admin();
+    match change {
+        PlannedChange::CreateTopic(name, topic) => {
+            let topic = NewTopic {
+                name: name.clone(),
+                partitions: topic.partitions,
+                replication_factor: topic.replication_factor,
+                assignments: Vec::new(),
+                configs: topic.configs.clone().into_iter().collect(),
+            };
+            all_succeeded(admin.create_topics(&[topic], validate_only).await?)
+        }
+        PlannedChange::AddPartitions { topic, new, .. } => {
+            let more = NewPartitions {
+                topic: topic.clone(),
+                total: *new,
+                assignments: Vec::new(),
+            };
+            all_succeeded(admin.create_partitions(&[more], validate_only).await?)
+        }
+        PlannedChange::AlterConfigs(name, configs) => {
+            let changes: Vec<_> = configs
+                .iter()
+                .map(|(name, _, new)| alteration(name, new.as_ref()))
+                .collect();
+            admin
+                .alter_configs(
+                    &ConfigResource::Topic(name.clone()),
+                    &changes,
+                    validate_only,
+                )
+                .await
+        }
+        PlannedChange::AlterQuotas(entity, values) => {
+            let changes: Vec<_> = values
+                .iter()
+                .map(|(key, _, new)| QuotaChange {
+                    key: key.clone(),
+                    value: *new,
+                })
+                .collect();
+            admin
+                .alter_client_quotas(entity, &changes, validate_only)
+                .await
+        }
+        PlannedChange::DeleteTopic(name) if !validate_only => {
+            all_succeeded(admin.delete_topics(&[name]).await?)
+        }
+        PlannedChange::DeleteTopic(_)
+        | PlannedChange::CreateAcl(_)
+        | PlannedChange::DeleteAcl(_) => Ok(()),
+    }
+}

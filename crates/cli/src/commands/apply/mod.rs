@@ -1,0 +1,16 @@
+//! `ottla apply`: topics, ACLs and quotas that are kept as files.
+//!
+//! - `run`: the command;
+//! - `definitions`: what the files or the cluster have;
+//! - `files`, `export`: reading and writing them as TOML;
+//! - `diff`: the changes between the two. Pure;
+//! - `execute`: checking and making the changes.
+
+mod definitions;
+mod diff;
+mod execute;
+mod export;
+mod files;
+mod run;
+
+pub(crate) use run::ApplyArgs;

@@ -1,0 +1,196 @@
+//! Reads the manifest from a cluster. What cannot be read fails the backup, unless it is skipped.
+
+use futures::{StreamExt, TryStreamExt};
+use ottla_client::admin::{ConfigEntry, ConfigResource, ConfigSource, GroupListing, SHARE_GROUP};
+use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
+use ottla_client::{Client, ClientError, TopicPartition};
+use ottla_platform::clock::{Clock, SystemClock};
+use ottla_protocol::{ErrorCode, Offset};
+
+use super::manifest::{
+    BackedUpAcl, BackedUpGroup, BackedUpOffset, BackedUpQuotas, BackedUpTopic, BackupManifest,
+    BackupPart,
+};
+use crate::failure::CommandError;
+use crate::survey::is_unsupported;
+use crate::topic_configs::{read_topics, values_from};
+
+/// Without `topics`, all of them.
+pub(super) async fn collect(
+    client: &Client,
+    topics: &[String],
+    skipped: &[BackupPart],
+) -> Result<BackupManifest, CommandError> {
+    let found = read_topics(client, |name| {
+        topics.is_empty() || topics.iter().any(|it| it == name)
+    })
+    .await?;
+    if let Some(missing) = topics.iter().find(|name| !found.contains_key(*name)) {
+        return Err(CommandError::failed(format!(
+            "there is no topic {missing}, or it is internal"
+        )));
+    }
+    let mut manifest = BackupManifest {
+        cluster_id: client.admin().describe_cluster().await?.cluster_id,
+        created_ms: SystemClock::default().now_ms(),
+        ..BackupManifest::default()
+    };
+    manifest
+        .topics
+        .extend(found.into_iter().map(|(name, topic)| BackedUpTopic {
+            name,
+            partitions: topic.partitions,
+            replication_factor: topic.replication_factor,
+            configs: topic.configs,
+        }));
+    let parts = [
+        (BackupPart::Groups, "groups"),
+        (BackupPart::Acls, "acls"),
+        (BackupPart::Users, "users"),
+        (BackupPart::Quotas, "quotas"),
+        (BackupPart::Configs, "configs"),
+    ];
+    for (part, name) in parts
+        .into_iter()
+        .filter(|(part, _)| !skipped.contains(part))
+    {
+        let added = add(client, part, &mut manifest).await;
+        added.map_err(|error| {
+            CommandError::failed(format!("{error}; --skip {name} leaves them out"))
+        })?;
+    }
+    manifest.retain_topics(|_| true);
+    Ok(manifest)
+}
+
+async fn add(
+    client: &Client,
+    part: BackupPart,
+    manifest: &mut BackupManifest,
+) -> Result<(), ClientError> {
+    let admin = client.admin();
+    match part {
+        BackupPart::Groups => {
+            let groups = admin
+                .list_groups(&[])
+                .await?
+                .into_iter()
+                .map(|listed| group(client, listed));
+            manifest.groups = futures::stream::iter(groups)
+                .buffered(GROUPS_IN_FLIGHT_MAX)
+                .try_collect()
+                .await?;
+        }
+        BackupPart::Acls => {
+            let acls = match admin.describe_acls().await {
+                Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Vec::new(),
+                acls => acls?,
+            };
+            manifest
+                .acls
+                .extend(acls.into_iter().map(|acl| BackedUpAcl {
+                    resource_type: acl.resource_type,
+                    pattern_type: acl.pattern_type,
+                    resource_name: acl.resource_name,
+                    principal: acl.principal,
+                    host: acl.host,
+                    operation: acl.operation,
+                    permission: acl.permission,
+                }));
+        }
+        BackupPart::Users => {
+            for user in admin.describe_scram_users().await? {
+                let mechanisms = user
+                    .mechanisms
+                    .into_iter()
+                    .map(|(it, iterations)| (it.name().to_owned(), iterations));
+                manifest.users.insert(user.name, mechanisms.collect());
+            }
+        }
+        BackupPart::Quotas => {
+            let quotas = admin.describe_client_quotas().await?.into_iter();
+            manifest.quotas.extend(quotas.map(|it| BackedUpQuotas {
+                entity: it.entity.0,
+                values: it.values,
+            }));
+        }
+        BackupPart::Configs => add_configs(client, manifest).await?,
+    }
+    Ok(())
+}
+
+async fn group(client: &Client, listed: GroupListing) -> Result<BackedUpGroup, ClientError> {
+    let is_share = listed.group_type.eq_ignore_ascii_case(SHARE_GROUP);
+    let offsets = match offsets_of(client, &listed.id, is_share).await {
+        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Vec::new(),
+        offsets => offsets?,
+    };
+    Ok(BackedUpGroup {
+        id: listed.id,
+        is_share,
+        offsets,
+    })
+}
+
+pub(in crate::commands) async fn offsets_of(
+    client: &Client,
+    group: &str,
+    is_share: bool,
+) -> Result<Vec<BackedUpOffset>, ClientError> {
+    let backed_up = |partition: TopicPartition, offset: Offset, metadata| BackedUpOffset {
+        topic: partition.topic.to_string(),
+        partition: partition.partition,
+        offset: offset.0,
+        metadata,
+    };
+    if is_share {
+        let offsets = client.admin().share_offsets(group).await?.into_iter();
+        return Ok(offsets
+            .filter_map(|(partition, it)| Some(backed_up(partition, it.start?, String::new())))
+            .collect());
+    }
+    let offsets = client.admin().group_offsets(group).await?.into_iter();
+    offsets
+        .map(|(partition, it)| it.map(|it| backed_up(partition, it.offset, it.metadata)))
+        .collect()
+}
+
+async fn add_configs(client: &Client, manifest: &mut BackupManifest) -> Result<(), ClientError> {
+    let mut resources = match client.admin().list_config_resources().await {
+        Err(error) if is_unsupported(&error) => Vec::new(),
+        resources => resources?,
+    };
+    resources.push(ConfigResource::AllBrokers);
+    let mut outcome = Ok(());
+    let visit = |resource: &ConfigResource, entries: Result<Vec<ConfigEntry>, ClientError>| match (
+        resource, entries,
+    ) {
+        (_, Err(error)) => outcome = Err(error),
+        (ConfigResource::Group(name), Ok(entries)) => {
+            manifest
+                .group_configs
+                .insert(name.clone(), values_from(&entries, ConfigSource::Group));
+        }
+        (ConfigResource::ClientMetrics(name), Ok(entries)) => {
+            manifest.client_metrics.insert(
+                name.clone(),
+                values_from(&entries, ConfigSource::ClientMetrics),
+            );
+        }
+        (_, Ok(entries)) => {
+            manifest.cluster_configs = values_from(&entries, ConfigSource::DynamicBrokerDefault);
+            let secret = entries
+                .into_iter()
+                .filter(|it| it.source == ConfigSource::DynamicBrokerDefault && it.value.is_none());
+            manifest.secret_configs = secret.map(|it| it.name).collect();
+        }
+    };
+    client
+        .admin()
+        .describe_each_configs(&resources, visit)
+        .await;
+    manifest
+        .group_configs
+        .retain(|_, configs| !configs.is_empty());
+    outcome
+}

@@ -1,0 +1,154 @@
+//! Everything of a backup but its records, as its file has it in JSON.
+//!
+//! These types are a format on disk: a field that is added needs a default, and none is renamed.
+
+use std::collections::BTreeMap;
+
+use clap::ValueEnum;
+use serde::{Deserialize, Serialize};
+
+use crate::quantities::counted;
+use crate::topic_configs::ConfigValues;
+
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+pub(in crate::commands) struct BackupManifest {
+    pub(in crate::commands) cluster_id: String,
+    pub(in crate::commands) created_ms: i64,
+    pub(in crate::commands) has_data: bool,
+    pub(in crate::commands) topics: Vec<BackedUpTopic>,
+    pub(in crate::commands) groups: Vec<BackedUpGroup>,
+    pub(in crate::commands) acls: Vec<BackedUpAcl>,
+    /// Iterations by user and SCRAM mechanism. No broker gives out what a password is checked with.
+    pub(in crate::commands) users: BTreeMap<String, BTreeMap<String, i32>>,
+    pub(in crate::commands) quotas: Vec<BackedUpQuotas>,
+    /// The dynamic defaults of all brokers.
+    pub(in crate::commands) cluster_configs: ConfigValues,
+    /// Those of them that are secret, and so are missing.
+    pub(in crate::commands) secret_configs: Vec<String>,
+    pub(in crate::commands) group_configs: BTreeMap<String, ConfigValues>,
+    pub(in crate::commands) client_metrics: BTreeMap<String, ConfigValues>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+pub(in crate::commands) struct BackedUpTopic {
+    pub(in crate::commands) name: String,
+    pub(in crate::commands) partitions: i32,
+    pub(in crate::commands) replication_factor: i16,
+    pub(in crate::commands) configs: ConfigValues,
+}
+
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+pub(in crate::commands) struct BackedUpGroup {
+    pub(in crate::commands) id: String,
+    pub(in crate::commands) is_share: bool,
+    pub(in crate::commands) offsets: Vec<BackedUpOffset>,
+}
+
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+pub(in crate::commands) struct BackedUpOffset {
+    pub(in crate::commands) topic: String,
+    pub(in crate::commands) partition: i32,
+    pub(in crate::commands) offset: i64,
+    pub(in crate::commands) metadata: String,
+}
+
+/// With Kafka's codes, so that those that this version does not know are kept.
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+pub(in crate::commands) struct BackedUpAcl {
+    pub(in crate::commands) resource_type: i8,
+    pub(in crate::commands) pattern_type: i8,
+    pub(in crate::commands) resource_name: String,
+    pub(in crate::commands) principal: String,
+    pub(in crate::commands) host: String,
+    pub(in crate::commands) operation: i8,
+    pub(in crate::commands) permission: i8,
+}
+
+#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+pub(in crate::commands) struct BackedUpQuotas {
+    pub(in crate::commands) entity: BTreeMap<String, Option<String>>,
+    pub(in crate::commands) values: BTreeMap<String, f64>,
+}
+
+/// What a backup or a restore can leave out.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+pub(in crate::commands) enum BackupPart {
+    /// The offsets of groups
+    Groups,
+    /// ACLs, and with them roles
+    Acls,
+    /// The names of SCRAM users
+    Users,
+    Quotas,
+    /// The dynamic configs of all brokers, of groups, and of client metrics
+    Configs,
+}
+
+impl BackupPart {
+    /// What is left out: with chosen topics, also everything that belongs to the whole cluster.
+    pub(in crate::commands) fn skipped(skip: &[BackupPart], topics: &[String]) -> Vec<BackupPart> {
+        let all = BackupPart::value_variants().iter().copied();
+        all.filter(|part| {
+            skip.contains(part) || (!topics.is_empty() && *part != BackupPart::Groups)
+        })
+        .collect()
+    }
+}
+
+impl BackupManifest {
+    /// Keeps these topics, and the groups' offsets in them.
+    pub(in crate::commands) fn retain_topics(&mut self, is_kept: impl Fn(&str) -> bool) {
+        self.topics.retain(|topic| is_kept(&topic.name));
+        let counts: BTreeMap<&str, i32> = self
+            .topics
+            .iter()
+            .map(|it| (&*it.name, it.partitions))
+            .collect();
+        for group in &mut self.groups {
+            group.offsets.retain(|it| {
+                counts
+                    .get(&*it.topic)
+                    .is_some_and(|count| it.partition < *count)
+            });
+        }
+        self.groups.retain(|group| !group.offsets.is_empty());
+    }
+
+    pub(in crate::commands) fn remove(&mut self, part: BackupPart) {
+        match part {
+            BackupPart::Groups => self.groups.clear(),
+            BackupPart::Acls => self.acls.clear(),
+            BackupPart::Users => self.users.clear(),
+            BackupPart::Quotas => self.quotas.clear(),
+            BackupPart::Configs => {
+                self.cluster_configs.clear();
+                self.secret_configs.clear();
+                self.group_configs.clear();
+                self.client_metrics.clear();
+            }
+        }
+    }
+
+    /// For example `2 topics, 1 group, 0 ACLs, 0 users, 0 quotas`.
+    pub(in crate::commands) fn summary(&self) -> String {
+        let counts = self.counts().map(|(noun, count)| counted(count, noun));
+        counts.join(", ")
+    }
+
+    pub(in crate::commands) fn counts_json(&self) -> serde_json::Value {
+        let counts = self
+            .counts()
+            .map(|(noun, count)| (format!("{}s", noun.to_lowercase()), count));
+        counts.into_iter().collect()
+    }
+
+    fn counts(&self) -> [(&'static str, usize); 5] {
+        [
+            ("topic", self.topics.len()),
+            ("group", self.groups.len()),
+            ("ACL", self.acls.len()),
+            ("user", self.users.len()),
+            ("quota", self.quotas.len()),
+        ]
+    }
+}

@@ -1,0 +1,407 @@
+//! What is wrong with a cluster. Pure.
+
+use std::collections::BTreeSet;
+
+use ottla_client::TopicPartition;
+use ottla_client::cluster::PartitionMetadata;
+use ottla_protocol::NodeId;
+
+use crate::findings::CheckFinding;
+use crate::findings::FindingSeverity::{Critical, Note, Warning};
+use crate::quantities::{counted, format_bytes};
+use crate::survey::{ClusterSurvey, Unanswered};
+
+/// With less, Ottla accepts no records.
+const FULL_BYTES: u64 = 64 * 1024 * 1024;
+
+pub(in crate::commands) fn summary(survey: &ClusterSurvey) -> String {
+    let brokers = survey.cluster.brokers.len();
+    format!(
+        "{} of {} in service, {}, {}",
+        brokers - survey.down().len(),
+        counted(brokers, "broker"),
+        counted(survey.topics.len(), "topic"),
+        counted(survey.partitions().count(), "partition"),
+    )
+}
+
+pub(in crate::commands) fn unreachable(reason: String) -> CheckFinding {
+    let next = "check --bootstrap-server and the security settings; on a broker's machine, read its log and run \
+                `ottla health --http 127.0.0.1:9680`";
+    Critical.finding("unreachable", reason, next)
+}
+
+pub(in crate::commands) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
+    [
+        brokers(survey),
+        quorum(survey),
+        partitions(survey),
+        placement(survey),
+        disks(survey),
+        unchecked(survey),
+    ]
+    .concat()
+}
+
+fn brokers(survey: &ClusterSurvey) -> Vec<CheckFinding> {
+    let mut found = Vec::new();
+    for described in &survey.cluster.brokers {
+        let (node, address) = (described.broker.id, &described.broker.address);
+        if described.is_fenced {
+            found.push(Warning.finding(
+                "broker-fenced",
+                format!("broker {node} at {address} is out of service"),
+                format!("read its log and start it; if it is gone for good: `ottla cluster decommission {node}`"),
+            ));
+        } else if let Some(Err(Unanswered::Failed(reason))) = survey.log_dirs.get(&node) {
+            found.push(Warning.finding(
+                "broker-silent",
+                format!("broker {node} does not answer ({reason})"),
+                format!("check that it runs, and that clients can reach {address} (advertised.listeners)"),
+            ));
+        }
+    }
+    found
+}
+
+fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
+    let no_leader = |reason: &str| {
+        vec![Critical.finding(
+            "metadata-no-leader",
+            format!("the metadata has no working leader, so topics and settings cannot change ({reason})"),
+            "start the brokers that are down: a majority of the voters has to run",
+        )]
+    };
+    let voters = match &survey.quorum {
+        Ok(quorum) => quorum.voters.len(),
+        Err(Unanswered::Refused(_)) => return Vec::new(),
+        Err(Unanswered::Failed(reason)) => return no_leader(reason),
+    };
+    let missing: Vec<String> = survey
+        .missing_voters()
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+    // A leader that has lost its majority may still answer.
+    if 2 * missing.len() >= voters {
+        return no_leader(&format!("voters {} take no part", missing.join(", ")));
+    }
+    let missing = Warning
+        .finding(
+            "voter-missing",
+            format!(
+                "of the metadata's {}, these take no part",
+                counted(voters, "voter")
+            ),
+            "start them, or wait until the cluster has replaced them; stop no other voter",
+        )
+        .about(missing);
+    let even = voters.is_multiple_of(2).then(|| {
+        Warning.finding(
+            "voters-even",
+            format!(
+                "the metadata has {voters} voters, which survive no more failures than {}",
+                voters - 1
+            ),
+            "wait if a broker has just got a new disk; else `ottla cluster add-voter`",
+        )
+    });
+    missing.or(even).into_iter().collect()
+}
+
+fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
+    let (mut offline, mut unwritable, mut lacking) = (Vec::new(), Vec::new(), Vec::new());
+    for (name, partition) in survey.partitions() {
+        let (in_sync, replicas) = (partition.in_sync.len(), partition.replicas.len());
+        let is_moving = survey.reassigning.contains(&name);
+        let mut limits = survey.limits_of(&name.topic);
+        // The new replicas do not vote yet.
+        limits.needs_majority &= !is_moving;
+        if partition.leader.is_none() {
+            offline.push(name.to_string());
+        } else if in_sync < limits.needed_to_write(replicas) {
+            unwritable.push(name.to_string());
+        } else if in_sync < replicas && !is_moving {
+            lacking.push(name.to_string());
+        }
+    }
+    let count = |names: &[String]| counted(names.len(), "partition");
+    let restart = "start the brokers that `ottla topic describe --internal` lists under REPLICAS but not IN SYNC";
+    let moving: Vec<String> = survey.reassigning.iter().map(ToString::to_string).collect();
+    let found = [
+        Critical
+            .finding(
+                "offline-partitions",
+                format!(
+                    "no leader, so neither reads nor writes, in {}",
+                    count(&offline)
+                ),
+                restart,
+            )
+            .about(offline),
+        Critical
+            .finding(
+                "under-min-isr",
+                format!(
+                    "too few replicas in sync for writes with acks=all in {}",
+                    count(&unwritable)
+                ),
+                restart,
+            )
+            .about(unwritable),
+        Warning
+            .finding(
+                "under-replicated",
+                format!("a replica is not in sync in {}", count(&lacking)),
+                "stop no other broker; one that has just started catches up by itself",
+            )
+            .about(lacking),
+        Note.finding(
+            "reassigning",
+            format!("replicas are being moved in {}", count(&moving)),
+            "wait before you stop one of their brokers",
+        )
+        .about(moving),
+    ];
+    found.into_iter().flatten().collect()
+}
+
+fn placement(survey: &ClusterSurvey) -> Vec<CheckFinding> {
+    let topics = |is_meant: &dyn Fn(&TopicPartition, &PartitionMetadata) -> bool| {
+        let meant = survey.partitions().filter(|(name, it)| is_meant(name, it));
+        let names: BTreeSet<String> = meant.map(|(name, _)| name.topic.to_string()).collect();
+        Vec::from_iter(names)
+    };
+    let fragile = topics(&|name, partition| {
+        let replicas = partition.replicas.len();
+        survey.cluster.brokers.len() > 1
+            && survey.limits_of(&name.topic).needed_to_write(replicas) >= replicas
+    });
+    let displaced = topics(&|_, partition| {
+        let preferred = partition
+            .replicas
+            .first()
+            .filter(|it| partition.in_sync.contains(it));
+        preferred
+            .zip(partition.leader)
+            .is_some_and(|(preferred, leader)| *preferred != leader)
+    });
+    let found = [
+        Note.finding(
+            "no-spare-replica",
+            "writes stop when a single broker fails, in these topics",
+            "give them three replicas and min.insync.replicas of at most 2; `ottla plan failure` has details",
+        )
+        .about(fragile),
+        Note.finding("leaders-displaced", "partitions are not led by their preferred leader, in these topics", "`ottla cluster rebalance-leaders`")
+            .about(displaced),
+    ];
+    found.into_iter().flatten().collect()
+}
+
+fn disks(survey: &ClusterSurvey) -> Vec<CheckFinding> {
+    let mut found = Vec::new();
+    for &node in survey.log_dirs.keys() {
+        for directory in survey.log_dirs_of(node) {
+            let subject = format!("the log directory {} of broker {node}", directory.path);
+            if let Some(code) = directory.error {
+                let reason = format!("{subject} has failed ({})", code.name());
+                found.push(Critical.finding(
+                    "disk-failed",
+                    reason,
+                    "read the broker's log, and replace the disk",
+                ));
+            }
+            if let Some((free, total)) = directory.usable_bytes.zip(directory.total_bytes) {
+                found.extend(free_space(&subject, free, total));
+            }
+            if directory.is_cordoned {
+                found.push(cordoned(&subject, node));
+            }
+        }
+    }
+    found
+}
+
+fn cordoned(subject: &str, node: NodeId) -> CheckFinding {
+    Note.finding(
+        "cordoned",
+        format!("{subject} takes no new replicas"),
+        format!("to end that: `ottla config alter broker {node} --unset cordoned.log.dirs`"),
+    )
+}
+
+pub(in crate::commands) fn free_space(
+    subject: &str,
+    free: u64,
+    total: u64,
+) -> Option<CheckFinding> {
+    let percent = free as f64 / total.max(1) as f64 * 100.0;
+    let severity = match percent {
+        _ if free < FULL_BYTES => Critical,
+        ..5.0 => Warning,
+        ..20.0 => Note,
+        _ => return None,
+    };
+    Some(severity.finding(
+        "disk-space",
+        format!("{subject} has {} free ({percent:.0} %)", format_bytes(free as f64)),
+        "enlarge the volume, or lower the retention of the topics that `ottla plan capacity` lists first",
+    ))
+}
+
+/// A verdict must not hide what it could not see.
+fn unchecked(survey: &ClusterSurvey) -> Vec<CheckFinding> {
+    let is_refused = |error: Option<&Unanswered>| matches!(error, Some(Unanswered::Refused(_)));
+    let parts = [
+        (
+            "the metadata quorum",
+            is_refused(survey.quorum.as_ref().err()),
+        ),
+        (
+            "disks",
+            survey
+                .log_dirs
+                .values()
+                .any(|it| is_refused(it.as_ref().err())),
+        ),
+        (
+            "min.insync.replicas of some topics",
+            survey.limits.len() < survey.topics.len(),
+        ),
+    ];
+    let parts = parts.into_iter().filter(|(_, is_unchecked)| *is_unchecked);
+    let next = "use a user with DESCRIBE on the cluster, and DESCRIBE_CONFIGS on all topics";
+    let found = Note.finding("unchecked", "not checked", next);
+    Vec::from_iter(found.about(parts.map(|(part, _)| part.to_owned()).collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_protocol::ErrorCode;
+
+    use super::*;
+    use crate::findings::verdict;
+    use crate::survey::testing::{GIB, nodes, three_brokers};
+
+    #[track_caller]
+    fn expect(change: impl FnOnce(&mut ClusterSurvey), expected_verdict: &str, expected: &[&str]) {
+        let mut survey = three_brokers(&[&[1, 2, 3], &[2, 3, 1]]);
+        change(&mut survey);
+        let found = check(&survey);
+        let names: Vec<&str> = found.iter().map(|it| it.check).collect();
+        assert_eq!((verdict(&found), &names[..]), (expected_verdict, expected));
+    }
+
+    #[test]
+    fn a_sound_cluster_has_no_findings() {
+        expect(|_| {}, "healthy", &[]);
+    }
+
+    #[test]
+    fn a_missing_replica_degrades_and_a_missing_majority_is_critical() {
+        let in_sync =
+            |ids: &'static [i32]| |it: &mut ClusterSurvey| it.partition_mut(0).in_sync = nodes(ids);
+        expect(in_sync(&[1, 2]), "degraded", &["under-replicated"]);
+        expect(in_sync(&[1]), "critical", &["under-min-isr"]);
+        expect(
+            |it| it.partition_mut(1).leader = None,
+            "critical",
+            &["offline-partitions"],
+        );
+        let in_kafka = |it: &mut ClusterSurvey| {
+            it.limits_mut().needs_majority = false;
+            in_sync(&[1])(it);
+        };
+        expect(in_kafka, "degraded", &["under-replicated"]);
+        let strict = |it: &mut ClusterSurvey| {
+            it.limits_mut().min_in_sync = 3;
+            in_sync(&[1, 2])(it);
+        };
+        expect(strict, "critical", &["under-min-isr", "no-spare-replica"]);
+    }
+
+    #[test]
+    fn a_replica_that_is_being_added_is_no_fault() {
+        let moving = |it: &mut ClusterSurvey| {
+            it.partition_mut(0).in_sync = nodes(&[1]);
+            it.reassigning.insert(TopicPartition::new("t", 0));
+        };
+        expect(moving, "healthy", &["reassigning"]);
+    }
+
+    #[test]
+    fn brokers_and_voters_that_are_away_are_named() {
+        expect(
+            |it| it.cluster.brokers[2].is_fenced = true,
+            "degraded",
+            &["broker-fenced", "voter-missing"],
+        );
+        let failed = || Unanswered::Failed("no answer".to_owned());
+        expect(
+            |it| drop(it.log_dirs.insert(NodeId(2), Err(failed()))),
+            "degraded",
+            &["broker-silent", "voter-missing"],
+        );
+        expect(
+            |it| it.quorum.as_mut().unwrap().voters[1].last_fetch_ms = 1,
+            "degraded",
+            &["voter-missing"],
+        );
+        expect(
+            |it| it.quorum.as_mut().unwrap().voters.truncate(2),
+            "degraded",
+            &["voters-even"],
+        );
+        expect(
+            |it| it.quorum = Err(failed()),
+            "critical",
+            &["metadata-no-leader"],
+        );
+    }
+
+    #[test]
+    fn a_leader_without_a_majority_does_not_count() {
+        let alone =
+            |it: &mut ClusterSurvey| it.quorum.as_mut().unwrap().voters[0].last_fetch_ms += 60_000;
+        expect(alone, "critical", &["metadata-no-leader"]);
+    }
+
+    #[test]
+    fn what_may_not_be_asked_is_said_to_be_unchecked() {
+        expect(
+            |it| it.quorum = Err(Unanswered::Refused(String::new())),
+            "healthy",
+            &["unchecked"],
+        );
+        expect(|it| it.limits.clear(), "healthy", &["unchecked"]);
+    }
+
+    #[test]
+    fn disks_are_judged_by_their_free_space() {
+        let free =
+            |bytes| move |it: &mut ClusterSurvey| it.log_dir_mut(1).usable_bytes = Some(bytes);
+        expect(free(19 * GIB), "healthy", &["disk-space"]);
+        expect(free(4 * GIB), "degraded", &["disk-space"]);
+        expect(free(1 << 20), "critical", &["disk-space"]);
+        expect(
+            |it| it.log_dir_mut(1).error = Some(ErrorCode::KafkaStorageError),
+            "critical",
+            &["disk-failed"],
+        );
+        expect(
+            |it| it.log_dir_mut(1).is_cordoned = true,
+            "healthy",
+            &["cordoned"],
+        );
+    }
+
+    #[test]
+    fn a_leader_that_is_not_the_preferred_one_is_a_note() {
+        expect(
+            |it| it.partition_mut(0).leader = Some(NodeId(3)),
+            "healthy",
+            &["leaders-displaced"],
+        );
+    }
+}

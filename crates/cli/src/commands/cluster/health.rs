@@ -1,0 +1,62 @@
+//! `ottla cluster health`.
+
+use clap::Args;
+use serde_json::json;
+
+use super::checks;
+use crate::failure::CommandError;
+use crate::findings;
+use crate::output::Output;
+use crate::survey::SurveyArgs;
+
+/// Check the whole cluster: a verdict, its reasons, and what to do next
+///
+/// The verdict is healthy, degraded (one more fault would affect clients) or critical (they are affected). The exit
+/// status is 0 only if it is healthy. `ottla health` checks a single broker.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla cluster health
+  until ottla cluster health; do sleep 1; done      before the next broker is restarted
+  ottla cluster health --json | jq -r '.findings[].affected[]'")]
+pub(crate) struct ClusterHealthArgs {
+    /// Print a JSON object
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    survey: SurveyArgs,
+}
+
+impl ClusterHealthArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let (summary, found) = match self.survey.take().await {
+            Ok((_, survey)) => (checks::summary(&survey), checks::check(&survey)),
+            Err(CommandError::Failed(reason)) => (
+                "the cluster cannot be asked".to_owned(),
+                vec![checks::unreachable(reason)],
+            ),
+            Err(other) => return Err(other),
+        };
+        let verdict = findings::verdict(&found);
+        let mut output = Output::new();
+        let printed = match self.json {
+            true => {
+                output.json(&json!({"verdict": verdict, "summary": summary, "findings": found}))
+            }
+            false => output.lines(
+                &[
+                    vec![format!("{verdict}: {summary}")],
+                    findings::lines(&found),
+                ]
+                .concat(),
+            ),
+        };
+        let printed = printed.and_then(|()| output.finish());
+        // A closed output must not turn the verdict into a success.
+        match findings::is_healthy(&found) {
+            true => Ok(printed?),
+            false => Err(CommandError::PartlyFailed),
+        }
+    }
+}

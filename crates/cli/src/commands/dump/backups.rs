@@ -1,0 +1,99 @@
+//! Prints the file of a backup: its manifest, then its batches.
+
+use std::path::Path;
+
+use ottla_storage::inspect::FoundFrame;
+use serde_json::{Value, json};
+
+use super::frames;
+use crate::commands::backup::file::BackupReader;
+use crate::commands::backup::manifest::BackupManifest;
+use crate::escape::escaped;
+use crate::failure::CommandError;
+use crate::output::Output;
+use crate::quantities::counted;
+use crate::timestamps::format_timestamp;
+
+pub(super) fn print(
+    path: &Path,
+    with_records: bool,
+    as_json: bool,
+    output: &mut Output,
+) -> Result<(), CommandError> {
+    let name = path.display().to_string();
+    let (mut reader, manifest) = BackupReader::open(path)?;
+    match as_json {
+        true => output.json(&json!({"file": name, "manifest": manifest}))?,
+        false => output.lines(&lines(&name, &manifest))?,
+    }
+    let mut position = reader.position;
+    while let Some(scanned) = reader.next_batch()? {
+        let records = match with_records {
+            true => scanned.records().map_err(|error| reader.damaged(error))?,
+            false => Vec::new(),
+        };
+        let found = FoundFrame {
+            position,
+            crc: scanned.batch.verify_crc(),
+            frame: scanned.batch.into(),
+        };
+        position = reader.position;
+        if as_json {
+            let mut object = Value::from(frames::to_json(&found));
+            object["file"] = json!(name);
+            object["topic"] = json!(*scanned.partition.topic);
+            object["partition"] = json!(scanned.partition.partition);
+            if with_records {
+                object["data"] = records
+                    .iter()
+                    .map(|record| frames::record_json(record, None))
+                    .collect();
+            }
+            output.json(&object)?;
+        } else {
+            output.line(&format!(
+                "  {} {}",
+                escaped(&scanned.partition.to_string()),
+                frames::line(&found).trim_start()
+            ))?;
+            records
+                .iter()
+                .try_for_each(|record| output.line(&frames::record_line(record, None)))?;
+        }
+    }
+    Ok(())
+}
+
+fn lines(name: &str, manifest: &BackupManifest) -> Vec<String> {
+    let time = format_timestamp(manifest.created_ms);
+    let records = if manifest.has_data { "with" } else { "without" };
+    let mut lines = vec![
+        name.to_owned(),
+        format!(
+            "  backup of cluster {} at {time}, {records} records: {}",
+            manifest.cluster_id,
+            manifest.summary()
+        ),
+    ];
+    lines.extend(manifest.topics.iter().map(|topic| {
+        let configs: String = topic
+            .configs
+            .iter()
+            .map(|(name, value)| format!(", {name}={value}"))
+            .collect();
+        let partitions = counted(topic.partitions, "partition");
+        format!(
+            "  topic {}: {partitions}, replication factor {}{configs}",
+            topic.name, topic.replication_factor
+        )
+    }));
+    lines.extend(manifest.groups.iter().map(|group| {
+        format!(
+            "  group {}: {}",
+            group.id,
+            counted(group.offsets.len(), "offset")
+        )
+    }));
+    lines.extend(manifest.users.keys().map(|user| format!("  user {user}")));
+    lines.iter().map(|line| escaped(line)).collect()
+}

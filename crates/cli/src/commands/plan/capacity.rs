@@ -1,0 +1,142 @@
+//! `ottla plan capacity`.
+
+use clap::Args;
+
+use super::forecast::{CapacityForecast, forecast};
+use super::load::LoadSampleArgs;
+use crate::durations::format_seconds;
+use crate::failure::CommandError;
+use crate::output::Output;
+use crate::quantities::{counted, format_bytes};
+use crate::survey::{ClusterSurvey, SurveyArgs, Unanswered};
+use crate::table;
+
+const TOPICS_SHOWN_MAX: usize = 10;
+
+/// Measure the load, and calculate the disks and brokers that it needs with the topics' retention
+///
+/// Bytes a second are records a second times the average size of a partition's records on disk, which is too low for
+/// compacted topics. Those are taken to keep their size. CPU time and the traffic of consumers are not measured.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla plan capacity
+  ottla plan capacity --sample 10m --growth 2       for twice the load of the next ten minutes")]
+pub(crate) struct PlanCapacityArgs {
+    /// Print a JSON object, with all topics
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    load: LoadSampleArgs,
+
+    #[command(flatten)]
+    survey: SurveyArgs,
+}
+
+impl PlanCapacityArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let (client, before) = self.survey.take().await?;
+        require_sizes_and_limits(&before)?;
+        let led = before.partitions().filter(|(_, it)| it.leader.is_some());
+        let partitions: Vec<_> = led.map(|(name, _)| name).collect();
+        let loads = self.load.measure(&client, &partitions).await?;
+        let forecast = forecast(&self.survey.take_from(&client).await?, &loads);
+        let mut output = Output::new();
+        match self.json {
+            true => output.json(&forecast)?,
+            false => output.lines(&lines(&forecast))?,
+        }
+        Ok(output.finish()?)
+    }
+}
+
+fn require_sizes_and_limits(survey: &ClusterSurvey) -> Result<(), CommandError> {
+    for answer in survey.log_dirs.values() {
+        if let Err(Unanswered::Refused(reason) | Unanswered::Failed(reason)) = answer {
+            return Err(CommandError::failed(format!(
+                "the sizes of replicas are unknown: {reason}"
+            )));
+        }
+    }
+    match survey
+        .topics
+        .iter()
+        .find(|it| !survey.limits.contains_key(&it.name))
+    {
+        Some(topic) => Err(CommandError::failed(format!(
+            "the retention of topic {} is unknown: it needs DESCRIBE_CONFIGS, or a longer --timeout",
+            topic.name
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn lines(forecast: &CapacityForecast) -> Vec<String> {
+    let size = |bytes: f64| match bytes.is_finite() {
+        true => format_bytes(bytes),
+        false => "no limit".to_owned(),
+    };
+    let topics = forecast.topics.iter().take(TOPICS_SHOWN_MAX).map(|it| {
+        let records = format!("{:.0}", it.records_per_second);
+        vec![
+            it.topic.clone(),
+            records,
+            size(it.bytes_per_second),
+            size(it.bytes),
+            size(it.bytes_at_retention),
+        ]
+    });
+    let heads = [
+        "TOPIC",
+        ">RECORDS/S",
+        ">BYTES/S",
+        ">ON DISKS",
+        ">AT RETENTION",
+    ];
+    let mut lines = table::lines(&heads, &topics.collect::<Vec<_>>());
+    if let Some(more @ 1..) = forecast.topics.len().checked_sub(TOPICS_SHOWN_MAX) {
+        lines.push(format!("and {}", counted(more, "smaller topic")));
+    }
+    lines.push(String::new());
+    let brokers = forecast.brokers.iter().map(|it| {
+        vec![
+            it.id.to_string(),
+            size(it.in_bytes_per_second),
+            size(it.replication_out_bytes_per_second),
+            size(it.bytes),
+            size(it.bytes_at_retention),
+            it.free_bytes
+                .map_or("-".to_owned(), |bytes| size(bytes as f64)),
+            it.full_in_seconds.map_or("-".to_owned(), format_seconds),
+        ]
+    });
+    let heads = [
+        ">BROKER",
+        ">IN/S",
+        ">TO FOLLOWERS/S",
+        ">ON DISK",
+        ">AT RETENTION",
+        ">FREE",
+        ">FULL IN",
+    ];
+    lines.extend(table::lines(&heads, &brokers.collect::<Vec<_>>()));
+    lines.push(String::new());
+    let is_endless = forecast
+        .topics
+        .iter()
+        .any(|it| it.bytes_at_retention.is_infinite());
+    lines.push(match forecast.brokers_needed {
+        Some(needed) => format!(
+            "This load needs {} with such disks, filled to 80 % at most. The cluster has {}.",
+            counted(needed, "broker"),
+            forecast.brokers.len()
+        ),
+        None if is_endless => {
+            "Topics with no limit fill any disk: set their retention.ms or retention.bytes."
+                .to_owned()
+        }
+        None => "The brokers do not report the size of their disks.".to_owned(),
+    });
+    lines
+}

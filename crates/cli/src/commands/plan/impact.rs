@@ -1,0 +1,208 @@
+//! What the loss of some brokers would do, beside those that are down already. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ottla_protocol::NodeId;
+use serde::Serialize;
+
+use crate::findings::CheckFinding;
+use crate::findings::FindingSeverity::{Critical, Note};
+use crate::quantities::{counted, format_bytes};
+use crate::survey::ClusterSurvey;
+
+#[derive(Debug, Default, Serialize)]
+pub(super) struct FailureImpact {
+    /// `broker 2`, `rack a`.
+    pub(super) lost: String,
+    /// Partitions without a leader afterwards.
+    pub(super) offline: Vec<String>,
+    /// Those with a leader, but with too few replicas for `acks=all`.
+    pub(super) read_only: Vec<String>,
+    /// Those with no replica in sync elsewhere: with the disks, records would be gone.
+    pub(super) only_copy: Vec<String>,
+    /// `None` if the quorum is unknown.
+    pub(super) metadata_has_majority: Option<bool>,
+    /// How many partitions each broker would lead, if the first replica that is left takes over.
+    pub(super) leaders: BTreeMap<i32, usize>,
+    /// What has to be copied to replace the lost replicas.
+    pub(super) bytes_to_copy: u64,
+    /// Whether the other brokers are enough for these replicas, and have that much free space.
+    pub(super) others_have_room: bool,
+}
+
+pub(super) fn impact(
+    survey: &ClusterSurvey,
+    name: String,
+    lost: &BTreeSet<NodeId>,
+) -> FailureImpact {
+    let away = &survey.down() | lost;
+    let brokers = survey.cluster.brokers.iter().map(|it| it.broker.id);
+    let others: Vec<NodeId> = brokers.filter(|node| !away.contains(node)).collect();
+    let mut impact = FailureImpact {
+        lost: name,
+        others_have_room: true,
+        ..FailureImpact::default()
+    };
+    impact.leaders = others.iter().map(|node| (node.0, 0)).collect();
+    for (name, partition) in survey.partitions() {
+        let (limits, replicas) = (survey.limits_of(&name.topic), partition.replicas.len());
+        let stays = |node: &&NodeId| partition.in_sync.contains(node) && !away.contains(node);
+        let left: Vec<NodeId> = partition.replicas.iter().filter(stays).copied().collect();
+        let lost_replicas = partition
+            .replicas
+            .iter()
+            .filter(|node| lost.contains(node))
+            .count();
+        if lost_replicas > 0 {
+            impact.bytes_to_copy += survey.size_bytes(&name) * lost_replicas as u64;
+            impact.others_have_room &= replicas <= others.len();
+            if partition.in_sync.iter().all(|node| lost.contains(node)) {
+                impact.only_copy.push(name.to_string());
+            }
+        }
+        if left.len() < limits.needed_to_lead(replicas) {
+            impact.offline.push(name.to_string());
+            continue;
+        }
+        if left.len() < limits.needed_to_write(replicas) {
+            impact.read_only.push(name.to_string());
+        }
+        let leader = partition
+            .leader
+            .filter(|it| left.contains(it))
+            .unwrap_or(left[0]);
+        *impact.leaders.entry(leader.0).or_default() += 1;
+    }
+    let free: Option<u64> = others.iter().map(|&node| survey.free_bytes(node)).sum();
+    impact.others_have_room &= free.is_none_or(|free| free >= impact.bytes_to_copy);
+    impact.metadata_has_majority = survey.quorum.as_ref().ok().map(|quorum| {
+        let missing = &survey.missing_voters() | lost;
+        let left = quorum
+            .voters
+            .iter()
+            .filter(|it| !missing.contains(&it.node));
+        left.count() > quorum.voters.len() / 2
+    });
+    impact
+}
+
+impl FailureImpact {
+    pub(super) fn findings(&self) -> Vec<CheckFinding> {
+        let lost = &self.lost;
+        let about = |check, what: &str, names: &Vec<String>, next| {
+            let reason = format!(
+                "without {lost}, {} would {what}",
+                counted(names.len(), "partition")
+            );
+            Critical.finding(check, reason, next).about(names.clone())
+        };
+        let spread = "wait until all their replicas are in sync, or give them three replicas on different brokers and racks";
+        let majority = "start the voters that are down, or add some with `ottla cluster add-voter`";
+        let found = [
+            about(
+                "offline-partitions",
+                "have no leader",
+                &self.offline,
+                spread,
+            ),
+            about(
+                "under-min-isr",
+                "refuse writes with acks=all",
+                &self.read_only,
+                "wait until all their replicas are in sync, add replicas, or lower min.insync.replicas",
+            ),
+            about(
+                "only-copy",
+                "have no complete copy",
+                &self.only_copy,
+                spread,
+            ),
+            match self.metadata_has_majority {
+                Some(true) => None,
+                Some(false) => Some(Critical.finding(
+                    "metadata-no-leader",
+                    format!("without {lost}, the metadata would have no leader"),
+                    majority,
+                )),
+                None => Some(Critical.finding(
+                    "unchecked",
+                    format!("it is unknown whether the metadata can do without {lost}"),
+                    "see `ottla cluster health`",
+                )),
+            },
+            (!self.others_have_room).then(|| {
+                let bytes = format_bytes(self.bytes_to_copy as f64);
+                Note.finding(
+                    "no-room",
+                    format!(
+                        "the others are too few or too full to take over the {bytes} of {lost}"
+                    ),
+                    "if it is lost for good, replace it; add a broker before you decommission it",
+                )
+            }),
+        ];
+        found.into_iter().flatten().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::survey::testing::{GIB, nodes, three_brokers};
+
+    fn without(survey: &ClusterSurvey, lost: &[i32]) -> FailureImpact {
+        impact(
+            survey,
+            "them".to_owned(),
+            &nodes(lost).into_iter().collect(),
+        )
+    }
+
+    fn checks(impact: &FailureImpact) -> Vec<&str> {
+        impact.findings().iter().map(|it| it.check).collect()
+    }
+
+    #[test]
+    fn three_replicas_survive_one_broker_and_not_two() {
+        let survey = three_brokers(&[&[1, 2, 3], &[2, 3, 1]]);
+        let one = without(&survey, &[1]);
+        assert_eq!(
+            (checks(&one), one.bytes_to_copy),
+            (vec!["no-room"], 2 * GIB)
+        );
+        assert_eq!(one.leaders, BTreeMap::from([(2, 2), (3, 0)]));
+        assert_eq!(
+            checks(&without(&survey, &[1, 2])),
+            ["offline-partitions", "metadata-no-leader", "no-room"]
+        );
+    }
+
+    #[test]
+    fn two_replicas_survive_in_kafka_unless_both_have_to_be_in_sync() {
+        let mut survey = three_brokers(&[&[1, 2], &[3, 2], &[1]]);
+        let in_ottla = without(&survey, &[1]);
+        assert_eq!(
+            (in_ottla.offline.join(" "), in_ottla.only_copy.join(" ")),
+            ("t-0 t-2".into(), "t-2".into())
+        );
+        survey.limits_mut().needs_majority = false;
+        assert!(checks(&without(&survey, &[2])).is_empty());
+        survey.limits_mut().min_in_sync = 2;
+        assert_eq!(without(&survey, &[2]).read_only, ["t-0", "t-1"]);
+    }
+
+    #[test]
+    fn what_is_down_or_behind_or_full_already_counts() {
+        let mut survey = three_brokers(&[&[1, 2, 3]]);
+        survey.partition_mut(0).in_sync = nodes(&[1, 2]);
+        assert_eq!(without(&survey, &[2]).offline, ["t-0"]);
+        assert!(without(&survey, &[3]).offline.is_empty());
+        survey.cluster.brokers[2].is_fenced = true;
+        assert_eq!(without(&survey, &[2]).metadata_has_majority, Some(false));
+        let mut survey = three_brokers(&[&[1]]);
+        survey.log_dir_mut(2).usable_bytes = Some(0);
+        assert!(without(&survey, &[1]).others_have_room);
+        survey.log_dir_mut(3).usable_bytes = Some(GIB - 1);
+        assert!(!without(&survey, &[1]).others_have_room);
+    }
+}

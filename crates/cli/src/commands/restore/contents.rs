@@ -1,0 +1,182 @@
+//! What the records of a backup will be in the new cluster. Pure.
+//!
+//! Produce cannot choose offsets: a partition's records get 0, 1, 2 and so on. That changes them where the log began
+//! later or had gaps, from transactions or compaction. So a group's offset is translated to the number of records
+//! before it, which makes it point at the same record.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ottla_client::TopicPartition;
+use ottla_protocol::records::{Compression, Record};
+
+use crate::commands::backup::manifest::BackupManifest;
+
+#[derive(Debug, Default)]
+pub(super) struct BackupContents {
+    /// Those with records.
+    pub(super) topics: BTreeMap<Arc<str>, TopicContents>,
+    pub(super) partitions: BTreeMap<TopicPartition, PartitionContents>,
+    /// Producers cannot send such a name.
+    pub(super) header_names_not_utf8: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TopicContents {
+    /// That of its first batch.
+    pub(super) compression: Compression,
+    pub(super) record_bytes_max: usize,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct PartitionContents {
+    pub(super) records: i64,
+    pub(super) offsets_change: bool,
+    /// Groups' offsets that are after all records so far, the highest first.
+    ahead: Vec<i64>,
+    translated: BTreeMap<i64, i64>,
+}
+
+impl BackupContents {
+    pub(super) fn new(manifest: &BackupManifest) -> Self {
+        let mut contents = BackupContents::default();
+        for committed in manifest.groups.iter().flat_map(|group| &group.offsets) {
+            let partition = TopicPartition::new(committed.topic.as_str(), committed.partition);
+            contents
+                .partitions
+                .entry(partition)
+                .or_default()
+                .ahead
+                .push(committed.offset);
+        }
+        for partition in contents.partitions.values_mut() {
+            partition.ahead.sort_by(|one, other| other.cmp(one));
+        }
+        contents
+    }
+
+    /// Takes the next records of a partition.
+    pub(super) fn add(
+        &mut self,
+        name: &TopicPartition,
+        compression: Compression,
+        records: &[Record],
+    ) {
+        let first = TopicContents {
+            compression,
+            record_bytes_max: 0,
+        };
+        let topic = self.topics.entry(name.topic.clone()).or_insert(first);
+        let partition = self.partitions.entry(name.clone()).or_default();
+        for record in records {
+            while let Some(offset) = partition.ahead.pop_if(|offset| *offset <= record.offset.0) {
+                partition.translated.insert(offset, partition.records);
+            }
+            partition.offsets_change |= record.offset.0 != partition.records;
+            partition.records += 1;
+            topic.record_bytes_max = topic.record_bytes_max.max(size_bytes(record));
+            let odd = record
+                .headers
+                .iter()
+                .filter(|it| str::from_utf8(&it.key).is_err());
+            self.header_names_not_utf8 += odd.count() as u64;
+        }
+    }
+
+    pub(super) fn records_of(&self, partition: &TopicPartition) -> i64 {
+        self.partitions.get(partition).map_or(0, |it| it.records)
+    }
+
+    /// Translates the offsets of the manifest that this was made from.
+    pub(super) fn translate(&self, manifest: &mut BackupManifest) {
+        for committed in manifest
+            .groups
+            .iter_mut()
+            .flat_map(|group| &mut group.offsets)
+        {
+            let partition = &self.partitions
+                [&TopicPartition::new(committed.topic.as_str(), committed.partition)];
+            committed.offset = *partition
+                .translated
+                .get(&committed.offset)
+                .unwrap_or(&partition.records);
+        }
+    }
+}
+
+/// With room for the lengths of its headers, and for names that grow when they are made UTF-8.
+fn size_bytes(record: &Record) -> usize {
+    let length = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, |it| it.len());
+    let headers = record
+        .headers
+        .iter()
+        .map(|it| 3 * it.key.len() + length(&it.value) + 10);
+    length(&record.key) + length(&record.value) + headers.sum::<usize>()
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_protocol::Offset;
+
+    use super::*;
+    use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset};
+
+    /// The translated offsets, and whether those of the records change.
+    fn restored(batches: &[&[i64]], committed: &[i64]) -> (Vec<i64>, bool) {
+        let offset = |&offset: &i64| BackedUpOffset {
+            topic: "t".to_owned(),
+            partition: 0,
+            offset,
+            metadata: String::new(),
+        };
+        let group = BackedUpGroup {
+            id: "g".to_owned(),
+            is_share: false,
+            offsets: committed.iter().map(offset).collect(),
+        };
+        let mut manifest = BackupManifest {
+            groups: vec![group],
+            ..BackupManifest::default()
+        };
+        let (mut contents, partition) =
+            (BackupContents::new(&manifest), TopicPartition::new("t", 0));
+        let record = |&offset: &i64| Record {
+            offset: Offset(offset),
+            timestamp: 0,
+            key: None,
+            value: None,
+            headers: Vec::new(),
+        };
+        for batch in batches {
+            contents.add(
+                &partition,
+                Compression::None,
+                &batch.iter().map(record).collect::<Vec<_>>(),
+            );
+        }
+        contents.translate(&mut manifest);
+        let offsets = manifest.groups[0].offsets.iter().map(|it| it.offset);
+        (
+            offsets.collect(),
+            contents.partitions[&partition].offsets_change,
+        )
+    }
+
+    #[test]
+    fn a_log_without_gaps_keeps_all_offsets() {
+        assert_eq!(
+            restored(&[&[0, 1], &[2]], &[2, 0, 3, 2, 1]),
+            (vec![2, 0, 3, 2, 1], false)
+        );
+    }
+
+    #[test]
+    fn with_gaps_a_group_goes_on_at_the_record_that_it_would_have_read_next() {
+        let log: [&[i64]; 3] = [&[10, 11], &[], &[15, 18]];
+        assert_eq!(
+            restored(&log, &[3, 10, 11, 12, 15, 16, 19, 99]),
+            (vec![0, 0, 1, 2, 2, 3, 4, 4], true)
+        );
+        assert_eq!(restored(&[], &[7]), (vec![0], false));
+    }
+}

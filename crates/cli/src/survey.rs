@@ -1,0 +1,361 @@
+//! The state of a whole cluster, for the commands that judge it.
+//!
+//! A cluster in trouble does not answer everything. So each question has a time limit, and only the brokers and the
+//! topics are required.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use futures::future::join_all;
+use ottla_client::admin::{
+    ClusterDescription, ConfigEntry, ConfigResource, LogDirDescription, QuorumDescription,
+    QuorumMember,
+};
+use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
+use ottla_client::{Client, ClientError, ConnectionError, TopicPartition};
+use ottla_protocol::{ErrorCode, NodeId};
+use tokio::time::timeout;
+
+use crate::connect::ConnectArgs;
+use crate::durations::parse_duration;
+use crate::failure::CommandError;
+
+/// A voter counts as missing when the leader has not heard from it for this long.
+const VOTER_SILENCE_MAX_MS: i64 = 10_000;
+
+#[derive(Args, Debug)]
+pub(crate) struct SurveyArgs {
+    /// How long to wait for each answer
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
+    pub(crate) timeout: Duration,
+
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) enum Unanswered {
+    /// The user lacks a right, or the broker the API. It says nothing about the cluster's health.
+    Refused(String),
+    Failed(String),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct ClusterSurvey {
+    pub(crate) cluster: ClusterDescription,
+    pub(crate) topics: Vec<Arc<TopicMetadata>>,
+    /// Of the topics whose configs could be read.
+    pub(crate) limits: BTreeMap<Arc<str>, TopicLimits>,
+    pub(crate) quorum: Result<QuorumDescription, Unanswered>,
+    /// Of the brokers that are not fenced.
+    pub(crate) log_dirs: BTreeMap<NodeId, Result<Vec<LogDirDescription>, Unanswered>>,
+    pub(crate) reassigning: BTreeSet<TopicPartition>,
+}
+
+/// What a topic's configs say about its replicas and its size.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct TopicLimits {
+    pub(crate) min_in_sync: usize,
+    /// Ottla needs a majority of the replicas; Apache Kafka needs one that is in sync.
+    pub(crate) needs_majority: bool,
+    pub(crate) retention_ms: Option<u64>,
+    pub(crate) retention_bytes: Option<u64>,
+    pub(crate) segment_bytes: u64,
+    pub(crate) is_compacted: bool,
+}
+
+impl SurveyArgs {
+    pub(crate) async fn take(&self) -> Result<(Client, ClusterSurvey), CommandError> {
+        let client = timeout(self.timeout, self.connect.client_without_settings()).await;
+        let client = client.map_err(|_| CommandError::Failed(self.silence()))??;
+        let survey = self.take_from(&client).await?;
+        Ok((client, survey))
+    }
+
+    pub(crate) async fn take_from(&self, client: &Client) -> Result<ClusterSurvey, CommandError> {
+        let admin = client.admin();
+        let required =
+            |(Unanswered::Refused(text) | Unanswered::Failed(text))| CommandError::Failed(text);
+        let cluster = self.ask(admin.describe_cluster()).await.map_err(required)?;
+        let topics = self.ask(admin.list_topics()).await.map_err(required)?;
+        // Before anything that may wait: a broker answers the requests of a connection in order.
+        let limits = self.limits(client, &topics).await;
+        let serving = cluster.brokers.iter().filter(|it| !it.is_fenced);
+        let log_dirs = join_all(serving.map(|it| async move {
+            let node = it.broker.id;
+            (node, self.ask(admin.describe_log_dirs(node)).await)
+        }));
+        let log_dirs = log_dirs.await.into_iter().collect();
+        let (quorum, reassigning) = tokio::join!(
+            self.ask(admin.describe_quorum()),
+            self.ask(admin.list_reassignments())
+        );
+        let reassigning = reassigning.unwrap_or_default().into_iter();
+        Ok(ClusterSurvey {
+            cluster,
+            topics,
+            limits,
+            quorum,
+            log_dirs,
+            reassigning: reassigning
+                .map(|it| TopicPartition::new(it.topic, it.partition))
+                .collect(),
+        })
+    }
+
+    async fn limits(
+        &self,
+        client: &Client,
+        topics: &[Arc<TopicMetadata>],
+    ) -> BTreeMap<Arc<str>, TopicLimits> {
+        let resource = |topic: &Arc<TopicMetadata>| ConfigResource::Topic(topic.name.to_string());
+        let resources: Vec<ConfigResource> = topics.iter().map(resource).collect();
+        let (mut names, mut limits) = (topics.iter(), BTreeMap::new());
+        let visit = |_: &ConfigResource, entries: Result<Vec<ConfigEntry>, ClientError>| {
+            if let (Some(topic), Ok(entries)) = (names.next(), entries) {
+                limits.insert(topic.name.clone(), TopicLimits::new(&entries));
+            }
+        };
+        let admin = client.admin();
+        // What has come until then is used.
+        let _ = timeout(self.timeout, admin.describe_each_configs(&resources, visit)).await;
+        limits
+    }
+
+    pub(crate) async fn ask<T>(
+        &self,
+        question: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, Unanswered> {
+        match timeout(self.timeout, question).await {
+            Ok(Ok(answer)) => Ok(answer),
+            Ok(Err(error)) if is_refusal(&error) => Err(Unanswered::Refused(error.to_string())),
+            Ok(Err(error)) => Err(Unanswered::Failed(error.to_string())),
+            Err(_) => Err(Unanswered::Failed(self.silence())),
+        }
+    }
+
+    fn silence(&self) -> String {
+        format!("no answer within {} ms", self.timeout.as_millis())
+    }
+}
+
+fn is_refusal(error: &ClientError) -> bool {
+    is_unsupported(error) || error.code() == Some(ErrorCode::ClusterAuthorizationFailed)
+}
+
+/// Whether the broker lacks the API.
+pub(crate) fn is_unsupported(error: &ClientError) -> bool {
+    match error {
+        ClientError::Connection { error, .. } => {
+            matches!(error, ConnectionError::Unsupported { .. })
+        }
+        error => error.code() == Some(ErrorCode::UnsupportedVersion),
+    }
+}
+
+impl TopicLimits {
+    fn new(entries: &[ConfigEntry]) -> Self {
+        let value = |name: &str| entries.iter().find(|it| it.name == name)?.value.as_deref();
+        // −1 means no limit.
+        let number = |name: &str| value(name)?.parse::<u64>().ok();
+        let policy = value("cleanup.policy").unwrap_or_default();
+        let deletes = policy.contains("delete");
+        TopicLimits {
+            min_in_sync: number("min.insync.replicas").unwrap_or(1) as usize,
+            needs_majority: value("ottla.flush").is_some(),
+            retention_ms: number("retention.ms").filter(|_| deletes),
+            retention_bytes: number("retention.bytes").filter(|_| deletes),
+            segment_bytes: number("segment.bytes").unwrap_or(0),
+            is_compacted: policy.contains("compact"),
+        }
+    }
+
+    /// The replicas in sync that a partition needs to have a leader.
+    pub(crate) fn needed_to_lead(&self, replicas: usize) -> usize {
+        if self.needs_majority {
+            replicas / 2 + 1
+        } else {
+            1
+        }
+    }
+
+    /// Those that it needs for writes with `acks=all`.
+    pub(crate) fn needed_to_write(&self, replicas: usize) -> usize {
+        self.min_in_sync
+            .min(replicas)
+            .max(self.needed_to_lead(replicas))
+    }
+}
+
+impl ClusterSurvey {
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &PartitionMetadata)> {
+        self.topics.iter().flat_map(|topic| {
+            let name = |number| TopicPartition::new(topic.name.clone(), number);
+            (0..).map(name).zip(&topic.partitions)
+        })
+    }
+
+    /// Without its configs, a topic is taken to need a majority.
+    pub(crate) fn limits_of(&self, topic: &str) -> TopicLimits {
+        self.limits.get(topic).copied().unwrap_or(TopicLimits {
+            needs_majority: self
+                .limits
+                .values()
+                .next()
+                .is_none_or(|it| it.needs_majority),
+            ..TopicLimits::default()
+        })
+    }
+
+    /// The brokers that are fenced, or do not answer.
+    pub(crate) fn down(&self) -> BTreeSet<NodeId> {
+        let is_silent = |node| matches!(self.log_dirs.get(&node), Some(Err(Unanswered::Failed(_))));
+        let brokers = self.cluster.brokers.iter();
+        let down = brokers.filter(|it| it.is_fenced || is_silent(it.broker.id));
+        down.map(|it| it.broker.id).collect()
+    }
+
+    /// The voters of the metadata that do not count toward its majority now.
+    pub(crate) fn missing_voters(&self) -> BTreeSet<NodeId> {
+        let Ok(quorum) = &self.quorum else {
+            return BTreeSet::new();
+        };
+        let down = self.down();
+        let newest = quorum.voters.iter().map(|it| it.last_fetch_ms).max();
+        let is_missing = |voter: &&QuorumMember| {
+            let silence_ms = newest.unwrap_or(0).saturating_sub(voter.last_fetch_ms);
+            let is_silent = voter.node != quorum.leader && silence_ms > VOTER_SILENCE_MAX_MS;
+            is_silent || down.contains(&voter.node) || quorum.voter(voter.node).is_none()
+        };
+        let missing = quorum.voters.iter().filter(is_missing);
+        missing.map(|voter| voter.node).collect()
+    }
+
+    pub(crate) fn log_dirs_of(&self, node: NodeId) -> &[LogDirDescription] {
+        match self.log_dirs.get(&node) {
+            Some(Ok(directories)) => directories,
+            _ => &[],
+        }
+    }
+
+    /// The free space of a broker, if it reports that.
+    pub(crate) fn free_bytes(&self, node: NodeId) -> Option<u64> {
+        let free = self
+            .log_dirs_of(node)
+            .iter()
+            .filter_map(|it| it.usable_bytes);
+        free.reduce(u64::saturating_add)
+    }
+
+    /// The size of the largest replica.
+    pub(crate) fn size_bytes(&self, partition: &TopicPartition) -> u64 {
+        let directories = self.log_dirs.values().flatten().flatten();
+        let sizes = directories.filter_map(|it| it.replica_bytes.get(partition));
+        sizes.copied().max().unwrap_or(0)
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod testing {
+    use ottla_client::Address;
+    use ottla_client::admin::DescribedBroker;
+    use ottla_client::cluster::BrokerNode;
+    use ottla_protocol::{LeaderEpoch, Offset, TopicId};
+
+    use super::*;
+
+    pub(crate) const GIB: u64 = 1 << 30;
+
+    pub(crate) fn nodes(ids: &[i32]) -> Vec<NodeId> {
+        ids.iter().copied().map(NodeId).collect()
+    }
+
+    /// Three sound brokers that vote, each with 50 of 100 GiB free. Topic `t` has partitions of 1 GiB with these
+    /// replicas.
+    pub(crate) fn three_brokers(replicas: &[&[i32]]) -> ClusterSurvey {
+        let all = nodes(&[1, 2, 3]);
+        let broker = |&id: &NodeId| DescribedBroker {
+            broker: BrokerNode {
+                id,
+                address: Address::new("host", 9092),
+                rack: None,
+            },
+            is_fenced: false,
+        };
+        let voter = |&node: &NodeId| QuorumMember {
+            node,
+            directory: Default::default(),
+            log_end_offset: Offset(9),
+            last_fetch_ms: 60_000,
+        };
+        let partition = |ids: &&[i32]| PartitionMetadata {
+            leader: Some(NodeId(ids[0])),
+            leader_epoch: LeaderEpoch(1),
+            replicas: nodes(ids),
+            in_sync: nodes(ids),
+            offline: Vec::new(),
+        };
+        let directory = |&node: &NodeId| {
+            let hosted = (0..).zip(replicas).filter(|(_, ids)| ids.contains(&node.0));
+            let directory = LogDirDescription {
+                path: "/data".to_owned(),
+                total_bytes: Some(100 * GIB),
+                usable_bytes: Some(50 * GIB),
+                replica_bytes: hosted
+                    .map(|(number, _)| (TopicPartition::new("t", number), GIB))
+                    .collect(),
+                ..LogDirDescription::default()
+            };
+            (node, Ok(vec![directory]))
+        };
+        let limits = TopicLimits {
+            min_in_sync: 1,
+            needs_majority: true,
+            ..TopicLimits::default()
+        };
+        ClusterSurvey {
+            cluster: ClusterDescription {
+                cluster_id: "c".to_owned(),
+                controller: Some(NodeId(1)),
+                brokers: all.iter().map(broker).collect(),
+            },
+            topics: vec![Arc::new(TopicMetadata {
+                name: "t".into(),
+                id: TopicId(Default::default()),
+                is_internal: false,
+                partitions: replicas.iter().map(partition).collect(),
+            })],
+            limits: BTreeMap::from([("t".into(), limits)]),
+            quorum: Ok(QuorumDescription {
+                leader: NodeId(1),
+                leader_epoch: LeaderEpoch(1),
+                high_watermark: Offset(9),
+                voters: all.iter().map(voter).collect(),
+                observers: Vec::new(),
+            }),
+            log_dirs: all.iter().map(directory).collect(),
+            reassigning: BTreeSet::new(),
+        }
+    }
+
+    impl ClusterSurvey {
+        pub(crate) fn partition_mut(&mut self, number: usize) -> &mut PartitionMetadata {
+            &mut Arc::make_mut(&mut self.topics[0]).partitions[number]
+        }
+
+        pub(crate) fn limits_mut(&mut self) -> &mut TopicLimits {
+            self.limits.get_mut("t").unwrap()
+        }
+
+        pub(crate) fn log_dir_mut(&mut self, node: i32) -> &mut LogDirDescription {
+            &mut self
+                .log_dirs
+                .get_mut(&NodeId(node))
+                .unwrap()
+                .as_mut()
+                .unwrap()[0]
+        }
+    }
+}

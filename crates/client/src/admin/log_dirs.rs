@@ -1,0 +1,67 @@
+//! The log directories of a broker, with the sizes of their replicas.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ottla_protocol::messages::DescribeLogDirsRequest;
+use ottla_protocol::messages::describe_log_dirs::DescribeLogDirsResult;
+use ottla_protocol::{ErrorCode, NodeId};
+
+use super::Admin;
+use super::authorization::check;
+use crate::error::ClientError;
+use crate::partition::TopicPartition;
+
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct LogDirDescription {
+    pub path: String,
+    /// Why it cannot be used.
+    pub error: Option<ErrorCode>,
+    /// The size of its volume; `None` if the broker does not report it.
+    pub total_bytes: Option<u64>,
+    pub usable_bytes: Option<u64>,
+    pub is_cordoned: bool,
+    pub replica_bytes: BTreeMap<TopicPartition, u64>,
+}
+
+impl Admin<'_> {
+    /// Asks a broker once: that it does not answer is news to the caller.
+    pub async fn describe_log_dirs(
+        &self,
+        node: NodeId,
+    ) -> Result<Vec<LogDirDescription>, ClientError> {
+        let build = |_| {
+            let mut request = DescribeLogDirsRequest::default();
+            request.0.topics = None;
+            request
+        };
+        let response = self.client.send_to_node(node, build).await?;
+        let subject = format!("the log directories of broker {node}");
+        check(
+            subject,
+            response.error_code,
+            None,
+            "DESCRIBE on the cluster",
+        )?;
+        Ok(response.results.iter().map(description).collect())
+    }
+}
+
+fn description(result: &DescribeLogDirsResult) -> LogDirDescription {
+    let mut replica_bytes = BTreeMap::new();
+    for topic in &result.topics {
+        let name: Arc<str> = topic.name.as_str().into();
+        for replica in topic.partitions.iter().filter(|it| !it.is_future_key) {
+            let partition = TopicPartition::new(name.clone(), replica.partition_index);
+            replica_bytes.insert(partition, replica.partition_size.try_into().unwrap_or(0));
+        }
+    }
+    LogDirDescription {
+        path: result.log_dir.to_string(),
+        error: Some(ErrorCode::from_code(result.error_code)).filter(|code| code.is_error()),
+        total_bytes: result.total_bytes.try_into().ok(),
+        usable_bytes: result.usable_bytes.try_into().ok(),
+        is_cordoned: result.is_cordoned,
+        replica_bytes,
+    }
+}

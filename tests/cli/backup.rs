@@ -1,0 +1,315 @@
+//! `ottla backup` and `ottla restore`. The backup is of the suite's kind of broker, the restore always onto Ottla.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use ottla_client::{ProducerRecord, TopicPartition};
+use ottla_protocol::Offset;
+use ottla_tests::share_member::{ShareAnswer, ShareMember};
+use ottla_tests::transactional::TestTransactionalProducer;
+use ottla_tests::wait::until;
+use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite, folders};
+use serde_json::{Value, json};
+
+use crate::authorized_broker::{APPLIED_WITHIN, AuthorizedBroker};
+use crate::records::RecordAccess;
+use crate::run::{
+    expect_usage_error, json_lines, json_of, offline, ottla_at, ottla_line, own_broker,
+};
+
+pub(crate) fn add(suite: &mut Suite) {
+    suite
+        .case(
+            "a_loaded_cluster_is_restored_with_equal_records_offsets_and_acls",
+            loaded,
+        )
+        .case(
+            "groups_go_on_at_the_same_record_where_offsets_have_to_change",
+            gaps,
+        )
+        .case(
+            "users_are_restored_with_the_passwords_that_are_given",
+            users,
+        )
+        .case("a_backup_of_format_1_is_restored", format_1);
+}
+
+fn three(kind: BrokerKind) -> ClusterProcesses {
+    let settings = BrokerSettings::default()
+        .with("default.replication.factor", "3")
+        .with(
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
+        .with("super.users", "User:ANONYMOUS");
+    ClusterProcesses::start_kind(kind, 3, settings).expect("three brokers form a cluster")
+}
+
+/// What a backup without records has, except where and when it was made.
+fn manifest_of(at: &str, folder: &Path) -> Value {
+    let file = folder.join("manifest.backup");
+    ottla_at(at, "backup --force").arg(&file).succeed();
+    let mut manifest =
+        json_lines(&offline(&["dump", "--json"]).arg(&file).succeed())[0]["manifest"].take();
+    (manifest["cluster_id"], manifest["created_ms"]) = (Value::Null, Value::Null);
+    let acls = manifest["acls"].as_array_mut().expect("a list");
+    acls.sort_by_key(Value::to_string);
+    manifest
+}
+
+const TOPICS: [(&str, usize); 4] = [("orders", 6), ("stamped", 1), ("large", 1), ("empty", 2)];
+
+fn fill(at: &str) {
+    for line in [
+        "topic create orders --partitions 6 --config min.insync.replicas=2 --config retention.ms=-1",
+        "topic create stamped --config message.timestamp.type=LogAppendTime",
+        "topic create large --config max.message.bytes=5000000",
+        "topic create empty --partitions 2 -r 1 --config cleanup.policy=compact",
+        "topic create busy --partitions 3",
+        "acl create --allow User:ann --operation read --topic orders* --group billing",
+        "acl create --deny User:eve --operation all --cluster",
+        "quota set --user ann --producer-byte-rate 1M",
+        "config alter broker --default --set log.cleaner.backoff.ms=20000",
+        "config alter group billing --set consumer.session.timeout.ms=50000",
+        "config alter client-metrics slow --set interval.ms=60000",
+    ] {
+        ottla_at(at, line).succeed();
+    }
+    let access = RecordAccess::at(at);
+    let texts: Vec<String> = (0..30_000).map(|number| format!("{number:0100}")).collect();
+    let order = |number: usize| ProducerRecord {
+        topic: "orders",
+        partition: None,
+        timestamp: Some(1_000_000 - number as i64),
+        key: (!number.is_multiple_of(7)).then(|| &texts[number].as_bytes()[97..]),
+        value: (!number.is_multiple_of(11)).then(|| texts[number].as_bytes()),
+        headers: &[
+            ("trace", Some(b"\xff\x00")),
+            ("trace", None),
+            ("", Some(b"")),
+        ],
+    };
+    for (part, codec) in ["zstd", "none", "gzip", "lz4", "snappy"]
+        .into_iter()
+        .enumerate()
+    {
+        access.write(
+            &[("compression.type", codec)],
+            (part * 6_000..(part + 1) * 6_000).map(order),
+        );
+    }
+    let plain = |topic, value| ProducerRecord {
+        topic,
+        value: Some(value),
+        ..ProducerRecord::default()
+    };
+    access.write(&[], [plain("stamped", b"one"), plain("stamped", b"")]);
+    access.write(
+        &[("max.request.size", "5000000")],
+        [plain("large", &vec![9; 4_000_000])],
+    );
+    ottla_at(
+        at,
+        "group reset-offsets billing --topic orders --to 1234 --execute",
+    )
+    .succeed();
+    ottla_at(
+        at,
+        "group reset-offsets audit --topic stamped --topic empty --to latest --execute",
+    )
+    .succeed();
+}
+
+fn loaded(shared: &BrokerProcess) {
+    let folder = tempfile::tempdir().expect("there is room for a folder");
+    let file = folder.path().join("whole.backup");
+    let source = three(shared.kind());
+    let from = &source.bootstrap();
+    fill(from);
+    let old = RecordAccess::at(from);
+    let busy = |partition| ProducerRecord {
+        topic: "busy",
+        partition: Some(partition),
+        value: Some(&[1; 500]),
+        ..ProducerRecord::default()
+    };
+    let write_some = || old.write(&[], (0..300).map(|number| busy(number % 3)));
+    write_some();
+    let is_done = AtomicBool::new(false);
+    let written = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !is_done.load(Ordering::Relaxed) {
+                write_some();
+            }
+        });
+        let written = ottla_at(from, "backup --data").arg(&file).run();
+        is_done.store(true, Ordering::Relaxed);
+        written
+    });
+    assert_eq!(written.code, Some(0), "{written}");
+
+    let target = three(BrokerKind::Ottla);
+    let to = &target.bootstrap();
+    let restored = json_lines(&ottla_at(to, "restore --json").arg(&file).succeed()).remove(0);
+    assert_eq!(restored["renumbered_partitions"], json!([]));
+    let new = RecordAccess::at(to);
+    for (topic, partitions) in TOPICS {
+        assert!(
+            new.read(topic, partitions) == old.read(topic, partitions),
+            "{topic} differs"
+        );
+    }
+    for (new, old) in new.read("busy", 3).iter().zip(old.read("busy", 3)) {
+        assert!(new.len() >= 100 && old.starts_with(new), "busy differs");
+    }
+    let expected = manifest_of(from, folder.path());
+    assert_eq!(
+        json!([restored["acls"], restored["groups"], restored["quotas"]]),
+        json!([3, 2, 1])
+    );
+    assert_eq!(expected["groups"][1]["offsets"][5]["offset"], 1234);
+    assert_eq!(
+        expected["cluster_configs"]["log.cleaner.backoff.ms"],
+        "20000"
+    );
+    assert_eq!(
+        expected["group_configs"]["billing"]["consumer.session.timeout.ms"],
+        "50000"
+    );
+    assert_eq!(expected["client_metrics"]["slow"]["interval.ms"], "60000");
+    until("all else is equal", APPLIED_WITHIN, || {
+        (manifest_of(to, folder.path()) == expected).then_some(())
+    });
+    println!(
+        "from {:?}: {restored}; records, offsets, ACLs and configs are equal",
+        shared.kind()
+    );
+}
+
+fn gaps(shared: &BrokerProcess) {
+    let (source, target) = (&own_broker(shared.kind()), &own_broker(BrokerKind::Ottla));
+    let run = |line: &str| ottla_line(source, line).succeed();
+    run("topic create gaps");
+    run("config alter group workers --set share.auto.offset.reset=earliest");
+    ottla_line(source, "produce gaps")
+        .stdin("a\nb\nc\nd\n")
+        .succeed();
+    let mut worker = ShareMember::join(source, "workers", "gaps");
+    worker.answer(4, |offset| {
+        if offset < 3 {
+            ShareAnswer::Accept
+        } else {
+            ShareAnswer::Release
+        }
+    });
+    worker.leave();
+    let access = RecordAccess::at(&source.bootstrap());
+    access.runtime.block_on(async {
+        let before = BTreeMap::from([(TopicPartition::new("gaps", 0), Offset(2))]);
+        let deleted = access.client.admin().delete_records(before).await;
+        assert!(deleted.values().all(Result::is_ok));
+        // Two records at 4 and 5 are aborted, the next is committed, and the last stays open.
+        for (value, records, commits) in [
+            ("aborted", 2, Some(false)),
+            ("e", 1, Some(true)),
+            ("open", 1, None),
+        ] {
+            let mut producer =
+                TestTransactionalProducer::begin(&access.client, value, "gaps", 0).await;
+            producer.write(records, value.as_bytes()).await;
+            if let Some(commits) = commits {
+                producer.end(commits).await;
+            }
+        }
+    });
+    // Apache Kafka writes markers after its answer.
+    until("the marker is written", APPLIED_WITHIN, || {
+        let read = run("consume gaps --from earliest --exit-at-end --isolation read_committed");
+        (read.lines() == ["c", "d", "e"]).then_some(())
+    });
+    run("group reset-offsets early --topic gaps --to 3 --execute");
+    run("group reset-offsets late --topic gaps --to 5 --execute");
+    let folder = tempfile::tempdir().expect("there is room for a folder");
+    let file = folder.path().join("gaps.backup");
+    ottla_line(source, "backup --data").arg(&file).succeed();
+    let dumped = offline(&["dump", "--records"]).arg(&file).succeed();
+    dumped
+        .expect_text("topic gaps: 1 partition")
+        .expect_text("value \"e\"");
+    assert_eq!(dumped.stdout.matches("    offset ").count(), 3, "{dumped}");
+
+    let restored = ottla_line(target, "restore").arg(&file).succeed();
+    restored.expect_error_text("numbered from 0, and groups' offsets changed to fit, in: gaps-0");
+    ottla_line(target, "consume gaps --from earliest --exit-at-end")
+        .succeed()
+        .expect_lines(&["c", "d", "e"]);
+    let group = |it: &Value| json!([it["group"], it["partitions"][0]["committed_offset"]]);
+    let groups = Value::from_iter(json_of(target, "group lag").iter().map(group));
+    assert_eq!(groups, json!([["early", 1], ["late", 2], ["workers", 1]]));
+    assert_eq!(
+        json_of(target, "group describe workers")[0]["type"],
+        "share"
+    );
+}
+
+fn users(shared: &BrokerProcess) {
+    let source = AuthorizedBroker::like(shared);
+    let passwords = ["ann", "bob"].map(|user| source.create_user(user));
+    source.admin(&["role", "grant", "analyst", "ann"]).succeed();
+    let file = source.file("users.backup", b"");
+    source
+        .admin(&["backup"])
+        .arg(&file)
+        .fail()
+        .expect_error_text("--force");
+    let refused = source
+        .user("bob", &passwords[1], &["backup", "--force"])
+        .arg(&file)
+        .fail();
+    refused.expect_error_text("--skip acls leaves them out");
+    source.admin(&["backup", "--force"]).arg(&file).succeed();
+
+    let open = own_broker(BrokerKind::Ottla);
+    ottla_line(&open, "restore")
+        .arg(&file)
+        .fail()
+        .expect_error_text("SECURITY_DISABLED");
+    ottla_line(&open, "restore --skip acls,users")
+        .arg(&file)
+        .succeed();
+    let target = AuthorizedBroker::like(&open);
+    let restore = |lines: &str| {
+        let passwords = target.file("passwords", lines.as_bytes());
+        target
+            .admin(&["restore", "--json"])
+            .arg("--passwords")
+            .arg(passwords)
+            .arg(&file)
+    };
+    expect_usage_error(restore("ann=a\ncarl=b"), "entry 2 is not USER=PASSWORD");
+    let restored = restore("\u{feff}ann = her new one\r\n").succeed();
+    assert_eq!(
+        json_lines(&restored)[0]["users_without_password"],
+        json!(["bob"])
+    );
+    restored.expect_error_text("are not created; `ottla user create` does that: bob");
+    target.wait_for("ann", "her new one");
+    target
+        .admin(&["role", "list"])
+        .succeed()
+        .expect_text("User:ann");
+}
+
+fn format_1(_: &BrokerProcess) {
+    let target = &own_broker(BrokerKind::Ottla);
+    let file = folders::workspace().join("tests/upgrade/data/backup-format-1.backup");
+    let restored = ottla_line(target, "restore --skip acls")
+        .arg(file)
+        .succeed();
+    restored.expect_error_text("restored 1 topic, 1 group, 0 ACLs, 0 users, 1 quota, 3 records");
+    ottla_line(target, "consume orders --from earliest --exit-at-end")
+        .succeed()
+        .expect_lines(&["one", "two", "three"]);
+    assert_eq!(json_of(target, "group lag billing")[0]["lag"], 1);
+}
