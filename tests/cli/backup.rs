@@ -246,7 +246,13 @@ fn gaps(shared: &BrokerProcess) {
         .expect_lines(&["c", "d", "e"]);
     let group = |it: &Value| json!([it["group"], it["partitions"][0]["committed_offset"]]);
     let groups = Value::from_iter(json_of(target, "group lag").iter().map(group));
-    assert_eq!(groups, json!([["early", 1], ["late", 2], ["workers", 1]]));
+    // Apache Kafka may not have stored that the first records are finished.
+    let start = &json_of(source, "group lag workers")[0]["partitions"][0]["committed_offset"];
+    let start = i64::from(source.kind() == BrokerKind::Ottla || start == 3);
+    assert_eq!(
+        groups,
+        json!([["early", 1], ["late", 2], ["workers", start]])
+    );
     assert_eq!(
         json_of(target, "group describe workers")[0]["type"],
         "share"

@@ -12,6 +12,10 @@ use crate::run::{expect_usage_error, json_lines, offline};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.case("a_broker_is_decommissioned_under_load", decommission);
+    suite.case(
+        "a_decommission_names_a_broker_that_vanishes_and_goes_on_when_it_returns",
+        vanished,
+    );
     suite.case("a_feature_is_turned_off_and_on", features);
     suite.case("voters_are_removed_and_added", voters);
     suite.case("a_topic_with_two_replicas_causes_a_warning", two_replicas);
@@ -64,6 +68,8 @@ fn features(broker: &BrokerProcess) {
     set(&["streams.version", "0"])
         .fail()
         .expect_error_text("--downgrade");
+    set(&["streams.version", "0", "--downgrade", "--dry-run"]).succeed();
+    assert_eq!(level(), Some(1));
     set(&["streams.version", "0", "--downgrade"]).succeed();
     assert_eq!(level(), Some(0));
     set(&["streams.version", "1"]).succeed();
@@ -154,11 +160,53 @@ fn decommission(_: &BrokerProcess) {
     );
 }
 
+fn vanished(_: &BrokerProcess) {
+    let mut cluster = start_three("3");
+    let at = first_two(&mut cluster);
+    ottla(&at, &["topic", "create", "t", "--partitions", "3"]).succeed();
+    ottla(&at, &["produce", "t"]).stdin("kept\n").succeed();
+    cluster.add_broker().expect("a fourth joins");
+    let folder = tempfile::tempdir().expect("there is room for a folder");
+    // It counts as in service for some seconds, so it is chosen.
+    cluster.brokers()[3].kill();
+    let decommission = ottla(&at, &["cluster", "decommission", "3", "--yes"]);
+    let mut running = decommission
+        .spawn(&folder.path().join("log"))
+        .expect("it starts");
+    let within = Duration::from_secs(90);
+    until("it says why it waits", within, || {
+        running
+            .log()
+            .contains("broker 4 is out of service")
+            .then_some(())
+    });
+    cluster.brokers()[3].start_again().expect("it joins again");
+    assert!(
+        running.wait(within).is_some_and(|it| it.success()),
+        "{}",
+        running.log()
+    );
+    assert_eq!(of_broker(&described(&at), 4, "replicas"), 3);
+    let consume = ["consume", "t", "--from", "earliest", "--exit-at-end"];
+    ottla(&at, &consume).succeed().expect_lines(&["kept"]);
+}
+
 fn voters(_: &BrokerProcess) {
     let mut cluster = start_three("3");
     let at = first_two(&mut cluster);
+    let dry = |command: &[&str]| ottla(&at, &[&["cluster"], command, &["--dry-run"]].concat());
+    dry(&["remove-voter", "3"])
+        .succeed()
+        .expect_error_text("[1, 2], of which 0 may fail");
+    dry(&["add-voter", "3"]).fail();
+    dry(&["rebalance-leaders"])
+        .succeed()
+        .expect_error_text("would get a new leader: 0");
     assert_ne!(of_broker(&described(&at), 3, "metadata"), "observer");
     ottla(&at, &["cluster", "remove-voter", "3"]).succeed();
+    dry(&["add-voter", "3"])
+        .succeed()
+        .expect_error_text("[1, 2, 3], of which 1 may fail");
     assert_eq!(of_broker(&described(&at), 3, "metadata"), "observer");
     ottla(&at, &["cluster", "remove-voter", "3"]).fail();
     ottla(&at, &["cluster", "add-voter", "3"]).succeed();

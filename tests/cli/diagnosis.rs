@@ -57,6 +57,11 @@ fn verdicts(shared: &BrokerProcess) {
         report["summary"],
         "3 of 3 brokers in service, 1 topic, 3 partitions"
     );
+    // One that hangs, and is asked first.
+    cluster.brokers()[2].pause();
+    let hanging_first = format!("{},{at}", cluster.brokers()[2].bootstrap());
+    let (names, _, report) = problems(ottla_at(&hanging_first, "cluster health --timeout 4s"));
+    assert!(names[0].starts_with("broker-"), "{report}");
     cluster.brokers()[2].kill();
     wait_for("it is degraded", &|names| {
         names == ["broker-fenced", "voter-missing", "under-replicated"]

@@ -278,6 +278,9 @@ fn busy(broker: &BrokerProcess) {
     let refused = ottla(broker, &line).fail();
     assert!(refused.stderr.contains("Stable"), "{refused}");
     assert_eq!(committed(broker, "busy"), Some(1));
+    ottla(broker, &["group", "delete", "busy", "--dry-run"])
+        .fail()
+        .expect_error_text("NON_EMPTY_GROUP");
     let refused = ottla(broker, &["group", "delete", "busy", "--yes"]).fail();
     assert!(refused.stderr.contains("NON_EMPTY_GROUP"), "{refused}");
 }
@@ -286,6 +289,16 @@ fn deleted(broker: &BrokerProcess) {
     create_topic_with(broker, "deleted", 1, "a\n");
     group(broker, "deleted", "deleted", "latest");
     expect_usage_error(ottla(broker, &["group", "delete", "deleted"]), "--yes");
+    let dry = |line: &str| crate::run::ottla_line(broker, line).arg("--dry-run");
+    dry("group delete deleted")
+        .succeed()
+        .expect_error_text("would delete group deleted");
+    dry("group delete never-was")
+        .fail()
+        .expect_error_text("GROUP_ID_NOT_FOUND");
+    dry("group delete-offsets deleted --topic deleted")
+        .succeed()
+        .expect_error_text("would delete the offset of deleted-0");
     assert_eq!(committed(broker, "deleted"), Some(1));
     ottla(broker, &["group", "delete", "deleted", "--yes"]).succeed();
     ottla(broker, &["group", "delete", "deleted", "--yes"]).fail();

@@ -17,6 +17,12 @@ fn healthy(broker: &BrokerProcess) {
     let output = ottla(broker, &["health"]).succeed();
     assert_eq!(output.lines().len(), 1, "{output}");
     output.expect_text("is healthy");
+    ottla(broker, &["health", "--json"])
+        .succeed()
+        .expect_text("\"healthy\":true");
+    offline(&["health", "--json", "--http", &broker.bootstrap()])
+        .fail()
+        .expect_text("\"healthy\":false");
 }
 
 fn ready(broker: &BrokerProcess) {

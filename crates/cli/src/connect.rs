@@ -48,6 +48,22 @@ impl ConnectArgs {
         self.client(&mut |_, _| Ok(false)).await
     }
 
+    /// Like that, but asks all bootstrap servers at once, so that one that hangs costs no time.
+    pub(crate) async fn client_of_quickest(&self) -> Result<Client, CommandError> {
+        let config = self.config(profiles::in_use()?, &mut |_, _| Ok(false))?;
+        if config.bootstrap.len() < 2 {
+            return Ok(Client::connect(config).await?);
+        }
+        let attempts = config.bootstrap.iter().map(|address| {
+            let bootstrap = vec![address.clone()];
+            Box::pin(Client::connect(ClientConfig {
+                bootstrap,
+                ..config.clone()
+            }))
+        });
+        Ok(futures::future::select_ok(attempts).await?.0)
+    }
+
     /// The first of the bootstrap servers and how to connect to it, for a command that checks one broker.
     pub(crate) async fn first_broker(&self) -> Result<(Address, ConnectionSecurity), CommandError> {
         let config = self.config(profiles::in_use()?, &mut |_, _| Ok(false))?;

@@ -68,7 +68,7 @@ pub(crate) struct TopicLimits {
 
 impl SurveyArgs {
     pub(crate) async fn take(&self) -> Result<(Client, ClusterSurvey), CommandError> {
-        let client = timeout(self.timeout, self.connect.client_without_settings()).await;
+        let client = timeout(self.timeout, self.connect.client_of_quickest()).await;
         let client = client.map_err(|_| CommandError::Failed(self.silence()))??;
         let survey = self.take_from(&client).await?;
         Ok((client, survey))

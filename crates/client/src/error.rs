@@ -245,11 +245,7 @@ fn describe(code: &ErrorCode, detail: &Option<String>) -> String {
 
 impl ClientError {
     /// An error code that was returned for `subject`.
-    pub(crate) fn refused(
-        subject: impl Into<String>,
-        code: ErrorCode,
-        detail: Option<&str>,
-    ) -> Self {
+    pub fn refused(subject: impl Into<String>, code: ErrorCode, detail: Option<&str>) -> Self {
         ClientError::Refused {
             subject: subject.into(),
             code,

@@ -7,6 +7,7 @@ use clap::Args;
 use ottla_client::{Address, BrokerConnection, ConnectionOptions, ConnectionSecurity};
 use ottla_platform::net;
 use ottla_protocol::messages::MetadataRequest;
+use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::connect::ConnectArgs;
@@ -44,6 +45,10 @@ pub(crate) struct HealthArgs {
     #[arg(short, long, value_name = "TIME", default_value = "5s", value_parser = parse_duration)]
     timeout: Duration,
 
+    /// Print a JSON object, also if it is not healthy
+    #[arg(long)]
+    json: bool,
+
     #[command(flatten)]
     connect: ConnectArgs,
 }
@@ -68,13 +73,20 @@ impl HealthArgs {
         let outcome = tokio::time::timeout(self.timeout, asked).await;
         let result = outcome
             .unwrap_or_else(|_| Err(format!("no answer within {} ms", self.timeout.as_millis())));
-        let detail = result.map_err(|reason| {
+        let ms = begun.elapsed().as_millis();
+        let mut output = Output::new();
+        let printed = match (&result, self.json) {
+            (Ok(detail) | Err(detail), true) => output.json(&json!({
+                "address": address.to_string(), "healthy": result.is_ok(), "detail": detail, "ms": ms,
+            })),
+            (Ok(detail), false) => output.line(&format!("{address} is healthy: {detail} ({ms} ms)")),
+            (Err(_), false) => Ok(()),
+        };
+        let printed = printed.and_then(|()| output.finish());
+        result.map_err(|reason| {
             CommandError::Failed(format!("{address} is not healthy: {reason}"))
         })?;
-        let mut output = Output::new();
-        let ms = begun.elapsed().as_millis();
-        output.line(&format!("{address} is healthy: {detail} ({ms} ms)"))?;
-        Ok(output.finish()?)
+        Ok(printed?)
     }
 
     fn probe(&self) -> &'static Probe {

@@ -49,12 +49,13 @@ impl Admin<'_> {
         Ok(features)
     }
 
-    /// Finalizes a level, which every registered broker has to support.
+    /// Finalizes a level, which every registered broker has to support; `validate_only` only checks that.
     pub async fn set_feature(
         &self,
         name: &str,
         level: i16,
         is_downgrade: bool,
+        validate_only: bool,
     ) -> Result<(), ClientError> {
         let build = |_| {
             let update = FeatureUpdateKey::default()
@@ -67,6 +68,7 @@ impl Admin<'_> {
                 });
             UpdateFeaturesRequest::default()
                 .with_timeout_ms(self.broker_timeout_ms())
+                .with_validate_only(validate_only)
                 .with_feature_updates(vec![update])
         };
         let subject = &format!("feature {name}");

@@ -177,15 +177,7 @@ fn placement(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         survey.cluster.brokers.len() > 1
             && survey.limits_of(&name.topic).needed_to_write(replicas) >= replicas
     });
-    let displaced = topics(&|_, partition| {
-        let preferred = partition
-            .replicas
-            .first()
-            .filter(|it| partition.in_sync.contains(it));
-        preferred
-            .zip(partition.leader)
-            .is_some_and(|(preferred, leader)| *preferred != leader)
-    });
+    let displaced = topics(&|_, partition| is_displaced(partition));
     let found = [
         Note.finding(
             "no-spare-replica",
@@ -197,6 +189,17 @@ fn placement(survey: &ClusterSurvey) -> Vec<CheckFinding> {
             .about(displaced),
     ];
     found.into_iter().flatten().collect()
+}
+
+/// Whether the preferred leader could lead, but another does.
+pub(super) fn is_displaced(partition: &PartitionMetadata) -> bool {
+    let preferred = partition
+        .replicas
+        .first()
+        .filter(|it| partition.in_sync.contains(it));
+    preferred
+        .zip(partition.leader)
+        .is_some_and(|(preferred, leader)| *preferred != leader)
 }
 
 fn disks(survey: &ClusterSurvey) -> Vec<CheckFinding> {

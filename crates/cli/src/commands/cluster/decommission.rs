@@ -2,7 +2,7 @@
 //!
 //! Each pass starts from the cluster's current state, so that an interrupted run can be repeated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
@@ -103,6 +103,8 @@ impl DecommissionArgs {
 struct RemainingReplicas {
     to_move: Vec<PartitionReassignment>,
     moving: usize,
+    /// Other brokers of the partitions that are moving, which are out of service.
+    fenced: BTreeSet<NodeId>,
 }
 
 /// Reads the cluster's state and plans the reassignments that are left.
@@ -122,12 +124,27 @@ async fn remaining(client: &Client, leaving: NodeId) -> Result<RemainingReplicas
         .map(|one| ((one.topic, one.partition), one.removing))
         .collect();
     let mut kept = Vec::new();
-    let mut moving = 0;
+    let (mut moving, mut fenced) = (0, BTreeSet::new());
+    let is_fenced = |node: &&NodeId| {
+        cluster
+            .brokers
+            .iter()
+            .any(|it| it.broker.id == **node && it.is_fenced)
+    };
     for topic in admin.list_topics().await? {
         for (number, partition) in (0..).zip(&topic.partitions) {
             let going = removing.get(&(topic.name.to_string(), number));
             let goes = |node: &NodeId| going.is_some_and(|going| going.contains(node));
-            moving += usize::from(goes(&leaving));
+            if goes(&leaving) {
+                moving += 1;
+                fenced.extend(
+                    partition
+                        .replicas
+                        .iter()
+                        .filter(|node| !goes(node))
+                        .filter(is_fenced),
+                );
+            }
             kept.push(PartitionReplicas {
                 topic: topic.name.to_string(),
                 partition: number,
@@ -141,7 +158,11 @@ async fn remaining(client: &Client, leaving: NodeId) -> Result<RemainingReplicas
         }
     }
     match plan(&kept, &cluster.brokers, leaving) {
-        Ok(to_move) => Ok(RemainingReplicas { to_move, moving }),
+        Ok(to_move) => Ok(RemainingReplicas {
+            to_move,
+            moving,
+            fenced,
+        }),
         Err(TooFewBrokers(topics)) => Err(CommandError::failed(format!(
             "too few other brokers are in service for the replicas of {}: add a broker, or lower the \
              replication factor of these topics",
@@ -153,8 +174,16 @@ async fn remaining(client: &Client, leaving: NodeId) -> Result<RemainingReplicas
 /// Reassigns partitions until the broker hosts none.
 async fn move_all(client: &Client, leaving: NodeId, total: usize) -> Result<(), CommandError> {
     let mut countdown = Countdown::start("moving partitions", total as u64);
+    let mut reported = BTreeSet::new();
     loop {
         let remaining = remaining(client, leaving).await?;
+        for node in remaining.fenced.difference(&reported) {
+            eprintln!(
+                "ottla: broker {node} is out of service, and moves wait for it: start it, or cancel them with \
+                 kafka-reassign-partitions.sh and repeat this command"
+            );
+        }
+        reported = remaining.fenced;
         let partitions = remaining.to_move.len() + remaining.moving;
         countdown.set(total.saturating_sub(partitions) as u64);
         if partitions == 0 {

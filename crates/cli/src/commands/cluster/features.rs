@@ -43,6 +43,10 @@ pub(crate) struct SetFeatureArgs {
     #[arg(long)]
     downgrade: bool,
 
+    /// Only let the cluster check the change
+    #[arg(long)]
+    dry_run: bool,
+
     /// Print a JSON object
     #[arg(long)]
     json: bool,
@@ -100,11 +104,12 @@ impl SetFeatureArgs {
         }
         client
             .admin()
-            .set_feature(name, level, is_downgrade)
+            .set_feature(name, level, is_downgrade, self.dry_run)
             .await?;
         let mut output = Output::new();
         match self.json {
-            true => output.json(&json!({"name": name, "level": level}))?,
+            true => output.json(&json!({"name": name, "level": level, "dry_run": self.dry_run}))?,
+            false if self.dry_run => eprintln!("{name} could be at level {level}"),
             false => eprintln!("{name} is at level {level} now"),
         }
         Ok(output.finish()?)

@@ -3,6 +3,7 @@
 use clap::Args;
 use serde_json::json;
 
+use super::checks::is_displaced;
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
@@ -14,6 +15,10 @@ use crate::output::Output;
 Examples:
   ottla cluster rebalance-leaders")]
 pub(crate) struct RebalanceLeadersArgs {
+    /// Only count the partitions whose preferred leader could take over
+    #[arg(long)]
+    dry_run: bool,
+
     /// Print a JSON object
     #[arg(long)]
     json: bool,
@@ -25,10 +30,18 @@ pub(crate) struct RebalanceLeadersArgs {
 impl RebalanceLeadersArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let client = self.connect.client_without_settings().await?;
-        let (elected, failures) = client.admin().elect_preferred_leaders().await?;
+        let (elected, failures) = match self.dry_run {
+            true => {
+                let topics = client.admin().list_topics().await?;
+                let partitions = topics.iter().flat_map(|topic| &topic.partitions);
+                (partitions.filter(|it| is_displaced(it)).count(), Vec::new())
+            }
+            false => client.admin().elect_preferred_leaders().await?,
+        };
         let mut output = Output::new();
         match self.json {
             true => output.json(&json!({"elected": elected, "failed": failures.len()}))?,
+            false if self.dry_run => eprintln!("partitions that would get a new leader: {elected}"),
             false => eprintln!("partitions with a new leader: {elected}"),
         }
         output.finish()?;

@@ -1,7 +1,9 @@
 //! `ottla cluster add-voter` and `ottla cluster remove-voter`.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
-use ottla_client::admin::QuorumMember;
+use ottla_client::admin::{QuorumDescription, QuorumMember};
 use ottla_protocol::NodeId;
 use serde_json::json;
 
@@ -35,6 +37,10 @@ struct Voter {
     #[arg(value_name = "NODE")]
     node: i32,
 
+    /// Only print which brokers would be voters
+    #[arg(long)]
+    dry_run: bool,
+
     /// Print a JSON object
     #[arg(long)]
     json: bool,
@@ -52,6 +58,14 @@ impl AddVoterArgs {
         let member = find(all, node).ok_or_else(|| {
             CommandError::failed(format!("broker {node} has no replica of the metadata"))
         })?;
+        if self.voter.dry_run {
+            if quorum.voter(node).is_some() {
+                return Err(CommandError::failed(format!(
+                    "broker {node} is a voter already"
+                )));
+            }
+            return self.voter.print_plan(&quorum, true);
+        }
         client.admin().add_voter(member).await?;
         self.voter.print_result(true)
     }
@@ -64,12 +78,39 @@ impl RemoveVoterArgs {
         let node = NodeId(self.voter.node);
         let member = find(&quorum.voters, node)
             .ok_or_else(|| CommandError::failed(format!("broker {node} is not a voter")))?;
+        if self.voter.dry_run {
+            return self.voter.print_plan(&quorum, false);
+        }
         client.admin().remove_voter(member).await?;
         self.voter.print_result(false)
     }
 }
 
 impl Voter {
+    fn print_plan(&self, quorum: &QuorumDescription, votes: bool) -> Result<(), CommandError> {
+        let others = quorum
+            .voters
+            .iter()
+            .map(|it| it.node.0)
+            .filter(|id| *id != self.node);
+        let voters: BTreeSet<i32> = others.chain(votes.then_some(self.node)).collect();
+        if voters.is_empty() {
+            return Err(CommandError::failed("the last voter cannot be removed"));
+        }
+        let mut output = Output::new();
+        let spare = (voters.len() - 1) / 2;
+        match self.json {
+            true => output.json(
+                &json!({"node": self.node, "votes": votes, "voters": voters, "dry_run": true}),
+            )?,
+            false => eprintln!(
+                "the voters would be {:?}, of which {spare} may fail",
+                Vec::from_iter(voters)
+            ),
+        }
+        Ok(output.finish()?)
+    }
+
     fn print_result(&self, votes: bool) -> Result<(), CommandError> {
         let mut output = Output::new();
         match (self.json, votes) {

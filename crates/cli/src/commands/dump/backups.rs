@@ -5,6 +5,7 @@ use std::path::Path;
 use ottla_storage::inspect::FoundFrame;
 use serde_json::{Value, json};
 
+use super::decode::RecordDecoder;
 use super::frames;
 use crate::commands::backup::file::BackupReader;
 use crate::commands::backup::manifest::BackupManifest;
@@ -14,9 +15,10 @@ use crate::output::Output;
 use crate::quantities::counted;
 use crate::timestamps::format_timestamp;
 
+/// Prints records only with a decoder.
 pub(super) fn print(
     path: &Path,
-    with_records: bool,
+    decoder: Option<RecordDecoder>,
     as_json: bool,
     output: &mut Output,
 ) -> Result<(), CommandError> {
@@ -28,10 +30,20 @@ pub(super) fn print(
     }
     let mut position = reader.position;
     while let Some(scanned) = reader.next_batch()? {
-        let records = match with_records {
-            true => scanned.records().map_err(|error| reader.damaged(error))?,
-            false => Vec::new(),
-        };
+        let mut records = Vec::new();
+        if let Some(decoder) = decoder {
+            let decoder = decoder.of(&scanned.partition.to_string());
+            for record in scanned.records().map_err(|error| reader.damaged(error))? {
+                let decoded = decoder.map(|decoder| decoder.decode(&record)).transpose();
+                let undecodable = |error| {
+                    CommandError::failed(format!(
+                        "{name}: the record at offset {}: {error}",
+                        record.offset
+                    ))
+                };
+                records.push((decoded.map_err(undecodable)?, record));
+            }
+        }
         let found = FoundFrame {
             position,
             crc: scanned.batch.verify_crc(),
@@ -43,10 +55,10 @@ pub(super) fn print(
             object["file"] = json!(name);
             object["topic"] = json!(*scanned.partition.topic);
             object["partition"] = json!(scanned.partition.partition);
-            if with_records {
+            if decoder.is_some() {
                 object["data"] = records
                     .iter()
-                    .map(|record| frames::record_json(record, None))
+                    .map(|(decoded, record)| frames::record_json(record, decoded.clone()))
                     .collect();
             }
             output.json(&object)?;
@@ -56,9 +68,9 @@ pub(super) fn print(
                 escaped(&scanned.partition.to_string()),
                 frames::line(&found).trim_start()
             ))?;
-            records
-                .iter()
-                .try_for_each(|record| output.line(&frames::record_line(record, None)))?;
+            records.iter().try_for_each(|(decoded, record)| {
+                output.line(&frames::record_line(record, decoded.as_ref()))
+            })?;
         }
     }
     Ok(())

@@ -76,7 +76,12 @@ impl DumpArgs {
         };
         for path in &self.paths {
             if is_backup(path) {
-                match backups::print(path, self.records, self.json, &mut session.output) {
+                match backups::print(
+                    path,
+                    self.records.then_some(self.decode),
+                    self.json,
+                    &mut session.output,
+                ) {
                     Err(CommandError::Failed(text)) => {
                         let _ = session.output.flush();
                         eprintln!("ottla: {text}");

@@ -1,6 +1,8 @@
 //! `ottla group delete`.
 
 use clap::Args;
+use ottla_client::ClientError;
+use ottla_client::admin::GroupDescription;
 use ottla_protocol::ErrorCode;
 use serde_json::json;
 
@@ -25,6 +27,10 @@ pub(crate) struct DeleteGroupArgs {
     #[arg(long)]
     if_exists: bool,
 
+    /// Only print what would be deleted
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
+
     /// Print a JSON object a group
     #[arg(long)]
     json: bool,
@@ -39,14 +45,23 @@ pub(crate) struct DeleteGroupArgs {
 impl DeleteGroupArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let what = format!("delete {} with all offsets", self.groups.join(", "));
-        self.confirm.ask(&what)?;
+        if !self.dry_run {
+            self.confirm.ask(&what)?;
+        }
         let client = self.connect.client_without_settings().await?;
         let groups: Vec<&str> = self.groups.iter().map(String::as_str).collect();
-        let outcomes = client.admin().delete_groups(&groups).await;
+        let outcomes = match self.dry_run {
+            true => client
+                .admin()
+                .describe_groups(&groups)
+                .await
+                .into_iter()
+                .map(require_empty)
+                .collect(),
+            false => client.admin().delete_groups(&groups).await,
+        };
         let outcomes = groups.iter().zip(outcomes).filter_map(|(group, outcome)| {
-            let is_missing = |error: &ottla_client::ClientError| {
-                error.code() == Some(ErrorCode::GroupIdNotFound)
-            };
+            let is_missing = |error: &ClientError| error.code() == Some(ErrorCode::GroupIdNotFound);
             match outcome {
                 Err(error) if self.if_exists && is_missing(&error) => {
                     eprintln!("there is no group {group}");
@@ -58,7 +73,9 @@ impl DeleteGroupArgs {
         let mut output = Output::new();
         let result = report_each(outcomes, |group| {
             if self.json {
-                output.json(&json!({"id": group, "deleted": true}))?;
+                output.json(&json!({"id": group, "deleted": !self.dry_run}))?;
+            } else if self.dry_run {
+                eprintln!("would delete group {group}");
             } else {
                 eprintln!("deleted group {group}");
             }
@@ -66,5 +83,18 @@ impl DeleteGroupArgs {
         });
         output.finish()?;
         result
+    }
+}
+
+/// Fails as the deletion would.
+fn require_empty(described: Result<GroupDescription, ClientError>) -> Result<(), ClientError> {
+    let described = described?;
+    match described.members.is_empty() {
+        true => Ok(()),
+        false => Err(ClientError::refused(
+            format!("group {}", described.id),
+            ErrorCode::NonEmptyGroup,
+            None,
+        )),
     }
 }

@@ -4,7 +4,7 @@ use clap::Args;
 use ottla_client::TopicPartition;
 use serde_json::json;
 
-use super::positions::is_share;
+use super::positions::{committed, is_share};
 use super::selection::{self, TopicSelection, parse_selection};
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
@@ -27,6 +27,10 @@ pub(crate) struct DeleteOffsetsArgs {
     #[arg(short, long, required = true, value_name = "TOPIC[:0,1…]", value_parser = parse_selection)]
     topic: Vec<TopicSelection>,
 
+    /// Only print which offsets there are to delete
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
+
     /// Print a JSON object a partition
     #[arg(long)]
     json: bool,
@@ -41,7 +45,9 @@ pub(crate) struct DeleteOffsetsArgs {
 impl DeleteOffsetsArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let what = format!("delete offsets of group {}", self.group);
-        self.confirm.ask(&what)?;
+        if !self.dry_run {
+            self.confirm.ask(&what)?;
+        }
         let client = self.connect.client_without_settings().await?;
         let partitions: Vec<TopicPartition> = selection::partitions(&client, &self.topic)
             .await?
@@ -49,13 +55,21 @@ impl DeleteOffsetsArgs {
             .collect();
         let admin = client.admin();
         let described = admin.describe_group(&self.group).await;
-        let outcomes = if !described.is_ok_and(|it| is_share(&it)) {
-            admin.delete_group_offsets(&self.group, &partitions).await?
-        } else if self.topic.iter().all(TopicSelection::is_whole) {
-            admin.delete_share_offsets(&self.group, &partitions).await?
-        } else {
+        let is_share = described.is_ok_and(|it| is_share(&it));
+        if is_share && !self.topic.iter().all(TopicSelection::is_whole) {
             let text = "a share group's offsets are deleted by topic: name no partitions";
             return Err(CommandError::Usage(text.to_owned()));
+        }
+        let outcomes = if self.dry_run {
+            let committed = committed(&client, &self.group, is_share).await?;
+            let present = partitions
+                .into_iter()
+                .filter(|it| committed.contains_key(it));
+            present.map(|partition| (partition, Ok(()))).collect()
+        } else if is_share {
+            admin.delete_share_offsets(&self.group, &partitions).await?
+        } else {
+            admin.delete_group_offsets(&self.group, &partitions).await?
         };
         let outcomes = outcomes
             .into_iter()
@@ -67,8 +81,13 @@ impl DeleteOffsetsArgs {
                     "group": self.group,
                     "topic": partition.topic.as_ref(),
                     "partition": partition.partition,
-                    "deleted": true,
+                    "deleted": !self.dry_run,
                 }))?;
+            } else if self.dry_run {
+                eprintln!(
+                    "group {}: would delete the offset of {partition}",
+                    self.group
+                );
             } else {
                 eprintln!("group {}: deleted the offset of {partition}", self.group);
             }

@@ -110,6 +110,7 @@ impl PlanFailureArgs {
                 metadata.to_owned(),
                 it.leaders.values().max().unwrap_or(&0).to_string(),
                 format_bytes(it.bytes_to_copy as f64),
+                if it.others_have_room { "yes" } else { "no" }.to_owned(),
             ]
         };
         let heads = [
@@ -119,6 +120,7 @@ impl PlanFailureArgs {
             "METADATA",
             ">MOST LEADERS",
             ">TO COPY",
+            "ROOM",
         ];
         output.lines(&table::lines(
             &heads,

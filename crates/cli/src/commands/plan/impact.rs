@@ -6,8 +6,8 @@ use ottla_protocol::NodeId;
 use serde::Serialize;
 
 use crate::findings::CheckFinding;
-use crate::findings::FindingSeverity::{Critical, Note};
-use crate::quantities::{counted, format_bytes};
+use crate::findings::FindingSeverity::Critical;
+use crate::quantities::counted;
 use crate::survey::ClusterSurvey;
 
 #[derive(Debug, Default, Serialize)]
@@ -130,16 +130,6 @@ impl FailureImpact {
                     "see `ottla cluster health`",
                 )),
             },
-            (!self.others_have_room).then(|| {
-                let bytes = format_bytes(self.bytes_to_copy as f64);
-                Note.finding(
-                    "no-room",
-                    format!(
-                        "the others are too few or too full to take over the {bytes} of {lost}"
-                    ),
-                    "if it is lost for good, replace it; add a broker before you decommission it",
-                )
-            }),
         ];
         found.into_iter().flatten().collect()
     }
@@ -166,14 +156,12 @@ mod tests {
     fn three_replicas_survive_one_broker_and_not_two() {
         let survey = three_brokers(&[&[1, 2, 3], &[2, 3, 1]]);
         let one = without(&survey, &[1]);
-        assert_eq!(
-            (checks(&one), one.bytes_to_copy),
-            (vec!["no-room"], 2 * GIB)
-        );
+        assert_eq!((checks(&one), one.bytes_to_copy), (vec![], 2 * GIB));
+        assert!(!one.others_have_room);
         assert_eq!(one.leaders, BTreeMap::from([(2, 2), (3, 0)]));
         assert_eq!(
             checks(&without(&survey, &[1, 2])),
-            ["offline-partitions", "metadata-no-leader", "no-room"]
+            ["offline-partitions", "metadata-no-leader"]
         );
     }
 
