@@ -144,14 +144,10 @@ impl ConnectWorker {
     }
 
     fn start(&self) -> ChildProcess {
-        let toolchain = Toolchain::find().unwrap_or_else(|reason| panic!("{reason}"));
-        let options = ["-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
-        let class = "org.apache.kafka.connect.cli.ConnectDistributed";
-        let mut command = toolchain.java(toolchain.connect_classpath(), &options, class);
-        command.arg(&self.settings);
-        let log = self.settings.with_extension("log");
-        ChildProcess::spawn(&mut command, &log)
-            .unwrap_or_else(|error| panic!("cannot run java: {error}"))
+        start_java(
+            "org.apache.kafka.connect.cli.ConnectDistributed",
+            &[&self.settings],
+        )
     }
 
     /// Creates a connector. Retries while the worker is not ready or rebalances.
@@ -187,4 +183,14 @@ impl ConnectWorker {
         stream.read_to_string(&mut response)?;
         Ok(response)
     }
+}
+
+/// Starts a class of Connect with files of settings. Its log is beside the first.
+pub(crate) fn start_java(class: &str, settings: &[&Path]) -> ChildProcess {
+    let toolchain = Toolchain::find().unwrap_or_else(|reason| panic!("{reason}"));
+    let options = ["-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+    let mut command = toolchain.java(toolchain.connect_classpath(), &options, class);
+    command.args(settings);
+    ChildProcess::spawn(&mut command, &settings[0].with_extension("log"))
+        .unwrap_or_else(|error| panic!("cannot run java: {error}"))
 }

@@ -1,9 +1,11 @@
 //! Frameworks with exactly-once semantics, on three brokers that are killed in the meantime: Kafka
 //! Streams with exactly_once_v2, and Kafka Connect with exactly-once sources. Both are unmodified.
-//! The input is known, so the expected output is known to the record.
+//! The input is known, so the expected output is known to the record. MirrorMaker runs without
+//! faults.
 
 mod broker_kills;
 mod connect;
+mod mirror_maker;
 mod read;
 mod streams;
 
@@ -30,6 +32,11 @@ fn main() -> ExitCode {
                 |kind| streams::run(kind, "streams"),
             ),
             trial(kind, "connect_copies_each_line_once", connect::run),
+            trial(
+                kind,
+                "mirror_maker_copies_records_configs_and_offsets",
+                mirror_maker::run,
+            ),
         ]
     };
     let trials = broker_kinds()

@@ -61,6 +61,7 @@ impl JarSet {
         artifacts: &[
             "org.apache.kafka:connect-runtime",
             "org.apache.kafka:connect-file",
+            "org.apache.kafka:connect-mirror",
         ],
     };
 }
