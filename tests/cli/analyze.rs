@@ -32,7 +32,7 @@ fn hot_key(broker: &BrokerProcess) {
         .fail()
         .expect_error_text("UNKNOWN_TOPIC");
     let key = |number: usize| {
-        if number % 4 > 0 {
+        if !number.is_multiple_of(4) {
             "hot\u{1b}[2J".to_owned()
         } else {
             number.to_string()

@@ -181,7 +181,7 @@ fn loaded(shared: &BrokerProcess) {
     until("all else is equal", APPLIED_WITHIN, || {
         (manifest_of(to, folder.path()) == expected).then_some(())
     });
-    println!(
+    eprintln!(
         "from {:?}: {restored}; records, offsets, ACLs and configs are equal",
         shared.kind()
     );
