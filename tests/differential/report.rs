@@ -63,7 +63,8 @@ fn render(findings: &ComparisonResults, kafka_version: &str) -> Result<String, f
          every version that is served, with what succeeds and what is refused, and compares the answers field by field:\n\
          {exchanges} exchanges with {fields} fields, and {} frames that are no request. Names that a broker gives out\n\
          (topic ids, member ids) are compared as names, ports and folders as those of the broker that says them. The\n\
-         order of array elements counts only where Kafka promises one.\n\n\
+         order of array elements counts only where Kafka promises one.\n\
+         Kafka's command line tools are compared in [tools.md](tools.md).\n\n\
          | API | versions | exchanges | fields |\n|---|---:|---:|---:|",
         findings.raw_exchanges
     )?;

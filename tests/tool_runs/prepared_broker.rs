@@ -102,6 +102,13 @@ impl PreparedBroker {
         for (name, text) in FILES {
             fs::write(folder.path().join(name), text).map_err(|error| error.to_string())?;
         }
+        let storage = format!(
+            "log.dirs={}\nnode.id=1\nprocess.roles=broker\ncontroller.listener.names=CONTROLLER\n\
+             controller.quorum.bootstrap.servers=localhost:1\n",
+            broker.data_folder().display()
+        );
+        fs::write(folder.path().join("storage.properties"), storage)
+            .map_err(|error| error.to_string())?;
         let client = runtime.block_on(connect(&broker));
         runtime.block_on(create_contents(&client));
         let reader = start_reader(&broker, &folder)?;
@@ -143,7 +150,12 @@ impl PreparedBroker {
         let line = self.replace_placeholders(line);
         let mut words = line.split_whitespace();
         let class = words.next().expect("a line starts with a class");
-        Tool::kafka(&format!("org.apache.kafka.tools.{class}"))
+        let package = if class.starts_with("kafka.") {
+            ""
+        } else {
+            "org.apache.kafka.tools."
+        };
+        Tool::kafka(&format!("{package}{class}"))
             .args(words)
             .stdin(stdin)
             .within(within)

@@ -1,4 +1,5 @@
-//! The runs: the command lines of Kafka's scripts, with the classes that these start.
+//! The runs: the command lines of Kafka's scripts, with the classes that these start. A class is in
+//! `org.apache.kafka.tools`, unless it begins with `kafka.`.
 //!
 //! Placeholders in a command line: `{at}` is the option with the broker's address, `{address}` the
 //! address, `{folder}` the folder with the files of `prepared_broker`, and `{log}` the folder of partition 0
@@ -218,6 +219,7 @@ pub(crate) static ALL: &[ToolRun] = &[
     run("kafka-client-metrics --list", &["ClientMetricsCommand {at} --list"]),
     run("kafka-client-metrics --describe", &["ClientMetricsCommand {at} --describe --name watch"]),
     run("kafka-client-metrics --alter", &["ClientMetricsCommand {at} --alter --name watch --metrics org.apache.kafka.producer. --interval 30000"]),
+    run("kafka-console-producer, with a subscription to its metrics", &["ConsoleProducer {at} --topic verified"]).stdin("watched\n"),
     run("kafka-client-metrics --delete", &["ClientMetricsCommand {at} --delete --name watch"]),
 
     run("kafka-acls --add", &["AclCommand {at} --add --allow-principal User:ann --operation Read --topic lines"]),
@@ -271,6 +273,10 @@ pub(crate) static ALL: &[ToolRun] = &[
     ]).no_numbers(),
     run("kafka-consumer-perf-test", &["ConsumerPerformance {at} --topic lines --group perf --num-records 10 --timeout 30000"]).no_numbers(),
     run("kafka-share-consumer-perf-test", &["ShareConsumerPerformance {at} --topic lines --group perf-shares --num-records 10 --timeout 30000"]).no_numbers(),
+    run("kafka-verifiable-consumer", &[
+        "VerifiableConsumer {at} --topic lines --group-id verifies-classic --group-protocol classic --max-messages 10 --verbose",
+        "VerifiableConsumer {at} --topic lines --group-id verifies-consumer --group-protocol consumer --max-messages 10 --verbose",
+    ]),
     run("kafka-verifiable-producer", &["VerifiableProducer {at} --topic verified --max-messages 20"]),
 
     run("kafka-reassign-partitions --generate", &["reassign.ReassignPartitionsCommand {at} --generate --topics-to-move-json-file {folder}/move.json --broker-list 1"]),
@@ -304,6 +310,7 @@ pub(crate) static ALL: &[ToolRun] = &[
         "consumer.group.ConsumerGroupCommand {at} --describe --offsets --group application",
     ]),
     run("kafka-dump-log", &["DumpLogSegments --files {log}/00000000000000000000.log --print-data-log"]).no_numbers(),
+    run("kafka-storage info", &["kafka.tools.StorageTool info --config {folder}/storage.properties"]),
     run("client-compatibility-test", &[
         "ClientCompatibilityTest {at} --topic empty --offsets-for-times-supported true --cluster-id-supported true --expect-record-too-large-exception false --num-cluster-nodes 1 --create-topics-supported true --describe-acls-supported true --describe-configs-supported true --idempotent-producer-supported true",
     ]),
