@@ -254,6 +254,24 @@ mod tests {
     }
 
     #[test]
+    fn a_membership_is_synced_before_it_is_acknowledged() {
+        let (dir, log) = log(FlushPolicy::Async);
+        let first = crate::LogId {
+            term: LeaderEpoch(1),
+            index: LogIndex::ZERO,
+        };
+        log.append_raft_only(
+            first,
+            &crate::RaftOnly::Membership(Bytes::from_static(b"voters")),
+        );
+        let called = write(&log);
+        assert!(!called.load(Ordering::SeqCst));
+        dir.run_pending();
+        assert!(called.load(Ordering::SeqCst));
+        assert!(write(&log).load(Ordering::SeqCst));
+    }
+
+    #[test]
     fn submissions_after_a_vote_are_called_back_in_order() {
         let (dir, log) = log(FlushPolicy::Async);
         log.save_vote(

@@ -137,12 +137,19 @@ impl LogShared {
         ready: Submissions,
         rolled: bool,
     ) -> Submissions {
-        let LogInner { config, writes, .. } = &mut *inner;
+        let LogInner {
+            config,
+            writes,
+            derived,
+            ..
+        } = &mut *inner;
         let is_async = config.flush == FlushPolicy::Async || PlantedBug::AckBeforeFsync.is_active();
         let skips_sync = is_async
             && writes.awaiting_flush.is_empty()
             && writes.in_flush == 0
-            && !ready.iter().any(|submission| submission.is_vote);
+            && !ready.iter().any(|submission| submission.is_vote)
+            // A replica that forgot a membership would be elected by the former voters, beside the real leader.
+            && derived.memberships.last().is_none_or(|(id, _)| id.index < writes.durable_index);
         if !skips_sync {
             let any = !ready.is_empty();
             writes.awaiting_flush.extend(ready);
