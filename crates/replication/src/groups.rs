@@ -17,7 +17,7 @@ use ottla_storage::{
 };
 
 use crate::cleaner::{Cleaner, CleanerConfig};
-use crate::cluster::{AssignmentValidity, Cluster, HostedReplica};
+use crate::cluster::{AssignmentValidity, Cluster, HostedReplica, NoFrames};
 use crate::codec::encode_membership;
 use crate::corruption::CorruptLogs;
 use crate::limits::LEASE_MS;
@@ -237,7 +237,7 @@ impl RaftGroups {
         let is_me = |keys: &[ReplicaKey]| keys.len() == 1 && keys[0].node == me;
         partition.state.membership.plan_sole_replica(is_me(&voters));
         let is_only = !joins && partition.state.membership.is_only_voter() || is_me(&founders);
-        let is_only = is_only && !me.is_witness();
+        let is_only = is_only && !me.is_witness() && partition.state.catch_up.may_vote();
         if let Some(cluster) = self.cluster.as_ref().filter(|_| !me.is_witness()) {
             let notifier = cluster.notifier(spec.group_id);
             partition.state.observers.set_monitor(notifier);
@@ -283,51 +283,45 @@ impl RaftGroups {
         identity: PartitionIdentity,
         spec: &PartitionSpec,
     ) -> Result<(Log, RecoveryReport), OpenPartitionError> {
-        let mut repaired_at = None;
+        let (mut repaired_at, mut on_damage) = (None, OnCorruption::Refuse);
         loop {
             let (dir, config) = (directory.clone(), spec.config.clone());
             let folder = name.to_owned();
             let opened =
-                blocking(move || Log::open(&dir, &folder, identity, config, OnCorruption::Refuse))
-                    .await?;
+                blocking(move || Log::open(&dir, &folder, identity, config, on_damage)).await?;
             let damage = match opened {
                 Err(ottla_storage::LogOpenError::Corrupt(damage)) => damage,
                 opened => return Ok(opened?),
             };
-            let is_repaired = repaired_at != Some(damage.index)
-                && self
-                    .repair_frames(directory, name, identity, spec, &damage)
-                    .await?;
-            if !is_repaired {
+            let frames = match &self.cluster {
+                Some(cluster) if repaired_at != Some(damage.index) => {
+                    cluster
+                        .committed_frames(identity.group_id, damage.index, &spec.replicas)
+                        .await
+                }
+                _ => Err(NoFrames::Unavailable),
+            };
+            if frames.as_ref().is_err_and(|it| *it == NoFrames::Purged) {
+                tracing::warn!(partition = name, %damage, "The other replicas have deleted what is corrupt here; this one copies the log again, and does not vote until it has caught up");
+                on_damage = OnCorruption::Truncate;
+                continue;
+            }
+            let (dir, place, frames) = (
+                directory.clone(),
+                damage.clone(),
+                frames.unwrap_or_default(),
+            );
+            let count =
+                blocking(move || Log::repair_frames(&dir, identity, &place, frames)).await??;
+            if count == 0 {
                 return Err(match (&self.cluster, spec.replicas.len()) {
                     (None, _) | (_, 1) => ottla_storage::LogOpenError::Corrupt(damage).into(),
                     _ => OpenPartitionError::Corrupt(damage),
                 });
             }
+            tracing::warn!(partition = name, %damage, count, "Repaired corrupt frames from another replica");
             repaired_at = Some(damage.index);
         }
-    }
-
-    /// Replaces corrupt frames by the committed ones of another replica. Returns whether any were found.
-    async fn repair_frames(
-        &self,
-        directory: &LogDir,
-        name: &str,
-        identity: PartitionIdentity,
-        spec: &PartitionSpec,
-        damage: &Corruption,
-    ) -> Result<bool, OpenPartitionError> {
-        let Some(cluster) = &self.cluster else {
-            return Ok(false);
-        };
-        let (group, index) = (identity.group_id, damage.index);
-        let frames = cluster.committed_frames(group, index, &spec.replicas).await;
-        let (dir, place) = (directory.clone(), damage.clone());
-        let count = blocking(move || Log::repair_frames(&dir, identity, &place, frames)).await??;
-        if count > 0 {
-            tracing::warn!(partition = name, %damage, count, "Repaired corrupt frames from another replica");
-        }
-        Ok(count > 0)
     }
 
     async fn start(&self, log: Log) -> Result<Partition, OpenPartitionError> {

@@ -226,6 +226,7 @@ impl Scrubber {
     ) -> Option<(LogId, Vec<CheckedFrame>)> {
         let cluster = self.cluster.as_ref()?;
         let frames = cluster.committed_frames(log.group_id, index, &[]).await;
+        let frames = frames.unwrap_or_default();
         let log = self.find(log)?;
         let mut ids = frames.iter().map(CheckedFrame::id);
         let shared = ids.rfind(|id| has_entry(&log, *id));

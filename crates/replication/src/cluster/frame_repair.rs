@@ -21,16 +21,26 @@ const BYTES_MAX: usize = 1 << 20;
 /// How long a peer may take to read and send them.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Why no replica has sent frames.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NoFrames {
+    /// None that can be reached has them now.
+    Unavailable,
+    /// The leader, which has all that is committed, has purged them.
+    Purged,
+}
+
 impl Cluster {
-    /// The committed frames of a group's log from an index on, from the first broker that has them; empty
-    /// if none that can be reached does. If no replicas are given, all other brokers are asked. A witness's frames are
+    /// The committed frames of a group's log from an index on, from the first broker that has them.
+    /// If no replicas are given, all other brokers are asked. A witness's frames are
     /// made from those of a replica, never the other way round.
     pub(crate) async fn committed_frames(
         &self,
         group: u64,
         index: LogIndex,
         replicas: &[ReplicaKey],
-    ) -> Vec<CheckedFrame> {
+    ) -> Result<Vec<CheckedFrame>, NoFrames> {
+        let mut reason = NoFrames::Unavailable;
         let others: Vec<NodeId> = match replicas.is_empty() {
             true => self.endpoint().peers().into_keys().collect(),
             false => replicas.iter().map(|replica| replica.node).collect(),
@@ -46,12 +56,16 @@ impl Cluster {
             )
             .await;
             let frames = match answer {
+                Ok(Ok(answer)) if answer.is_empty() => {
+                    reason = NoFrames::Purged;
+                    continue;
+                }
                 Ok(Ok(answer)) => decode_frames(index, answer).unwrap_or_default(),
                 Ok(Err(_)) | Err(_) => Vec::new(),
             };
             if !frames.is_empty() {
                 let is_for_witness = group != replica_group(group);
-                return frames
+                return Ok(frames
                     .into_iter()
                     .map(|it| {
                         if is_for_witness {
@@ -60,14 +74,14 @@ impl Cluster {
                             it
                         }
                     })
-                    .collect();
+                    .collect());
             }
         }
-        Vec::new()
+        Err(reason)
     }
 }
 
-/// Handles a request for committed frames, from the requested index on.
+/// Handles a request for committed frames, from the requested index on. A leader that has purged them answers with none.
 pub(super) fn handle_request(partition: Partition, body: &[u8]) -> ResponseFuture {
     let Ok(index) = body.try_into().map(u64::from_be_bytes) else {
         return std::future::ready(Err(PeerError::Malformed)).boxed();
@@ -84,6 +98,13 @@ pub(super) fn handle_request(partition: Partition, body: &[u8]) -> ResponseFutur
 /// `None` if there are none, they cannot be read, or they are corrupt here too.
 fn committed_from(partition: &Partition, index: LogIndex) -> Option<Vec<Frame>> {
     let log = partition.log();
+    if log
+        .state()
+        .purged
+        .is_some_and(|purged| index <= purged.index)
+    {
+        return partition.can_serve_as_leader().then(Vec::new);
+    }
     let committed = log.read_committed()?;
     if index > committed.index {
         return None;

@@ -40,3 +40,4 @@ pub use registry::AssignmentValidity;
 pub(crate) use registry::HostedReplica;
 
 pub use crate::group_leaders::{GroupLeader, GroupLeaders};
+pub(crate) use frame_repair::NoFrames;

@@ -78,7 +78,9 @@ fn asks_for_term(request: &RaftRequest) -> bool {
 
 async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, PeerError> {
     let raft = &partition.raft;
-    if partition.log().vote_may_be_stale() && !asks_for_term(&request) {
+    let is_election = !matches!(request, RaftRequest::Append(_) | RaftRequest::Snapshot(..));
+    let abstains = is_election && !partition.state.catch_up.may_vote();
+    if (abstains || partition.log().vote_may_be_stale()) && !asks_for_term(&request) {
         return Err(PeerError::Unavailable);
     }
     // During a leadership transfer the leader itself asks for votes, and no longer relies on its lease.

@@ -2,6 +2,9 @@
 //!
 //! Until a leader has confirmed that, the replica must not lead. Its copy of the membership may be outdated,
 //! and name an earlier replica of this broker as a voter.
+//!
+//! A replica that has lost acknowledged entries catches up in the same way. It must not vote meanwhile either: it could
+//! help to elect a candidate that lacks them.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,15 +18,18 @@ use crate::types::{RaftLogId, Term};
 pub(crate) struct CatchUp {
     log: Log,
     is_pending: AtomicBool,
+    has_lost_entries: bool,
 }
 
 impl CatchUp {
-    /// The replica has everything, unless [`CatchUp::start`] is called.
-    pub(super) fn new(log: Log) -> CatchUp {
-        CatchUp {
+    /// The replica has everything, unless its log has lost entries or [`CatchUp::start`] is called.
+    pub(super) fn new(log: Log) -> io::Result<CatchUp> {
+        let has_lost_entries = log.has_lost_frames()?;
+        Ok(CatchUp {
             log,
-            is_pending: AtomicBool::new(false),
-        }
+            is_pending: AtomicBool::new(has_lost_entries),
+            has_lost_entries,
+        })
     }
 
     /// Notes that this replica started empty, now or earlier, and may not have caught up yet. Blocks.
@@ -32,13 +38,17 @@ impl CatchUp {
     /// The disk fails.
     pub(crate) fn start(&self) -> io::Result<()> {
         let lacks = !self.log.is_caught_up()? && !PlantedBug::InitializeAfterWipe.is_active();
-        self.is_pending.store(lacks, Ordering::Relaxed);
+        self.is_pending.fetch_or(lacks, Ordering::Relaxed);
         Ok(())
     }
 
     /// Whether this replica may lack something that was committed before it was added.
     pub(crate) fn is_pending(&self) -> bool {
         self.is_pending.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn may_vote(&self) -> bool {
+        !(self.has_lost_entries && self.is_pending())
     }
 
     /// The leader of `term` has found its log and this one equal up to `next_index`, and reports its commit

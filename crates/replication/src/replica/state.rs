@@ -77,7 +77,7 @@ impl ReplicaState {
             commits: CommitTracker::new(log.clone(), Arc::clone(&observers)),
             compacted_by_all: CompactedOffset::default(),
             membership: GroupMembership::new(me, directory, Arc::clone(&observers)),
-            catch_up: CatchUp::new(log.clone()),
+            catch_up: CatchUp::new(log.clone())?,
             leadership: LeadershipState::new(
                 me,
                 vote.as_ref(),

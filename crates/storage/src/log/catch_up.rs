@@ -6,16 +6,21 @@
 //! |---|---|
 //! | 10 | envelope: `OTWH`, version 1, checksum |
 //! | 8 | the log must contain all frames below this Raft index |
+//!
+//! The empty file `truncated` records that a log has lost acknowledged frames, until it has caught up.
 
 use std::io;
+use std::path::Path;
 
 use bytes::{Buf, BufMut, BytesMut};
+use ottla_platform::disk::{Disk, OpenMode};
 
 use super::handle::Log;
 use crate::codec::{MalformedData, decode_envelope, encode_envelope};
 use crate::{LogIndex, small_file};
 
 const FILE: &str = "whole";
+const TRUNCATED_FILE: &str = "truncated";
 const MAGIC: [u8; 4] = *b"OTWH";
 const VERSION: u16 = 1;
 
@@ -31,7 +36,21 @@ impl Log {
         let disk = &*self.shared.dir.disk;
         let bytes = encode_envelope(MAGIC, VERSION, &body);
         small_file::replace(disk, &self.shared.folder.join(FILE), &bytes)?;
+        if self.has_lost_frames()? {
+            disk.remove_file(&self.shared.folder.join(TRUNCATED_FILE))?;
+        }
         disk.sync_dir(&self.shared.folder)
+    }
+
+    /// Whether acknowledged frames were truncated because they were corrupt, and the log has not caught up since. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub fn has_lost_frames(&self) -> io::Result<bool> {
+        self.shared
+            .dir
+            .disk
+            .exists(&self.shared.folder.join(TRUNCATED_FILE))
     }
 
     /// Whether this was recorded and the log still has the required length. Blocks.
@@ -44,6 +63,13 @@ impl Log {
         let required = bytes.and_then(|bytes| decode(&bytes).ok());
         Ok(required.is_some_and(|next_index| next_index <= self.state().next_index))
     }
+}
+
+/// Makes [`Log::has_lost_frames`] true, durably, before the frames go.
+pub(super) fn mark_lost_frames(disk: &dyn Disk, folder: &Path) -> io::Result<()> {
+    disk.open(&folder.join(TRUNCATED_FILE), OpenMode::Create)?
+        .sync_data()?;
+    disk.sync_dir(folder)
 }
 
 fn decode(bytes: &[u8]) -> Result<LogIndex, MalformedData> {

@@ -18,6 +18,7 @@ use ottla_platform::disk::{Disk, DiskFile, OpenMode, is_unreadable};
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::{LeaderEpoch, Offset};
 
+use super::catch_up::mark_lost_frames;
 use super::close::CleanShutdownState;
 use super::scan::{position_of, scan};
 use super::swap::REWRITTEN_SUFFIX;
@@ -122,9 +123,7 @@ impl LogRecovery<'_> {
         if is_unreadable {
             self.salvage(&segments, &history)?;
         }
-        if let (Some(damage), OnCorruption::Refuse) = (&damage, self.on_damage) {
-            return Err(damage.clone().into());
-        }
+        self.accept_loss(damage.as_ref())?;
         self.remove(&obsolete)?;
         discarded.splice(0..0, candidates.drain(segments.len()..));
         let last = segments.len() - 1;
@@ -142,6 +141,17 @@ impl LogRecovery<'_> {
         };
         self.keep(&mut found, &candidates, discarded)?;
         Ok(found)
+    }
+
+    /// Fails, or records that acknowledged frames are about to be truncated.
+    fn accept_loss(&self, damage: Option<&Corruption>) -> Result<(), LogOpenError> {
+        match (damage, self.on_damage) {
+            (None, _) => Ok(()),
+            (Some(damage), OnCorruption::Refuse) => Err(damage.clone().into()),
+            (Some(_), OnCorruption::Truncate) => {
+                Ok(mark_lost_frames(&*self.dir.disk, &self.folder)?)
+            }
+        }
     }
 
     /// Frames from this index on are truncated, because a truncation had begun.
@@ -324,9 +334,7 @@ impl LogRecovery<'_> {
                 offset: Offset::ZERO,
                 previous: None,
             });
-        if let (Some(damage), OnCorruption::Refuse) = (&damage, self.on_damage) {
-            return Err(damage.clone().into());
-        }
+        self.accept_loss(damage.as_ref())?;
         for candidate in discarded {
             candidate.files.remove()?;
         }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use ottla_platform::disk::Disk;
+use ottla_platform::disk::{Disk, OpenMode};
 use ottla_protocol::Offset;
 
 use super::*;
@@ -174,9 +174,8 @@ async fn corrupt_entries_that_were_not_applied_yet_are_repaired() {
     assert_eq!(values(&harness.nodes[&follower].partitions[&1]).len(), 21);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_replica_whose_corrupt_entries_the_others_have_purged_catches_up_from_a_snapshot() {
-    let (mut harness, follower) = with_corruption_that_was_not_applied().await;
+/// Goes on from 20 records, and purges those on the brokers that run.
+async fn produce_and_purge(harness: &mut ClusterHarness) {
     for _ in 0..30 {
         harness.produce(1, &"y".repeat(2_000)).await;
     }
@@ -187,6 +186,54 @@ async fn a_replica_whose_corrupt_entries_the_others_have_purged_catches_up_from_
         let has_deleted = || replica.watermarks().log_start_offset == Offset(45);
         until("the records are deleted", || has_deleted().then_some(())).await;
         replica.purge().await.unwrap();
+        until("the log is purged", || replica.log().state().purged).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_log_that_does_not_open_and_that_the_others_have_purged_is_copied_again() {
+    let (mut harness, follower, _) = with_a_follower_stopped(20).await;
+    let log = log_of(&harness, follower);
+    harness.disks[&follower].flip_bit(&log, 1_000, 3).unwrap();
+    produce_and_purge(&mut harness).await;
+    restart_and_catch_up(&mut harness, follower).await;
+    let log = harness.nodes[&follower].partitions[&1].log().clone();
+    until("that is recorded", || {
+        (!log.has_lost_frames().unwrap()).then_some(())
+    })
+    .await;
+    // It votes again.
+    let leader = harness.leader(1).await;
+    harness
+        .stop(
+            ALL.into_iter()
+                .filter(|id| *id != follower)
+                .max_by_key(|id| *id == leader)
+                .unwrap(),
+        )
+        .await;
+    harness.produce(1, "with its vote").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_has_lost_entries_does_not_help_to_elect_a_leader() {
+    let (mut harness, follower, _) = with_a_follower_stopped(5).await;
+    let mark = Path::new(DATA).join("topic1-0").join("truncated");
+    harness.disks[&follower]
+        .open(&mark, OpenMode::Create)
+        .unwrap();
+    let leader = harness.leader(1).await;
+    harness.stop(leader).await;
+    harness.restart(follower).await;
+    let elected = tokio::time::timeout(Duration::from_secs(3), harness.leader(1)).await;
+    assert!(elected.is_err(), "{elected:?} leads");
+    harness.restart(leader).await;
+    harness.produce(1, "with the two others").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_whose_corrupt_entries_the_others_have_purged_catches_up_from_a_snapshot() {
+    let (mut harness, follower) = with_corruption_that_was_not_applied().await;
+    produce_and_purge(&mut harness).await;
     restart_and_catch_up(&mut harness, follower).await;
 }
