@@ -108,7 +108,16 @@ impl PeerDiscovery {
         );
         known.insert(self.me.node, self.me.clone());
         let fenced = image.brokers().filter(|broker| broker.fenced);
-        let out_of_service: Vec<i32> = fenced.map(|broker| broker.id.0).collect();
+        // A founder that crashed before it had a log directory returns with another one, and nobody would fence it.
+        let unregistered = known.keys().copied().filter(|node| {
+            image.brokers().next().is_some()
+                && *node != self.me.node
+                && !image.was_ever_registered(NodeId(*node))
+        });
+        let out_of_service: Vec<i32> = fenced
+            .map(|broker| broker.id.0)
+            .chain(unregistered)
+            .collect();
         let runs: BTreeMap<NodeId, BrokerGeneration> = image.brokers().filter_map(run).collect();
         if state.known == known && state.out_of_service == out_of_service && state.runs == runs {
             return;
