@@ -40,6 +40,15 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-protocol",
         ],
     ),
+    (
+        "ottla-tiering",
+        &[
+            "ottla-replication",
+            "ottla-storage",
+            "ottla-platform",
+            "ottla-protocol",
+        ],
+    ),
     ("ottla-http-client", &["ottla-security", "ottla-platform"]),
     (
         "ottla-client",
@@ -102,6 +111,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &[
             "ottla-network",
             "ottla-schema",
+            "ottla-tiering",
             "ottla-config",
             "ottla-security",
             "ottla-replication",
@@ -122,6 +132,7 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("openraft", &["ottla-replication"]),
     ("openraft-rt", &["ottla-replication"]),
     ("openraft-rt-tokio", &["ottla-replication"]),
+    ("object_store", &["ottla-tiering"]),
     ("memmap2", &["ottla-platform"]),
     (
         "rustix",

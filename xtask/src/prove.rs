@@ -22,7 +22,7 @@ const FUZZ_TARGETS: [&str; 7] = [
 ];
 
 /// The faults that the chaos test can inject.
-const NEMESES: [&str; 10] = [
+const NEMESES: [&str; 11] = [
     "kill",
     "pause",
     "partition",
@@ -32,6 +32,7 @@ const NEMESES: [&str; 10] = [
     "clock",
     "rot",
     "crowded",
+    "store",
     "mixed",
 ];
 

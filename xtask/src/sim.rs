@@ -26,6 +26,8 @@ const GROUPS_OPTION: &str = "--workload=groups";
 const QUEUE_OPTION: &str = "--workload=queue";
 /// The option for ordinary runs with witnesses.
 const WITNESS_OPTION: &str = "--workload=witness";
+/// The option for short runs with a tiered topic.
+const TIERED_OPTION: &str = "--workload=tiered";
 
 #[derive(Args)]
 pub(crate) struct SimArgs {
@@ -46,8 +48,8 @@ pub(crate) struct SimArgs {
     bank: bool,
     /// `groups`: short runs with only a consumer or streams group, and faults of its coordinator;
     /// `queue`: the same with a share group and its dead letters; `witness`: ordinary runs in which partitions
-    /// have two replicas and a witness
-    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups", "queue", "witness"])]
+    /// have two replicas and a witness; `tiered`: short runs with a tiered topic, clones and a restore
+    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups", "queue", "witness", "tiered"])]
     workload: Option<String>,
     /// Compute the trace of a run from everything that is sent and no log lines, to compare it with
     /// that of another commit
@@ -105,6 +107,7 @@ fn simulator_options(arguments: &SimArgs) -> Vec<&'static str> {
     match arguments.workload.as_deref() {
         Some("queue") => simulator_options.push(QUEUE_OPTION),
         Some("witness") => simulator_options.push(WITNESS_OPTION),
+        Some("tiered") => simulator_options.push(TIERED_OPTION),
         Some(_) => simulator_options.push(GROUPS_OPTION),
         None => {}
     }

@@ -34,6 +34,7 @@ use crate::schemas::SchemaService;
 use crate::share::{ShareManager, ShareShards};
 use crate::stored_users::ClusterUsers;
 use crate::telemetry::ClientTelemetry;
+use crate::tiering::TieredStorage;
 use crate::transactions::{ProducerConnections, TransactionShards, TransactionVerifier};
 
 /// The components of a running broker.
@@ -84,6 +85,8 @@ pub struct BrokerContext {
     pub directories: LogDirSet,
     /// Moves logs between them.
     pub log_mover: Arc<LogMover>,
+    /// `None` without an object store.
+    pub tiering: Option<Arc<TieredStorage>>,
     /// The witnesses that this broker hosts.
     pub witnesses: Arc<ReplicaManager>,
     /// The levels of the broker's own logging.

@@ -95,7 +95,7 @@ pub fn append_error(error: &AppendError) -> ErrorCode {
 pub fn read_error(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange,
-        ReadError::Io(_) => ErrorCode::KafkaStorageError,
+        ReadError::Io(_) | ReadError::Remote => ErrorCode::KafkaStorageError,
     }
 }
 

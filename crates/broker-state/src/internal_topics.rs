@@ -25,6 +25,7 @@ pub fn internal_topic(broker: &BrokerContext, name: &str) -> Option<TopicSpec> {
         replication_factor: wanted.replicas(broker.metadata_cache.current().brokers().count()),
         assignments: Vec::new(),
         auto_replication_factor: true,
+        clone_of: None,
         configs: configs(name, wanted)
             .into_iter()
             .map(|(key, value)| (key.to_owned(), Some(value)))

@@ -6,6 +6,7 @@
 //! - [`context`]: the components of a broker, which are in the following modules;
 //! - [`metadata_cache`], [`dynamic_config`]: the cluster metadata, and the configuration that it contains;
 //! - [`partitions`]: the replicas that this broker hosts;
+//! - [`tiering`]: their old segments in an object store; restores and clones;
 //! - [`shard`]: a replicated state machine on top of a partition;
 //! - [`metadata_runner`], [`groups`], [`transactions`]: three of them, for changes of the metadata, consumer groups and
 //!   transactions;
@@ -49,5 +50,6 @@ pub mod shard;
 pub mod share;
 pub mod stored_users;
 pub mod telemetry;
+pub mod tiering;
 pub mod topic_settings;
 pub mod transactions;

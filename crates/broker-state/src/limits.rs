@@ -14,6 +14,12 @@ pub const CHANGES_QUEUED_MAX: usize = 1024;
 /// Replicas that are opened, deleted or closed concurrently.
 pub const OPENING_AT_ONCE_MAX: usize = 64;
 
+/// How long a new replica of a clone or a restored topic waits for other replicas; further plans wait meanwhile.
+pub const FOUNDATION_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The same at each later attempt.
+pub const FOUNDATION_RETRY_TIMEOUT: Duration = Duration::from_millis(200);
+
 /// Queued requests to the metadata state machine.
 pub const METADATA_REQUESTS_QUEUED_MAX: usize = 1024;
 

@@ -10,7 +10,7 @@ use ottla_metadata::config::{
 use ottla_protocol::NodeId;
 use ottla_protocol::records::{CheckRules, Compression, TimestampType};
 use ottla_replication::{PartitionThrottle, ReplicaSelection};
-use ottla_storage::{FlushPolicy, LogConfig};
+use ottla_storage::{FlushPolicy, LogConfig, Retention, TieringConfig};
 
 use crate::schemas::BatchValidation;
 
@@ -143,6 +143,28 @@ fn log_config(config: &TopicConfig, producer_expiration: Duration) -> LogConfig 
         producer_id_expiration_ms: i64::try_from(producer_expiration.as_millis())
             .unwrap_or(i64::MAX),
         may_use_reserve: false,
+        tiering: config.remote_storage_enable.then(|| tiering_config(config)),
+    }
+}
+
+fn tiering_config(config: &TopicConfig) -> TieringConfig {
+    let limits = |ms: i64, bytes: i64| Retention {
+        ms: (ms >= 0).then_some(ms),
+        bytes: bytes.try_into().ok(),
+    };
+    let unless =
+        |follows: i64, value: i64, other: i64| if value == follows { other } else { value };
+    let local_ms = unless(-2, config.local_retention_ms, config.retention_ms);
+    let local_bytes = unless(-2, config.local_retention_bytes, config.retention_bytes);
+    let lag = limits(
+        unless(-1, config.remote_copy_lag_ms, local_ms),
+        unless(-1, config.remote_copy_lag_bytes, local_bytes),
+    );
+    let is_at_once = lag.ms == Some(0) || lag.bytes == Some(0) || lag == Retention::default();
+    TieringConfig {
+        local_retention: limits(local_ms, local_bytes),
+        copy_lag: (!is_at_once).then_some(lag),
+        is_copy_disabled: config.remote_log_copy_disable,
     }
 }
 

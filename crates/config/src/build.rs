@@ -55,6 +55,7 @@ impl Config {
         check_times(&settings, &mut report);
         super::balance::check(&settings, &mut report);
         let observability = super::observability::observability(&settings, &mut report);
+        let tiering = super::tiering::tiering(&mut settings, &mut report);
         let http = super::http::http_settings(&settings, &mut report);
         let network = network(&settings, &mut report);
         let security = security(&settings, &mut report);
@@ -86,6 +87,7 @@ impl Config {
             places_witnesses: settings.boolean("ottla.witness.enable"),
             balance: super::balance::balance(&settings),
             observability,
+            tiering,
             http,
             peers,
             inter_broker_listener: inter_broker.name.clone(),

@@ -34,6 +34,7 @@ mod settings;
 mod share;
 mod source;
 pub mod text;
+mod tiering;
 mod tls;
 mod typed;
 
@@ -62,6 +63,7 @@ pub use sasl::SaslProblem;
 pub use settings::DescribedSetting;
 pub use share::ShareGroupSettings;
 pub use source::{Flags, PropertiesFile, SettingSource, Sources};
+pub use tiering::TieringSettings;
 pub use tls::TlsProblem;
 pub use typed::{
     ConcurrentTransactionRetries, Config, DelegationTokenSettings, FetchLimits, FlushSetting,

@@ -20,6 +20,7 @@ use super::observability::ObservabilitySettings;
 use super::peers::PeerSettings;
 use super::settings::{DescribedSetting, MergedSettings};
 use super::share::ShareGroupSettings;
+use super::tiering::TieringSettings;
 
 /// A valid configuration. It is immutable; share it by `Arc`.
 #[derive(Clone, Debug)]
@@ -39,6 +40,8 @@ pub struct Config {
     /// `ottla.witness.enable`.
     pub places_witnesses: bool,
     pub balance: BalanceSettings,
+    /// `None` without an object store.
+    pub tiering: Option<TieringSettings>,
     pub observability: ObservabilitySettings,
     pub http: super::http::HttpSettings,
     pub peers: PeerSettings,

@@ -12,13 +12,13 @@ use crate::acl::AclEntry;
 use crate::image::MetadataImage;
 use crate::operations::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterReassignments, AlterRegistry,
-    AlterScramUsers, BootstrapCluster, CompleteReassignment, CreateAcls, CreateClusterSecret,
-    CreateDelegationToken, CreatePartitions, CreatePartitionsOutcome, CreateTopicOutcome,
-    CreateTopics, CreationDefaults, DeleteAcls, DeleteExpiredTokens, DeleteTopicOutcome,
-    DeleteTopics, ExpireDelegationToken, FenceBroker, MetadataError, MutationBuckets,
-    MutationGrant, ProducerIdBlock, QuotaOutcome, RegisterBroker, RegistryOutcome,
-    ReplaceLogDirectory, ReportLostReplicas, ScramUserOutcome, SetRaftVoter, SetWitnesses,
-    TakeMutations, UnregisterBroker, UpdateFeatures,
+    AlterScramUsers, AlterStore, BootstrapCluster, CompleteReassignment, CreateAcls,
+    CreateClusterSecret, CreateDelegationToken, CreatePartitions, CreatePartitionsOutcome,
+    CreateTopicOutcome, CreateTopics, CreationDefaults, DeleteAcls, DeleteExpiredTokens,
+    DeleteTopicOutcome, DeleteTopics, DescribeObjectUse, ExpireDelegationToken, FenceBroker,
+    MetadataError, MutationBuckets, MutationGrant, ObjectUse, ProducerIdBlock, QuotaOutcome,
+    RegisterBroker, RegistryOutcome, ReplaceLogDirectory, ReportLostReplicas, ScramUserOutcome,
+    SetRaftVoter, SetWitnesses, TakeMutations, UnregisterBroker, UpdateFeatures,
 };
 use crate::record::MetadataRecord;
 use crate::registry::RegistryError;
@@ -70,6 +70,8 @@ pub enum MetadataInput {
     /// Asks whether a client's quota allows it to create or delete partitions.
     TakeMutations(TakeMutations),
     AlterRegistry(AlterRegistry),
+    AlterStore(AlterStore),
+    DescribeObjectUse(DescribeObjectUse),
 }
 
 impl MetadataInput {
@@ -80,6 +82,7 @@ impl MetadataInput {
             MetadataInput::CreateTopics(topics) => &mut topics.defaults,
             MetadataInput::CreatePartitions(topics) => &mut topics.defaults,
             MetadataInput::AlterConfigs(configs) => &mut configs.defaults,
+            MetadataInput::AlterStore(AlterStore::RestoreTopic { defaults, .. }) => defaults,
             _ => return self,
         };
         *own = Arc::clone(defaults);
@@ -137,6 +140,8 @@ pub enum MetadataReply {
     AlterClientQuotas(Vec<QuotaOutcome>),
     TakeMutations(MutationGrant),
     AlterRegistry(Result<RegistryOutcome, RegistryError>),
+    AlterStore(Result<(), MetadataError>),
+    DescribeObjectUse(ObjectUse),
 }
 
 /// The state machine has no timers.
@@ -272,6 +277,13 @@ impl StateMachine for MetadataStateMachine {
                 let (records, outcomes) = alter.decide(image, |records| out.fits(records));
                 out.extend(records);
                 MetadataReply::AlterClientQuotas(outcomes)
+            }
+            MetadataInput::AlterStore(alter) => {
+                let decided = alter.decide(image, |records| out.fits(records));
+                MetadataReply::AlterStore(decided.map(|records| out.extend(records)))
+            }
+            MetadataInput::DescribeObjectUse(question) => {
+                MetadataReply::DescribeObjectUse(question.decide(image))
             }
             MetadataInput::TakeMutations(take) => {
                 MetadataReply::TakeMutations(take.decide(image, buckets, now))

@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use crate::image::{
     ConfigResourceId, Configs, MetadataDelta, MetadataImage, PartitionRegistration, ResourceType,
-    TopicChange, TopicImage,
+    TopicChange, TopicImage, TopicOrigin,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,6 +71,8 @@ pub struct LocalReplica {
     pub directory: Uuid,
     /// Whether the replica may start with an empty log.
     pub origin: ReplicaOrigin,
+    /// Set if the partition did not begin empty.
+    pub topic_origin: Option<Arc<TopicOrigin>>,
     /// The topic's overrides.
     pub configs: Arc<Configs>,
 }
@@ -179,6 +181,10 @@ fn replica(
         paced: partition.added_by_balancer().to_vec(),
         directory,
         origin: beginning(partition, node, directory),
+        topic_origin: topic
+            .origin
+            .clone()
+            .filter(|it| it.end_offset(number).is_some()),
         configs: topic.configs.clone(),
     })
 }

@@ -85,6 +85,7 @@ pub(crate) fn new_topic(name: &str, num_partitions: i32, replication_factor: i16
         replication_factor,
         assignments: Vec::new(),
         auto_replication_factor: false,
+        clone_of: None,
         configs: Vec::new(),
     }
 }

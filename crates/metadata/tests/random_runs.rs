@@ -274,6 +274,7 @@ fn any_topic(random: &mut TestRandom) -> TopicSpec {
         name: (*random.pick(&NAMES)).to_owned(),
         id,
         auto_replication_factor: random.below(2) == 0,
+        clone_of: None,
         configs: configs
             .map(|(key, value)| (key.to_owned(), value.map(str::to_owned)))
             .collect(),

@@ -30,6 +30,14 @@ pub enum PlantedBug {
     AcknowledgementNotSaved,
     /// The acknowledgements of a share fetch that comes late end the locks of another member.
     LateFetchFreesLock,
+    /// Local segments go when their copy is in the object store, before the remote list names it.
+    PurgeBeforeCommit,
+    /// An object is deleted because its proposal was not confirmed in time.
+    CleanUpUnknownOutcome,
+    /// Objects that a later leader has uploaded count as leftovers.
+    SweepNewerObjects,
+    /// Objects are deleted although a clone needs them.
+    IgnoreClones,
 }
 
 impl PlantedBug {
@@ -52,7 +60,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 12] = [
+        pub const ALL: [PlantedBug; 16] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -65,6 +73,10 @@ mod sim {
             PlantedBug::FreeWhileRevoking,
             PlantedBug::AcknowledgementNotSaved,
             PlantedBug::LateFetchFreesLock,
+            PlantedBug::PurgeBeforeCommit,
+            PlantedBug::CleanUpUnknownOutcome,
+            PlantedBug::SweepNewerObjects,
+            PlantedBug::IgnoreClones,
         ];
 
         /// Whether it is active.
@@ -92,6 +104,10 @@ mod sim {
                 PlantedBug::FreeWhileRevoking => "free-while-revoking",
                 PlantedBug::AcknowledgementNotSaved => "acknowledgement-not-saved",
                 PlantedBug::LateFetchFreesLock => "late-fetch-frees-lock",
+                PlantedBug::PurgeBeforeCommit => "purge-before-commit",
+                PlantedBug::CleanUpUnknownOutcome => "clean-up-unknown-outcome",
+                PlantedBug::SweepNewerObjects => "sweep-newer-objects",
+                PlantedBug::IgnoreClones => "ignore-clones",
             }
         }
     }

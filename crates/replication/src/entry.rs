@@ -28,9 +28,9 @@ pub(crate) enum Proposal {
         condition: Option<AppendCondition>,
         ticket: AppendTicketSender,
     },
-    /// Raises the log start offset.
-    LogStart {
-        offset: Offset,
+    /// Raises the log start offset, or changes the remote list.
+    RaftOnly {
+        content: RaftOnly,
         ticket: AppendTicketSender,
     },
 }
@@ -38,7 +38,7 @@ pub(crate) enum Proposal {
 impl Proposal {
     /// Fails the ticket: the proposal is not appended.
     pub(crate) fn reject(self, error: AppendError) {
-        let (Proposal::Batch { ticket, .. } | Proposal::LogStart { ticket, .. }) = self;
+        let (Proposal::Batch { ticket, .. } | Proposal::RaftOnly { ticket, .. }) = self;
         ticket.answer(Err(error));
     }
 }
@@ -175,9 +175,12 @@ impl RaftPayload for Payload {
 fn membership_in(private: RaftOnly) -> Option<Membership> {
     match private {
         RaftOnly::Membership(members) => decode_membership(&members).ok(),
-        RaftOnly::Blank | RaftOnly::LogStart { .. } | RaftOnly::RejectedEntry | RaftOnly::Gap => {
-            None
-        }
+        RaftOnly::Blank
+        | RaftOnly::LogStart { .. }
+        | RaftOnly::RejectedEntry
+        | RaftOnly::Gap
+        | RaftOnly::Remote(_)
+        | RaftOnly::ForgetProducers => None,
     }
 }
 
@@ -187,7 +190,7 @@ impl fmt::Display for Proposal {
             Proposal::Batch { batch, .. } => {
                 write!(f, "batch of {} bytes", batch.batch().size_bytes())
             }
-            Proposal::LogStart { offset, .. } => write!(f, "log start {offset}"),
+            Proposal::RaftOnly { content, .. } => write!(f, "{content:?}"),
         }
     }
 }

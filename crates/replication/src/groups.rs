@@ -4,7 +4,9 @@ use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
+use openraft::vote::RaftTerm;
 use openraft::{Config, SnapshotPolicy};
 use ottla_platform::clock::Clock;
 use ottla_platform::disk::is_resource_exhausted;
@@ -15,10 +17,11 @@ use ottla_storage::{
     Corruption, Log, LogConfig, LogDir, LogDirSet, LogId, LogIndex, OnCorruption,
     PartitionIdentity, RaftOnly, RecoveryReport,
 };
+use tokio::sync::oneshot;
 
 use crate::cleaner::{Cleaner, CleanerConfig};
 use crate::cluster::{AssignmentValidity, Cluster, HostedReplica, NoFrames};
-use crate::codec::encode_membership;
+use crate::codec::{encode_membership, encode_vote};
 use crate::corruption::CorruptLogs;
 use crate::limits::LEASE_MS;
 use crate::log_conflict::truncate_conflict;
@@ -31,7 +34,7 @@ use crate::replica::ReplicaState;
 use crate::scrubber::Scrubber;
 use crate::state_machine::PartitionStateMachine;
 use crate::throttle::ReplicationThrottle;
-use crate::types::{Membership, RaftNodeId, to_raft_nodes};
+use crate::types::{Membership, RaftNodeId, Term, Vote, to_raft_nodes};
 use crate::witness::group_of;
 
 /// How long the only member of a group may take to become leader: it writes and syncs a vote and an entry.
@@ -95,6 +98,9 @@ pub enum OpenPartitionError {
     /// An I/O error while opening.
     #[error(transparent)]
     Io(#[from] io::Error),
+    /// The first files of a clone or a restored log cannot be made yet.
+    #[error("it cannot begin: {0}")]
+    Foundation(String),
     /// The group stopped or did not start.
     #[error("the group did not start: {0}")]
     Raft(String),
@@ -110,7 +116,9 @@ impl OpenPartitionError {
                 is_resource_exhausted(error)
             }
             OpenPartitionError::Log(error) => matches!(error, ottla_storage::LogOpenError::InUse),
-            OpenPartitionError::Raft(_) | OpenPartitionError::Corrupt(_) => true,
+            OpenPartitionError::Raft(_)
+            | OpenPartitionError::Foundation(_)
+            | OpenPartitionError::Corrupt(_) => true,
             OpenPartitionError::Missing | OpenPartitionError::NoPeers(_) => false,
         }
     }
@@ -213,6 +221,12 @@ impl RaftGroups {
             && log.state().last.is_none()
         {
             bootstrap_log(&log, founders);
+        }
+        if let Some(last) = log.state().last.filter(|it| it.term > LeaderEpoch(0))
+            && log.read_vote().is_none()
+            && !log.vote_may_be_stale()
+        {
+            adopt_foundation(&log, last).await?;
         }
         let partition = self.start(log).await?;
         let (voters, held) = match (&spec.start, spec.replicas.is_empty()) {
@@ -436,7 +450,7 @@ impl RaftGroups {
 /// written: openraft does not bootstrap a group then. If all replicas are in that state, none knows of the
 /// others, and no leader is ever elected.
 fn bootstrap_log(log: &Log, founders: &[ReplicaKey]) {
-    let members = encode_membership(&Membership::from(to_raft_nodes(founders)));
+    let members = encode_members(founders);
     let first = LogId {
         term: LeaderEpoch(0),
         index: LogIndex::ZERO,
@@ -444,6 +458,24 @@ fn bootstrap_log(log: &Log, founders: &[ReplicaKey]) {
     log.append_raft_only(first, &RaftOnly::Membership(members));
     // Written before anything that follows.
     log.submit(Box::new(drop));
+}
+
+/// These voters, as a frame of the log names them.
+pub fn encode_members(voters: &[ReplicaKey]) -> Bytes {
+    encode_membership(&Membership::from(to_raft_nodes(voters)))
+}
+
+/// A clone or a restored log is opened for the first time. Every leader will have its entries, and openraft needs a vote
+/// that is not behind them.
+async fn adopt_foundation(log: &Log, last: LogId) -> io::Result<()> {
+    log.save_committed(last);
+    let vote = Vote::new(Term(last.term).next(), RaftNodeId(NodeId::NONE.0));
+    let (done, saved) = oneshot::channel();
+    log.save_vote(
+        encode_vote(&vote),
+        Box::new(move |result| drop(done.send(result))),
+    );
+    saved.await.map_err(io::Error::other)?
 }
 
 async fn stop_group(partition: Partition, last: fn(&Log) -> io::Result<()>) -> io::Result<()> {

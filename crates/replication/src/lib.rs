@@ -64,7 +64,7 @@ mod tests;
 
 pub use cleaner::{Cleaner, CleanerConfig, CleanerStats};
 pub use cluster::AssignmentValidity;
-pub use groups::{OpenPartitionError, PartitionSpec, RaftGroups, ReplicaStart};
+pub use groups::{OpenPartitionError, PartitionSpec, RaftGroups, ReplicaStart, encode_members};
 pub use members::ReplicaKey;
 pub use partition::{
     DeleteRecordsError, FetchIsolation, Partition, ReadData, RetentionError, Watermarks,

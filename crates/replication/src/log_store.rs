@@ -53,9 +53,9 @@ impl LogStore {
                 let outcome = log.append_leader(id, batch, condition, now_ms);
                 state.commits.appended(id.index, outcome, ticket);
             }
-            Payload::Proposed(Proposal::LogStart { offset, ticket }) => {
-                log.append_raft_only(id, &RaftOnly::LogStart { offset });
-                state.commits.log_start_appended(id.index, offset, ticket);
+            Payload::Proposed(Proposal::RaftOnly { content, ticket }) => {
+                log.append_raft_only(id, &content);
+                state.commits.raft_only_appended(id.index, ticket);
             }
             Payload::Received(frame) => {
                 let now_ms = state.clock.now_ms();
@@ -303,7 +303,12 @@ fn header_entries(meta: EntryMeta, all: &mut Vec<LogEntry>) -> io::Result<()> {
             }));
             return Ok(());
         }
-        EntryKind::RaftOnly(RaftOnly::LogStart { .. } | RaftOnly::RejectedEntry)
+        EntryKind::RaftOnly(
+            RaftOnly::LogStart { .. }
+            | RaftOnly::RejectedEntry
+            | RaftOnly::Remote(_)
+            | RaftOnly::ForgetProducers,
+        )
         | EntryKind::Batch
         | EntryKind::Marker => Payload::Header(meta.clone()),
     };

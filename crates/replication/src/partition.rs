@@ -9,7 +9,10 @@ use ottla_protocol::fetch::FetchAbortedTransaction;
 use ottla_protocol::records::CheckedBatch;
 use ottla_protocol::types::NodeId;
 use ottla_protocol::{LeaderEpoch, Offset};
-use ottla_storage::{AppendCondition, EpochEnd, Log, LogConfig, LogState, ReadError, ReadSlices};
+use ottla_storage::{
+    AppendCondition, EpochEnd, Log, LogConfig, LogState, RaftOnly, ReadError, ReadSlices,
+    RemoteChange,
+};
 use tokio::task::coop::unconstrained;
 
 use crate::entry::Proposal;
@@ -278,12 +281,32 @@ impl Partition {
             self.state.log_failures.report_corruption();
         }
         let (records, aborted) = read?;
-        Ok(ReadData {
+        Ok(self.read_data(records, aborted, watermarks))
+    }
+
+    /// The result of a read, also of one from the object store.
+    pub fn read_data(
+        &self,
+        records: ReadSlices,
+        aborted: Vec<FetchAbortedTransaction>,
+        watermarks: Watermarks,
+    ) -> ReadData {
+        ReadData {
             traffic: (records.size_bytes > 0).then(|| Arc::clone(&self.state.traffic)),
             records,
             aborted,
             watermarks,
-        })
+        }
+    }
+
+    /// Records have arrived from the object store.
+    pub fn wake_waiters(&self) {
+        self.state.observers.wake_waiters();
+    }
+
+    /// Has the scrubber check the log.
+    pub fn report_corruption(&self) {
+        self.state.log_failures.report_corruption();
     }
 
     /// Wakes `waiter` whenever a watermark or the leadership changes, until the registration is dropped.
@@ -327,16 +350,26 @@ impl Partition {
         if offset <= watermarks.log_start_offset {
             return Ok(watermarks.log_start_offset);
         }
-        if !self.is_leader() {
-            return Err(AppendError::NotLeader.into());
-        }
-        let (ticket_sender, ticket) = AppendTicket::new();
-        self.submit(Proposal::LogStart {
-            offset,
-            ticket: ticket_sender,
-        })?;
-        ticket.await?;
+        self.commit_raft_only(RaftOnly::LogStart { offset }).await?;
         Ok(self.watermarks().log_start_offset)
+    }
+
+    /// Commits and applies a change of the remote list, which may be void.
+    ///
+    /// # Errors
+    /// See [`AppendError`].
+    pub async fn change_remote_list(&self, change: RemoteChange) -> Result<(), AppendError> {
+        self.commit_raft_only(RaftOnly::Remote(Box::new(change)))
+            .await
+    }
+
+    async fn commit_raft_only(&self, content: RaftOnly) -> Result<(), AppendError> {
+        if !self.is_leader() {
+            return Err(AppendError::NotLeader);
+        }
+        let (ticket, committed) = AppendTicket::new();
+        self.submit(Proposal::RaftOnly { content, ticket })?;
+        committed.await.map(drop)
     }
 
     /// Applies retention by time and size as of `now_ms`. Returns the new log start offset if it moved.
@@ -364,7 +397,7 @@ impl Partition {
         }
     }
 
-    /// Frees the space of segments below the log start: takes a snapshot at their end and purges the Raft
+    /// Frees the space of segments below the log start or the local start: takes a snapshot at their end and purges the Raft
     /// log up to it. Returns whether there was anything to free.
     ///
     /// # Errors
@@ -372,8 +405,14 @@ impl Partition {
     pub async fn purge(&self) -> Result<bool, RetentionError> {
         let log = self.state.log.clone();
         let boundary = blocking(move || {
+            // What the log start allows is freed on a full disk too.
+            let saved = log.save_remote_list();
             let applied = log.read_committed();
-            applied.map_or(Ok(None), |id| log.snapshot_for_purge(id.index))
+            let boundary = applied.map_or(Ok(None), |id| log.snapshot_for_purge(id.index))?;
+            if boundary.is_none() {
+                saved?;
+            }
+            std::io::Result::Ok(boundary)
         })
         .await??;
         let Some(last) = boundary.and_then(|boundary| boundary.last) else {

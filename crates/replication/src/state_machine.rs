@@ -49,7 +49,7 @@ impl PartitionStateMachine {
             let offset = match log.entry(last.index) {
                 Some(meta) => meta.next_offset,
                 None if ends.last == Some(last) => ends.log_end_offset,
-                None => ends.log_start_offset,
+                None => ends.log_start_offset.max(log.first_local_offset()),
             };
             state.commits.applied(last, offset);
         }
@@ -89,8 +89,14 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
                 }
                 Payload::Header(meta) => {
                     high_watermark = high_watermark.max(meta.next_offset);
-                    if let EntryKind::RaftOnly(RaftOnly::LogStart { offset }) = meta.kind {
-                        self.state.log.advance_log_start(offset);
+                    match meta.kind {
+                        EntryKind::RaftOnly(RaftOnly::LogStart { offset }) => {
+                            self.state.log.advance_log_start(offset)
+                        }
+                        EntryKind::RaftOnly(RaftOnly::Remote(change)) => {
+                            self.state.log.change_remote_list(id.term, &change)
+                        }
+                        _ => {}
                     }
                 }
                 Payload::Proposed(_)
@@ -155,7 +161,13 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
     async fn get_current_snapshot(
         &mut self,
     ) -> io::Result<Option<SnapshotOf<TypeConfig, SegmentSnapshot>>> {
-        let snapshot = self.applied.lock().snapshot.clone();
+        let mut snapshot = self.applied.lock().snapshot.clone();
+        // The frames that list its segments come after it, and they have to be readable at once.
+        let remote = self.state.log.remote_list();
+        if let Some(snapshot) = snapshot.as_mut().filter(|_| remote.version > 0) {
+            (snapshot.remote, snapshot.log_start_offset) =
+                (remote, self.state.log.state().log_start_offset);
+        }
         snapshot.map(to_raft_snapshot).transpose()
     }
 }

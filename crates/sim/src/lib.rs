@@ -15,5 +15,6 @@
 pub mod history;
 pub mod oracle;
 pub mod queue_history;
+pub mod tiering_history;
 #[cfg(ottla_sim)]
 pub mod world;

@@ -10,11 +10,11 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut, TryGetError};
 
-pub(crate) const ENVELOPE_LEN: usize = 10;
+pub const ENVELOPE_LEN: usize = 10;
 
 /// Checksum, version or a length is wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct MalformedData;
+pub struct MalformedData;
 
 impl From<TryGetError> for MalformedData {
     fn from(_: TryGetError) -> MalformedData {
@@ -22,7 +22,7 @@ impl From<TryGetError> for MalformedData {
     }
 }
 
-pub(crate) fn encode_envelope(magic: [u8; 4], version: u16, body: &[u8]) -> Bytes {
+pub fn encode_envelope(magic: [u8; 4], version: u16, body: &[u8]) -> Bytes {
     let mut bytes = BytesMut::with_capacity(ENVELOPE_LEN + body.len());
     bytes.put_slice(&magic);
     bytes.put_u16(version);
@@ -32,7 +32,7 @@ pub(crate) fn encode_envelope(magic: [u8; 4], version: u16, body: &[u8]) -> Byte
 }
 
 /// Returns the body of an envelope after checking its magic, version and checksum.
-pub(crate) fn decode_envelope(
+pub fn decode_envelope(
     magic: [u8; 4],
     version: u16,
     mut bytes: &[u8],
@@ -48,7 +48,7 @@ pub(crate) fn decode_envelope(
 }
 
 /// Writes a 32-bit count and the items.
-pub(crate) fn put_list<T>(to: &mut BytesMut, items: &[T], mut put: impl FnMut(&mut BytesMut, &T)) {
+pub fn put_list<T>(to: &mut BytesMut, items: &[T], mut put: impl FnMut(&mut BytesMut, &T)) {
     to.put_u32(u32::try_from(items.len()).expect("lists of a log are bounded"));
     for item in items {
         put(to, item);
@@ -56,7 +56,7 @@ pub(crate) fn put_list<T>(to: &mut BytesMut, items: &[T], mut put: impl FnMut(&m
 }
 
 /// Reads a list written by [`put_list`]; each item takes at least `bytes_min`.
-pub(crate) fn get_list<T>(
+pub fn get_list<T>(
     from: &mut &[u8],
     bytes_min: usize,
     mut get: impl FnMut(&mut &[u8]) -> Result<T, MalformedData>,
@@ -93,7 +93,7 @@ pub(crate) fn get_option<T>(
 }
 
 /// Reads a 32-bit length and that many bytes.
-pub(crate) fn get_bytes(from: &mut &[u8]) -> Result<Bytes, MalformedData> {
+pub fn get_bytes(from: &mut &[u8]) -> Result<Bytes, MalformedData> {
     let len = from.try_get_u32()? as usize;
     let (bytes, rest) = from.split_at_checked(len).ok_or(MalformedData)?;
     *from = rest;
@@ -101,7 +101,7 @@ pub(crate) fn get_bytes(from: &mut &[u8]) -> Result<Bytes, MalformedData> {
 }
 
 /// Writes a 32-bit length and the bytes.
-pub(crate) fn put_bytes(to: &mut BytesMut, bytes: &[u8]) {
+pub fn put_bytes(to: &mut BytesMut, bytes: &[u8]) {
     to.put_u32(u32::try_from(bytes.len()).expect("a frame is smaller than 2 GiB"));
     to.put_slice(bytes);
 }

@@ -58,6 +58,26 @@ pub struct LogConfig {
     /// On a full disk, accept records until half of the reserved space is used. For the cluster metadata: deleting
     /// topics and lowering their retention frees space.
     pub may_use_reserve: bool,
+    /// `None` without `remote.storage.enable`.
+    pub tiering: Option<TieringConfig>,
+}
+
+/// An age and a size, either of which is enough; `None`: no limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Retention {
+    pub ms: Option<i64>,
+    pub bytes: Option<u64>,
+}
+
+/// When segments are copied to the object store, and when their local files go.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct TieringConfig {
+    /// `local.retention.*`.
+    pub local_retention: Retention,
+    /// `remote.copy.lag.*`; `None`: at once.
+    pub copy_lag: Option<Retention>,
+    /// `remote.log.copy.disable`.
+    pub is_copy_disabled: bool,
 }
 
 impl Default for LogConfig {
@@ -83,6 +103,7 @@ impl Default for LogConfig {
             preallocate: false,
             producer_id_expiration_ms: 24 * 3_600_000,
             may_use_reserve: false,
+            tiering: None,
         }
     }
 }

@@ -23,6 +23,8 @@ pub(crate) struct DerivedState {
     pub(crate) transactions: UnstableTransactions,
     /// Ascending; the oldest may be before the log's start.
     pub(crate) memberships: Vec<(LogId, Bytes)>,
+    /// Among the frames that were applied to this value.
+    pub(crate) last_remote_change: Option<LogIndex>,
 }
 
 /// Result of applying a frame.
@@ -44,6 +46,7 @@ impl DerivedState {
             producers: ProducerStates::from_entries(producers),
             transactions: UnstableTransactions::from_entries(producers, &snapshot.completed),
             memberships: snapshot.membership.iter().cloned().collect(),
+            last_remote_change: None,
         }
     }
 
@@ -57,6 +60,7 @@ impl DerivedState {
             terms: self.terms.entries().to_vec(),
             producers: self.producers.entries(),
             completed: self.transactions.completed().to_vec(),
+            remote: Default::default(),
         }
     }
 
@@ -74,6 +78,14 @@ impl DerivedState {
         let aborted = match &meta.kind {
             EntryKind::RaftOnly(RaftOnly::Membership(members)) => {
                 self.memberships.push((meta.id, members.clone()));
+                None
+            }
+            EntryKind::RaftOnly(RaftOnly::Remote(_)) => {
+                self.last_remote_change = Some(meta.id.index);
+                None
+            }
+            EntryKind::RaftOnly(RaftOnly::ForgetProducers) => {
+                self.producers = ProducerStates::default();
                 None
             }
             EntryKind::RaftOnly(_) => None,

@@ -5,7 +5,7 @@
 
 mod append_outcome;
 mod base64;
-mod codec;
+pub mod codec;
 mod compaction;
 mod config;
 mod derived_state;
@@ -18,6 +18,7 @@ pub mod inspect;
 mod log;
 mod producer_states;
 mod recent_writes;
+mod remote_list;
 mod segment;
 mod segment_snapshot;
 mod small_file;
@@ -31,7 +32,7 @@ pub use append_outcome::{
     AppendCondition, AppendInfo, AppendOutcome, DiskFull, FollowerAppendError, Rejection,
 };
 pub use compaction::CompactionNeed;
-pub use config::{FlushPolicy, LogConfig};
+pub use config::{FlushPolicy, LogConfig, Retention, TieringConfig};
 pub use dir::{
     DirectoryMeta, IoDriver, LogDir, LogDirError, LogDirOptions, LogDirSet, LogDirSetError,
     LogDirStats, OnFailure, PartitionFolder, VolumeSpace,
@@ -42,10 +43,13 @@ pub use frame::{CheckedFrame, Frame, RaftOnly, RaftOnlyError};
 pub use ids::{LogId, LogIndex, PartitionIdentity};
 pub use log::{
     CheckProgress, CleaningOptions, CleaningPass, CleaningStats, CompletionCallback, Corruption,
-    Log, LogCopy, LogOpenError, LogState, OnCorruption, ReadError, ReadSlices, RecoveryReport,
-    SegmentCheck, SegmentRepair, TimestampOffset, is_corruption,
+    Log, LogCopy, LogFoundation, LogOpenError, LogState, OnCorruption, ReadError, ReadSlices,
+    RecoveryReport, SegmentCheck, SegmentRepair, TimestampOffset, is_corruption,
 };
 pub use producer_states::{BATCHES_KEPT, BatchMetadata, ProducerStateEntry};
+pub use remote_list::{
+    ObjectId, REMOTE_SEGMENTS_MAX, RemoteChange, RemoteEdit, RemoteList, RemoteSegment,
+};
 pub use segment_snapshot::{InvalidSegmentSnapshot, SegmentSnapshot};
 pub use transactions::CompletedTransaction;
 

@@ -16,6 +16,9 @@
 //! | [] 4 + 8 | Raft term, its first index |
 //! | [] 8 + 2 + 4 + 8 + ? 8 + [] (4 + 8 + 4 + 8) | producer id, epoch, coordinator epoch, last timestamp, transaction start; batches: last sequence, last offset, offset delta, timestamp |
 //! | [] 8 + 8 + 8 | completed transaction: producer id, first offset, marker offset |
+//! | n | only in version 2, which is for tiered logs: the [remote list](crate::remote_list) |
+
+use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ottla_protocol::{LeaderEpoch, Offset, ProducerEpoch};
@@ -27,10 +30,11 @@ use crate::codec::{
 use crate::epochs::EpochStart;
 use crate::producer_states::{BATCHES_KEPT, BatchMetadata, ProducerStateEntry};
 use crate::transactions::CompletedTransaction;
-use crate::{LogId, LogIndex};
+use crate::{LogId, LogIndex, RemoteList};
 
 const MAGIC: [u8; 4] = *b"OTLB";
 const VERSION: u16 = 1;
+const TIERED_VERSION: u16 = 2;
 
 /// The state of a log just before a frame.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -40,7 +44,7 @@ pub struct SegmentSnapshot {
     /// Kafka offset of the next record.
     pub next_offset: Offset,
     /// Kafka offset below which records are deleted. A log that is reset to a snapshot starts at
-    /// `next_offset`, whatever this field contains.
+    /// `next_offset`, or lower as far as the remote list reaches.
     pub log_start_offset: Offset,
     /// The newest membership before the snapshot, and the log entry that set it.
     pub membership: Option<(LogId, Bytes)>,
@@ -52,6 +56,8 @@ pub struct SegmentSnapshot {
     pub producers: Vec<ProducerStateEntry>,
     /// Transactions that ended so recently that their marker may not be committed yet.
     pub completed: Vec<CompletedTransaction>,
+    /// Empty in the files of segments. In a snapshot that is sent, the list as it is then.
+    pub remote: Arc<RemoteList>,
 }
 
 /// The bytes are not a valid segment snapshot.
@@ -75,7 +81,11 @@ impl SegmentSnapshot {
     pub fn encode(&self) -> Bytes {
         let mut body = BytesMut::new();
         self.encode_to(&mut body);
-        encode_envelope(MAGIC, VERSION, &body)
+        if self.remote.version == 0 {
+            return encode_envelope(MAGIC, VERSION, &body);
+        }
+        self.remote.encode_to(&mut body);
+        encode_envelope(MAGIC, TIERED_VERSION, &body)
     }
 
     /// Decodes a snapshot encoded by [`SegmentSnapshot::encode`].
@@ -83,8 +93,12 @@ impl SegmentSnapshot {
     /// # Errors
     /// The bytes are corrupt or of another version.
     pub fn decode(bytes: &[u8]) -> Result<SegmentSnapshot, InvalidSegmentSnapshot> {
-        let mut body = decode_envelope(MAGIC, VERSION, bytes)?;
-        let snapshot = SegmentSnapshot::decode_from(&mut body)?;
+        let tiered = decode_envelope(MAGIC, TIERED_VERSION, bytes);
+        let mut body = tiered.or_else(|_| decode_envelope(MAGIC, VERSION, bytes))?;
+        let mut snapshot = SegmentSnapshot::decode_from(&mut body)?;
+        if tiered.is_ok() {
+            snapshot.remote = Arc::new(RemoteList::decode_from(&mut body)?);
+        }
         if body.is_empty() {
             Ok(snapshot)
         } else {
@@ -106,15 +120,12 @@ impl SegmentSnapshot {
         });
         put_list(to, &self.terms, |to, id| put_log_id(to, *id));
         put_list(to, &self.producers, put_producer);
-        put_list(to, &self.completed, |to, transaction| {
-            to.put_i64(transaction.producer_id);
-            to.put_i64(transaction.first_offset.0);
-            to.put_i64(transaction.marker_offset.0);
-        });
+        put_list(to, &self.completed, |to, it| it.encode_to(to));
     }
 
     pub(crate) fn decode_from(from: &mut &[u8]) -> Result<SegmentSnapshot, MalformedData> {
         Ok(SegmentSnapshot {
+            remote: Arc::default(),
             last: get_option(from, get_log_id)?,
             next_offset: Offset(from.try_get_i64()?),
             log_start_offset: Offset(from.try_get_i64()?),
@@ -127,13 +138,23 @@ impl SegmentSnapshot {
             })?,
             terms: get_list(from, 12, get_log_id)?,
             producers: get_list(from, 27, get_producer)?,
-            completed: get_list(from, 24, |from| {
-                Ok(CompletedTransaction {
-                    producer_id: from.try_get_i64()?,
-                    first_offset: Offset(from.try_get_i64()?),
-                    marker_offset: Offset(from.try_get_i64()?),
-                })
-            })?,
+            completed: get_list(from, 24, CompletedTransaction::decode_from)?,
+        })
+    }
+}
+
+impl CompletedTransaction {
+    pub fn encode_to(&self, to: &mut BytesMut) {
+        to.put_i64(self.producer_id);
+        to.put_i64(self.first_offset.0);
+        to.put_i64(self.marker_offset.0);
+    }
+
+    pub fn decode_from(from: &mut &[u8]) -> Result<CompletedTransaction, MalformedData> {
+        Ok(CompletedTransaction {
+            producer_id: from.try_get_i64()?,
+            first_offset: Offset(from.try_get_i64()?),
+            marker_offset: Offset(from.try_get_i64()?),
         })
     }
 }
@@ -200,6 +221,7 @@ mod tests {
         SegmentSnapshot {
             last: Some(id(LeaderEpoch(3), 99)),
             next_offset: Offset(500),
+            remote: Arc::default(),
             log_start_offset: Offset(20),
             membership: Some((id(LeaderEpoch(1), 0), Bytes::from_static(b"members"))),
             epochs: vec![EpochStart {

@@ -6,13 +6,20 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use super::seeds::{run_one, side_by_side};
-use super::{GROUPS_OPTION, QUEUE_OPTION};
+use super::{GROUPS_OPTION, QUEUE_OPTION, TIERED_OPTION};
 use crate::shell::{self, CommandResult};
 
 /// The faults that are always looked for in runs with only a group: many others have none.
 const OF_GROUPS: [&str; 1] = ["free-while-revoking"];
 /// The faults of share groups, which no other runs have.
 const OF_QUEUES: [&str; 2] = ["acknowledgement-not-saved", "late-fetch-frees-lock"];
+/// Likewise those of tiered storage.
+const OF_TIERING: [&str; 4] = [
+    "purge-before-commit",
+    "clean-up-unknown-outcome",
+    "sweep-newer-objects",
+    "ignore-clones",
+];
 
 /// Plants one fault, or all one after the other, and tries up to `seeds` seeds for each.
 pub(super) fn find(
@@ -44,6 +51,7 @@ fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &
     let options = match planted {
         _ if OF_GROUPS.contains(&planted) => &[GROUPS_OPTION],
         _ if OF_QUEUES.contains(&planted) => &[QUEUE_OPTION],
+        _ if OF_TIERING.contains(&planted) => &[TIERED_OPTION],
         _ => options,
     };
     let found = Mutex::new(None);

@@ -99,7 +99,7 @@ impl LagMeter {
         let mut lags = Vec::new();
         let mut counts = BTreeMap::new();
         for (_, machine) in self.groups.loaded_shards().0 {
-            for (group, topics) in committed(&machine.handle).await {
+            for (group, topics) in committed_offsets(&machine.handle).await.unwrap_or_default() {
                 *counts.entry((group.group_type, group.state)).or_default() += 1;
                 let group = group.group_id.into();
                 let lags_in_topic = topics
@@ -177,14 +177,14 @@ impl LagMeter {
     }
 }
 
-/// The groups of a coordinator, with all their committed offsets.
-async fn committed(
+/// The groups of a coordinator, with all their committed offsets; `None` if it does not lead.
+pub(crate) async fn committed_offsets(
     machine: &ShardHandle<GroupStateMachine>,
-) -> Vec<(ListedGroup, Vec<OffsetFetchTopicResult>)> {
+) -> Option<Vec<(ListedGroup, Vec<OffsetFetchTopicResult>)>> {
     let mut all = Vec::new();
     let list = GroupInput::ListGroups(ListGroups::default());
     let Ok(GroupReply::ListGroups(groups)) = machine.submit(list).await else {
-        return all;
+        return None;
     };
     for group in groups {
         let fetch = GroupInput::OffsetFetch(OffsetFetch {
@@ -194,11 +194,11 @@ async fn committed(
             require_stable: false,
             topics: None,
         });
-        if let Ok(GroupReply::OffsetFetch(Ok(topics))) = machine.submit(fetch).await {
+        if let GroupReply::OffsetFetch(Ok(topics)) = machine.submit(fetch).await.ok()? {
             all.push((group, topics));
         }
     }
-    all
+    Some(all)
 }
 
 impl UntimedLag {
@@ -221,6 +221,16 @@ impl UntimedLag {
 
 /// The timestamp of the batch that contains this offset, from its header.
 fn written_at(log: &Partition, offset: Offset) -> Option<i64> {
+    if offset < log.log().first_local_offset() {
+        // A metric is not worth a download: the record is at least as old as its segment.
+        return Some(
+            log.log()
+                .remote_list()
+                .segments_from(offset)
+                .first()?
+                .newest_ms,
+        );
+    }
     let read = log
         .read(offset, 1, true, FetchIsolation::ReadUncommitted)
         .ok()?;

@@ -14,6 +14,7 @@ mod records;
 mod shards;
 mod topology_descriptions;
 
+pub(crate) use lag::committed_offsets;
 pub use lag::{GroupLags, GroupPartitionLag, LagMeter};
 pub use patterns::PatternResolver;
 pub use shards::{GroupShards, start};

@@ -11,12 +11,13 @@ use ottla_metadata::acl::AclEntry;
 use ottla_metadata::machine::{MetadataInput, MetadataReply, MetadataStateMachine};
 use ottla_metadata::operations::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterReassignments, AlterRegistry,
-    AlterScramUsers, BootstrapCluster, CompleteReassignment, CreateAcls, CreateClusterSecret,
-    CreateDelegationToken, CreatePartitions, CreatePartitionsOutcome, CreateTopicOutcome,
-    CreateTopics, DeleteAcls, DeleteExpiredTokens, DeleteTopicOutcome, DeleteTopics,
-    ExpireDelegationToken, FenceBroker, MetadataError, MutationGrant, ProducerIdBlock,
-    QuotaOutcome, RegisterBroker, RegistryOutcome, ReplaceLogDirectory, ReportLostReplicas,
-    ScramUserOutcome, SetRaftVoter, SetWitnesses, TakeMutations, UnregisterBroker, UpdateFeatures,
+    AlterScramUsers, AlterStore, BootstrapCluster, CompleteReassignment, CreateAcls,
+    CreateClusterSecret, CreateDelegationToken, CreatePartitions, CreatePartitionsOutcome,
+    CreateTopicOutcome, CreateTopics, DeleteAcls, DeleteExpiredTokens, DeleteTopicOutcome,
+    DeleteTopics, DescribeObjectUse, ExpireDelegationToken, FenceBroker, MetadataError,
+    MutationGrant, ObjectUse, ProducerIdBlock, QuotaOutcome, RegisterBroker, RegistryOutcome,
+    ReplaceLogDirectory, ReportLostReplicas, ScramUserOutcome, SetRaftVoter, SetWitnesses,
+    TakeMutations, UnregisterBroker, UpdateFeatures,
 };
 use ottla_metadata::registry::RegistryError;
 use ottla_protocol::{BrokerEpoch, ErrorCode, NodeId};
@@ -406,6 +407,33 @@ impl MetadataHandle {
             MetadataReply::AlterRegistry(outcome) => Some(outcome),
             _ => None,
         })
+    }
+
+    pub fn alter_store(
+        &self,
+        alter: AlterStore,
+    ) -> impl Future<Output = MetadataResult<Result<(), MetadataError>>> + use<> {
+        self.ask(MetadataInput::AlterStore(alter), |reply| match reply {
+            MetadataReply::AlterStore(result) => Some(result),
+            _ => None,
+        })
+    }
+
+    pub fn describe_object_use(
+        &self,
+        question: DescribeObjectUse,
+    ) -> impl Future<Output = MetadataResult<ObjectUse>> + use<> {
+        self.ask(
+            MetadataInput::DescribeObjectUse(question),
+            |reply| match reply {
+                MetadataReply::DescribeObjectUse(answer) => Some(answer),
+                _ => None,
+            },
+        )
+    }
+
+    pub fn is_controller(&self) -> bool {
+        self.route.partition.can_serve_as_leader()
     }
 
     /// The voters of the metadata quorum, as far as this broker knows.

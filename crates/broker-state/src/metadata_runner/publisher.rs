@@ -8,6 +8,7 @@ use ottla_metadata::config::{
 use ottla_metadata::image::{MetadataDelta, MetadataImage, TopicChange};
 use ottla_metadata::machine::MetadataStateMachine;
 use ottla_metadata::reconcile::{LocalNode, changes_defaults, reconcile};
+use ottla_metadata::record::TIERING_LEVEL;
 use ottla_platform::seed::HashSet;
 use ottla_platform::work::blocking;
 use ottla_protocol::NodeId;
@@ -111,9 +112,14 @@ impl MetadataPublisher {
 
     /// Has older programs refuse the log directory: its metadata log has records that they do not
     /// know. Where a crash prevents this, they stop when they read such a record.
-    async fn raise_directory_format(&self) {
-        let directory = self.directories.first().clone();
-        let raising = move || directory.raise_format(DirectoryMeta::WITH_SCRAM_USERS);
+    async fn raise_directory_format(&self, record_level: i16) {
+        let directories = self.directories.clone();
+        let raising = move || match record_level {
+            TIERING_LEVEL.. => directories.raise_format_for_tiering(),
+            _ => directories
+                .first()
+                .raise_format(DirectoryMeta::WITH_SCRAM_USERS),
+        };
         if let Ok(Err(error)) = blocking(raising).await {
             tracing::error!(target: LOGGER, %error, "The format of the log directory could not be raised");
         }
@@ -132,7 +138,7 @@ impl StateObserver<MetadataStateMachine> for MetadataPublisher {
         let next = Arc::new(image);
         let before = self.images.current();
         if next.record_level() > before.record_level() {
-            self.raise_directory_format().await;
+            self.raise_directory_format(next.record_level()).await;
         }
         let delta = MetadataDelta::between(&before, &next);
         if changes_defaults(&delta, self.planner.node.id) {

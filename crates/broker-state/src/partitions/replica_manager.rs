@@ -18,7 +18,8 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
-use crate::limits::OPENING_AT_ONCE_MAX;
+use crate::limits::{FOUNDATION_RETRY_TIMEOUT, FOUNDATION_TIMEOUT, OPENING_AT_ONCE_MAX};
+use crate::tiering::Foundations;
 use crate::topic_settings::TopicSettings;
 
 /// The logger of this file, by which users set its level.
@@ -86,6 +87,8 @@ pub type ResolveSettings = Box<dyn Fn(&Configs) -> TopicSettings + Send + Sync>;
 pub struct ReplicaManager {
     groups: RaftGroups,
     resolve: ResolveSettings,
+    /// `None` for witnesses.
+    foundations: Option<Foundations>,
     /// Held for a lookup or a change, never while a log is opened.
     hosted: RwLock<HashMap<PartitionId, AssignedReplica>>,
     /// Counts the changes of the table.
@@ -96,10 +99,15 @@ pub struct ReplicaManager {
 }
 
 impl ReplicaManager {
-    pub fn new(groups: RaftGroups, resolve: ResolveSettings) -> Self {
+    pub fn new(
+        groups: RaftGroups,
+        resolve: ResolveSettings,
+        foundations: Option<Foundations>,
+    ) -> Self {
         ReplicaManager {
             groups,
             resolve,
+            foundations,
             hosted: RwLock::default(),
             changes: watch::Sender::default(),
             opening: Semaphore::new(OPENING_AT_ONCE_MAX),
@@ -240,6 +248,10 @@ impl ReplicaManager {
     }
 
     pub(super) async fn apply(&self, change: ReconcileAction) {
+        if let (ReconcileAction::Open(replica), Some(foundations)) = (&change, &self.foundations) {
+            // Without a permit, since brokers wait for each other. The opening tries once more, and reports what fails.
+            let _ = foundations.prepare(replica, self, FOUNDATION_TIMEOUT).await;
+        }
         let _permit = self.opening_permit().await;
         match change {
             ReconcileAction::Open(replica) => self.open_one(replica).await,
@@ -283,6 +295,13 @@ impl ReplicaManager {
         &self,
         described: &reconcile::LocalReplica,
     ) -> Result<HostedState, OpenPartitionError> {
+        let foundations = self.foundations.as_ref();
+        if let Some(foundations) = foundations {
+            let prepared = foundations
+                .prepare(described, self, FOUNDATION_RETRY_TIMEOUT)
+                .await;
+            prepared.map_err(|error| OpenPartitionError::Foundation(error.to_string()))?;
+        }
         let settings = Arc::new((self.resolve)(&described.configs));
         let spec = PartitionSpec {
             topic: Arc::clone(&described.id.topic),
@@ -291,6 +310,9 @@ impl ReplicaManager {
             group_id: described.group_id,
             replicas: replica_keys(described.target_members.iter().copied()),
             start: match &described.origin {
+                _ if foundations.is_some_and(|it| it.follows_founder(described)) => {
+                    ReplicaStart::Added
+                }
                 reconcile::ReplicaOrigin::Created(founders) => {
                     ReplicaStart::Created(replica_keys(founders.iter().copied()))
                 }

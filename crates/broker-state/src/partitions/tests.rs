@@ -49,11 +49,12 @@ fn partitions(disk: &SimDisk) -> ReplicaManager {
         let config = TopicConfigDefaults::default().resolve(configs);
         TopicSettings::new(config, Duration::from_secs(60))
     };
-    ReplicaManager::new(groups, Box::new(settings))
+    ReplicaManager::new(groups, Box::new(settings), None)
 }
 
 fn orders() -> reconcile::LocalReplica {
     reconcile::LocalReplica {
+        topic_origin: None,
         paced: Vec::new(),
         id: ReplicaId {
             topic_id: ORDERS.0,

@@ -139,7 +139,7 @@ fn load_record<M: LoggedStateMachine>(
 }
 
 /// The batch with the records of one step.
-pub(super) fn batch_of_step<M: LoggedStateMachine>(
+pub(crate) fn batch_of_step<M: LoggedStateMachine>(
     records: &[M::Record],
     now_ms: i64,
 ) -> CheckedBatch {

@@ -18,6 +18,7 @@ mod task;
 mod tests;
 
 pub use handle::{ShardHandle, ShardRequestQueue, ShardUnavailable, request_queue};
+pub(crate) use log::batch_of_step;
 pub use log::{ShardLogError, read_local_state};
 pub use machine::{BatchKind, LoggedStateMachine, MetadataFeed, StateObserver, UndecodableRecord};
 pub use manager::{LoadedShard, ShardManager, ShardManagerOptions, ShardManagerTask};

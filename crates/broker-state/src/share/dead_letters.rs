@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_metadata::operations::TopicSpec;
 use ottla_platform::work::blocking;
+use ottla_protocol::frame_part::FramePart;
 use ottla_protocol::records::{
     Batch, BatchBuilder, Batches, Compression, HEADER_LEN, Record, check,
 };
@@ -115,6 +116,13 @@ async fn write(
     let source = image
         .topic_by_id(key.topic_id)
         .ok_or("the group's topic was deleted")?;
+    let first = dead
+        .first()
+        .filter(|_| config.copies_records)
+        .map(|it| it.offsets.start);
+    let read = download(broker, &hosted.log, first)
+        .await
+        .map_err(|error| format!("the records cannot be read: {error}"))?;
     let writer = LetterWriter {
         log: hosted.log.clone(),
         topic: source.name.to_string(),
@@ -124,7 +132,7 @@ async fn write(
         copies_records: config.copies_records,
         bytes_max,
         now_ms: broker.clock.now_ms(),
-        read: (Vec::new().into_iter(), Offset::ZERO),
+        read,
     };
     let built = blocking(move || writer.batch(&dead)).await;
     let (batch, end) = built
@@ -170,6 +178,7 @@ async fn find_target(
             replication_factor: -1,
             assignments: Vec::new(),
             auto_replication_factor: true,
+            clone_of: None,
             configs: vec![(ENABLE.to_owned(), Some("true".to_owned()))],
         };
         create_topic(broker, topic).await;
@@ -232,7 +241,17 @@ impl LetterWriter {
         });
         let mut end = Offset::MAX;
         for (offset, dead) in all {
-            if !self.add(&mut builder, offset, dead)? {
+            let is_added = match self.add(&mut builder, offset, dead) {
+                // The next batch of letters begins with its download.
+                Err(error)
+                    if error.kind() == std::io::ErrorKind::WouldBlock
+                        && builder.record_count() > 0 =>
+                {
+                    false
+                }
+                added => added?,
+            };
+            if !is_added {
                 end = offset;
                 break;
             }
@@ -312,18 +331,14 @@ impl LetterWriter {
                 Ok(data) => data.records.slices,
                 Err(ReadError::OffsetOutOfRange { .. }) => Vec::new(),
                 Err(ReadError::Io(error)) => return Err(error),
+                Err(ReadError::Remote) => {
+                    return Err(std::io::Error::new(
+                        std::io::ErrorKind::WouldBlock,
+                        ReadError::Remote,
+                    ));
+                }
             };
-            let batch = slices
-                .into_iter()
-                .find_map(|it| Batches(it.bytes).next()?.ok());
-            let end = batch.as_ref().map_or(offset, |it| it.header.next_offset());
-            self.read = (
-                batch
-                    .map(|it| records_of(&it))
-                    .unwrap_or_default()
-                    .into_iter(),
-                end,
-            );
+            self.read = first_batch(slices, offset);
         }
         let rest = &mut self.read.0;
         let before = rest.as_slice().partition_point(|it| it.offset < offset);
@@ -352,4 +367,33 @@ fn size_bytes(record: &Record) -> usize {
         .iter()
         .map(|it| String::from_utf8_lossy(&it.key).len() + length(&it.value) + FRAME_BYTES);
     length(&record.key) + length(&record.value) + headers.sum::<usize>() + FRAME_BYTES
+}
+
+/// The records of the first batch that was read at an offset, and where it ends.
+fn first_batch(slices: Vec<FramePart>, offset: Offset) -> (std::vec::IntoIter<Record>, Offset) {
+    let batch = slices
+        .into_iter()
+        .find_map(|it| Batches(it.bytes).next()?.ok());
+    let end = batch.as_ref().map_or(offset, |it| it.header.next_offset());
+    (
+        batch
+            .map(|it| records_of(&it))
+            .unwrap_or_default()
+            .into_iter(),
+        end,
+    )
+}
+
+/// [`first_batch`] if the offset is only in the object store; otherwise nothing.
+async fn download(
+    broker: &BrokerContext,
+    log: &Partition,
+    offset: Option<Offset>,
+) -> std::io::Result<(std::vec::IntoIter<Record>, Offset)> {
+    let remote = log.watermarks().log_start_offset..log.log().first_local_offset();
+    let Some(offset) = offset.filter(|it| remote.contains(it)) else {
+        return Ok(Default::default());
+    };
+    let read = broker.remote_reader()?.read_batch(log, offset).await?;
+    blocking(move || first_batch(read.slices, offset)).await
 }

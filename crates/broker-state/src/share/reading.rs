@@ -145,6 +145,12 @@ impl FetchedRecords {
                     return Err(ErrorCode::KafkaStorageError.into());
                 }
                 Err(ReadError::Io(_)) => break,
+                Err(ReadError::Remote) => {
+                    match broker.read_remote(&hosted.log, from, bytes, true, isolation) {
+                        Ok(data) if data.records.slices.is_empty() => return Ok(()),
+                        read => read.map_err(|_| ErrorCode::KafkaStorageError)?,
+                    }
+                }
             };
             let keys = keys_from.map(|from| (from, &broker.share.hashing));
             let batches = locate(&data, from, keys, may_block)?;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_metadata::config::ShareOffsetReset;
-use ottla_platform::work::blocking;
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_share::partition::SharePartition;
 use ottla_share::state::{ShareSnapshot, ShareStateError, ShareStateOperation, StateWrite};
@@ -17,6 +16,7 @@ use super::group_config::ShareGroupConfig;
 use super::hosted::HostedSharePartition;
 use crate::context::BrokerContext;
 use crate::limits::{SHARE_PARTITION_IDLE_MS, SHARE_RETRY_BACKOFF};
+use crate::tiering::ByTime;
 
 /// The logger of this file, by which users set its level.
 const LOGGER: &str = "ottla_broker::share::task";
@@ -91,9 +91,10 @@ async fn first_offset(
         ShareOffsetReset::Latest => Ok(end),
         ShareOffsetReset::ByDuration { age_ms } => {
             let since_ms = broker.clock.now_ms().saturating_sub(age_ms).max(0);
-            let log = hosted.log.clone();
-            let found = blocking(move || log.log().offset_for_timestamp(since_ms, end)).await;
-            let found = found.flatten().map_err(|_| ErrorCode::KafkaStorageError)?;
+            let found = broker
+                .search_by_time(&hosted.log, ByTime::AtOrAfter(since_ms), end)
+                .await;
+            let found = found.map_err(|_| ErrorCode::KafkaStorageError)?;
             Ok(found.map_or(end, |it| it.offset))
         }
     }

@@ -13,6 +13,7 @@ use ottla_broker_state::metadata_runner::{
 use ottla_broker_state::partitions::{LogMover, ReplicaManager, ResolveSettings};
 use ottla_broker_state::preferred_leader::LeaderBalancer;
 use ottla_broker_state::shard::{Shard, ShardOptions};
+use ottla_broker_state::tiering::Foundations;
 use ottla_broker_state::topic_settings::TopicSettings;
 use ottla_config::{Config, HostPort};
 use ottla_metadata::image::{MetadataImage, TopicImage};
@@ -76,11 +77,26 @@ impl ClusterComponents {
     ) -> Result<(ClusterComponents, MetadataTasks), StartError> {
         let node_id = context.config.node_id;
         let resolve = topic_settings(&context.dynamic_config);
-        let partitions = Arc::new(ReplicaManager::new(store.groups.clone(), resolve));
+        let foundations = Foundations::new(
+            Arc::clone(&store.peers),
+            Arc::clone(&context.metadata_cache),
+            store.directories.clone(),
+            Arc::clone(&context.clock),
+            context.tiering.clone(),
+        );
+        let partitions = Arc::new(ReplicaManager::new(
+            store.groups.clone(),
+            resolve,
+            Some(foundations),
+        ));
         let (plans, following_partitions) = partitions.start_applying_plans();
         let resolve = topic_settings(&context.dynamic_config);
         let resolve: ResolveSettings = Box::new(move |configs| resolve(configs).for_witness());
-        let witnesses = Arc::new(ReplicaManager::new(store.groups.for_witnesses(), resolve));
+        let witnesses = Arc::new(ReplicaManager::new(
+            store.groups.for_witnesses(),
+            resolve,
+            None,
+        ));
         let (witness_plans, following_witnesses) = witnesses.start_applying_plans();
         let node = LocalNode {
             id: node_id,

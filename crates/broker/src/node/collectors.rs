@@ -36,6 +36,7 @@ pub(super) fn register(
             topics.lock().write(&broker, page);
             collect_groups(&broker, page);
             broker.telemetry.write_metrics(page);
+            broker.write_tiering_metrics(page);
             broker
                 .schemas
                 .write_metrics(&broker.metadata_cache.current(), page);

@@ -25,6 +25,7 @@ use ottla_broker_state::purgatory::Purgatory;
 use ottla_broker_state::shard::request_queue;
 use ottla_broker_state::share::{self, ShareManager, ShareShards, ShareTasks};
 use ottla_broker_state::stored_users::{ClusterUsers, LocalAdministrator};
+use ottla_broker_state::tiering::{self, TieredStorage};
 use ottla_broker_state::transactions::{
     self, ProducerConnections, TransactionMarkerSender, TransactionShards, TransactionVerifier,
 };
@@ -41,6 +42,7 @@ use ottla_platform::disk::{self, Disk};
 use ottla_platform::process;
 use ottla_platform::seed::{Random, secret_bytes};
 use ottla_storage::LogDirSet;
+use ottla_tiering::Store;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -65,6 +67,8 @@ pub struct NodeOptions {
     pub config: Arc<Config>,
     /// The disk that has the log directory.
     pub disk: Arc<dyn Disk>,
+    /// Stands in for the object store that the configuration names.
+    pub store: Option<Store>,
     pub clock: Arc<dyn Clock>,
     /// Random numbers for ids.
     pub random: Random,
@@ -81,6 +85,7 @@ impl NodeOptions {
         NodeOptions {
             config,
             disk: disk::system(),
+            store: None,
             clock: clock::system(),
             random: Random::from_system(),
             authorizer: Authorizer::default(),
@@ -113,6 +118,7 @@ impl Node {
     async fn begin(options: NodeOptions) -> Result<Node, StartError> {
         let NodeOptions {
             config,
+            store,
             disk,
             clock,
             mut random,
@@ -124,6 +130,11 @@ impl Node {
         let listener_keys = ListenerKeys::load(&config)?;
         let peer_security = peer_security(&config, &listener_keys)?;
         let token_keys = TokenKeys::start(&config, &clock)?;
+        let tiering = config
+            .tiering
+            .clone()
+            .map(|settings| TieredStorage::open(settings, store));
+        let tiering = tiering.transpose().map_err(StartError::Store)?;
         let bound = BoundListeners::bind_all(&config).await?;
         let (failed, failure) = watch::channel(None);
         let (requests, arriving) = request_queue(METADATA_REQUESTS_QUEUED_MAX);
@@ -147,6 +158,7 @@ impl Node {
             transaction_service: Arc::default(),
             share_service: Arc::default(),
             load_reporter: Arc::default(),
+            tiering,
             failed,
         };
         let mut subsystems = Subsystems::default();
@@ -210,6 +222,17 @@ impl Node {
             (groups, share_coordinators, transactions),
             store.directories.clone(),
         ));
+        tiering::restore(&broker)
+            .await
+            .map_err(StartError::Restore)?;
+        tiering::check_at_start(&broker)
+            .await
+            .map_err(StartError::Store)?;
+        let mut tiering = tiering::start(&broker);
+        subsystems.started("tiered storage", async move {
+            tiering.shutdown().await;
+            Ok(())
+        });
         load_reporter.start(&broker);
         answering.start(&broker);
         share_service.start(&broker);
@@ -435,6 +458,7 @@ fn broker_context(
         directories,
         log_mover: cluster.log_mover,
         witnesses: cluster.witnesses,
+        tiering: startup.tiering,
         loggers: startup.loggers,
         random: Mutex::new(startup.random),
         producer_ids: ProducerIds::default(),
@@ -443,10 +467,12 @@ fn broker_context(
 }
 
 fn creation_defaults(config: &Config) -> Result<CreationDefaults, InvalidDefault> {
+    let mut configs = TopicConfigDefaults::new(&config.explicit_values())?;
+    configs.has_store = config.tiering.is_some();
     Ok(CreationDefaults {
         partitions: config.topics.partitions,
         replication_factor: config.topics.replication_factor,
-        configs: TopicConfigDefaults::new(&config.explicit_values())?,
+        configs,
         groups: GroupConfigDefaults::new(&config.explicit_values()),
         broker_setting_status: ottla_config::classify_setting,
         limits: Default::default(),

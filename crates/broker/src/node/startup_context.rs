@@ -11,6 +11,7 @@ use ottla_broker_state::metadata_cache::MetadataCache;
 use ottla_broker_state::metadata_runner::{LoadReporter, QuorumTracker};
 use ottla_broker_state::shard::{ShardHandle, ShardLogError, ShardRequestQueue};
 use ottla_broker_state::share::ShareService;
+use ottla_broker_state::tiering::TieredStorage;
 use ottla_broker_state::transactions::TransactionService;
 use ottla_config::{Config, HostPort};
 use ottla_http_client::HttpError;
@@ -78,6 +79,10 @@ pub enum StartError {
     /// The collector of traces has no usable address.
     #[error("ottla.traces.endpoint: {0}")]
     TracesEndpoint(HttpError),
+    #[error("ottla.remote.url: {0}")]
+    Store(io::Error),
+    #[error("ottla.remote.restore.cluster.id: {0}")]
+    Restore(io::Error),
     /// The metadata log cannot be opened.
     #[error("the metadata log cannot be opened: {0}")]
     Open(#[from] OpenPartitionError),
@@ -117,6 +122,7 @@ pub(super) struct StartupContext {
     pub(super) transaction_service: Arc<TransactionService>,
     pub(super) share_service: Arc<ShareService>,
     pub(super) load_reporter: Arc<LoadReporter>,
+    pub(super) tiering: Option<Arc<TieredStorage>>,
     pub(super) failed: watch::Sender<Option<String>>,
 }
 

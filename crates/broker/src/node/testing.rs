@@ -250,6 +250,7 @@ impl Setup {
         };
         let built = Config::build(sources).unwrap();
         NodeOptions {
+            store: None,
             authorizer,
             ..NodeOptions::system(Arc::new(built.config), Loggers::new("info", |_| Ok(())))
         }

@@ -7,6 +7,7 @@ mod node;
 mod security;
 mod share;
 mod table;
+mod tiering;
 mod topics;
 mod transactions;
 

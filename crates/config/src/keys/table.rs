@@ -1,6 +1,6 @@
 //! All supported settings in one table.
 
-use super::{groups, log, network, node, security, share, topics, transactions};
+use super::{groups, log, network, node, security, share, tiering, topics, transactions};
 use crate::key::SettingDefinition;
 
 /// All supported settings, by area.
@@ -14,6 +14,7 @@ pub fn all() -> impl Iterator<Item = &'static SettingDefinition> {
         share::KEYS,
         transactions::KEYS,
         log::KEYS,
+        tiering::KEYS,
     ]
     .into_iter()
     .flatten()

@@ -18,6 +18,8 @@ use super::{ConfigType, ConfigValue, Synonym, TOPIC_KEYS, TopicConfigKey};
 pub struct TopicConfigDefaults {
     layers: Layers,
     values: ConfigValues,
+    /// Whether the broker has an object store.
+    pub has_store: bool,
 }
 
 /// A broker setting has a value that is invalid as a topic default.
@@ -48,7 +50,12 @@ impl TopicConfigDefaults {
     /// The defaults of the same broker with other dynamic configurations. They were validated when
     /// they were written; what this broker cannot parse is ignored.
     pub fn with_dynamic_configs(&self, configs: DynamicBrokerConfigs<'_>) -> Self {
-        Self::read(self.layers.with_dynamic_configs(configs)).expect("every layer was read before")
+        let read = Self::read(self.layers.with_dynamic_configs(configs))
+            .expect("every layer was read before");
+        Self {
+            has_store: self.has_store,
+            ..read
+        }
     }
 
     /// Validates dynamic broker configurations, of which those in `changed` are new. Settings
@@ -100,7 +107,11 @@ impl TopicConfigDefaults {
                 None => values.set_default(key),
             }
         }
-        Ok(Self { layers, values })
+        Ok(Self {
+            layers,
+            values,
+            has_store: false,
+        })
     }
 
     pub(super) fn layers(&self) -> &Layers {

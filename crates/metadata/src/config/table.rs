@@ -167,7 +167,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::AtLeast(-2),
         ),
         &[same("log.local.retention.bytes", "-2")],
-        "Has no effect: tiered storage is not supported.",
+        "With tiered storage, how much of a partition stays on local disks; -2 follows retention.bytes.",
     ),
     public(
         (
@@ -177,7 +177,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::AtLeast(-2),
         ),
         &[same("log.local.retention.ms", "-2")],
-        "Has no effect: tiered storage is not supported.",
+        "With tiered storage, how long records stay on local disks; -2 follows retention.ms.",
     ),
     public(
         (
@@ -302,7 +302,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::AtLeast(-1),
         ),
         &[same("log.remote.copy.lag.bytes", "-1")],
-        "Has no effect: tiered storage is not supported.",
+        "A segment is copied to the object store once so much follows it; 0 is at once, -1 follows local.retention.bytes.",
     ),
     public(
         (
@@ -312,7 +312,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::AtLeast(-1),
         ),
         &[same("log.remote.copy.lag.ms", "0")],
-        "Has no effect: tiered storage is not supported.",
+        "A segment is copied to the object store once it is so old; 0 is at once, -1 follows local.retention.ms.",
     ),
     public(
         (
@@ -322,7 +322,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::Any,
         ),
         &[],
-        "Has no effect: tiered storage is not supported.",
+        "Stops copying to the object store; what is there stays readable.",
     ),
     public(
         (
@@ -332,7 +332,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::Any,
         ),
         &[],
-        "Has no effect: tiered storage is not supported.",
+        "Allows switching remote.storage.enable off, which deletes the records that are only in the object store.",
     ),
     public(
         (
@@ -342,8 +342,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::Any,
         ),
         &[],
-        "Whether old segments are moved to tiered storage, which is not supported: true is \
-         rejected.",
+        "Whether closed segments are copied to the object store of ottla.remote.url.",
     ),
     public(
         (

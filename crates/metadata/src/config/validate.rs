@@ -22,7 +22,10 @@ pub enum InvalidConfig {
     /// The minimum lag is above the maximum.
     #[error("min.compaction.lag.ms ({min_ms}) is above max.compaction.lag.ms ({max_ms})")]
     CompactionLags { min_ms: i64, max_ms: i64 },
-    /// The key has no effect in this broker; rejected instead of silently ignored.
+    /// The settings of tiered storage contradict each other.
+    #[error("{0}")]
+    Tiering(String),
+    /// The key would have no effect; rejected instead of silently ignored.
     #[error("{key}=true cannot be set: {reason}")]
     Unsupported {
         key: &'static str,
@@ -45,7 +48,7 @@ impl TopicConfigDefaults {
             values.set(key, parse(key, text)?);
         }
         let config = values.to_config();
-        check_supported(&config)?;
+        check_tiering(&config, self.has_store)?;
         check_lags(&config)?;
         Ok(config)
     }
@@ -87,12 +90,53 @@ fn parse(key: &'static TopicConfigKey, text: &str) -> Result<ConfigValue, Invali
     Ok(value)
 }
 
-fn check_supported(config: &TopicConfig) -> Result<(), InvalidConfig> {
-    if config.remote_storage_enable {
-        return Err(InvalidConfig::Unsupported {
+/// Kafka's rules.
+fn check_tiering(config: &TopicConfig, has_store: bool) -> Result<(), InvalidConfig> {
+    let unsupported = |reason| {
+        Err(InvalidConfig::Unsupported {
             key: "remote.storage.enable",
-            reason: "tiered storage is not available in this broker",
-        });
+            reason,
+        })
+    };
+    if !config.remote_storage_enable {
+        return Ok(());
+    } else if !has_store {
+        return unsupported("the brokers have no object store: start them with ottla.remote.url");
+    } else if config.cleanup.compact {
+        return unsupported("compacted topics are not tiered");
+    }
+    let limits = [
+        (
+            "ms",
+            config.retention_ms,
+            config.local_retention_ms,
+            config.remote_copy_lag_ms,
+        ),
+        (
+            "bytes",
+            config.retention_bytes,
+            config.local_retention_bytes,
+            config.remote_copy_lag_bytes,
+        ),
+    ];
+    for (unit, total, local, lag) in limits {
+        let local = if local == -2 { total } else { local };
+        let problem = if total >= 0 && !(0..=total).contains(&local) {
+            format!(
+                "local.retention.{unit} ({local}) must be limited to retention.{unit} ({total})"
+            )
+        } else if config.remote_log_copy_disable && local != total {
+            format!(
+                "with remote.log.copy.disable=true, local.retention.{unit} must be -2 or equal to retention.{unit}"
+            )
+        } else if local >= 0 && lag > local {
+            format!(
+                "remote.copy.lag.{unit} ({lag}) must not be above local.retention.{unit} ({local})"
+            )
+        } else {
+            continue;
+        };
+        return Err(InvalidConfig::Tiering(problem));
     }
     Ok(())
 }

@@ -60,6 +60,13 @@ impl MetadataImage {
                 self.client_quotas
                     .set(&record.entity, record.key, record.rate);
             }
+            MetadataRecord::StoreState(record) => self.store_state = Some(record.state),
+            MetadataRecord::TopicOrigin(record) => {
+                self.store_state = Some(self.store_state());
+                if let Some(topic) = self.topics.get_mut(&record.topic_id) {
+                    Arc::make_mut(topic).origin = Some(Arc::new(record.origin.clone()));
+                }
+            }
             MetadataRecord::Schema(_)
             | MetadataRecord::SubjectVersion(_)
             | MetadataRecord::RegistrySetting(_)
@@ -150,6 +157,7 @@ impl MetadataImage {
             name,
             partitions: Vec::new(),
             configs: Arc::new(Configs::new()),
+            origin: None,
         };
         self.topics.insert(record.topic_id, Arc::new(topic));
     }

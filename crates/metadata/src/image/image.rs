@@ -20,7 +20,7 @@ use super::{
 };
 use crate::acl::AclEntry;
 use crate::quota::QuotaTable;
-use crate::record::{ClusterSecret, REGISTRY_LEVEL, SECURITY_LEVEL};
+use crate::record::{ClusterSecret, REGISTRY_LEVEL, SECURITY_LEVEL, StoreState, TIERING_LEVEL};
 use crate::registry::RegistryState;
 use crate::topic_name::collision_form;
 
@@ -59,6 +59,8 @@ pub struct MetadataImage {
     pub(super) acl_ids: OrdMap<Arc<AclEntry>, Uuid>,
     pub(super) client_quotas: QuotaTable,
     pub(super) registry: RegistryState,
+    /// `None` until the log has a record of [`TIERING_LEVEL`].
+    pub(super) store_state: Option<StoreState>,
 }
 
 /// The resource of a configuration. Configurations of topics are kept with the topic instead.
@@ -125,6 +127,7 @@ impl Default for MetadataImage {
             acl_ids: OrdMap::new(),
             client_quotas: QuotaTable::default(),
             registry: RegistryState::default(),
+            store_state: None,
         }
     }
 }
@@ -309,6 +312,7 @@ impl MetadataImage {
     /// The newest level of the records in the metadata log.
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
+            _ if self.store_state.is_some() => TIERING_LEVEL,
             _ if self.registry.is_used() => REGISTRY_LEVEL,
             Some(_) => SECURITY_LEVEL,
             None => 0,
@@ -347,6 +351,10 @@ impl MetadataImage {
 
     pub fn client_quotas(&self) -> &QuotaTable {
         &self.client_quotas
+    }
+
+    pub fn store_state(&self) -> StoreState {
+        self.store_state.unwrap_or(StoreState::Unclaimed)
     }
 
     /// The schema registry.

@@ -19,4 +19,6 @@ pub use delegation_token::DelegationToken;
 pub use delta::{MetadataDelta, TopicChange};
 pub use image::{AclsById, ConfigResourceId, Configs, MetadataImage, ResourceType};
 pub use scram::{ScramCredential, ScramCredentials};
-pub use topic::{BalanceMove, LOST_DIRECTORY, PartitionRegistration, TopicImage, Witness};
+pub use topic::{
+    BalanceMove, LOST_DIRECTORY, PartitionRegistration, TopicImage, TopicOrigin, Witness,
+};

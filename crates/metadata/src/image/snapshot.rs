@@ -10,7 +10,8 @@ use crate::image::ResourceType;
 use crate::record::{
     AccessControlEntryRecord, ClientQuotaRecord, ClusterRecord, ClusterSecretRecord, ConfigRecord,
     DelegationTokenRecord, FeatureLevelRecord, MetadataRecord, PartitionRecord, ProducerIdsRecord,
-    RegisterBrokerRecord, TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
+    RegisterBrokerRecord, StoreStateRecord, TopicOriginRecord, TopicRecord, UnregisterBrokerRecord,
+    UserScramCredentialRecord,
 };
 
 impl MetadataImage {
@@ -82,6 +83,10 @@ impl MetadataImage {
             .chain(acls)
             .chain(quotas)
             .chain(self.registry.to_records())
+            .chain(
+                self.store_state
+                    .map(|state| MetadataRecord::StoreState(StoreStateRecord { state })),
+            )
             .chain(features)
             .chain(self.brokers().map(|broker| broker_record(broker)))
             .chain(unregistered)
@@ -122,7 +127,16 @@ fn topic_records(topic: &Arc<TopicImage>) -> impl Iterator<Item = MetadataRecord
             state: partition.clone(),
         })
     });
-    std::iter::once(created).chain(configs).chain(partitions)
+    let origin = topic.origin.as_deref().cloned().map(|origin| {
+        MetadataRecord::TopicOrigin(TopicOriginRecord {
+            topic_id: topic.id,
+            origin,
+        })
+    });
+    std::iter::once(created)
+        .chain(configs)
+        .chain(origin)
+        .chain(partitions)
 }
 
 fn config_records(

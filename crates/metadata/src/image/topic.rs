@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use ottla_protocol::types::{NodeId, TopicId};
+use ottla_protocol::types::{NodeId, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::Configs;
+use crate::config::{ConfigType, ConfigValue};
 
 /// A topic: its id, its partitions and its configuration overrides.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +19,27 @@ pub struct TopicImage {
     pub partitions: Vec<PartitionRegistration>,
     /// Configuration overrides, unparsed.
     pub configs: Arc<Configs>,
+    /// `None` if it began empty.
+    pub origin: Option<Arc<TopicOrigin>>,
+}
+
+/// What a clone or a restored topic began with. The first of a partition's initial members founds its log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TopicOrigin {
+    /// It came from the object store, and not from the first of its sources.
+    pub is_restored: bool,
+    /// The topics whose objects it may share: the one that it is a clone of, that one's source, and so on.
+    pub sources: Vec<TopicId>,
+    /// By partition. Those that were added later began empty.
+    pub end_offsets: Vec<Offset>,
+}
+
+impl TopicOrigin {
+    pub fn end_offset(&self, partition: i32) -> Option<Offset> {
+        self.end_offsets
+            .get(usize::try_from(partition).ok()?)
+            .copied()
+    }
 }
 
 /// A partition: the brokers that host its replicas, and its Raft group.
@@ -72,6 +94,13 @@ pub struct BalanceMove {
 pub const LOST_DIRECTORY: Uuid = Uuid::from_u128(1);
 
 impl TopicImage {
+    /// `remote.storage.enable`, for which brokers have no default.
+    pub fn is_tiered(&self) -> bool {
+        self.configs.get("remote.storage.enable").is_some_and(|it| {
+            ConfigValue::parse(ConfigType::Boolean, it) == Ok(ConfigValue::Boolean(true))
+        })
+    }
+
     /// The replication factor; the topic's creation gives all partitions the same.
     pub fn replication_factor(&self) -> usize {
         self.partitions

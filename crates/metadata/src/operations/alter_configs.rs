@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::partition_plan::too_large;
+use super::tiering::check_tiering;
 use super::{CreationDefaults, MetadataError};
 use crate::config::{
     BrokerSettingStatus, CORDONED_LOG_DIRS, ConfigType, DynamicBrokerConfigs, GroupConfigDefaults,
@@ -120,7 +121,8 @@ impl AlterConfigs {
             ));
         }
         TopicName::parse(name)?;
-        self.defaults.configs.validate(next)?;
+        let config = self.defaults.configs.validate(next)?;
+        check_tiering(image, name, image.topic(name).map(|it| &**it), &config)?;
         if image.topic(name).is_none() {
             return Err(MetadataError::new(
                 ErrorCode::UnknownTopicOrPartition,

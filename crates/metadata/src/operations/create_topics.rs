@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use ottla_protocol::types::{NodeId, TopicId};
+use ottla_protocol::{ErrorCode, NodeId, TopicId};
 use serde::{Deserialize, Serialize};
 
 use super::duplicates::{Occurrence, Occurrences};
 use super::partition_plan::too_large;
 use super::topic_plan::TopicPlan;
-use super::{CreationDefaults, MetadataError, duplicates};
+use super::{CloneSource, CreationDefaults, MetadataError, duplicates};
 use crate::image::{Configs, MetadataImage};
-use crate::record::MetadataRecord;
+use crate::record::{MetadataRecord, StoreState};
 
 /// Creates topics, or only validates the request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -40,6 +40,9 @@ pub struct TopicSpec {
     pub auto_replication_factor: bool,
     /// Configuration overrides; of a repeated key the last value wins.
     pub configs: Vec<(String, Option<String>)>,
+    /// Set only for a client that may read the source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clone_of: Option<CloneSource>,
 }
 
 /// The manual replica assignment of one partition.
@@ -83,6 +86,10 @@ impl CreateTopics {
             let result = match repeated.first_occurrence(&topic.name.as_str()) {
                 None => continue,
                 Some(_) if too_many => Err(too_large("too many partitions in one request")),
+                Some(_) if image.store_state() == StoreState::Restoring => Err(MetadataError::new(
+                    ErrorCode::NotController,
+                    "the cluster is being restored",
+                )),
                 Some(Occurrence::Repeated) => Err(duplicates::duplicate_topic_name()),
                 Some(Occurrence::Single) => plan.create(topic),
             };
@@ -106,6 +113,7 @@ impl CreateTopics {
     /// any work.
     fn requested_partitions(&self) -> usize {
         let counts = self.topics.iter().map(|topic| match topic.num_partitions {
+            _ if let Some(source) = &topic.clone_of => source.end_offsets.len(),
             _ if !topic.assignments.is_empty() => topic.assignments.len(),
             -1 => usize::try_from(self.defaults.partitions).unwrap_or(0),
             count => usize::try_from(count).unwrap_or(0),

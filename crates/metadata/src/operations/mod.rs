@@ -6,6 +6,7 @@ mod alter_configs;
 mod bootstrap;
 mod brokers;
 mod client_quotas;
+mod clones;
 mod cluster_secret;
 mod create_partitions;
 mod create_topics;
@@ -20,6 +21,7 @@ mod producer_ids;
 mod registry;
 mod replicas;
 mod scram_users;
+mod tiering;
 mod topic_plan;
 mod update_features;
 mod voters;
@@ -30,6 +32,7 @@ pub use alter_configs::{AlterConfigs, ConfigAlteration, KeyChange, ResourceChang
 pub use bootstrap::{BootstrapCluster, FoundingUser, is_founding_acl};
 pub use brokers::{FenceBroker, RegisterBroker, UnregisterBroker};
 pub use client_quotas::{AlterClientQuotas, QuotaAlteration, QuotaOutcome, RequestedEntity};
+pub use clones::{CLONE_CONFIG, CloneSource};
 pub use cluster_secret::{CreateClusterSecret, check_brokers_read_security};
 pub use create_partitions::{CreatePartitions, CreatePartitionsOutcome, PartitionCountIncrease};
 pub use create_topics::{
@@ -50,6 +53,7 @@ pub use replicas::{
     ReportLostReplicas, TargetReplicas, replicas_in_lost_directories,
 };
 pub use scram_users::{AlterScramUsers, ScramDeletion, ScramUpsertion, ScramUserOutcome};
+pub use tiering::{AlterStore, DescribeObjectUse, ObjectUse, check_brokers_read_tiering};
 pub use update_features::{FeatureUpdate, UpdateFeatures};
 pub use voters::SetRaftVoter;
 pub use witnesses::SetWitnesses;

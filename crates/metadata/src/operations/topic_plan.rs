@@ -7,11 +7,12 @@ use ottla_protocol::error::ErrorCode;
 use ottla_protocol::types::TopicId;
 
 use super::partition_plan::PartitionPlan;
+use super::tiering::check_tiering;
 use super::{CreatedTopicDescription, CreationDefaults, MetadataError, TopicSpec};
 use crate::config::InvalidConfig;
-use crate::image::{Configs, MetadataImage, ResourceType};
+use crate::image::{Configs, MetadataImage, ResourceType, TopicImage};
 use crate::placement::PartitionAssignment;
-use crate::record::{ConfigRecord, MetadataRecord, TopicRecord};
+use crate::record::{ConfigRecord, MetadataRecord, TopicOriginRecord, TopicRecord};
 use crate::topic_name::{CLUSTER_METADATA, TopicName};
 
 /// The topics planned so far.
@@ -39,7 +40,15 @@ impl<'a> TopicPlan<'a> {
         topic: &TopicSpec,
     ) -> Result<CreatedTopicDescription, MetadataError> {
         let name = self.check_name(&topic.name)?;
-        let configs = self.check_configs(topic)?;
+        let clone = topic
+            .clone_of
+            .as_ref()
+            .map(|it| it.resolve(self.image, topic))
+            .transpose()?;
+        let (source, topic) = clone
+            .as_ref()
+            .map_or((None, topic), |it| (Some(it.0), &it.1));
+        let configs = self.check_configs(topic, source)?;
         let assignments = self.assign(topic)?;
         self.check_id(topic.id)?;
         self.partitions.check_total(assignments.len())?;
@@ -53,6 +62,13 @@ impl<'a> TopicPlan<'a> {
         let grows = topic.auto_replication_factor
             || topic.replication_factor == -1 && topic.assignments.is_empty();
         self.write(&name, &created, assignments, grows);
+        if let Some((.., origin)) = clone {
+            self.partitions
+                .write(MetadataRecord::TopicOrigin(TopicOriginRecord {
+                    topic_id: created.id,
+                    origin,
+                }));
+        }
         Ok(created)
     }
 
@@ -87,7 +103,11 @@ impl<'a> TopicPlan<'a> {
         Ok(checked)
     }
 
-    fn check_configs(&self, topic: &TopicSpec) -> Result<Configs, MetadataError> {
+    fn check_configs(
+        &self,
+        topic: &TopicSpec,
+        source: Option<&TopicImage>,
+    ) -> Result<Configs, MetadataError> {
         let nulls = topic.configs.iter().filter(|(_, value)| value.is_none());
         let keys: Vec<String> = nulls.map(|(key, _)| key.clone()).collect();
         if !keys.is_empty() {
@@ -98,7 +118,8 @@ impl<'a> TopicPlan<'a> {
             .filter_map(|(key, value)| Some((key, value?)))
             .collect();
         if !configs.is_empty() {
-            self.defaults.configs.validate(&configs)?;
+            let config = self.defaults.configs.validate(&configs)?;
+            check_tiering(self.image, &topic.name, source, &config)?;
         }
         Ok(configs)
     }

@@ -143,6 +143,22 @@ fn of_registry() -> impl Strategy<Value = MetadataRecord> {
         (subject(), text(), option::of(text())).prop_map(|(scope, name, value)| {
             MetadataRecord::RegistrySetting(RegistrySettingRecord { scope, name, value })
         }),
+        (0..3usize).prop_map(|at| MetadataRecord::StoreState(super::StoreStateRecord {
+            state: [
+                super::StoreState::Unclaimed,
+                super::StoreState::Restoring,
+                super::StoreState::Claimed
+            ][at]
+        })),
+        any::<(u128, bool, Vec<i64>)>().prop_map(|(id, is_restored, ends)| {
+            let topic_id = TopicId(Uuid::from_u128(id));
+            let origin = crate::image::TopicOrigin {
+                is_restored,
+                sources: vec![topic_id],
+                end_offsets: ends.into_iter().map(ottla_protocol::Offset).collect(),
+            };
+            MetadataRecord::TopicOrigin(super::TopicOriginRecord { topic_id, origin })
+        }),
         (text(), any::<i32>(), any::<bool>()).prop_map(|(context, last_id, is_deleted)| {
             MetadataRecord::SchemaContext(SchemaContextRecord {
                 context,

@@ -17,8 +17,8 @@ use super::{
     ClusterSecretRecord, ConfigRecord, DelegationTokenRecord, FeatureLevelRecord, PartitionRecord,
     ProducerIdsRecord, RegisterBrokerRecord, RegistrySettingRecord, RemoveAccessControlEntryRecord,
     RemoveDelegationTokenRecord, RemoveTopicRecord, RemoveUserScramCredentialRecord,
-    SchemaContextRecord, SchemaRecord, SubjectVersionRecord, TopicRecord, UnregisterBrokerRecord,
-    UserScramCredentialRecord,
+    SchemaContextRecord, SchemaRecord, StoreStateRecord, SubjectVersionRecord, TopicOriginRecord,
+    TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
 };
 
 /// The first tag of Ottla's own fields; Kafka numbers its fields from 0.
@@ -102,6 +102,8 @@ pub enum MetadataRecord {
     SubjectVersion(SubjectVersionRecord),
     RegistrySetting(RegistrySettingRecord),
     SchemaContext(SchemaContextRecord),
+    StoreState(StoreStateRecord),
+    TopicOrigin(TopicOriginRecord),
 }
 
 /// Evaluates `$body` with the inner record, for any variant.
@@ -130,6 +132,8 @@ macro_rules! with_record {
             MetadataRecord::SubjectVersion($inner) => $body,
             MetadataRecord::RegistrySetting($inner) => $body,
             MetadataRecord::SchemaContext($inner) => $body,
+            MetadataRecord::StoreState($inner) => $body,
+            MetadataRecord::TopicOrigin($inner) => $body,
         }
     };
 }
@@ -207,6 +211,8 @@ fn read(
         SubjectVersion: SubjectVersionRecord,
         RegistrySetting: RegistrySettingRecord,
         SchemaContext: SchemaContextRecord,
+        StoreState: StoreStateRecord,
+        TopicOrigin: TopicOriginRecord,
     }
 }
 

@@ -10,9 +10,13 @@
 //! | 1 | `ClusterSecretRecord`, always the first one of this level; SCRAM users; delegation tokens; ACLs; quotas |
 //! | 2 | none: older programs skip the tags of witnesses and of the balancer's moves, but would not act on them |
 //! | 3 | those of the schema registry |
+//! | 4 | those of the object store and of clones, whose logs have new kinds of frames too |
 
 /// The newest record level that this program reads.
-pub const RECORD_LEVEL: i16 = REGISTRY_LEVEL;
+pub const RECORD_LEVEL: i16 = TIERING_LEVEL;
+
+/// The level of tiered storage and clones.
+pub const TIERING_LEVEL: i16 = 4;
 
 /// The level of schemas, subjects and their settings.
 pub const REGISTRY_LEVEL: i16 = 3;

@@ -22,7 +22,7 @@ pub(super) fn definition(name: &str) -> &'static MetricDefinition {
 }
 
 /// The metrics by subject.
-pub const SECTIONS: [(&str, &[MetricDefinition]); 12] = [
+pub const SECTIONS: [(&str, &[MetricDefinition]); 13] = [
     ("Requests and connections", REQUESTS),
     ("Fetches", FETCHES),
     ("Cluster and partitions", PARTITIONS),
@@ -34,6 +34,7 @@ pub const SECTIONS: [(&str, &[MetricDefinition]); 12] = [
     ("HTTP port and schemas", HTTP),
     ("Disk", DISK),
     ("Compaction", COMPACTION),
+    ("Tiered storage", TIERING),
     ("Process", PROCESS),
 ];
 
@@ -447,6 +448,46 @@ const HTTP: &[MetricDefinition] = &[
     counter(
         "ottla_schema_refused_batches_total",
         "Batches of producers that schema validation has refused.",
+    ),
+];
+
+const TIERING: &[MetricDefinition] = &[
+    gauge(
+        "ottla_remote_segments",
+        "Segments in the object store, of the partitions that this broker leads.",
+    ),
+    gauge(
+        "ottla_remote_size_bytes",
+        "Their size; a clone counts what it shares.",
+    ),
+    gauge(
+        "ottla_remote_copy_lag_bytes",
+        "Closed segments of those partitions that are not in the object store yet.",
+    ),
+    gauge(
+        "ottla_remote_cache_bytes",
+        "Memory for reads from the object store, of ottla.remote.cache.bytes.",
+    ),
+    gauge(
+        "ottla_remote_store_unusable",
+        "1 while the object store cannot be reached, or is not known to belong to this cluster.",
+    ),
+    counter("ottla_remote_requests_total", "Calls of the object store."),
+    counter(
+        "ottla_remote_errors_total",
+        "Calls of the object store that failed or returned wrong bytes.",
+    ),
+    counter(
+        "ottla_remote_copied_bytes_total",
+        "Batches copied to the object store.",
+    ),
+    counter(
+        "ottla_remote_fetched_bytes_total",
+        "Bytes of segments read from the object store.",
+    ),
+    counter(
+        "ottla_remote_deleted_objects_total",
+        "Objects deleted from the object store.",
     ),
 ];
 

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `write_*` | may undo it, sector by sector, in any subset |
 //! | `sync_data` | keeps what was written to this file before it, and its length |
-//! | create, `rename`, `remove_*` | may undo it; per directory they survive in order |
+//! | create, `link`, `rename`, `remove_*` | may undo it; per directory they survive in order |
 //! | `sync_dir` | keeps the names in this directory |
 //! | `WholeSync::sync` | keeps everything written on that file system before it |
 //!
@@ -111,6 +111,9 @@ pub trait Disk: Send + Sync + Debug {
     /// Renames within one file system; replaces a file at `to`.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
+    /// Gives a file a second name in the same file system (a hard link).
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()>;
+
     /// Removes a file. Open handles and mappings of it stay readable.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
 
@@ -194,6 +197,9 @@ pub trait DiskFile: Send + Sync + Debug {
     fn sync_data(&self) -> io::Result<()>;
 
     fn len(&self) -> io::Result<u64>;
+
+    /// Whether the file has several names.
+    fn is_linked(&self) -> io::Result<bool>;
 
     fn is_empty(&self) -> io::Result<bool> {
         self.len().map(|len| len == 0)

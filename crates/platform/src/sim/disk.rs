@@ -334,6 +334,10 @@ impl Disk for SimDisk {
             .operate(|state| state.tree.rename(from, to))
     }
 
+    fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.state.lock().operate(|state| state.tree.link(from, to))
+    }
+
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         self.state.lock().operate(|state| state.tree.remove(path))
     }

@@ -87,6 +87,10 @@ impl DiskFile for SimFile {
         )
     }
 
+    fn is_linked(&self) -> io::Result<bool> {
+        Ok(self.disk.state.lock().tree.is_linked(self.inode))
+    }
+
     fn len(&self) -> io::Result<u64> {
         self.read(|inode| inode.bytes.len() as u64)
     }

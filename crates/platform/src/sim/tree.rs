@@ -120,6 +120,17 @@ impl Tree {
         Ok(())
     }
 
+    pub(super) fn link(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        let (file, (dir, name)) = (self.file(from)?, self.parent(to)?);
+        self.change(dir, DirectoryChange::Set(name, TreeNode::File(file)));
+        Ok(())
+    }
+
+    pub(super) fn is_linked(&self, file: InodeId) -> bool {
+        let names = self.dirs.values().flat_map(|dir| dir.now.values());
+        names.filter(|node| **node == TreeNode::File(file)).count() > 1
+    }
+
     pub(super) fn remove(&mut self, path: &Path) -> io::Result<()> {
         let (dir, name) = self.parent(path)?;
         if !self.dirs[&dir].now.contains_key(&name) {

@@ -29,6 +29,7 @@ mod heartbeat;
 mod in_sync;
 mod leadership_log;
 mod liveness;
+mod outline;
 mod registry;
 mod service;
 mod supervisor;

@@ -7,7 +7,7 @@ use futures::FutureExt;
 use ottla_protocol::types::NodeId;
 
 use super::handle::Cluster;
-use super::{compaction_progress, frame_repair, heartbeat};
+use super::{compaction_progress, frame_repair, heartbeat, outline};
 use crate::group_leaders::{GroupLeader, GroupLeaders};
 use crate::raft_rpc;
 use crate::transport::{
@@ -36,6 +36,10 @@ impl PeerRequestHandler for Cluster {
             }
             PeerRequestKind::FetchFrames => match self.registry.get(call.group) {
                 Some(replica) => frame_repair::handle_request(replica.partition, &call.body),
+                None => ready(Err(PeerError::UnknownGroup)),
+            },
+            PeerRequestKind::Outline => match self.registry.get(call.group) {
+                Some(replica) => outline::handle_request(replica.partition, &call.body),
                 None => ready(Err(PeerError::UnknownGroup)),
             },
             PeerRequestKind::CompactedOffset => match self.registry.get(call.group) {

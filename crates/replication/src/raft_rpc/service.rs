@@ -66,6 +66,7 @@ fn decode_request(
         | PeerRequestKind::Share
         | PeerRequestKind::StartTransfer
         | PeerRequestKind::Quota
+        | PeerRequestKind::Outline
         | PeerRequestKind::FetchFrames
         | PeerRequestKind::CompactedOffset => return None,
     })

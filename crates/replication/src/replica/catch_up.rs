@@ -7,6 +7,7 @@
 //! help to elect a candidate that lacks them.
 
 use std::io;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use ottla_platform::planted::PlantedBug;
@@ -19,6 +20,8 @@ pub(crate) struct CatchUp {
     log: Log,
     is_pending: AtomicBool,
     has_lost_entries: bool,
+    /// The log has everything once it has this length.
+    enough: OnceLock<LogIndex>,
 }
 
 impl CatchUp {
@@ -29,6 +32,7 @@ impl CatchUp {
             log,
             is_pending: AtomicBool::new(has_lost_entries),
             has_lost_entries,
+            enough: OnceLock::new(),
         })
     }
 
@@ -37,14 +41,27 @@ impl CatchUp {
     /// # Errors
     /// The disk fails.
     pub(crate) fn start(&self) -> io::Result<()> {
-        let lacks = !self.log.is_caught_up()? && !PlantedBug::InitializeAfterWipe.is_active();
+        if let Some(index) = self
+            .log
+            .caught_up_index()?
+            .filter(|_| !self.has_lost_entries)
+        {
+            self.enough.get_or_init(|| index);
+        }
+        let lacks = !self.is_long_enough() && !PlantedBug::InitializeAfterWipe.is_active();
         self.is_pending.fetch_or(lacks, Ordering::Relaxed);
         Ok(())
     }
 
     /// Whether this replica may lack something that was committed before it was added.
     pub(crate) fn is_pending(&self) -> bool {
-        self.is_pending.load(Ordering::Relaxed)
+        self.is_pending.load(Ordering::Relaxed) && !self.is_long_enough()
+    }
+
+    fn is_long_enough(&self) -> bool {
+        self.enough
+            .get()
+            .is_some_and(|index| *index <= self.log.state().next_index)
     }
 
     pub(crate) fn may_vote(&self) -> bool {
@@ -63,7 +80,9 @@ impl CatchUp {
         let is_all = |id: RaftLogId| {
             id.committed_leader_id().term == term && LogIndex(id.index) < next_index
         };
-        committed.is_some_and(is_all) && self.is_pending.swap(false, Ordering::Relaxed)
+        committed.is_some_and(is_all)
+            && self.is_pending.swap(false, Ordering::Relaxed)
+            && !self.is_long_enough()
     }
 }
 

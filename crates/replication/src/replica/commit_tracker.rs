@@ -71,17 +71,12 @@ impl CommitTracker {
         }
     }
 
-    /// Keeps the ticket of a log start proposal that was appended at `index`.
-    pub(crate) fn log_start_appended(
-        &self,
-        index: LogIndex,
-        offset: Offset,
-        ticket: AppendTicketSender,
-    ) {
+    /// Keeps the ticket of a raft-only frame that was appended at `index`.
+    pub(crate) fn raft_only_appended(&self, index: LogIndex, ticket: AppendTicketSender) {
         let answer = AppendedBatch {
-            base_offset: offset,
+            base_offset: Offset::NONE,
             log_append_time_ms: -1,
-            log_start_offset: offset,
+            log_start_offset: Offset::NONE,
         };
         self.tickets
             .lock()

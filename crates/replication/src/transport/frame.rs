@@ -44,6 +44,8 @@ pub enum PeerRequestKind {
     CompactedOffset,
     /// A request about share groups.
     Share,
+    /// Ask where the group's log begins, and for its remote list.
+    Outline,
 }
 
 /// Why a request was not carried out.
@@ -68,7 +70,7 @@ pub enum PeerError {
     Unavailable,
 }
 
-const KINDS: [PeerRequestKind; 13] = [
+const KINDS: [PeerRequestKind; 14] = [
     PeerRequestKind::Append,
     PeerRequestKind::Vote,
     PeerRequestKind::PreVote,
@@ -82,6 +84,7 @@ const KINDS: [PeerRequestKind; 13] = [
     PeerRequestKind::Transactions,
     PeerRequestKind::CompactedOffset,
     PeerRequestKind::Share,
+    PeerRequestKind::Outline,
 ];
 
 const ERRORS: [PeerError; 6] = [

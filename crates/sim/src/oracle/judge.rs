@@ -5,7 +5,7 @@ use super::{
     newest_stays, no_aborted_read, no_duplicate, no_stuck_lso, nothing_damaged, nothing_invented,
     nothing_twice, nothing_unseen, offsets_gapless, queue_finished_stays, queue_key_order,
     queue_lock_exclusive, queue_nothing_lost, raft_log_matching, reads_stay, replicas_agree,
-    txn_atomic,
+    tiering, txn_atomic,
 };
 use crate::history::{InvariantViolation, RunHistory};
 
@@ -35,6 +35,11 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
     ("no_aborted_read", no_aborted_read::check),
     ("txn_atomic", txn_atomic::check),
     ("no_duplicate", no_duplicate::check),
+    ("log_is_covered", tiering::log_is_covered),
+    ("store_holds_no_more", tiering::store_holds_no_more),
+    ("tiered_reads_stay", tiering::tiered_reads_stay),
+    ("clone_is_prefix", tiering::clone_is_prefix),
+    ("restored_is_equal", tiering::restored_is_equal),
     ("no_stuck_lso", no_stuck_lso::check),
     (
         "everything_progresses_after_heal",

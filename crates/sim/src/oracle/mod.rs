@@ -31,3 +31,4 @@ mod testing;
 mod txn_atomic;
 
 pub use judge::judge;
+pub mod tiering;

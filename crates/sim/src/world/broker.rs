@@ -16,6 +16,7 @@ use ottla_platform::sim::{SimClock, with_random};
 use tokio::time::sleep;
 
 use super::nemesis::{BrokerHandle, InjectedFault};
+use super::store::store_for;
 use super::swarm::{FlushMode, RunConfig};
 use super::workload;
 
@@ -141,6 +142,23 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     if let Some(state) = swarm.queue {
         set.extend(workload::queue_broker_settings(state));
     }
+    if swarm.is_tiered {
+        set.extend(
+            [
+                "ottla.remote.url=simulated",
+                "remote.log.manager.task.interval.ms=200",
+            ]
+            .map(str::to_owned),
+        );
+        set.extend(
+            handle
+                .store
+                .lock()
+                .lost_cluster
+                .as_ref()
+                .map(|id| format!("ottla.remote.restore.cluster.id={id}")),
+        );
+    }
     let flags = Flags {
         listen: vec![format!("{}:{CLIENT_PORT}", host_name(broker))],
         advertise: vec![format!("{}:{CLIENT_PORT}", host_name(broker))],
@@ -162,6 +180,7 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     NodeOptions {
         config: Arc::new(built.config),
         disk,
+        store: Some(store_for(&handle.store, broker)),
         clock: Arc::new(SimClock::of(&handle.conditions)),
         random: Random::new(with_random(Random::next_u64)),
         authorizer: Authorizer::default(),

@@ -5,6 +5,7 @@
 //! - [`evidence`]: which observations are still valid;
 //! - `sequences`: which records a log may duplicate or reorder;
 //! - [`broker`]: a host with a node and its disk;
+//! - `store`: the object store;
 //! - [`workload`]: the clients, each on a host of its own;
 //! - [`nemesis`]: the injected faults and their schedule;
 //! - [`replicas`]: the logs as the disks have them at the end;
@@ -22,6 +23,7 @@ mod replicas;
 mod run;
 mod sequences;
 mod shared;
+mod store;
 mod swarm;
 mod trace;
 mod workload;

@@ -29,15 +29,7 @@ pub(super) fn read_replicas(
     disk: &SimDisk,
     history: &mut RunHistory,
 ) -> Result<(), Box<dyn Error>> {
-    let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-    let options = LogDirOptions {
-        clock: Arc::new(SimClock::default()),
-        io_driver: IoDriver::Manual,
-        mapped_files_max: 0,
-        reserve_bytes: 0,
-        on_failure: Box::new(|_| ()),
-    };
-    let directory = LogDir::open(disk, Path::new(DATA_DIR), options)?;
+    let directory = open_directory(disk)?;
     for folder in directory.partition_folders()? {
         // A full disk or a crash may leave an incomplete directory of a new partition.
         if folder.identity.is_none() {
@@ -102,7 +94,7 @@ fn entries(
     Ok(entries)
 }
 
-fn open(directory: &LogDir, folder: &PartitionFolder) -> Result<Log, Box<dyn Error>> {
+pub(super) fn open(directory: &LogDir, folder: &PartitionFolder) -> Result<Log, Box<dyn Error>> {
     let identity = folder
         .identity
         .ok_or("a partition directory has no identity")?;
@@ -178,4 +170,16 @@ fn entry(meta: &EntryMeta, frame: Frame) -> Result<ReplicaEntry, Box<dyn Error>>
         bytes,
         records,
     })
+}
+
+pub(super) fn open_directory(disk: &SimDisk) -> Result<LogDir, Box<dyn Error>> {
+    let disk: Arc<dyn Disk> = Arc::new(disk.clone());
+    let options = LogDirOptions {
+        clock: Arc::new(SimClock::default()),
+        io_driver: IoDriver::Manual,
+        mapped_files_max: 0,
+        reserve_bytes: 0,
+        on_failure: Box::new(|_| ()),
+    };
+    Ok(LogDir::open(disk, Path::new(DATA_DIR), options)?)
 }

@@ -12,6 +12,7 @@ use super::group_counts::GroupCounts;
 use super::nemesis::{BrokerHandle, FaultScheduler, InjectedFault, LATENCY_MAX, kill_process};
 use super::queue_counts::QueueCounts;
 use super::shared::{RunPhase, RunState, partition_name};
+use super::store::SharedStore;
 use super::swarm::RunConfig;
 use super::trace::{self, RunTrace, TraceScope};
 use super::{replicas, workload};
@@ -23,7 +24,7 @@ use crate::oracle::replicas_agree::differences_between_replicas;
 const FAULTY_PHASE: Duration = Duration::from_secs(40);
 /// The same in a run with only a group: six of its sessions.
 const GROUP_FAULTY_PHASE: Duration = Duration::from_secs(9);
-/// The same with only a queue, whose seconds cost more.
+/// The same with only a queue or a tiered topic, whose seconds cost more.
 const QUEUE_FAULTY_PHASE: Duration = Duration::from_secs(7);
 /// The time that one step simulates. Messages arrive between steps; timers are exact with any.
 const STEP: Duration = Duration::from_millis(1);
@@ -34,6 +35,8 @@ const GROUP_STEP: Duration = Duration::from_millis(5);
 const CONVERGENCE_MAX: Duration = Duration::from_secs(60);
 /// How often the replicas are compared.
 const CONVERGENCE_POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// Of the store's faults during a restore.
+const RESTORE_FAULT_RARITY: u64 = 80;
 /// The time within which the cluster has to accept records.
 const START_MAX: Duration = Duration::from_secs(60);
 /// The longest simulated time of a run.
@@ -71,6 +74,8 @@ pub enum RunFocus {
     Groups,
     /// A share group alone, in a short run.
     Queue,
+    /// A tiered topic and its clones alone, in a short run that ends with a restore.
+    Tiered,
 }
 
 /// Simulates a cluster with this seed.
@@ -97,6 +102,7 @@ impl SimulationRun {
             RunFocus::Transactions => RunConfig::with_transactions(seed),
             RunFocus::Witnesses => RunConfig::with_witnesses(seed),
             RunFocus::Groups => RunConfig::with_only_group(seed),
+            RunFocus::Tiered => RunConfig::with_tiering(seed),
             RunFocus::Queue => RunConfig::with_only_queue(seed),
         };
         tracing::info!(?swarm, "A run starts");
@@ -104,19 +110,16 @@ impl SimulationRun {
             .epoch(UNIX_EPOCH + EPOCH)
             .rng_seed(mix(seed ^ 1))
             .simulation_duration(RUN_MAX)
-            .tick_duration(if swarm.has_only_group() {
-                GROUP_STEP
-            } else {
-                STEP
-            })
+            .tick_duration(if swarm.is_focused() { GROUP_STEP } else { STEP })
             .min_message_latency(Duration::ZERO)
             .max_message_latency(LATENCY_MAX)
             .tcp_capacity(TCP_CAPACITY)
             .enable_random_order()
             .build();
+        let store = SharedStore::default();
         let handle = |broker: i32| {
             let seed = mix(seed ^ (u64::from(broker.unsigned_abs()) << 8));
-            BrokerHandle::new(seed, broker <= swarm.initial_brokers)
+            BrokerHandle::new(seed, broker <= swarm.initial_brokers, store.clone())
         };
         let brokers: BTreeMap<i32, BrokerHandle> = (1..=BROKERS)
             .map(|broker| (broker, handle(broker)))
@@ -131,7 +134,20 @@ impl SimulationRun {
             });
         }
         let shared = RunState::new(&swarm);
-        let clients = workload::start_clients(&mut sim, &swarm, &shared);
+        let clients = match swarm.is_tiered {
+            true => {
+                let disks = brokers
+                    .iter()
+                    .map(|(id, it)| (*id, it.disk.clone()))
+                    .collect();
+                sim.client(
+                    "tiered",
+                    workload::run_tiered(shared.clone(), swarm.clone(), store, disks),
+                );
+                vec!["tiered".to_owned()]
+            }
+            false => workload::start_clients(&mut sim, &swarm, &shared),
+        };
         let nemesis = FaultScheduler::new(
             mix(seed ^ 2),
             &swarm,
@@ -158,7 +174,10 @@ impl SimulationRun {
         for (broker, BrokerHandle { disk, .. }) in &self.brokers {
             // Everything that was written counts, synced or not.
             kill_process(&mut self.sim, *broker, disk, false);
-            if let Err(error) = replicas::read_replicas(*broker, disk, &mut history) {
+            // The clients of a tiered topic have looked at the disks themselves.
+            if !self.swarm.is_tiered
+                && let Err(error) = replicas::read_replicas(*broker, disk, &mut history)
+            {
                 broken.push(format!(
                     "{}: the logs cannot be read: {error}",
                     host_name(*broker)
@@ -197,8 +216,8 @@ impl SimulationRun {
         }
         tracing::info!("Faults are injected from now on");
         let began = self.sim.elapsed();
-        let faulty_phase = match self.swarm.has_only_group() {
-            true if self.swarm.queue.is_some() => QUEUE_FAULTY_PHASE,
+        let faulty_phase = match self.swarm.is_focused() {
+            true if self.swarm.queue.is_some() || self.swarm.is_tiered => QUEUE_FAULTY_PHASE,
             true => GROUP_FAULTY_PHASE,
             false => FAULTY_PHASE,
         };
@@ -210,6 +229,9 @@ impl SimulationRun {
         tracing::info!("All faults are healed from now on");
         self.nemesis.heal(&mut self.sim);
         self.shared.enter(RunPhase::Healed);
+        if self.swarm.is_tiered {
+            return self.run_restore();
+        }
         while !self.step()? {}
         let end = self.sim.elapsed() + CONVERGENCE_MAX;
         while self.sim.elapsed() < end && !self.has_converged() {
@@ -217,6 +239,22 @@ impl SimulationRun {
             while self.sim.elapsed() < look {
                 self.step()?;
             }
+        }
+        Ok(())
+    }
+
+    /// Takes all disks when the clients ask for it, and runs until they are done.
+    fn run_restore(&mut self) -> turmoil::Result {
+        let store = self.brokers[&1].store.clone();
+        while store.lock().lost_cluster.is_none() {
+            if self.step()? {
+                return Ok(());
+            }
+        }
+        store.lock().fault_rarity = Some(RESTORE_FAULT_RARITY);
+        self.nemesis.lose_all_disks(&mut self.sim);
+        while !self.step()? {
+            self.nemesis.undo_what_is_over(&mut self.sim);
         }
         Ok(())
     }
@@ -268,5 +306,11 @@ fn add_to_trace(history: &RunHistory) {
 fn acknowledged(history: &RunHistory) -> usize {
     let is_acknowledged =
         |event: &&HistoryEvent| matches!(event, HistoryEvent::Acknowledged { .. });
-    history.events.iter().filter(is_acknowledged).count()
+    let tiered: usize = history
+        .tiering
+        .topics
+        .values()
+        .map(|it| it.acknowledged.len())
+        .sum();
+    history.events.iter().filter(is_acknowledged).count() + tiered
 }

@@ -341,6 +341,10 @@ impl RunState {
         self.0.lock().history.compacted_end
     }
 
+    pub(super) fn with_history<T>(&self, change: impl FnOnce(&mut RunHistory) -> T) -> T {
+        change(&mut self.0.lock().history)
+    }
+
     pub(super) fn take_history(&self) -> RunHistory {
         std::mem::take(&mut self.0.lock().history)
     }

@@ -93,6 +93,8 @@ pub(super) struct RunConfig {
     pub(super) reassigns_replicas: bool,
     /// Whether all partitions of the writers' topic but the first have two replicas and a witness.
     pub(super) has_witnesses: bool,
+    /// Whether the only clients are those of a tiered topic.
+    pub(super) is_tiered: bool,
     /// Whether the disks can sync a whole file system at once, as some can.
     pub(super) has_whole_sync: bool,
 }
@@ -159,6 +161,7 @@ impl RunConfig {
             creates_topics: random.chance(1, 4),
             reassigns_replicas: moves,
             has_witnesses: false,
+            is_tiered: false,
             has_whole_sync: random.chance(1, 2),
             bankers: match random.below(3) {
                 0 => 0,
@@ -224,6 +227,7 @@ impl RunConfig {
             creates_topics: false,
             reassigns_replicas: false,
             has_witnesses: false,
+            is_tiered: false,
             has_whole_sync: random.chance(1, 2),
         }
     }
@@ -241,9 +245,28 @@ impl RunConfig {
         }
     }
 
-    /// Whether a consumer, streams or share group is the only client; faults then aim at the brokers
+    /// The same with a tiered topic.
+    pub(super) fn with_tiering(seed: u64) -> RunConfig {
+        let mut config = RunConfig {
+            modern_group: None,
+            is_tiered: true,
+            pause_ms_max: 4_000,
+            ..RunConfig::with_only_group(seed)
+        };
+        match Random::new(mix(seed ^ 15)).below(7) {
+            0 => {
+                config.flush = FlushMode::Cached;
+                config.faults = vec![InjectedFault::PowerCutOfTwo, InjectedFault::PowerCutOfAll];
+            }
+            1 => config.loses_a_disk = true,
+            _ => {}
+        }
+        config
+    }
+
+    /// Whether a group or a tiered topic has the only clients; faults then aim at the brokers
     /// that it depends on.
-    pub(super) fn has_only_group(&self) -> bool {
+    pub(super) fn is_focused(&self) -> bool {
         self.writers.is_empty()
     }
 

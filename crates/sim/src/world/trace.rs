@@ -120,7 +120,7 @@ where
         if attributes.metadata().name() == "node"
             && let Some(span) = context.span(id)
         {
-            let mut text = FieldText(String::new());
+            let mut text = FieldText(String::with_capacity(32));
             attributes.record(&mut text);
             span.extensions_mut().insert(SpanHost(text.0));
         }

@@ -23,6 +23,7 @@
 //! | 2 | segments that were rewritten, and gaps ([`crate::frame`]): by compaction, or by repair |
 //! | 3 | records of level 1 in the metadata log: the cluster's secret, and users with passwords |
 //! | 4 | logs in further directories ([`super::roster`]) |
+//! | 5 | remote lists and clones. Only a broker's first directory has it, and always with a roster |
 
 use std::io;
 use std::path::Path;
@@ -38,7 +39,7 @@ const CRC_KEY: &str = "ottla.crc32c=";
 const STARTS_KEY: &str = "ottla.starts";
 const BOOTSTRAP_KEY: &str = "ottla.founding";
 /// Newest format that this program supports.
-const FORMAT: u32 = 4;
+const FORMAT: u32 = 5;
 
 /// Identity of a log directory, stored in its `meta.properties`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,6 +66,8 @@ impl DirectoryMeta {
     pub const WITH_SCRAM_USERS: u32 = 3;
     /// Format of each directory of a broker that has had several.
     pub(crate) const ONE_OF_SEVERAL: u32 = 4;
+    /// Format of the first directory of a broker whose cluster has an object store or clones.
+    pub(crate) const WITH_TIERING: u32 = 5;
 
     /// Reads the directory's identity; `None` if it has none yet.
     ///
@@ -194,7 +197,7 @@ mod tests {
             .split_once(CRC_KEY)
             .unwrap()
             .0
-            .replace("format=1", "format=5");
+            .replace("format=1", "format=99");
         let newer = format!("{newer}{CRC_KEY}{:08x}\n", crc32c::crc32c(newer.as_bytes()));
         let error = DirectoryMeta::parse(&newer).unwrap_err();
         assert_eq!(error, "written by a newer version of Ottla");

@@ -12,7 +12,7 @@
 use std::io;
 use std::path::Path;
 
-use bytes::{Buf, BufMut, BytesMut};
+use bytes::Buf;
 use ottla_platform::disk::{Disk, OpenMode};
 
 use super::handle::Log;
@@ -31,11 +31,8 @@ impl Log {
     /// # Errors
     /// The disk fails or is full.
     pub fn mark_caught_up(&self, next_index: LogIndex) -> io::Result<()> {
-        let mut body = BytesMut::new();
-        body.put_u64(next_index.0);
         let disk = &*self.shared.dir.disk;
-        let bytes = encode_envelope(MAGIC, VERSION, &body);
-        small_file::replace(disk, &self.shared.folder.join(FILE), &bytes)?;
+        write_file(disk, &self.shared.folder, next_index)?;
         if self.has_lost_frames()? {
             disk.remove_file(&self.shared.folder.join(TRUNCATED_FILE))?;
         }
@@ -53,15 +50,14 @@ impl Log {
             .exists(&self.shared.folder.join(TRUNCATED_FILE))
     }
 
-    /// Whether this was recorded and the log still has the required length. Blocks.
+    /// The length with which the log has caught up, if that was recorded. Blocks.
     ///
     /// # Errors
     /// The disk fails.
-    pub fn is_caught_up(&self) -> io::Result<bool> {
+    pub fn caught_up_index(&self) -> io::Result<Option<LogIndex>> {
         let disk = &*self.shared.dir.disk;
         let bytes = small_file::read(disk, &self.shared.folder.join(FILE))?;
-        let required = bytes.and_then(|bytes| decode(&bytes).ok());
-        Ok(required.is_some_and(|next_index| next_index <= self.state().next_index))
+        Ok(bytes.and_then(|bytes| decode(&bytes).ok()))
     }
 }
 
@@ -70,6 +66,14 @@ pub(super) fn mark_lost_frames(disk: &dyn Disk, folder: &Path) -> io::Result<()>
     disk.open(&folder.join(TRUNCATED_FILE), OpenMode::Create)?
         .sync_data()?;
     disk.sync_dir(folder)
+}
+
+pub(super) fn write_file(disk: &dyn Disk, folder: &Path, next_index: LogIndex) -> io::Result<()> {
+    small_file::replace(
+        disk,
+        &folder.join(FILE),
+        &encode_envelope(MAGIC, VERSION, &next_index.0.to_be_bytes()),
+    )
 }
 
 fn decode(bytes: &[u8]) -> Result<LogIndex, MalformedData> {

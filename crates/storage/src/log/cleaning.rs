@@ -29,7 +29,7 @@ use crate::write_path::{Stage, log_closed_error};
 use crate::{LogId, LogIndex, small_file};
 
 /// File with the offset below which the log is compacted.
-const FILE: &str = "compacted";
+pub(super) const FILE: &str = "compacted";
 const MAGIC: [u8; 4] = *b"OTCP";
 const VERSION: u16 = 1;
 

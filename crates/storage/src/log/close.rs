@@ -248,10 +248,11 @@ impl Log {
 }
 
 impl LogShared {
-    /// Waits until no segment is being rewritten. The log is closed already, so that no rewrite
+    /// Waits until no file is being rewritten. The log is closed already, so that no rewrite
     /// starts afterwards.
     fn wait_for_rewriting(&self) {
         drop(self.rewrite_lock.lock());
+        drop(self.remote_file_lock.lock());
     }
 
     /// Stops all writing, including that of appended frames. Returns `file.delete.delay.ms`.

@@ -324,7 +324,6 @@ impl Log {
     /// [`RaftOnly::LogStart`] is applied. Rolls the active segment if all its records are deleted by
     /// this.
     pub fn advance_log_start(&self, offset: Offset) {
-        let now_ms = self.shared.dir.clock.now_ms();
         let mut inner = self.shared.inner.lock();
         let inner = &mut *inner;
         let offset = offset.min(inner.derived.next_offset);
@@ -333,9 +332,11 @@ impl Log {
         }
         inner.log_start_offset = offset;
         inner.derived.epochs.trim_start(offset);
-        if offset == inner.derived.next_offset && !inner.active().has_no_records() {
-            self.shared.roll(inner, now_ms);
-            self.shared.queue_write(inner);
+        if !inner.remote.list.segments.is_empty() {
+            inner.remote.mark_unsaved(inner.committed);
+        }
+        if offset == inner.derived.next_offset {
+            self.shared.roll_now(inner);
         }
     }
 
@@ -452,6 +453,14 @@ impl LogInner {
 }
 
 impl LogShared {
+    /// Closes the active segment, unless it has no records.
+    pub(super) fn roll_now(self: &Arc<Self>, inner: &mut LogInner) {
+        if !inner.closed && !inner.active().has_no_records() {
+            self.roll(inner, self.dir.clock.now_ms());
+            self.queue_write(inner);
+        }
+    }
+
     /// [`LogDir::expire_producers`] for one log.
     pub(crate) fn expire_producers(&self, now_ms: i64) {
         let mut inner = self.inner.lock();

@@ -132,8 +132,8 @@ impl LogInner {
             return Ok(None);
         }
         let full_len = self.config.segment_bytes.into();
-        let segment = self.segment_of_offset(offset);
-        Ok(segment.map(|segment| SegmentView::for_offset(segment, full_len, offset)))
+        let segment = self.segment_of_offset(offset).ok_or(ReadError::Remote)?;
+        Ok(Some(SegmentView::for_offset(segment, full_len, offset)))
     }
 
     fn locate_in_tail(

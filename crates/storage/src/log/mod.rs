@@ -5,7 +5,7 @@
 //! timestamp; segment snapshots and retention; truncation, purge and reset; compaction, and how a
 //! rewritten segment replaces the old ones; opening and crash recovery; how corrupt frames and
 //! indexes are detected and repaired; whether a learner has caught up; closing and deletion;
-//! moving to another directory.
+//! moving to another directory; the remote list; the first files of a clone or a restored log.
 
 mod catch_up;
 mod cleaning;
@@ -13,6 +13,7 @@ mod close;
 mod copy;
 mod entries;
 mod expected_frame;
+mod foundation;
 mod handle;
 mod index_check;
 mod locate;
@@ -20,6 +21,7 @@ mod open;
 pub(crate) mod partition_file;
 mod read;
 mod recovery;
+mod remote;
 mod repair_frames;
 mod reset;
 mod retention;
@@ -36,6 +38,7 @@ mod types;
 
 pub use cleaning::{CleaningOptions, CleaningPass, CleaningStats};
 pub use copy::LogCopy;
+pub use foundation::LogFoundation;
 pub use handle::Log;
 pub use rewrite_segment::SegmentRepair;
 pub use segment_check::SegmentCheck;

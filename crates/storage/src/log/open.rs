@@ -13,6 +13,7 @@ use parking_lot::{Condvar, Mutex};
 use super::handle::Log;
 use super::partition_file;
 use super::recovery::{LogRecovery, RecoveredLog};
+use super::remote::{self, RemoteState};
 use super::reset;
 use super::shared::{LogInner, LogShared};
 use super::swap::finish_swap;
@@ -24,7 +25,7 @@ use crate::recent_writes::RecentWrites;
 use crate::segment::{Segment, SegmentFiles, SegmentHeader};
 use crate::tail::Tail;
 use crate::write_path::{WriteProgress, create_segment};
-use crate::{LogIndex, PartitionIdentity};
+use crate::{LogIndex, PartitionIdentity, SegmentSnapshot};
 
 /// Header of a partition's first segment.
 pub(super) fn first_segment_header(now_ms: i64) -> SegmentHeader {
@@ -103,14 +104,16 @@ impl Log {
             }
         };
         let recovered = recovered_log.recovered.clone();
+        let remote = remote::read_file(&*shared.disk, &folder)?;
         let log = Arc::new(LogShared {
             dir: Arc::clone(shared),
             identity,
             folder,
-            inner: Mutex::new(LogInner::new(recovered_log, saved, config.clone())),
+            inner: Mutex::new(LogInner::new(recovered_log, saved, remote, config.clone())),
             progress: Condvar::new(),
             write_lock: Mutex::new(()),
             rewrite_lock: Mutex::new(()),
+            remote_file_lock: Mutex::new(()),
             rewrite_in_progress: AtomicBool::new(false),
         });
         slot.fill(&log);
@@ -123,7 +126,12 @@ impl Log {
 }
 
 impl LogInner {
-    fn new(recovered_log: RecoveredLog, saved: JournaledState, config: LogConfig) -> LogInner {
+    fn new(
+        recovered_log: RecoveredLog,
+        saved: JournaledState,
+        remote: SegmentSnapshot,
+        config: LogConfig,
+    ) -> LogInner {
         let RecoveredLog {
             segments,
             mut history,
@@ -132,7 +140,10 @@ impl LogInner {
         let first = segments.first().expect("a log always has a segment").header;
         let log_start_offset = match PlantedBug::LogStartGoesBack.is_active() {
             true => first.base_offset,
-            false => saved.log_start_offset.max(first.base_offset),
+            false => saved
+                .log_start_offset
+                .max(remote.log_start_offset)
+                .max(remote.remote.first_offset(first.base_offset)),
         };
         let log_start_offset = log_start_offset.min(history.next_offset);
         history.epochs.trim_start(log_start_offset);
@@ -144,6 +155,7 @@ impl LogInner {
             tail: Tail::default(),
             recent_writes: RecentWrites::default(),
             derived: history,
+            remote: RemoteState::saved(remote.remote),
             log_start_offset,
             purged: first.previous_id(),
             // under asynchronous flush committed frames may have been lost

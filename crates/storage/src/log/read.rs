@@ -141,6 +141,13 @@ impl LogShared {
         self.dir.retry_reads(|| {
             let segments: Vec<_> = {
                 let inner = self.inner.lock();
+                // purged since the batches were read, which clients may still read from the object store
+                if inner
+                    .segment_of_offset(from.max(inner.log_start_offset))
+                    .is_none()
+                {
+                    return Err(io::ErrorKind::NotFound.into());
+                }
                 let first = inner.segments.partition_point(|s| s.next_offset <= from);
                 inner.segments[first..].to_vec()
             };
@@ -177,7 +184,7 @@ impl DirShared {
 }
 
 impl ReadSlices {
-    fn nothing_at(offset: Offset) -> ReadSlices {
+    pub fn nothing_at(offset: Offset) -> ReadSlices {
         ReadSlices {
             first_offset: offset,
             next_offset: offset,

@@ -16,7 +16,7 @@ use std::sync::atomic::Ordering;
 
 use ottla_platform::disk::{Disk, DiskFile, OpenMode, is_unreadable};
 use ottla_platform::planted::PlantedBug;
-use ottla_protocol::{LeaderEpoch, Offset};
+use ottla_protocol::Offset;
 
 use super::catch_up::mark_lost_frames;
 use super::close::CleanShutdownState;
@@ -249,14 +249,11 @@ impl LogRecovery<'_> {
             return Ok(None);
         };
         let previous_len = previous.map_or(Ok(0), |it| it.len_below(snapshot.next_index()))?;
-        Ok(Some(SegmentHeader {
-            base_offset: files.base_offset,
-            first_index: snapshot.next_index(),
-            previous_term: snapshot.last.map_or(LeaderEpoch::UNKNOWN, |id| id.term),
+        Ok(Some(SegmentHeader::after(
+            &snapshot,
             previous_len,
-            created_ms: self.dir.clock.now_ms(),
-            rewritten_len: None,
-        }))
+            self.dir.clock.now_ms(),
+        )))
     }
 
     fn remove(&self, obsolete: &[PathBuf]) -> io::Result<()> {
@@ -471,6 +468,7 @@ impl LogRecovery<'_> {
             folders.push(&self.folder);
         }
         let last = recovered_log.segments.len() - 1;
+        kept[last].files.open_to_change(SegmentFileKind::Log)?;
         for (n, (segment, candidate)) in recovered_log.segments.iter_mut().zip(kept).enumerate() {
             let trimmed = trim(candidate, segment.len.into())?;
             // segments below the durable index were not scanned and are durable
@@ -541,7 +539,9 @@ fn read_head(disk: &dyn Disk, files: &SegmentFiles) -> io::Result<Option<Segment
 /// Truncates the log file at the segment's end; nobody reads the log yet. Returns whether it was
 /// longer.
 fn trim(candidate: &SegmentCandidate, len: u64) -> io::Result<bool> {
-    let trimmed = candidate.len > len;
+    // A clone shares the file, and one of both logs may need the rest.
+    let trimmed =
+        candidate.len > len && !candidate.files.open(SegmentFileKind::Log)?.is_linked()?;
     if trimmed {
         candidate.files.open(SegmentFileKind::Log)?.set_len(len)?;
     }

@@ -46,7 +46,8 @@ impl Log {
         let range = RepairRange {
             position: damage.position,
             limit: damage.segment_end,
-            is_last: damage.segment_end == u64::MAX,
+            // In a file that a clone shares, the frames of the other log may follow.
+            is_last: damage.segment_end == u64::MAX && !file.is_linked()?,
         };
         let count = overwrite_frames(&file, range, expected, frames)?;
         shared.sync(&[file], &[])?;

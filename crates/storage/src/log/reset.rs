@@ -7,9 +7,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use ottla_protocol::LeaderEpoch;
-
 use super::handle::Log;
+use super::remote::{self, RemoteState};
 use super::shared::{LogInner, LogShared};
 use crate::derived_state::DerivedState;
 use crate::dir::DirShared;
@@ -28,17 +27,25 @@ impl Log {
     /// # Errors
     /// The disk fails.
     pub fn reset_to(&self, snapshot: &SegmentSnapshot) -> io::Result<()> {
-        let snapshot = SegmentSnapshot {
-            log_start_offset: snapshot.next_offset,
-            ..snapshot.clone()
-        };
+        let (_saving, snapshot) = (self.shared.remote_file_lock.lock(), snapshot.clone());
         self.shared
             .with_exclusive_access("reset", true, |log, inner| log.reset(inner, snapshot))
     }
 }
 
 impl LogShared {
-    pub(super) fn reset(&self, inner: &mut LogInner, snapshot: SegmentSnapshot) -> io::Result<()> {
+    pub(super) fn reset(
+        &self,
+        inner: &mut LogInner,
+        mut snapshot: SegmentSnapshot,
+    ) -> io::Result<()> {
+        if self.identity.is_witness() {
+            snapshot.remote = Arc::default();
+        }
+        let lowest = snapshot.remote.first_offset(snapshot.next_offset);
+        snapshot.log_start_offset = snapshot
+            .log_start_offset
+            .clamp(lowest, snapshot.next_offset);
         let next_index = snapshot.next_index();
         inner.lower_durable_index(next_index);
         self.sync_journaled_state(inner)?;
@@ -53,8 +60,9 @@ impl LogShared {
         inner.segments = vec![install(&self.dir, &self.folder, &snapshot)?];
         inner.tail = Tail::default();
         inner.derived = DerivedState::from_snapshot(&snapshot);
-        inner.log_start_offset = snapshot.next_offset;
-        inner.derived.epochs.trim_start(snapshot.next_offset);
+        inner.log_start_offset = snapshot.log_start_offset;
+        inner.remote = RemoteState::saved(Arc::clone(&snapshot.remote));
+        inner.derived.epochs.trim_start(snapshot.log_start_offset);
         inner.purged = snapshot.last;
         inner.writes.reset(next_index);
         self.sync_journaled_state(inner)
@@ -96,18 +104,18 @@ pub(super) fn finish_reset(dir: &DirShared, folder: &Arc<Path>) -> io::Result<()
 fn install(dir: &DirShared, folder: &Arc<Path>, snapshot: &SegmentSnapshot) -> io::Result<Segment> {
     let disk = &dir.disk;
     for entry in disk.read_dir(folder)? {
-        if parse_file_name(&entry.name).is_some() {
+        if parse_file_name(&entry.name).is_some() || entry.name == remote::FILE {
             disk.remove_file(&folder.join(entry.name))?;
         }
     }
-    let head = SegmentHeader {
-        base_offset: snapshot.next_offset,
-        first_index: snapshot.next_index(),
-        previous_term: snapshot.last.map_or(LeaderEpoch::UNKNOWN, |id| id.term),
-        previous_len: 0,
-        created_ms: dir.clock.now_ms(),
-        rewritten_len: None,
+    if snapshot.remote.version > 0 {
+        remote::write_file(&**disk, folder, &snapshot.remote, snapshot.log_start_offset)?;
+    }
+    let snapshot = SegmentSnapshot {
+        remote: Arc::default(),
+        ..snapshot.clone()
     };
+    let head = SegmentHeader::after(&snapshot, 0, dir.clock.now_ms());
     let files = SegmentFiles::new(Arc::clone(disk), Arc::clone(folder), head.base_offset);
     let unsynced = create_segment(&files, &head, Some(&snapshot.encode()))?;
     unsynced.iter().try_for_each(|file| file.sync_data())?;

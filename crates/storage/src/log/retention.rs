@@ -1,12 +1,24 @@
-//! Retention: determines which segments exceed the time or size limit. This only plans; the log
-//! start offset is raised by a replicated frame.
+//! Retention: which segments are to be deleted, to be copied to the object store, or to leave the local disk. This only
+//! plans; replicated frames carry it out.
 
 use std::io;
+use std::ops::Range;
 
 use ottla_protocol::Offset;
 
 use super::handle::Log;
+use crate::Retention;
 use crate::segment::Segment;
+
+/// A local or remote segment.
+struct Extent<'a> {
+    next_offset: Offset,
+    size_bytes: u64,
+    /// Its timestamps may have to be read from a file.
+    local: Option<&'a Segment>,
+    /// The time of a remote one, or of a local one without timestamps: when the next was created.
+    newest_ms: i64,
+}
 
 impl Log {
     /// The log start offset required by `retention.ms` and `retention.bytes`, if it is higher than
@@ -19,56 +31,169 @@ impl Log {
         now_ms: i64,
         high_watermark: Offset,
     ) -> io::Result<Option<Offset>> {
-        let (segments, config, log_start) = {
+        let (segments, list, limits, log_start) = {
             let inner = self.shared.inner.lock();
+            let limits = Retention {
+                ms: inner.config.retention_ms,
+                bytes: inner.config.retention_bytes,
+            };
             (
                 inner.segments.clone(),
-                inner.config.clone(),
+                inner.remote.list.clone(),
+                limits,
                 inner.log_start_offset,
             )
         };
-        let committed = |segment: &&Segment| segment.next_offset <= high_watermark;
-        let deletable: Vec<&Segment> = segments.iter().take_while(committed).collect();
-        let by_time = match config.retention_ms {
-            Some(retention_ms) => {
-                expired_segments(&deletable, now_ms.saturating_sub(retention_ms))?
-            }
-            None => 0,
-        };
-        let by_size = config.retention_bytes.map_or(0, |bytes| {
-            surplus_segments(&segments, deletable.len(), bytes)
+        let remote = list.segments.iter().map(|it| Extent {
+            next_offset: it.next_offset,
+            size_bytes: it.size_bytes,
+            local: None,
+            newest_ms: it.newest_ms,
         });
-        let last = by_time.max(by_size).checked_sub(1);
-        let target = last.map(|n| segments[n].next_offset);
+        let local = extents_from(&segments, list.end_offset().unwrap_or(Offset::NONE));
+        let target = expired_end(
+            &remote.chain(local).collect::<Vec<_>>(),
+            limits,
+            now_ms,
+            high_watermark,
+        )?;
         Ok(target.filter(|target| *target > log_start))
     }
+
+    /// The local start required by `local.retention.*`, if it is higher than the current one. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub fn local_retention_target(&self, now_ms: i64) -> io::Result<Option<Offset>> {
+        let list = self.remote_list();
+        let (Some(config), Some(copied)) = (self.tiering(), list.end_offset()) else {
+            return Ok(None);
+        };
+        let segments = self.shared.inner.lock().segments.clone();
+        expired_end(
+            &extents_from(&segments, list.local_start_offset),
+            config.local_retention,
+            now_ms,
+            copied,
+        )
+    }
+
+    /// The offsets to copy next: from the end of the remote list to the end of a closed segment. Closes the active one if it
+    /// is older than `segment.ms` or `local.retention.ms`, since no append may come to do that. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub fn next_to_copy(
+        &self,
+        now_ms: i64,
+        last_stable_offset: Offset,
+    ) -> io::Result<Option<Range<Offset>>> {
+        let Some(config) = self.tiering().filter(|it| !it.is_copy_disabled) else {
+            return Ok(None);
+        };
+        let (segments, from) = {
+            let inner = &mut *self.shared.inner.lock();
+            let age_max = inner
+                .config
+                .segment_ms
+                .min(config.local_retention.ms.unwrap_or(i64::MAX));
+            let active = inner.active();
+            let newest_ms = active
+                .timestamps
+                .map_or(-1, |it| it.max)
+                .max(active.header.created_ms);
+            if now_ms.saturating_sub(newest_ms) > age_max {
+                self.shared.roll_now(inner);
+            }
+            (
+                inner.segments.clone(),
+                inner
+                    .remote
+                    .list
+                    .end_offset()
+                    .unwrap_or(inner.log_start_offset),
+            )
+        };
+        let closed_end = segments[segments.len() - 1].header.base_offset;
+        let extents = extents_from(&segments, from);
+        let Some(end) = extents
+            .first()
+            .map(|it| it.next_offset)
+            .filter(|end| *end <= closed_end.min(last_stable_offset))
+        else {
+            return Ok(None);
+        };
+        let is_due = match config.copy_lag {
+            Some(lag) => expired_end(&extents, lag, now_ms, end)?.is_some(),
+            None => true,
+        };
+        Ok(is_due.then_some(from..end))
+    }
+
+    /// The size of the closed segments that the remote list lacks.
+    pub fn uncopied_bytes(&self) -> u64 {
+        let inner = self.shared.inner.lock();
+        let from = inner
+            .remote
+            .list
+            .end_offset()
+            .unwrap_or(inner.log_start_offset);
+        let closed = inner.segments.iter().rev().skip(1);
+        closed
+            .take_while(|it| it.next_offset > from)
+            .map(|it| u64::from(it.len))
+            .sum()
+    }
 }
 
-/// Number of segments, starting with the oldest, whose records are all older than `oldest_kept_ms`.
-/// A segment without timestamps has the age of the next one.
-fn expired_segments(segments: &[&Segment], oldest_kept_ms: i64) -> io::Result<usize> {
-    for (n, segment) in segments.iter().enumerate() {
-        let newest = match segment.max_timestamp()? {
-            Some((timestamp, _)) => timestamp,
-            None => segments.get(n + 1).unwrap_or(segment).header.created_ms,
-        };
-        if newest >= oldest_kept_ms {
-            return Ok(n);
+/// The segments that end after an offset. One that begins before it has no size: counting bytes twice would delete too much.
+fn extents_from(segments: &[Segment], from: Offset) -> Vec<Extent<'_>> {
+    let later = segments
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.next_offset > from);
+    later
+        .map(|(n, segment)| Extent {
+            next_offset: segment.next_offset,
+            size_bytes: if segment.header.base_offset < from {
+                0
+            } else {
+                segment.len.into()
+            },
+            local: Some(segment),
+            newest_ms: segments.get(n + 1).unwrap_or(segment).header.created_ms,
+        })
+        .collect()
+}
+
+/// The end, at most `below`, of the oldest segments whose records are all too old, or without which the rest is still as
+/// large as the limit.
+fn expired_end(
+    extents: &[Extent<'_>],
+    limits: Retention,
+    now_ms: i64,
+    below: Offset,
+) -> io::Result<Option<Offset>> {
+    let total: u64 = extents.iter().map(|it| it.size_bytes).sum();
+    let mut surplus = limits.bytes.map(|bytes| total.saturating_sub(bytes));
+    let mut oldest_kept_ms = limits.ms.map(|ms| now_ms.saturating_sub(ms));
+    let mut end = None;
+    for extent in extents.iter().take_while(|it| it.next_offset <= below) {
+        surplus = surplus
+            .filter(|left| *left > 0)
+            .and_then(|left| left.checked_sub(extent.size_bytes));
+        if let Some(limit) = oldest_kept_ms {
+            let newest = extent
+                .local
+                .map(Segment::max_timestamp)
+                .transpose()?
+                .flatten();
+            oldest_kept_ms.take_if(|_| newest.map_or(extent.newest_ms, |it| it.0) >= limit);
         }
+        if surplus.is_none() && oldest_kept_ms.is_none() {
+            break;
+        }
+        end = Some(extent.next_offset);
     }
-    Ok(segments.len())
-}
-
-/// Number of segments, starting with the oldest, that can be deleted without the rest falling below
-/// `bytes`.
-fn surplus_segments(segments: &[Segment], deletable: usize, bytes: u64) -> usize {
-    let total: u64 = segments.iter().map(|segment| u64::from(segment.len)).sum();
-    let mut left = total.saturating_sub(bytes);
-    for (n, segment) in segments[..deletable].iter().enumerate() {
-        let Some(rest) = left.checked_sub(segment.len.into()) else {
-            return n;
-        };
-        left = rest;
-    }
-    deletable
+    Ok(end)
 }

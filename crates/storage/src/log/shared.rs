@@ -15,6 +15,7 @@ use ottla_protocol::records::BatchHeader;
 use ottla_protocol::{LeaderEpoch, Offset};
 use parking_lot::{Condvar, Mutex};
 
+use super::remote::RemoteState;
 use crate::config::LogConfig;
 use crate::derived_state::DerivedState;
 use crate::dir::{DirShared, JournaledState};
@@ -40,6 +41,8 @@ pub(crate) struct LogShared {
     pub(crate) write_lock: Mutex<()>,
     /// Held while a segment is being rewritten in separate files. Taken before `inner`.
     pub(crate) rewrite_lock: Mutex<()>,
+    /// Held while the remote list is saved. Taken before `inner`.
+    pub(crate) remote_file_lock: Mutex<()>,
     /// Set as long as somebody is rewriting segments of this log.
     pub(crate) rewrite_in_progress: AtomicBool,
 }
@@ -50,6 +53,7 @@ pub(crate) struct LogInner {
     pub(crate) tail: Tail,
     pub(crate) derived: DerivedState,
     pub(crate) log_start_offset: Offset,
+    pub(super) remote: RemoteState,
     pub(crate) recent_writes: RecentWrites,
     /// The last purged frame, which may still exist in a file.
     pub(crate) purged: Option<LogId>,
@@ -184,7 +188,7 @@ impl LogInner {
     pub(crate) fn journaled_state(&self) -> JournaledState {
         JournaledState {
             vote: self.vote.clone(),
-            committed: self.committed,
+            committed: self.remote.saved_through(self.committed),
             log_start_offset: self.log_start_offset,
             durable_index: self.writes.durable_index,
             truncating_to: self.truncating_to,

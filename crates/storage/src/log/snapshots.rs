@@ -2,21 +2,32 @@
 
 use std::io;
 
-use ottla_protocol::Offset;
+use ottla_protocol::{LeaderEpoch, Offset};
 
 use super::handle::Log;
 use super::shared::LogInner;
 use crate::segment::Segment;
-use crate::{LogIndex, SegmentSnapshot};
+use crate::{LogId, LogIndex, SegmentSnapshot};
 
 impl Log {
     /// The newest segment snapshot that has all frames before it at or below `index`, and all
-    /// records before it below the log start offset: everything before it may be purged. Blocks.
+    /// records before it below the log start offset or the saved local start: everything before it may be
+    /// purged. Blocks.
     ///
     /// # Errors
     /// The disk fails.
     pub fn snapshot_for_purge(&self, index: LogIndex) -> io::Result<Option<SegmentSnapshot>> {
-        self.newest_snapshot(index, Offset::MAX, true)
+        let (saved, offset) = {
+            let inner = self.shared.inner.lock();
+            (
+                inner.remote.saved_through(Some(LogId {
+                    term: LeaderEpoch(i32::MAX),
+                    index,
+                })),
+                inner.log_start_offset.max(inner.remote.saved_local_start),
+            )
+        };
+        saved.map_or(Ok(None), |id| self.newest_snapshot(id.index, offset))
     }
 
     /// The newest segment snapshot that has all frames before it at or below `index`. Blocks.
@@ -24,24 +35,15 @@ impl Log {
     /// # Errors
     /// The disk fails.
     pub fn snapshot_below(&self, index: LogIndex) -> io::Result<Option<SegmentSnapshot>> {
-        self.newest_snapshot(index, Offset::MAX, false)
+        self.newest_snapshot(index, Offset::MAX)
     }
 
     fn newest_snapshot(
         &self,
         index: LogIndex,
         offset: Offset,
-        below_log_start: bool,
     ) -> io::Result<Option<SegmentSnapshot>> {
-        let candidates: Vec<Segment> = {
-            let inner = self.shared.inner.lock();
-            let offset = if below_log_start {
-                inner.log_start_offset
-            } else {
-                offset
-            };
-            inner.snapshot_candidates(index, offset)
-        };
+        let candidates = self.shared.inner.lock().snapshot_candidates(index, offset);
         for segment in candidates.iter().rev() {
             if let Some(snapshot) = segment.files.snapshot()? {
                 return Ok(Some(snapshot));

@@ -15,7 +15,6 @@ type FilesToSync = Vec<Arc<dyn DiskFile>>;
 
 use ottla_platform::disk::{DiskFile, is_resource_exhausted};
 use ottla_platform::planted::PlantedBug;
-use ottla_protocol::LeaderEpoch;
 
 use super::handle::Log;
 use super::recovery::state_before;
@@ -73,10 +72,12 @@ impl Log {
             // one segment has stayed until the next one is durable
             return self.shared.with_exclusive_access("purge", true, purge);
         }
+        let _saving = self.shared.remote_file_lock.lock();
         self.shared
             .with_exclusive_access("purge", true, |log, inner| {
-                let log_start = inner.derived.next_offset;
-                let mut snapshot = inner.derived.snapshot(log_start);
+                let mut snapshot = inner.derived.snapshot(inner.log_start_offset);
+                snapshot.remote = Arc::clone(&inner.remote.list);
+
                 snapshot.last = Some(id);
                 if snapshot.terms.last().is_none_or(|last| last.term < id.term) {
                     snapshot.terms.push(id);
@@ -149,7 +150,11 @@ impl LogShared {
         self.lower_compacted_to(inner, cut_from)?;
         // durable before new files have the same names
         self.sync_names()?;
-        let (mut cut, history) = self.cut_last(inner, kept, end)?;
+        let (mut cut, history) = cut_last(
+            &inner.segments[..kept],
+            end,
+            inner.config.index_interval_bytes,
+        )?;
         if cut.header.rewritten_len.take().is_some() {
             cut.files
                 .replace(SegmentFileKind::RaftIndex, &cut.header.encode())?;
@@ -199,42 +204,6 @@ impl LogShared {
         }
     }
 
-    /// The last of the first `kept` segments, truncated at index `end`, and the state at its end.
-    fn cut_last(
-        &self,
-        inner: &LogInner,
-        kept: usize,
-        end: LogIndex,
-    ) -> io::Result<(Segment, DerivedState)> {
-        let segments = inner.segments[..kept].iter();
-        let heads: Vec<_> = segments.map(|s| (s.header, Arc::clone(&s.files))).collect();
-        let (start, mut history) = state_before(&heads)?;
-        let mut last = None;
-        for segment in &inner.segments[start..kept] {
-            // a copy may have replaced it already
-            let file_len = segment.files.open(SegmentFileKind::Log)?.len()?;
-            let limit = file_len.min(segment.len.into());
-            let interval_bytes = inner.config.index_interval_bytes;
-            let found = scan(
-                &segment.files,
-                segment.header,
-                limit,
-                end,
-                &mut history,
-                interval_bytes,
-            )?;
-            if !found.is_complete {
-                let text = format!(
-                    "{} is corrupt",
-                    segment.files.path(SegmentFileKind::Log).display()
-                );
-                return Err(io::Error::new(io::ErrorKind::InvalidData, text));
-            }
-            last = Some(found.segment);
-        }
-        Ok((last.expect("a log always has a segment"), history))
-    }
-
     /// Copies the remaining part of the truncated segment to new files.
     fn copy_of(&self, cut: Segment) -> io::Result<(Vec<Segment>, FilesToSync)> {
         let mut bytes = vec![0; cut.len as usize];
@@ -256,14 +225,7 @@ impl LogShared {
     ) -> io::Result<(Vec<Segment>, FilesToSync)> {
         cut.finish_time_index();
         let mut unsynced = cut.rewrite_indexes()?;
-        let head = SegmentHeader {
-            base_offset: snapshot.next_offset,
-            first_index: snapshot.next_index(),
-            previous_term: snapshot.last.map_or(LeaderEpoch::UNKNOWN, |id| id.term),
-            previous_len: cut.len.into(),
-            created_ms: self.dir.clock.now_ms(),
-            rewritten_len: None,
-        };
+        let head = SegmentHeader::after(snapshot, cut.len.into(), self.dir.clock.now_ms());
         let files = self.segment_files(head.base_offset);
         unsynced.extend(create_segment(&files, &head, Some(&snapshot.encode()))?);
         Ok((vec![cut, Segment::new(head, files)], unsynced))
@@ -298,11 +260,49 @@ impl LogShared {
                 inner.derived.trim_start(removed);
             }
             let base_offset = inner.segments[0].header.base_offset;
-            inner.log_start_offset = inner.log_start_offset.max(base_offset);
+            inner.log_start_offset = inner
+                .log_start_offset
+                .max(inner.remote.list.first_offset(base_offset));
             let log_start_offset = inner.log_start_offset;
             inner.derived.epochs.trim_start(log_start_offset);
             self.dir.disk.sync_dir(&self.folder)?;
         }
         Ok(())
     }
+}
+
+/// The last of these segments, truncated at index `end`, and the state at its end.
+pub(super) fn cut_last(
+    segments: &[Segment],
+    end: LogIndex,
+    interval_bytes: u32,
+) -> io::Result<(Segment, DerivedState)> {
+    let heads: Vec<_> = segments
+        .iter()
+        .map(|s| (s.header, Arc::clone(&s.files)))
+        .collect();
+    let (start, mut history) = state_before(&heads)?;
+    let mut last = None;
+    for segment in &segments[start..] {
+        // a copy may have replaced it already
+        let file_len = segment.files.open(SegmentFileKind::Log)?.len()?;
+        let limit = file_len.min(segment.len.into());
+        let found = scan(
+            &segment.files,
+            segment.header,
+            limit,
+            end,
+            &mut history,
+            interval_bytes,
+        )?;
+        if !found.is_complete {
+            let text = format!(
+                "{} is corrupt",
+                segment.files.path(SegmentFileKind::Log).display()
+            );
+            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        }
+        last = Some(found.segment);
+    }
+    Ok((last.expect("a log always has a segment"), history))
 }

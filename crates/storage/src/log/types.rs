@@ -122,6 +122,9 @@ pub enum ReadError {
         log_start_offset: Offset,
         log_end_offset: Offset,
     },
+    /// The offset is only in the object store.
+    #[error("the records are only in the object store")]
+    Remote,
     #[error("the log cannot be read: {0}")]
     Io(#[from] io::Error),
 }

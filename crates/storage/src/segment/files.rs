@@ -12,7 +12,7 @@ use ottla_protocol::Offset;
 use parking_lot::Mutex;
 
 use super::index_entries::{FixedSizeEntry, IndexFileReader};
-use super::{LogBytes, SEGMENT_HEADER_LEN, file_name, salvage};
+use super::{LogBytes, SEGMENT_HEADER_LEN, copy_readable, file_name};
 use crate::SegmentSnapshot;
 use crate::small_file::{self, temporary_path};
 
@@ -114,6 +114,19 @@ impl SegmentFiles {
         Ok(file)
     }
 
+    /// Like [`SegmentFiles::open`], for a file of a segment that was closed. If a clone shares it, it is replaced by a
+    /// copy first, durably.
+    pub(crate) fn open_to_change(&self, kind: SegmentFileKind) -> io::Result<Arc<dyn DiskFile>> {
+        if self.open(kind)?.is_linked()? {
+            let path = self.path(kind);
+            copy_readable(&*self.disk, &path, &temporary_path(&path))?;
+            self.disk.rename(&temporary_path(&path), &path)?;
+            self.handles.lock()[kind as usize] = None;
+            self.disk.sync_dir(&self.folder)?;
+        }
+        self.open(kind)
+    }
+
     /// The index files, to be synced.
     pub(crate) fn index_files(&self, with_aborted: bool) -> io::Result<Vec<Arc<dyn DiskFile>>> {
         let always = [
@@ -180,7 +193,7 @@ impl SegmentFiles {
     pub(crate) fn salvage_log(&self) -> io::Result<()> {
         let path = self.path(SegmentFileKind::Log);
         let copy = temporary_path(&path);
-        let lost_bytes = salvage::copy_readable(&*self.disk, &path, &copy)?;
+        let lost_bytes = copy_readable(&*self.disk, &path, &copy)?;
         let mut handles = self.handles.lock();
         if self.retired.load(Ordering::Acquire) {
             self.disk.remove_file(&copy)?;

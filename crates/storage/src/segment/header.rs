@@ -21,7 +21,7 @@
 
 use ottla_protocol::{LeaderEpoch, Offset};
 
-use crate::{LogId, LogIndex};
+use crate::{LogId, LogIndex, SegmentSnapshot};
 
 /// Length of the header.
 pub(crate) const SEGMENT_HEADER_LEN: usize = 56;
@@ -43,6 +43,22 @@ pub(crate) struct SegmentHeader {
 }
 
 impl SegmentHeader {
+    /// Of a segment that begins at a snapshot.
+    pub(crate) fn after(
+        snapshot: &SegmentSnapshot,
+        previous_len: u64,
+        created_ms: i64,
+    ) -> SegmentHeader {
+        SegmentHeader {
+            base_offset: snapshot.next_offset,
+            first_index: snapshot.next_index(),
+            previous_term: snapshot.last.map_or(LeaderEpoch::UNKNOWN, |id| id.term),
+            previous_len,
+            created_ms,
+            rewritten_len: None,
+        }
+    }
+
     /// Valid bytes of this segment; `next` is the header of the following one.
     pub(crate) fn segment_len(&self, next: &SegmentHeader) -> u64 {
         self.rewritten_len.map_or(next.previous_len, u64::from)

@@ -24,6 +24,7 @@ pub(crate) use index_entries::{
     FixedSizeEntry, IndexFileReader, OffsetEntry, RaftEntry, TimeEntry,
 };
 pub(crate) use name::{file_name, parse_file_name};
+pub(crate) use salvage::copy_readable;
 pub(crate) use sparse_indexes::{SegmentTimestamps, SparseIndexes};
 pub(crate) use state::{AbortedIndex, Segment};
 pub(crate) use view::SegmentView;

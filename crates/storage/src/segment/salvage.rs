@@ -9,7 +9,7 @@ use ottla_platform::disk::{Disk, OpenMode, read_zeroing_unreadable};
 const CHUNK: usize = 1 << 20;
 /// Copies a file, with zeros in place of unreadable bytes. Returns their number. The copy is
 /// synced, its name is not.
-pub(super) fn copy_readable(disk: &dyn Disk, from: &Path, to: &Path) -> io::Result<u64> {
+pub(crate) fn copy_readable(disk: &dyn Disk, from: &Path, to: &Path) -> io::Result<u64> {
     let (from, to) = (
         disk.open(from, OpenMode::Read)?,
         disk.open(to, OpenMode::Truncate)?,

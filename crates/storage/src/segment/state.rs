@@ -148,7 +148,7 @@ impl Segment {
                 read => Ok::<_, io::Error>(read?.is_some()),
             };
             if is_needed || exists()? {
-                let file = self.files.open(kind)?;
+                let file = self.files.open_to_change(kind)?;
                 file.set_len(start as u64)?;
                 file.write_all_at(&bytes, start as u64)?;
                 unsynced.push(file);

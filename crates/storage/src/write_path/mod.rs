@@ -8,7 +8,8 @@
 //! | [`flusher`]: syncs all logs of the directory in one round ([`flush_work`]) | the flusher | [`Stage::Durable`]: survives a power cut |
 //!
 //! The callbacks are called in the order of their submissions: after the sync, or under asynchronous flush after
-//! the write, unless they are behind a vote or a membership that is not durable. [`progress`] has the state of all this
+//! the write, unless they are behind a vote, a membership or a remote change that is not durable.
+//! [`progress`] has the state of all this
 //! for one log: how far its frames are ([`Stage`]), and what it waits for from the two workers ([`WorkerState`]).
 //! [`work_queue`] holds the logs that wait for a worker.
 

@@ -149,7 +149,9 @@ impl LogShared {
             && writes.in_flush == 0
             && !ready.iter().any(|submission| submission.is_vote)
             // A replica that forgot a membership would be elected by the former voters, beside the real leader.
-            && derived.memberships.last().is_none_or(|(id, _)| id.index < writes.durable_index);
+            && derived.memberships.last().is_none_or(|(id, _)| id.index < writes.durable_index)
+            // Files and objects are deleted on the strength of the remote list.
+            && derived.last_remote_change.is_none_or(|index| index < writes.durable_index);
         if !skips_sync {
             let any = !ready.is_empty();
             writes.awaiting_flush.extend(ready);

@@ -580,17 +580,17 @@ fn a_clean_shutdown_is_no_longer_valid_after_a_later_crash() {
 fn a_log_stays_caught_up_until_it_is_truncated() {
     let harness = StorageHarness::new(1);
     let log = harness.log(&LogConfig::default());
-    assert!(!log.is_caught_up().unwrap());
+    assert!(!is_caught_up(&log));
     accepted(append(&log, batch(1, 1, NOW)));
     commit(&harness, &log);
     log.mark_caught_up(log.state().next_index).unwrap();
-    assert!(log.is_caught_up().unwrap());
+    assert!(is_caught_up(&log));
     drop((log, harness.dir));
     harness.disk.cut_power();
     harness.disk.power_on();
     let harness = StorageHarness::open(harness.disk).unwrap();
     let log = harness.log(&LogConfig::default());
-    assert!(log.is_caught_up().unwrap());
+    assert!(is_caught_up(&log));
     log.truncate_after(None).unwrap();
-    assert!(!log.is_caught_up().unwrap());
+    assert!(!is_caught_up(&log));
 }

@@ -244,3 +244,9 @@ pub(crate) fn read_all(log: &Log, mut offset: i64, max_bytes: usize) -> Vec<u8> 
         offset = slices.next_offset.0;
     }
 }
+
+pub(crate) fn is_caught_up(log: &Log) -> bool {
+    log.caught_up_index()
+        .unwrap()
+        .is_some_and(|index| index <= log.state().next_index)
+}

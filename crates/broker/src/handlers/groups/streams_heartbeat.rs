@@ -170,6 +170,7 @@ async fn create_topics(call: RequestContext<'_>, topics: Vec<InternalTopic>) -> 
             .unwrap_or(-1),
         assignments: Vec::new(),
         auto_replication_factor: false,
+        clone_of: None,
         configs: topic
             .configs
             .into_iter()

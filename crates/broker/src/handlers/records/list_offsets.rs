@@ -6,22 +6,26 @@
 //! | −1 | the end of what the reader may see | 1 |
 //! | −2 | the log start offset | 1 |
 //! | −3 | the record with the largest timestamp | 7 |
-//! | −4 | the local log start offset: the log start offset, since there is no tiered storage | 8 |
-//! | −5 | the last offset in tiered storage: none | 9 |
-//! | −6 | the earliest offset that is not in tiered storage yet: unknown without it | 11 |
+//! | −4 | the local log start offset, from which every replica has the records on its disk | 8 |
+//! | −5 | the last offset in tiered storage | 9 |
+//! | −6 | the earliest offset that is not in tiered storage yet; none unless the topic is tiered | 11 |
 //!
-//! A search by time reads the log on a thread that may block. A leader without a recent response of a majority confirms
+//! A search by time reads the log on a thread that may block, and then the object store.
+//! A leader without a recent response of a majority confirms
 //! its leadership afterwards: the offsets of a former one may be outdated.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
+use std::sync::Arc;
 
 use futures::future::join_all;
+use futures::{StreamExt, stream};
 use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::partitions::OpenReplica;
+use ottla_broker_state::tiering::ByTime;
 use ottla_metadata::image::MetadataImage;
-use ottla_platform::work::blocking;
 use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_protocol::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsTopicResponse,
@@ -37,6 +41,8 @@ use super::replica_lookup::{check_epoch, isolation, known_epoch, leader_by_name}
 const FIRST_WITH_LEADER_EPOCH: i16 = 4;
 /// Replica id of a consumer; other readers see records beyond the high watermark.
 const CONSUMER: i32 = -1;
+/// Of one request.
+const SEARCHES_AT_ONCE: usize = 8;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: ListOffsetsRequest) -> Reply {
     let request = request.0;
@@ -66,10 +72,9 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ListOffsetsRequest) -> R
         return access.now(response(lookup.topics));
     }
     let (version, unconfirmed) = (call.version(), std::mem::take(&mut lookup.unconfirmed));
+    let broker = Arc::clone(call.broker);
     access.later(async move {
-        let searched = blocking(move || lookup.searched()).await;
-        // Fails only when the runtime shuts down, and then nobody waits for a response.
-        let mut response = searched.unwrap_or_default();
+        let mut response = lookup.searched(&broker).await;
         confirm(&mut response, unconfirmed, version).await;
         response
     })
@@ -160,12 +165,6 @@ struct TimestampSearch {
     wanted: ByTime,
 }
 
-#[derive(Clone, Copy)]
-enum ByTime {
-    AtOrAfter(i64),
-    Largest,
-}
-
 /// The result for a partition, or the search that leads to it.
 enum LookupStep {
     Known(OpenReplica, ListedPosition),
@@ -250,11 +249,17 @@ impl OffsetLookup {
         answers.push(answer);
     }
 
-    /// Blocks.
-    fn searched(mut self) -> ListOffsetsResponse {
-        for search in std::mem::take(&mut self.searches) {
+    async fn searched(mut self, broker: &BrokerContext) -> ListOffsetsResponse {
+        let reader = self.reader;
+        let search = |it: TimestampSearch| async move {
+            (reader.search(broker, &it.replica, it.wanted).await, it)
+        };
+        let mut searches = stream::iter(self.searches)
+            .map(search)
+            .buffer_unordered(SEARCHES_AT_ONCE);
+        while let Some((found, search)) = searches.next().await {
             let answer = &mut self.topics[search.topic].partitions[search.partition];
-            let (code, position) = match self.reader.search(&search.replica, search.wanted) {
+            let (code, position) = match found {
                 Ok(position) => (ErrorCode::None, position),
                 Err(code) => (code, NO_OFFSET),
             };
@@ -288,12 +293,12 @@ impl OffsetReader {
                 let end = self.end(&replica);
                 LookupStep::Known(replica, end)
             }
-            -2 | -4 => {
-                let start = start(&replica);
-                LookupStep::Known(replica, start)
+            -2 | -6..=-4 => {
+                let position = boundary(&replica, timestamp);
+                LookupStep::Known(replica, position)
             }
             -3 => LookupStep::TimestampSearch(replica, ByTime::Largest),
-            -5 | -6 => LookupStep::Known(replica, NO_OFFSET),
+
             _ => LookupStep::TimestampSearch(replica, ByTime::AtOrAfter(timestamp)),
         })
     }
@@ -327,22 +332,30 @@ impl OffsetReader {
         }
     }
 
-    /// Blocks.
-    fn search(&self, replica: &OpenReplica, wanted: ByTime) -> Result<ListedPosition, ErrorCode> {
+    async fn search(
+        &self,
+        broker: &BrokerContext,
+        replica: &OpenReplica,
+        wanted: ByTime,
+    ) -> Result<ListedPosition, ErrorCode> {
         let log = replica.partition.log();
         let below = self.end_offset(replica);
         let found = match wanted {
-            ByTime::AtOrAfter(timestamp) => log.offset_for_timestamp(timestamp, below),
+            ByTime::AtOrAfter(_) => {
+                broker
+                    .search_by_time(&replica.partition, wanted, below)
+                    .await
+            }
             // If that record is not visible yet, there is no result.
             ByTime::Largest => {
                 let end = replica.partition.watermarks().log_end_offset;
-                let found = log.max_timestamp(end);
+                let found = broker.search_by_time(&replica.partition, wanted, end).await;
                 found.map(|found| found.filter(|found| found.offset < below))
             }
         };
         let found = found.map_err(|error| {
             tracing::warn!(partition = %log.name(), %error, "Could not search the log by timestamp");
-            ErrorCode::KafkaStorageError
+match error.kind() { ErrorKind::TimedOut => ErrorCode::RequestTimedOut, _ => ErrorCode::KafkaStorageError }
         })?;
         Ok(found.map_or(
             NO_OFFSET,
@@ -359,8 +372,17 @@ impl OffsetReader {
     }
 }
 
-fn start(replica: &OpenReplica) -> ListedPosition {
-    let offset = replica.partition.watermarks().log_start_offset;
+/// The start of the log or of its local part, or the end of its remote part.
+fn boundary(replica: &OpenReplica, timestamp: i64) -> ListedPosition {
+    let log = replica.partition.log();
+    let (start, list) = (log.state().log_start_offset, log.remote_list());
+    let offset = match (timestamp, list.end_offset()) {
+        (-2, _) => start,
+        (-4, _) => start.max(list.local_start_offset),
+        (-5, Some(end)) => end - 1,
+        (-6, end) if log.tiering().is_some() => start.max(end.unwrap_or_default()),
+        _ => return NO_OFFSET,
+    };
     let leader_epoch = replica.partition.log().epoch_for_offset(offset);
     ListedPosition {
         timestamp: -1,

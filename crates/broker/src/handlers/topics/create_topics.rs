@@ -8,8 +8,8 @@ use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_metadata::config::DescribedConfig;
 use ottla_metadata::operations::{
-    CreateTopicOutcome, CreateTopics, CreatedTopicDescription, CreationDefaults, ManualAssignment,
-    MetadataError, TopicSpec,
+    CLONE_CONFIG, CloneSource, CreateTopicOutcome, CreateTopics, CreatedTopicDescription,
+    CreationDefaults, ManualAssignment, MetadataError, TopicSpec, check_brokers_read_tiering,
 };
 use ottla_protocol::messages::create_topics_request::CreatableTopic;
 use ottla_protocol::messages::create_topics_response::{
@@ -39,11 +39,17 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateTopicsRequest) -> 
     let (access, requested) =
         call.authorize_each(request.topics, |topic| may_create(call, &topic.name));
     for (topic, allowed) in requested {
-        if allowed {
-            names.push(topic.name.clone());
-            topics.push(new_topic(call, topic));
+        let source = if allowed {
+            clone_source(call, &topic)
         } else {
-            refused.push(failed(topic.name, unauthorized()));
+            Err(unauthorized())
+        };
+        match source {
+            Ok(source) => {
+                names.push(topic.name.clone());
+                topics.push(new_topic(call, topic, source));
+            }
+            Err(error) => refused.push(failed(topic.name, error)),
         }
     }
     let wait_max = match wait_max {
@@ -119,7 +125,13 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateTopicsRequest) -> 
 }
 
 fn partition_count(topic: &TopicSpec, defaults: &CreationDefaults) -> u32 {
-    let assigned = u32::try_from(topic.assignments.len()).unwrap_or(u32::MAX);
+    let assigned = u32::try_from(
+        topic
+            .clone_of
+            .as_ref()
+            .map_or(topic.assignments.len(), |it| it.end_offsets.len()),
+    )
+    .unwrap_or(u32::MAX);
     match topic.num_partitions {
         -1 if assigned > 0 => assigned,
         -1 => defaults.partitions.unsigned_abs(),
@@ -142,7 +154,32 @@ fn unauthorized() -> MetadataError {
     MetadataError::from_code(ErrorCode::TopicAuthorizationFailed)
 }
 
-fn new_topic(call: RequestContext<'_>, topic: CreatableTopic) -> TopicSpec {
+/// A clone shows its owner the records and the settings of its source.
+fn clone_source(
+    call: RequestContext<'_>,
+    topic: &CreatableTopic,
+) -> Result<Option<CloneSource>, MetadataError> {
+    let Some(config) = topic.configs.iter().rfind(|it| &*it.name == CLONE_CONFIG) else {
+        return Ok(None);
+    };
+    let source = CloneSource::parse(config.value.as_deref().unwrap_or_default())?;
+    let is_allowed = |operation| call.is_authorized(operation, AclResource::Topic(&source.topic));
+    if !is_allowed(Operation::Read) || !is_allowed(Operation::DescribeConfigs) {
+        return Err(MetadataError::new(
+            ErrorCode::TopicAuthorizationFailed,
+            "a clone needs READ and DESCRIBE_CONFIGS on its source",
+        ));
+    }
+    // An older controller would create an empty topic.
+    check_brokers_read_tiering(&call.metadata_image())?;
+    Ok(Some(source))
+}
+
+fn new_topic(
+    call: RequestContext<'_>,
+    topic: CreatableTopic,
+    clone_of: Option<CloneSource>,
+) -> TopicSpec {
     let assignments = topic
         .assignments
         .into_iter()
@@ -167,7 +204,8 @@ fn new_topic(call: RequestContext<'_>, topic: CreatableTopic) -> TopicSpec {
         replication_factor: topic.replication_factor,
         assignments: assignments.collect(),
         auto_replication_factor: false,
-        configs: configs.collect(),
+        configs: configs.filter(|it| it.0 != CLONE_CONFIG).collect(),
+        clone_of,
     }
 }
 

@@ -32,6 +32,7 @@ pub(crate) fn auto_create(
             replication_factor: -1,
             assignments: Vec::new(),
             auto_replication_factor: true,
+            clone_of: None,
             configs: Vec::new(),
         })
     });

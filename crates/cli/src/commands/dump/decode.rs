@@ -223,6 +223,16 @@ fn metadata_json(record: &metadata::MetadataRecord) -> Value {
             "next_producer_id": record.next_producer_id,
         }),
         // No salts, keys or secrets: people copy this into messages.
+        metadata::MetadataRecord::StoreState(record) => {
+            json!({"type": "store_state", "state": record.state})
+        }
+        metadata::MetadataRecord::TopicOrigin(record) => json!({
+            "type": "topic_origin",
+            "topic_id": record.topic_id.to_string(),
+            "restored": record.origin.is_restored,
+            "sources": record.origin.sources.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            "end_offsets": record.origin.end_offsets,
+        }),
         metadata::MetadataRecord::ClusterSecret(_) => json!({"type": "cluster_secret"}),
         metadata::MetadataRecord::UserScramCredential(record) => json!({
             "type": "user_scram_credential",

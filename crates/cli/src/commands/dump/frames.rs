@@ -2,7 +2,7 @@
 
 use ottla_protocol::records::{Batch, Record};
 use ottla_storage::inspect::FoundFrame;
-use ottla_storage::{Frame, RaftOnly};
+use ottla_storage::{Frame, RaftOnly, RemoteEdit};
 use serde_json::{Map, Value, json};
 
 use crate::encoding::insert_bytes;
@@ -95,6 +95,22 @@ fn private_name(frame: &Frame) -> Option<String> {
                 )
             }
             RaftOnly::LogStart { offset } => format!("log start {offset} at raft index {index}"),
+            RaftOnly::Remote(change) => {
+                let edit = match change.edit {
+                    RemoteEdit::Add(segment) => format!(
+                        "adds offsets {} to {}",
+                        segment.object.base_offset,
+                        segment.next_offset - 1
+                    ),
+                    RemoteEdit::RaiseLocalStart(offset) => format!("gets local start {offset}"),
+                    RemoteEdit::DropBelow(offset) => format!("drops segments below {offset}"),
+                };
+                format!(
+                    "remote list {} {edit} at raft index {index}",
+                    change.version
+                )
+            }
+            RaftOnly::ForgetProducers => format!("producers forgotten at raft index {index}"),
             RaftOnly::RejectedEntry => format!("void at raft index {index}"),
             RaftOnly::Gap => format!(
                 "{} compacted frames from raft index {index} on",

@@ -5,6 +5,7 @@
 //! - `frames`: batches and raft-only frames as lines and as JSON;
 //! - `decode`: records of Kafka's internal topics;
 //! - `backups`: files of `ottla backup`;
+//! - `store`: an object store;
 //! - `indexes`: index files.
 
 mod backups;
@@ -15,5 +16,6 @@ mod indexes;
 mod modern_groups;
 mod run;
 mod share_state;
+mod store;
 
 pub(crate) use run::DumpArgs;

@@ -21,7 +21,7 @@ use crate::progress::TransferProgress;
 /// The largest decompressed size of one batch.
 const INFLATED_BYTES_MAX: usize = 512 * 1024 * 1024;
 
-/// Print the files of a log (batches, raft-only frames, records, indexes), also while a broker runs; or a backup
+/// Print the files of a log (batches, raft-only frames, records, indexes), also while a broker runs; a backup; or an object store
 ///
 /// Nothing is written and no broker is contacted. A corrupt file is reported with the position, and the exit status
 /// is 1.
@@ -33,15 +33,16 @@ Examples:
   ottla dump ottla-data/__consumer_offsets-* --records --json
   ottla dump ottla-data/orders-0/00000000000000000000.raftindex
   ottla dump ottla-data                                   every log there
-  ottla dump monday.backup                                checks it too")]
+  ottla dump monday.backup                                checks it too
+  ottla dump s3://bucket/prefix                           what a restore would find")]
 pub(crate) struct DumpArgs {
-    /// A segment's .log or one of its index files, a partition's folder, a data directory, or a backup
+    /// A segment's .log or one of its index files, a partition's folder, a data directory, a backup, or an object store's URL
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
 
     /// Print the records too
     #[arg(short, long)]
-    records: bool,
+    pub(super) records: bool,
 
     /// How records are decoded and printed
     #[arg(
@@ -55,12 +56,12 @@ pub(crate) struct DumpArgs {
 
     /// Print a JSON object a frame, with its records in it, or an index entry
     #[arg(long)]
-    json: bool,
+    pub(super) json: bool,
 }
 
-struct DumpSession<'a> {
-    dump: &'a DumpArgs,
-    output: Output,
+pub(super) struct DumpSession<'a> {
+    pub(super) dump: &'a DumpArgs,
+    pub(super) output: Output,
     progress: TransferProgress,
     is_corrupt: bool,
 }
@@ -75,6 +76,10 @@ impl DumpArgs {
             is_corrupt: false,
         };
         for path in &self.paths {
+            if let Some(url) = path.to_str().filter(|it| it.contains("://")) {
+                session.store(url)?;
+                continue;
+            }
             if is_backup(path) {
                 match backups::print(
                     path,
@@ -111,7 +116,7 @@ impl DumpArgs {
 }
 
 impl DumpSession<'_> {
-    fn report_corrupt(&mut self, file: &str, what: &str) {
+    pub(super) fn report_corrupt(&mut self, file: &str, what: &str) {
         // Keeps errors and output in order.
         let _ = self.output.flush();
         eprintln!("ottla: {file}: {what}");
@@ -140,16 +145,16 @@ impl DumpSession<'_> {
         };
         for frame in found {
             match frame {
-                Ok(frame) => self.frame(file, &name, &frame)?,
+                Ok(frame) => self.frame(&file.folder, &name, &frame)?,
                 Err(error) => self.report_corrupt(&name, &error.to_string()),
             }
         }
         Ok(())
     }
 
-    fn frame(
+    pub(super) fn frame(
         &mut self,
-        file: &SegmentFile,
+        folder: &str,
         name: &str,
         found: &FoundFrame,
     ) -> Result<(), CommandError> {
@@ -164,7 +169,7 @@ impl DumpSession<'_> {
                 &format!("the frame at position {}: {error}", found.position),
             );
         } else if self.dump.records {
-            let decoder = self.dump.decode.of(&file.folder);
+            let decoder = self.dump.decode.of(folder);
             // Transaction markers are not records of the topic.
             let decoder = decoder.filter(|_| !found.frame.header.attributes.is_control());
             let records = match frames::records(&found.frame, INFLATED_BYTES_MAX) {

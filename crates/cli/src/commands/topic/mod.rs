@@ -3,6 +3,7 @@
 mod advice;
 mod alter;
 mod analyze;
+mod clone;
 mod create;
 mod delete;
 mod describe;

@@ -2,13 +2,14 @@
 
 use clap::Subcommand;
 
-use super::{alter, analyze, create, delete, describe, list};
+use super::{alter, analyze, clone, create, delete, describe, list};
 use crate::failure::CommandError;
 
-/// Create, list, describe, analyze, alter and delete topics
+/// Create, clone, list, describe, analyze, alter and delete topics
 #[derive(Debug, Subcommand)]
 pub(crate) enum TopicCommand {
     Create(create::CreateTopicArgs),
+    Clone(clone::CloneTopicArgs),
     List(list::ListTopicsArgs),
     Describe(describe::DescribeTopicArgs),
     Analyze(analyze::AnalyzeTopicArgs),
@@ -20,6 +21,7 @@ impl TopicCommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         match self {
             TopicCommand::Create(create) => create.run().await,
+            TopicCommand::Clone(clone) => clone.run().await,
             TopicCommand::List(list) => list.run().await,
             TopicCommand::Describe(describe) => describe.run().await,
             TopicCommand::Analyze(analyze) => analyze.run().await,

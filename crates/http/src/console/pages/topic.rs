@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_client::TopicPartition;
+use ottla_client::{OffsetSpec, TopicPartition};
 use ottla_metadata::image::TopicImage;
 use ottla_metadata::registry::{DEFAULT_CONTEXT, SubjectName};
 
@@ -62,7 +62,7 @@ pub(in crate::console) async fn partitions(visit: &Visit) -> PageResult {
     let topic = visible_topic(visit, visit.segment("topic")?)?;
     let led = LedPartitions::find(visit, partitions_of(topic));
     let figures = led.figures(visit).await;
-    let columns: Vec<ListColumn<PartitionStanding>> = vec![
+    let mut columns: Vec<ListColumn<PartitionStanding>> = vec![
         ListColumn::text("Partition").sorted(|a, b| a.number.cmp(&b.number)),
         ListColumn::text("State").sorted(|a, b| a.health.cmp(&b.health)),
         ListColumn::text("Leader").sorted(|a, b| a.leader.cmp(&b.leader)),
@@ -72,6 +72,21 @@ pub(in crate::console) async fn partitions(visit: &Visit) -> PageResult {
         ListColumn::number("Records"),
         ListColumn::number("Size"),
     ];
+    let mut tiers = Vec::new();
+    if topic.is_tiered() {
+        for (head, spec) in [
+            ("On disk from", OffsetSpec::EarliestLocal),
+            ("In object store below", OffsetSpec::EarliestPendingUpload),
+        ] {
+            columns.push(ListColumn::number(head));
+            tiers.push(led.offsets(visit, spec).await);
+        }
+    }
+    let source = topic
+        .origin
+        .as_ref()
+        .and_then(|it| visit.image.topic_by_id(*it.sources.first()?));
+    let source = source.filter(|it| visit.may(Operation::Describe, AclResource::Topic(&it.name)));
     let listing = Listing::new(visit, columns, standings(visit, topic), |it, fits| {
         fits(&it.number.to_string())
     });
@@ -86,6 +101,7 @@ pub(in crate::console) async fn partitions(visit: &Visit) -> PageResult {
             td.number { (number_or_dash(figures.ends.get(&partition).copied())) }
             td.number { (number_or_dash(figures.records(&partition))) }
             td.number { (bytes_or_dash(figures.sizes_bytes.get(&partition).copied())) }
+            @for offsets in &tiers { td.number { (number_or_dash(offsets.get(&partition).copied())) } }
         }
     });
     let body = html! {
@@ -94,6 +110,7 @@ pub(in crate::console) async fn partitions(visit: &Visit) -> PageResult {
             (fact("Replicas", topic.replication_factor()))
             (fact("Records", number_or_dash(figures.records_of(topic))))
             (fact("Size of one replica", bytes_or_dash(figures.size_bytes_of(topic))))
+            @if let Some(source) = source { (fact("Clone of", html! { a href=(paths::topic(&source.name)) { (source.name) } })) }
             (schema(visit, topic, "key", "Key schema"))
             (schema(visit, topic, "value", "Value schema"))
         }

@@ -12,6 +12,7 @@ use turmoil::Sim;
 use super::FaultScheduler;
 use super::schedule::UndoFault;
 use crate::world::broker::{BROKERS, host_name};
+use crate::world::store::SharedStore;
 use crate::world::trace;
 
 /// The largest factor by which a slow host delays work.
@@ -30,6 +31,8 @@ const AFTER_START_MS_MAX: u64 = 1_500;
 #[derive(Clone)]
 pub(in crate::world) struct BrokerHandle {
     pub(in crate::world) disk: SimDisk,
+    /// The same for all brokers.
+    pub(in crate::world) store: SharedStore,
     /// Tells the node to shut down.
     pub(in crate::world) stop: Arc<Notify>,
     /// The simulated conditions of the host.
@@ -43,10 +46,11 @@ pub(in crate::world) struct BrokerHandle {
 }
 
 impl BrokerHandle {
-    pub(in crate::world) fn new(seed: u64, is_there: bool) -> BrokerHandle {
+    pub(in crate::world) fn new(seed: u64, is_there: bool, store: SharedStore) -> BrokerHandle {
         BrokerHandle {
             disk: SimDisk::new(seed),
             stop: Arc::default(),
+            store,
             conditions: Arc::default(),
             has_joined: Arc::new(AtomicBool::new(is_there)),
             is_failure_expected: Arc::default(),
@@ -143,6 +147,21 @@ impl FaultScheduler {
             self.kill_process(sim, broker, false);
             self.brokers[&broker].disk.replace();
             self.undo_later(sim, UndoFault::Start(broker));
+        }
+    }
+
+    /// Restarts all brokers with empty disks. In half of the runs, one loses power while they restore the cluster.
+    pub(in crate::world) fn lose_all_disks(&mut self, sim: &mut Sim<'_>) {
+        self.count_fault("AllDisksLost");
+        (1..=BROKERS).for_each(|broker| self.kill_process(sim, broker, false));
+        for broker in 1..=BROKERS {
+            self.brokers[&broker].disk.replace();
+            self.start(sim, broker);
+        }
+        if self.random.chance(1, 2) {
+            let (after, broker) = (self.random_duration(2_000), self.random_broker());
+            self.active_faults
+                .push((sim.elapsed() + after, UndoFault::CutPower(broker)));
         }
     }
 

@@ -79,7 +79,10 @@ impl FaultScheduler {
             let at = Duration::from_millis(random.below(ms_max));
             happens.then_some(at)
         };
-        let disk_lost_at = once(swarm.loses_a_disk, DISK_LOST_MS_MAX);
+        let disk_lost_at = once(
+            swarm.loses_a_disk,
+            DISK_LOST_MS_MAX / if swarm.is_focused() { 3 } else { 1 },
+        );
         let grows_at = once(swarm.initial_brokers < BROKERS, JOINS_MS_MAX);
         let rot = BitRotFault::on_random_broker(&mut random);
         let absent = swarm.initial_brokers + 1..=BROKERS;
@@ -109,15 +112,18 @@ impl FaultScheduler {
     /// time since the first fault could occur.
     pub(in crate::world) fn tick(&mut self, sim: &mut Sim<'_>, faulty_for: Duration) {
         let now = sim.elapsed();
-        let over = self
-            .active_faults
-            .extract_if(.., |(until, _)| *until <= now);
-        for (_, undo) in over.collect::<Vec<_>>() {
-            self.undo(sim, undo);
+        self.undo_what_is_over(sim);
+        let asked = self.brokers[&1]
+            .store
+            .lock()
+            .to_isolate
+            .take_if(|it| it.0 <= now);
+        if let Some((_, broker)) = asked.filter(|_| self.active_faults.is_empty()) {
+            self.inject_fault(sim, InjectedFault::IsolateFromBrokers, broker);
         }
         self.record_durable_lengths(now);
         if now >= self.next_at {
-            match self.swarm.has_only_group() {
+            match self.swarm.is_focused() {
                 true => self.aim_at_coordinator(sim),
                 false => {
                     self.next_at = now + self.random_duration(self.swarm.pause_ms_max);
@@ -136,7 +142,18 @@ impl FaultScheduler {
         }
     }
 
+    pub(in crate::world) fn undo_what_is_over(&mut self, sim: &mut Sim<'_>) {
+        let now = sim.elapsed();
+        let over = self
+            .active_faults
+            .extract_if(.., |(until, _)| *until <= now);
+        for (_, undo) in over.collect::<Vec<_>>() {
+            self.undo(sim, undo);
+        }
+    }
+
     pub(in crate::world) fn heal(&mut self, sim: &mut Sim<'_>) {
+        self.brokers[&1].store.lock().fault_rarity = None;
         // Undoing one fault may cause another.
         while let Some((_, undo)) = self.active_faults.pop() {
             self.undo(sim, undo);
@@ -158,7 +175,13 @@ impl FaultScheduler {
         let is_waiting = self.next_at.is_zero();
         let pause = self.random_duration(self.swarm.pause_ms_max);
         if is_waiting {
-            self.next_at = sim.elapsed() + pause / 2;
+            // A tiered topic needs some segments first.
+            self.next_at = sim.elapsed()
+                + if self.swarm.is_tiered {
+                    pause
+                } else {
+                    pause / 2
+                };
             return;
         }
         let is_first = self.counts.is_empty();
@@ -224,7 +247,7 @@ impl FaultScheduler {
     }
 
     pub(super) fn undo_later(&mut self, sim: &Sim<'_>, undo: UndoFault) {
-        let lasts = match self.swarm.has_only_group() {
+        let lasts = match self.swarm.is_focused() {
             true => AIMED_FAULT_MIN + self.random_duration(AIMED_FAULT_MORE_MS_MAX),
             false => self.random_duration(FAULT_MS_MAX),
         };

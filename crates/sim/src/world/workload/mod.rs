@@ -10,6 +10,7 @@
 //! - `group_member`: shares the partitions with the other members of a group;
 //! - `groups`: the members of a consumer or streams group, all on one host;
 //! - `queue`: the producer and the workers of a share group, all on one host;
+//! - `tiered`: the clients of a tiered topic and its clones, all on one host;
 //! - `topic_creator`: creates and deletes topics;
 //! - `reassigner`: reassigns replicas and changes the voters of the metadata partition.
 
@@ -25,10 +26,12 @@ mod reader;
 mod reassigner;
 mod record_deleter;
 mod start;
+mod tiered;
 mod topic_creator;
 mod writer;
 
-pub(super) use groups::broker_settings;
+pub(super) use groups::{broker_settings, chance, now, random_below, random_duration};
 pub(super) use queue::queue_broker_settings;
 pub(super) use reader::value_of;
 pub(super) use start::start_clients;
+pub(super) use tiered::run_tiered;

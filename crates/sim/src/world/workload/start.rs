@@ -32,7 +32,7 @@ pub(in crate::world) fn start_clients(
         return names;
     }
     if let Some(kind) = swarm.modern_group {
-        let is_alone = swarm.has_only_group();
+        let is_alone = swarm.is_focused();
         sim.client(
             name("group".to_owned()),
             groups::run_group(shared.clone(), kind, is_alone),

@@ -40,8 +40,12 @@ pub(crate) fn handle(call: RequestContext<'_>, request: FetchRequest) -> Reply {
         return Access::open(Open::Refusal).now(refused(error));
     }
     let (access, reading) = PendingFetch::new(call, &image, targets, limits, nearest);
+    let round = reading.read_cached();
+    let max_wait = round
+        .as_ref()
+        .map_or(max_wait, |it| it.wait_max(&reading, max_wait));
     let deadline = Instant::now() + max_wait;
-    let Some(round) = reading.read_cached() else {
+    let Some(round) = round else {
         return access.later(finish_cold(reading, context, deadline));
     };
     if max_wait.is_zero() || round.is_enough(&reading) {

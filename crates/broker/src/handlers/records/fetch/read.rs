@@ -10,6 +10,7 @@
 //! leader.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_broker_state::access::Access;
 use ottla_broker_state::authorizer::{AclResource, Operation};
@@ -129,6 +130,8 @@ struct PassTotals {
     /// A result has to be returned immediately.
     is_urgent: bool,
     has_storage_error: bool,
+    /// A partition has nothing until a download has ended.
+    awaits_store: bool,
 }
 
 /// [`Partition::read`] or [`Partition::read_cached`].
@@ -212,7 +215,7 @@ impl PendingFetch {
     ) -> ReadResult {
         let found = match wanted.topic {
             Err(code) => return ReadResult::Rejected(code),
-            Ok(topic_id) => self.try_read(read, wanted, topic_id, totals.bytes),
+            Ok(topic_id) => self.try_read(read, wanted, topic_id, totals),
         };
         totals.has_storage_error |= matches!(found, Err(ErrorCode::KafkaStorageError));
         match &found {
@@ -237,7 +240,7 @@ impl PendingFetch {
         read: ReadFunction,
         wanted: &RequestedPartition,
         topic_id: TopicId,
-        bytes_before: usize,
+        totals: &mut PassTotals,
     ) -> Result<ReadResult, ErrorCode> {
         let FetchTarget { key, request, .. } = &wanted.target;
         if let FetchTopicKey::Id(asked) = key.topic
@@ -270,9 +273,9 @@ impl PendingFetch {
                 replica.partition.watermarks(),
             ));
         }
-        let left = self.limits.bytes_max.saturating_sub(bytes_before);
+        let left = self.limits.bytes_max.saturating_sub(totals.bytes);
         let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(left);
-        let min_one = bytes_before == 0;
+        let min_one = totals.bytes == 0;
         let read = read(
             &replica.partition,
             request.fetch_offset,
@@ -280,6 +283,23 @@ impl PendingFetch {
             min_one,
             self.limits.isolation,
         );
+        let read = match read {
+            Err(ReadError::Remote) => {
+                let read = self.broker.read_remote(
+                    &replica.partition,
+                    request.fetch_offset,
+                    bytes_max,
+                    min_one,
+                    self.limits.isolation,
+                );
+                // Waiting would not bring more.
+                let has_records = read.as_ref().is_ok_and(|it| it.records.size_bytes > 0);
+                totals.is_urgent |= has_records;
+                totals.awaits_store |= !has_records;
+                read
+            }
+            read => read,
+        };
         let data = read.map_err(|error| read_error(&error))?;
         Ok(ReadResult::Data {
             data,
@@ -373,10 +393,25 @@ impl ReadPass {
         self.results.iter().filter_map(register).collect()
     }
 
+    /// How long the fetch may wait, if its client has allowed `asked`.
+    pub(super) fn wait_max(&self, reading: &PendingFetch, asked: Duration) -> Duration {
+        let tiering = reading
+            .broker
+            .config
+            .tiering
+            .as_ref()
+            .filter(|_| self.totals.awaits_store && self.totals.bytes == 0);
+        tiering.map_or(asked, |it| it.fetch_wait.max(asked))
+    }
+
     /// Whether the response can be sent before the deadline.
     pub(super) fn is_enough(&self, reading: &PendingFetch) -> bool {
         self.totals.is_urgent
-            || self.totals.bytes >= reading.limits.bytes_min
+            || self.totals.bytes
+                >= reading
+                    .limits
+                    .bytes_min
+                    .max(self.totals.awaits_store.into())
             || reading.requested.iter().all(|wanted| wanted.topic.is_err())
     }
 }

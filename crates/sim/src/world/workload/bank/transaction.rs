@@ -36,7 +36,7 @@ const TRANSACTION: i8 = 1;
 
 /// The `transaction.version` whose protocol a producer follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum TransactionVersion {
+pub(in crate::world) enum TransactionVersion {
     /// All transactions of a producer have the same epoch.
     One,
     /// The epoch is increased with each transaction (KIP-890).
@@ -45,7 +45,7 @@ pub(super) enum TransactionVersion {
 
 /// The result of ending a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum EndOutcome {
+pub(in crate::world) enum EndOutcome {
     /// Committed or aborted, as requested.
     Done,
     /// Rejected: the transaction is or will be aborted, or its outcome is unknown.
@@ -54,9 +54,9 @@ pub(super) enum EndOutcome {
 
 /// A request failed: the transaction can only be aborted.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RequestFailed;
+pub(in crate::world) struct RequestFailed;
 
-pub(super) struct SimTransactionalProducer {
+pub(in crate::world) struct SimTransactionalProducer {
     client: Client,
     transactional_id: String,
     level: TransactionVersion,
@@ -71,7 +71,7 @@ pub(super) struct SimTransactionalProducer {
 
 impl SimTransactionalProducer {
     /// Initialises a producer id, which fences all earlier producers with this transactional id.
-    pub(super) async fn begin(
+    pub(in crate::world) async fn begin(
         client: &Client,
         transactional_id: &str,
         level: TransactionVersion,
@@ -150,7 +150,7 @@ impl SimTransactionalProducer {
     }
 
     /// Writes a record to a partition as part of the transaction.
-    pub(super) async fn write(
+    pub(in crate::world) async fn write(
         &mut self,
         topic: &str,
         partition: i32,
@@ -189,7 +189,7 @@ impl SimTransactionalProducer {
         }
     }
 
-    pub(super) fn produce_request(
+    pub(in crate::world) fn produce_request(
         &self,
         topic: &str,
         partition: i32,
@@ -313,7 +313,7 @@ impl SimTransactionalProducer {
     }
 
     /// Commits an offset of a group as part of the transaction.
-    pub(super) async fn commit_offset(
+    pub(in crate::world) async fn commit_offset(
         &mut self,
         group: &str,
         topic: &str,
@@ -379,7 +379,7 @@ impl SimTransactionalProducer {
     }
 
     /// Ends the transaction; `None` if its outcome is unknown.
-    pub(super) async fn end(&mut self, commits: bool) -> Option<EndOutcome> {
+    pub(in crate::world) async fn end(&mut self, commits: bool) -> Option<EndOutcome> {
         let request = self.end_request(commits);
         let version = self.end_version();
         let (code, id, epoch) = self
@@ -419,7 +419,7 @@ impl SimTransactionalProducer {
 
     /// An EndTxn request for this transaction that will arrive late. The producer takes it for
     /// lost, and uses new connections from now on.
-    pub(super) async fn delayed_end(&mut self, commits: bool) -> Option<DelayedEndTxn> {
+    pub(in crate::world) async fn delayed_end(&mut self, commits: bool) -> Option<DelayedEndTxn> {
         let new_client = self.client.with_own_connections();
         let old_producer = SimTransactionalProducer {
             client: std::mem::replace(&mut self.client, new_client),
@@ -443,7 +443,7 @@ impl SimTransactionalProducer {
 }
 
 /// An EndTxn request that arrives late.
-pub(super) struct DelayedEndTxn {
+pub(in crate::world) struct DelayedEndTxn {
     connection: BrokerConnection,
     end: EndTxnRequest,
     version: i16,
@@ -451,7 +451,7 @@ pub(super) struct DelayedEndTxn {
 
 impl DelayedEndTxn {
     /// Sends the request and ignores the response.
-    pub(super) async fn send(self) {
+    pub(in crate::world) async fn send(self) {
         let response = self
             .connection
             .call_with_version(&self.end, self.version)

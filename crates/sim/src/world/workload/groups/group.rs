@@ -167,3 +167,7 @@ pub(in crate::world) fn pick<T: Copy>(choices: &[T]) -> T {
 pub(in crate::world) fn random_duration(ms_max: u64) -> Duration {
     Duration::from_millis(with_random(|random| random.below(ms_max)))
 }
+
+pub(in crate::world) fn random_below(limit: u64) -> u64 {
+    with_random(|random| random.below(limit))
+}

@@ -16,7 +16,7 @@ mod member;
 mod modern;
 mod supervisor;
 
-pub(in crate::world) use group::broker_settings;
-pub(super) use group::{chance, group_id, now, pick, random_duration, text};
+pub(in crate::world) use group::{broker_settings, chance, now, random_below, random_duration};
+pub(super) use group::{group_id, pick, text};
 pub(super) use link::{CoordinatorLink, REQUEST_MAX, open};
 pub(super) use supervisor::run_group;

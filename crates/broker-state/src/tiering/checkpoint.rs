@@ -1,0 +1,121 @@
+//! What a restore needs besides segments: the cluster metadata, written by the controller, and the committed offsets,
+//! written by their coordinators.
+//!
+//! Each object is an envelope `OTCP` of version 1 with a list of byte strings: metadata records, or keys and values of offset
+//! commits in turn. The cluster's secret and delegation tokens stay out of the store.
+
+use std::io;
+
+use bytes::{Bytes, BytesMut};
+use ottla_coordinator::record::{
+    self as group_record, GroupRecord, OffsetCommitKey, OffsetCommitValue,
+};
+use ottla_metadata::image::MetadataImage;
+use ottla_metadata::record::{self, MetadataRecord};
+use ottla_protocol::LeaderEpoch;
+use ottla_storage::codec::{
+    MalformedData, decode_envelope, encode_envelope, get_bytes, get_list, put_bytes, put_list,
+};
+use ottla_tiering::Store;
+use ottla_tiering::layout::{CLUSTER, OFFSETS};
+
+use crate::context::BrokerContext;
+use crate::groups::committed_offsets;
+
+const MAGIC: [u8; 4] = *b"OTCP";
+const VERSION: u16 = 1;
+
+pub(super) async fn write_metadata(store: &Store, image: &MetadataImage) -> io::Result<()> {
+    let is_secret = |it: &MetadataRecord| {
+        matches!(
+            it,
+            MetadataRecord::ClusterSecret(_) | MetadataRecord::DelegationToken(_)
+        )
+    };
+    let records = image
+        .to_records()
+        .filter(|it| !is_secret(it))
+        .map(|it| record::encode(&it))
+        .collect();
+    write(store, CLUSTER, records).await
+}
+
+pub(super) async fn write_offsets(store: &Store, broker: &BrokerContext) -> io::Result<()> {
+    for ((_, number), shard) in broker.groups.loaded_shards().0 {
+        let name = format!("{OFFSETS}/{number}");
+        let Some(groups) = committed_offsets(&shard.handle).await else {
+            continue;
+        };
+        let mut items = Vec::new();
+        for (group, topics) in groups {
+            for (topic, committed) in topics
+                .iter()
+                .flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)))
+            {
+                let key = OffsetCommitKey {
+                    group_id: group.group_id.clone(),
+                    topic: topic.name.clone(),
+                    partition: committed.partition,
+                };
+                let value = Some(OffsetCommitValue {
+                    offset: committed.offset,
+                    leader_epoch: LeaderEpoch::UNKNOWN,
+                    metadata: committed.metadata.clone(),
+                    commit_timestamp_ms: 0,
+                    expire_timestamp_ms: None,
+                    topic_id: topic.topic_id,
+                });
+                let encoded = group_record::encode(&GroupRecord::OffsetCommit { key, value });
+                items.extend([encoded.key, encoded.value].map(Option::unwrap_or_default));
+            }
+        }
+        write(store, &name, items).await?;
+    }
+    Ok(())
+}
+
+async fn write(store: &Store, key: &str, items: Vec<Vec<u8>>) -> io::Result<()> {
+    let mut body = BytesMut::new();
+    put_list(&mut body, &items, |to, item| put_bytes(to, item));
+    store
+        .put_if_changed(key, encode_envelope(MAGIC, VERSION, &body))
+        .await
+}
+
+fn decode(bytes: &[u8]) -> Result<Vec<Bytes>, MalformedData> {
+    get_list(&mut decode_envelope(MAGIC, VERSION, bytes)?, 4, get_bytes)
+}
+
+/// The metadata of the cluster that has written to a store.
+pub async fn read_metadata(store: &Store) -> io::Result<MetadataImage> {
+    let records = store.get(CLUSTER, decode).await?;
+    let mut image = MetadataImage::default();
+    for bytes in
+        records.ok_or_else(|| io::Error::other(format!("the object store has no {CLUSTER}")))?
+    {
+        image.apply(&record::decode(&bytes).map_err(io::Error::other)?);
+    }
+    Ok(image)
+}
+
+pub(super) async fn read_offsets(
+    store: &Store,
+    partition: i32,
+) -> io::Result<Vec<(OffsetCommitKey, OffsetCommitValue)>> {
+    let items = store
+        .get(&format!("{OFFSETS}/{partition}"), decode)
+        .await?
+        .unwrap_or_default();
+    let commits = items.as_chunks().0.iter().map(|[key, value]| {
+        match group_record::decode(Some(key), Some(value)) {
+            Ok(Some(GroupRecord::OffsetCommit {
+                key,
+                value: Some(value),
+            })) => Ok((key, value)),
+            _ => Err(io::Error::other(format!(
+                "{OFFSETS}/{partition} was written by a newer version"
+            ))),
+        }
+    });
+    commits.collect()
+}

@@ -1,0 +1,325 @@
+//! Gathers what the first files of a clone or a restored log are made from ([`LogFoundation`]), before it is opened.
+
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_coordinator::machine::GroupStateMachine;
+use ottla_coordinator::record::GroupRecord;
+use ottla_metadata::image::TopicOrigin;
+use ottla_metadata::reconcile::{LocalReplica, ReplicaOrigin};
+use ottla_metadata::topic_name::CONSUMER_OFFSETS;
+use ottla_platform::clock::Clock;
+use ottla_platform::work::blocking;
+use ottla_protocol::records::Batch;
+use ottla_protocol::{LeaderEpoch, NodeId, Offset};
+use ottla_replication::cluster::Cluster;
+use ottla_replication::{Partition, encode_members};
+use ottla_storage::{LogDirSet, LogFoundation, LogId, LogIndex, PartitionIdentity};
+use ottla_tiering::{owner, read_manifest};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout};
+use uuid::Uuid;
+
+use super::checkpoint::read_offsets;
+use super::service::{TieredStorage, required};
+use crate::metadata_cache::MetadataCache;
+use crate::partitions::{ReplicaManager, replica_keys};
+use crate::shard::batch_of_step;
+
+const ATTEMPTS_AT_ONCE: usize = 16;
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
+const STORE_TIMEOUT: Duration = Duration::from_secs(10);
+/// With each restore: beyond the versions of what the lost cluster has uploaded, with or without a manifest.
+const VERSIONS_SKIPPED: u64 = 1 << 32;
+/// Beyond the leader epochs that its clients have seen.
+const EPOCHS_SKIPPED: i32 = 1_000;
+const OFFSETS_PER_BATCH: usize = 100;
+
+pub struct Foundations {
+    peers: Arc<Cluster>,
+    images: Arc<MetadataCache>,
+    directories: LogDirSet,
+    clock: Arc<dyn Clock>,
+    tiering: Option<Arc<TieredStorage>>,
+    attempts: Semaphore,
+}
+
+/// An initial replica of a partition that does not begin empty.
+struct NewLog<'a> {
+    replica: &'a LocalReplica,
+    origin: &'a TopicOrigin,
+    /// The founder first.
+    members: &'a [(NodeId, Uuid)],
+    end: Offset,
+}
+
+type Build = Box<dyn FnOnce(LogFoundation) -> io::Result<()> + Send>;
+
+fn not_yet(reason: impl Into<String>) -> io::Error {
+    io::Error::new(ErrorKind::WouldBlock, reason.into())
+}
+
+impl<'a> NewLog<'a> {
+    fn of(replica: &'a LocalReplica) -> Option<NewLog<'a>> {
+        let (origin, ReplicaOrigin::Created(members)) =
+            (replica.topic_origin.as_ref()?, &replica.origin)
+        else {
+            return None;
+        };
+        Some(NewLog {
+            replica,
+            origin,
+            members,
+            end: origin.end_offset(replica.id.partition)?,
+        })
+    }
+}
+
+impl Foundations {
+    pub fn new(
+        peers: Arc<Cluster>,
+        images: Arc<MetadataCache>,
+        directories: LogDirSet,
+        clock: Arc<dyn Clock>,
+        tiering: Option<Arc<TieredStorage>>,
+    ) -> Foundations {
+        Foundations {
+            peers,
+            images,
+            directories,
+            clock,
+            tiering,
+            attempts: Semaphore::new(ATTEMPTS_AT_ONCE),
+        }
+    }
+
+    /// Whether the replica must not lead before it has the frames of the log's founder.
+    pub(crate) fn follows_founder(&self, replica: &LocalReplica) -> bool {
+        NewLog::of(replica).is_some_and(|it| {
+            it.members
+                .first()
+                .is_some_and(|founder| founder.0 != self.peers.me())
+        })
+    }
+
+    /// Makes the replica's first files, if it needs any. Waits for other replicas up to `patience`.
+    pub(crate) async fn prepare(
+        &self,
+        replica: &LocalReplica,
+        hosted: &ReplicaManager,
+        patience: Duration,
+    ) -> io::Result<()> {
+        let Some(new) = NewLog::of(replica) else {
+            return Ok(());
+        };
+        let deadline = Instant::now() + patience;
+        loop {
+            let is_last = Instant::now() >= deadline;
+            match Box::pin(self.attempt(&new, hosted, is_last)).await {
+                Err(error) if error.kind() == ErrorKind::WouldBlock && !is_last => {
+                    sleep(RETRY_PAUSE).await
+                }
+                done => return done,
+            }
+        }
+    }
+
+    async fn attempt(
+        &self,
+        new: &NewLog<'_>,
+        hosted: &ReplicaManager,
+        is_last: bool,
+    ) -> io::Result<()> {
+        let _turn = self.attempts.acquire().await;
+        let id = &new.replica.id;
+        let identity = PartitionIdentity {
+            topic_id: id.topic_id.0,
+            partition: id.partition,
+            group_id: new.replica.group_id,
+        };
+        let (directories, name) = (self.directories.clone(), identity.folder_name(&id.topic));
+        let place = blocking(move || {
+            let directory = directories.locate(&name, identity)?;
+            io::Result::Ok((!directory.knows(&name, identity)?).then_some((directory, name)))
+        });
+        let Some((directory, name)) = place.await?? else {
+            return Ok(());
+        };
+        let is_founder = !self.follows_founder(new.replica);
+        let source = match self.source(new, hosted) {
+            // Then Raft copies it all.
+            Err(error) if !is_founder && (is_last || error.kind() != ErrorKind::WouldBlock) => None,
+            source => source?,
+        };
+        // Links do not cross file systems.
+        let directory = source
+            .as_ref()
+            .map_or(directory, |it| it.log().directory().clone());
+        let build = match source {
+            source if !is_founder => self.join(new, source).await?,
+            Some(source) => self.found_clone(new, source).await?,
+            None => timeout(STORE_TIMEOUT, self.found_restored(new)).await??,
+        };
+        blocking(move || build(LogFoundation::begin(directory, name, identity)?)).await?
+    }
+
+    /// This broker's replica of a clone's source, once it is ready to be linked.
+    fn source(&self, new: &NewLog<'_>, hosted: &ReplicaManager) -> io::Result<Option<Partition>> {
+        let Some(topic_id) = new
+            .origin
+            .sources
+            .first()
+            .filter(|_| !new.origin.is_restored)
+        else {
+            return Ok(None);
+        };
+        let (image, number) = (self.images.current(), new.replica.id.partition);
+        if image
+            .partition(*topic_id, number)
+            .and_then(|it| it.directory(self.peers.me()))
+            .is_none()
+        {
+            return Err(io::Error::other(
+                "its source is no longer on this broker: delete the clone",
+            ));
+        }
+        let source = hosted
+            .find(*topic_id, number)
+            .map_err(|_| not_yet("its source is offline"))?
+            .partition;
+        let stable = source.watermarks().last_stable_offset;
+        if stable < new.end {
+            return Err(not_yet(format!(
+                "it is to end at offset {}, but the last stable offset of its source is {stable}",
+                new.end
+            )));
+        }
+        if !source.log().close_segments_below(new.end) {
+            return Err(not_yet("its source is being synced"));
+        }
+        Ok(Some(source))
+    }
+
+    async fn join(&self, new: &NewLog<'_>, source: Option<Partition>) -> io::Result<Build> {
+        let mut others: Vec<NodeId> = new
+            .members
+            .iter()
+            .chain(&new.replica.target_members)
+            .map(|it| it.0)
+            .collect();
+        others.sort_unstable();
+        others.dedup();
+        for node in others {
+            if let Some(founded) = self
+                .peers
+                .outline_of_replica(node, new.replica.group_id)
+                .await
+            {
+                let end = new.end;
+                return Ok(Box::new(move |it| {
+                    it.join(&founded, source.as_ref().map(Partition::log), end)
+                }));
+            }
+        }
+        Err(not_yet(
+            "the broker of its first replica has not made it yet",
+        ))
+    }
+
+    async fn found_clone(&self, new: &NewLog<'_>, source: Partition) -> io::Result<Build> {
+        let (log, mut end) = (source.log().clone(), new.end);
+        // This replica's list may be older than the clone, and name objects that were deleted before it.
+        let leader = self
+            .peers
+            .outline_of_leader(log.identity().group_id)
+            .await
+            .ok_or_else(|| not_yet("its source has no leader"))?;
+        let first_local = log.first_local_offset();
+        if leader.log_start_offset < end && end < first_local {
+            let batch = required(self.tiering.as_ref())?
+                .reader
+                .read_batch(&source, end);
+            end = end.min(timeout(STORE_TIMEOUT, batch).await??.first_offset);
+        }
+        let members = encode_members(&replica_keys(new.members.iter().copied()));
+        Ok(Box::new(move |it| {
+            it.found_clone(&log, &leader, (first_local, end), members)
+        }))
+    }
+
+    async fn found_restored(&self, new: &NewLog<'_>) -> io::Result<Build> {
+        let (tiering, id) = (required(self.tiering.as_ref())?, &new.replica.id);
+        let (topic_id, number) = (id.topic_id.0, id.partition);
+        let (manifest, owner) = tiering
+            .run(|store| async move {
+                Ok((
+                    read_manifest(&store, topic_id, number).await?,
+                    owner::read(&store).await?,
+                ))
+            })
+            .await?;
+        let mut start = manifest.unwrap_or_default();
+        if start.next_offset < new.end {
+            return Err(io::Error::other(
+                "its manifest is no longer in the object store",
+            ));
+        }
+        let batches = match &*id.topic == CONSUMER_OFFSETS {
+            true => self.restored_offsets(tiering, number).await?,
+            false => {
+                let restores = owner.map_or(0, |it| it.generation);
+                let version = &mut Arc::make_mut(&mut start.remote).version;
+                *version =
+                    (*version + VERSIONS_SKIPPED).max(restores.saturating_mul(VERSIONS_SKIPPED));
+                Vec::new()
+            }
+        };
+        let epoch = start
+            .last
+            .map_or(0, |it| it.term.0)
+            .saturating_add(EPOCHS_SKIPPED);
+        let last = LogId {
+            term: LeaderEpoch(epoch),
+            index: LogIndex::ZERO,
+        };
+        let members = encode_members(&replica_keys(new.members.iter().copied()));
+        Ok(Box::new(move |it| {
+            it.found_remote(&start, last, batches, members)
+        }))
+    }
+
+    /// None is beyond the restored end of its partition, or the group would skip what is written there.
+    async fn restored_offsets(
+        &self,
+        tiering: &TieredStorage,
+        number: i32,
+    ) -> io::Result<Vec<Batch>> {
+        let commits = tiering
+            .run(|store| async move { read_offsets(&store, number).await })
+            .await?;
+        let (image, now_ms) = (self.images.current(), self.clock.now_ms());
+        let records: Vec<GroupRecord> = commits
+            .into_iter()
+            .filter_map(|(key, mut value)| {
+                let topic = image
+                    .topic(&key.topic)
+                    .filter(|it| value.topic_id.is_zero() || it.id == value.topic_id)?;
+                let end = topic
+                    .origin
+                    .as_ref()
+                    .and_then(|it| it.end_offset(key.partition));
+                (value.offset, value.commit_timestamp_ms) =
+                    (value.offset.min(end.unwrap_or_default()), now_ms);
+                Some(GroupRecord::OffsetCommit {
+                    key,
+                    value: Some(value),
+                })
+            })
+            .collect();
+        Ok(records
+            .chunks(OFFSETS_PER_BATCH)
+            .map(|some| batch_of_step::<GroupStateMachine>(some, now_ms).into_batch())
+            .collect())
+    }
+}

@@ -1,0 +1,76 @@
+//! Whether the object store is this cluster's. The controller claims one that has no owner, once; every broker checks before
+//! each round of writes.
+
+use std::io;
+use std::time::Duration;
+
+use ottla_metadata::operations::{AlterStore, check_brokers_read_tiering};
+use ottla_metadata::record::StoreState;
+use ottla_tiering::Store;
+use ottla_tiering::owner::{self, Owner};
+use tokio::time::timeout;
+
+use crate::context::BrokerContext;
+
+/// A store that is down does not keep a broker from starting.
+const START_TIMEOUT: Duration = Duration::from_secs(3);
+
+fn foreign(Owner { cluster_id, .. }: &Owner) -> io::Error {
+    io::Error::other(format!(
+        "the object store belongs to cluster {cluster_id}. Give this cluster a prefix of its own; or, if that one is lost, \
+         restore it with ottla.remote.restore.cluster.id={cluster_id}"
+    ))
+}
+
+/// Refuses the store of another cluster, unless this one has used a store before: then its records stay readable.
+pub async fn check_at_start(broker: &BrokerContext) -> io::Result<()> {
+    let image = broker.metadata_cache.current();
+    let Some(tiering) = broker
+        .tiering
+        .as_ref()
+        .filter(|_| image.store_state() == StoreState::Unclaimed)
+    else {
+        return Ok(());
+    };
+    match timeout(
+        START_TIMEOUT,
+        tiering.run(|store| async move { owner::read(&store).await }),
+    )
+    .await
+    {
+        Ok(Ok(Some(owner))) if Some(&*owner.cluster_id) != image.cluster_id() => {
+            Err(foreign(&owner))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether brokers may write; `false` until the controller has claimed the store.
+pub(super) async fn check(broker: &BrokerContext, store: &Store) -> io::Result<bool> {
+    let image = broker.metadata_cache.current();
+    let (state, ours) = (image.store_state(), image.cluster_id().unwrap_or_default());
+    let claims = state == StoreState::Unclaimed && broker.metadata.is_controller();
+    let mut found = owner::read(store).await?;
+    if claims && found.is_none() {
+        check_brokers_read_tiering(&image).map_err(io::Error::other)?;
+        owner::claim(store, None, ours).await?;
+        found = owner::read(store).await?;
+    }
+    match found {
+        Some(owner) if owner.cluster_id != ours => Err(foreign(&owner)),
+        Some(_) if claims => alter(broker, AlterStore::SetState(StoreState::Claimed))
+            .await
+            .map(|()| true),
+        None if state == StoreState::Claimed => Err(io::Error::other(
+            "it is not the one that this cluster has used: all brokers need the same ottla.remote.url, and a directory has to be shared and mounted",
+        )),
+        Some(_) | None => Ok(state == StoreState::Claimed),
+    }
+}
+
+pub(super) async fn alter(broker: &BrokerContext, change: AlterStore) -> io::Result<()> {
+    let decided = broker.metadata.alter_store(change).await;
+    decided
+        .map_err(|code| io::Error::other(code.message()))?
+        .map_err(io::Error::other)
+}

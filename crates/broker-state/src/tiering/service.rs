@@ -1,0 +1,167 @@
+//! A broker's object store, and reads that may need it.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use ottla_config::TieringSettings;
+use ottla_network::metrics::MetricsPage;
+use ottla_platform::work::{DedicatedRuntime, blocking};
+use ottla_protocol::Offset;
+use ottla_replication::{FetchIsolation, Partition, ReadData};
+use ottla_storage::{ReadError, TimestampOffset};
+use ottla_tiering::{RemoteReader, Store, StoreStats};
+use tokio::time::timeout;
+
+use crate::context::BrokerContext;
+
+pub struct TieredStorage {
+    pub(super) settings: TieringSettings,
+    pub(super) store: Store,
+    pub(super) reader: Arc<RemoteReader>,
+    /// TLS and signatures of large requests must not delay producers.
+    pub(super) runtime: DedicatedRuntime,
+    /// As of the last check.
+    pub(super) is_writable: AtomicBool,
+}
+
+/// The record that a search looks for.
+#[derive(Clone, Copy)]
+pub enum ByTime {
+    AtOrAfter(i64),
+    Largest,
+}
+
+impl TieredStorage {
+    /// Without a `store`, opens that of the settings.
+    pub fn open(settings: TieringSettings, store: Option<Store>) -> io::Result<Arc<TieredStorage>> {
+        let store = store.map_or_else(|| Store::open(&settings.url), Ok)?;
+        let runtime = DedicatedRuntime::start("ottla-tiering")?;
+        let reader = RemoteReader::new(
+            store.clone(),
+            runtime.handle(),
+            settings.cache_bytes,
+            settings.reads_at_once,
+            settings.fetch_bytes_per_second,
+        );
+        Ok(Arc::new(TieredStorage {
+            settings,
+            store,
+            reader,
+            runtime,
+            is_writable: AtomicBool::new(false),
+        }))
+    }
+
+    /// Runs calls of the store on its own thread: a connection stays on the one that has opened it.
+    pub(super) async fn run<T: Send + 'static, F>(
+        &self,
+        calls: impl FnOnce(Store) -> F,
+    ) -> io::Result<T>
+    where
+        F: Future<Output = io::Result<T>> + Send + 'static,
+    {
+        self.runtime
+            .handle()
+            .spawn(calls(self.store.clone()))
+            .await?
+    }
+}
+
+pub(super) fn required(tiering: Option<&Arc<TieredStorage>>) -> io::Result<&Arc<TieredStorage>> {
+    tiering.ok_or_else(|| {
+        io::Error::other("records are in an object store, but this broker has no ottla.remote.url")
+    })
+}
+
+impl BrokerContext {
+    pub(crate) fn remote_reader(&self) -> io::Result<&Arc<RemoteReader>> {
+        Ok(&required(self.tiering.as_ref())?.reader)
+    }
+
+    /// After [`ReadError::Remote`]; see [`RemoteReader::read`].
+    pub fn read_remote(
+        &self,
+        partition: &Partition,
+        offset: Offset,
+        max_bytes: usize,
+        min_one: bool,
+        isolation: FetchIsolation,
+    ) -> Result<ReadData, ReadError> {
+        Ok(self
+            .remote_reader()?
+            .read(partition, offset, max_bytes, min_one, isolation)?)
+    }
+
+    /// Searches the local and remote records below an offset.
+    pub async fn search_by_time(
+        &self,
+        partition: &Partition,
+        wanted: ByTime,
+        below: Offset,
+    ) -> io::Result<Option<TimestampOffset>> {
+        let log = partition.log().clone();
+        let local = blocking(move || match wanted {
+            ByTime::AtOrAfter(timestamp) => log.offset_for_timestamp(timestamp, below),
+            ByTime::Largest => log.max_timestamp(below),
+        });
+        let local = local.await??;
+        // Afterwards, so that it has what was purged meanwhile.
+        let end = partition.log().first_local_offset().min(below);
+        let offsets = partition.watermarks().log_start_offset..end;
+        if offsets.is_empty() {
+            return Ok(local);
+        }
+        let TieredStorage {
+            reader, settings, ..
+        } = &**required(self.tiering.as_ref())?;
+        let remote = Box::pin(async {
+            let timestamp = match wanted {
+                ByTime::AtOrAfter(timestamp) => timestamp,
+                ByTime::Largest => reader
+                    .max_timestamp(partition, offsets.clone())
+                    .await?
+                    .max(local.map_or(0, |it| it.timestamp)),
+            };
+            reader
+                .offset_for_timestamp(partition, timestamp, offsets)
+                .await
+        });
+        Ok(timeout(settings.search_timeout, remote).await??.or(local))
+    }
+
+    pub fn write_tiering_metrics(&self, page: &mut MetricsPage) {
+        let (tiering, none) = (self.tiering.as_ref(), StoreStats::default());
+        let stats = tiering.map_or(&none, |it| it.store.stats());
+        let (mut segments, mut bytes, mut lag) = (0, 0, 0);
+        for replica in tiering
+            .iter()
+            .flat_map(|_| self.partitions.open_replicas())
+            .filter(|it| it.partition.is_leader())
+        {
+            let log = replica.partition.log();
+            let list = log.remote_list();
+            segments += list.segments.len();
+            bytes += list.size_bytes();
+            if log.tiering().is_some_and(|it| !it.is_copy_disabled) {
+                lag += log.uncopied_bytes();
+            }
+        }
+        page.sample("ottla_remote_segments", segments);
+        page.sample("ottla_remote_size_bytes", bytes);
+        page.sample("ottla_remote_copy_lag_bytes", lag);
+        page.sample(
+            "ottla_remote_cache_bytes",
+            tiering.map_or(0, |it| it.reader.cached_bytes()),
+        );
+        let is_blocked = tiering.is_some_and(|it| !it.is_writable.load(Ordering::Relaxed));
+        page.sample("ottla_remote_store_unusable", u8::from(is_blocked));
+        let mut counter =
+            |name, value: &AtomicU64| page.sample(name, value.load(Ordering::Relaxed));
+        counter("ottla_remote_requests_total", &stats.requests);
+        counter("ottla_remote_errors_total", &stats.errors);
+        counter("ottla_remote_copied_bytes_total", &stats.copied_bytes);
+        counter("ottla_remote_fetched_bytes_total", &stats.fetched_bytes);
+        counter("ottla_remote_deleted_objects_total", &stats.deleted_objects);
+    }
+}

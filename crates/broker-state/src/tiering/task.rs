@@ -1,0 +1,232 @@
+//! The rounds of a broker with an object store. They run side by side, so that none waits for a slow call of another.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use ottla_metadata::operations::DescribeObjectUse;
+use ottla_protocol::TopicId;
+use ottla_tiering::layout::TOPICS;
+use ottla_tiering::{
+    Copier, LeaderProgress, StoreResult, TopicCatalog, TopicStanding, owner, sweep_deleted_topic,
+};
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+use uuid::Uuid;
+
+use super::checkpoint::{write_metadata, write_offsets};
+use super::service::TieredStorage;
+use super::{LOGGER, ownership};
+use crate::context::BrokerContext;
+use crate::partitions::PartitionId;
+
+/// The cluster counts as running for so many rounds after the controller's last one.
+const ALIVE_ROUNDS: u32 = 4;
+/// The longest pause of what does not need the store, and of waiting for it.
+const SHORT_PAUSE: Duration = Duration::from_secs(1);
+const WARNING_INTERVAL: Duration = Duration::from_secs(30);
+
+struct Rounds {
+    broker: Arc<BrokerContext>,
+    tiering: Arc<TieredStorage>,
+    warned_at: Mutex<Option<Instant>>,
+}
+
+/// The tasks end when the set is dropped.
+pub fn start(broker: &Arc<BrokerContext>) -> JoinSet<()> {
+    let mut tasks = JoinSet::new();
+    let Some(tiering) = broker.tiering.clone() else {
+        if let Some(topic) = broker
+            .metadata_cache
+            .current()
+            .topics()
+            .find(|it| it.is_tiered())
+        {
+            tracing::error!(target: LOGGER, topic = %topic.name, "Topics are tiered, but this broker has no ottla.remote.url: it can neither copy nor read their old records");
+        }
+        return tasks;
+    };
+    let runtime = tiering.runtime.handle();
+    let rounds = Arc::new(Rounds {
+        broker: Arc::clone(broker),
+        tiering,
+        warned_at: Mutex::default(),
+    });
+    tasks.spawn_on(Arc::clone(&rounds).check_ownership(), &runtime);
+    tasks.spawn_on(Arc::clone(&rounds).visit_partitions(), &runtime);
+    tasks.spawn_on(Arc::clone(&rounds).write_checkpoints(), &runtime);
+    tasks.spawn_on(rounds.free_space(), &runtime);
+    tasks
+}
+
+impl TopicCatalog for Rounds {
+    fn standing(&self, topic_id: Uuid, partition: i32) -> StoreResult<'_, TopicStanding> {
+        Box::pin(async move {
+            let question = DescribeObjectUse {
+                topic_id: TopicId(topic_id),
+                partition,
+            };
+            let answer = self.broker.metadata.describe_object_use(question).await;
+            let answer = answer.map_err(|_| io::Error::other("the controller does not answer"))?;
+            Ok(TopicStanding {
+                exists: answer.is_tiered.is_some(),
+                is_tiered: answer.is_tiered == Some(true),
+                shared_below: answer.shared_below,
+            })
+        })
+    }
+
+    fn may_write(&self) -> bool {
+        self.tiering.is_writable.load(Ordering::Relaxed)
+    }
+}
+
+impl Rounds {
+    fn report(&self, subject: &str, outcome: io::Result<()>) {
+        let mut warned_at = self.warned_at.lock();
+        if let Err(error) = outcome
+            && warned_at.is_none_or(|at| at.elapsed() > WARNING_INTERVAL)
+        {
+            *warned_at = Some(Instant::now());
+            tracing::warn!(target: LOGGER, subject, %error, "The object store cannot be updated; local segments stay until it can");
+        }
+    }
+
+    async fn pause(&self, is_short: bool) {
+        let interval = self.tiering.settings.interval;
+        sleep(if is_short {
+            interval.min(SHORT_PAUSE)
+        } else {
+            interval
+        })
+        .await;
+    }
+
+    async fn until_writable(&self) {
+        while !self.may_write() {
+            self.pause(true).await;
+        }
+    }
+
+    async fn check_ownership(self: Arc<Self>) {
+        let TieredStorage {
+            store,
+            settings,
+            is_writable,
+            ..
+        } = &*self.tiering;
+        let alive_ms = i64::try_from(settings.interval.saturating_mul(ALIVE_ROUNDS).as_millis())
+            .unwrap_or(i64::MAX);
+        loop {
+            let checked = ownership::check(&self.broker, store).await;
+            is_writable.store(matches!(checked, Ok(true)), Ordering::Relaxed);
+            self.report("owner", checked.map(drop));
+            if self.may_write() && self.broker.metadata.is_controller() {
+                self.report(
+                    "owner",
+                    owner::write_alive(store, self.broker.clock.now_ms().saturating_add(alive_ms))
+                        .await,
+                );
+            }
+            self.pause(!self.may_write()).await;
+        }
+    }
+
+    async fn visit_partitions(self: Arc<Self>) {
+        let TieredStorage {
+            store, settings, ..
+        } = &*self.tiering;
+        let copier = Arc::new(Copier::new(
+            store.clone(),
+            self.clone(),
+            Arc::clone(&self.broker.clock),
+            settings.copies_at_once,
+            settings.copy_bytes_per_second,
+        ));
+        // `None` during a visit
+        let mut known: BTreeMap<PartitionId, Option<LeaderProgress>> = BTreeMap::new();
+        let mut visits = JoinSet::new();
+        loop {
+            self.until_writable().await;
+            while let Some(Ok((id, progress))) = visits.try_join_next() {
+                known.insert(id, Some(progress));
+            }
+            for (id, replica) in self.broker.partitions.open_replicas_by_id() {
+                let (partition, rounds, copier) =
+                    (replica.partition, Arc::clone(&self), Arc::clone(&copier));
+                let is_due = partition.is_leader()
+                    && (partition.log().tiering().is_some()
+                        || partition.log().remote_list().version > 0);
+                if is_due
+                    && let Some(mut progress) = known
+                        .insert(id, None)
+                        .unwrap_or(Some(LeaderProgress::default()))
+                {
+                    visits.spawn(async move {
+                        rounds.report(
+                            &partition.log().name(),
+                            copier.visit(&partition, &mut progress).await,
+                        );
+                        (id, progress)
+                    });
+                }
+            }
+            known.retain(|_, progress| progress.is_none());
+            self.pause(false).await;
+        }
+    }
+
+    async fn write_checkpoints(self: Arc<Self>) {
+        let store = &self.tiering.store;
+        let mut sweeping = JoinSet::new();
+        loop {
+            self.until_writable().await;
+            if self.broker.metadata.is_controller() {
+                let image = self.broker.metadata_cache.current();
+                let written = write_metadata(store, &image).await;
+                sweeping.try_join_next();
+                // Only what a restore would not bring back.
+                if written.is_ok() && sweeping.is_empty() {
+                    let rounds = Arc::clone(&self);
+                    sweeping.spawn(async move {
+                        let swept = rounds
+                            .sweep_topics(|id| image.topic_by_id(TopicId(id)).is_none())
+                            .await;
+                        rounds.report("deleted topics", swept);
+                    });
+                }
+                self.report("metadata", written);
+            }
+            self.report(
+                "committed offsets",
+                write_offsets(store, &self.broker).await,
+            );
+            self.pause(false).await;
+        }
+    }
+
+    async fn sweep_topics(&self, is_gone: impl Fn(Uuid) -> bool) -> io::Result<()> {
+        for name in self.tiering.store.list(TOPICS).await? {
+            if let Some(id) = name.parse().ok().filter(|id| is_gone(*id)) {
+                sweep_deleted_topic(&self.tiering.store, self, id).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn free_space(self: Arc<Self>) {
+        loop {
+            self.pause(true).await;
+            self.tiering.reader.expire();
+            for replica in self.broker.partitions.open_replicas() {
+                if replica.partition.log().has_remote_work() {
+                    // The retention check tries as well, and reports what fails.
+                    let _ = timeout(SHORT_PAUSE, replica.partition.purge()).await;
+                }
+            }
+        }
+    }
+}

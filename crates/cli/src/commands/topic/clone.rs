@@ -1,0 +1,171 @@
+//! `ottla topic clone`: chooses the offsets, and creates a topic with the config that makes it a clone.
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use ottla_client::admin::{ConfigResource, NewTopic};
+use ottla_client::text::timestamps::parse_timestamp;
+use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_metadata::operations::CLONE_CONFIG;
+use ottla_platform::clock;
+use serde_json::json;
+
+use crate::connect::ConnectArgs;
+use crate::failure::CommandError;
+use crate::output::Output;
+use crate::properties::{Property, parse_property};
+use crate::table;
+
+/// Create a topic that begins with the records of another one, without copying them
+///
+/// The clone has the same offsets, configs and brokers as its source, and goes its own way from then on. It ends between
+/// two batches, and before transactions that are open.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla topic clone orders orders-test
+  ottla topic clone orders before-the-bug --time 2026-03-01T12:00:00Z --config retention.ms=-1
+  ottla topic clone orders replay --offset 1200,980,1411      one for each partition")]
+pub(crate) struct CloneTopicArgs {
+    /// The topic that has the records
+    source: String,
+
+    /// The new topic's name
+    name: String,
+
+    /// Take only the records below this offset: one for all partitions, or one for each
+    #[arg(long, value_name = "OFFSET,…", value_delimiter = ',', value_parser = clap::value_parser!(i64).range(0..), conflicts_with = "time")]
+    offset: Vec<i64>,
+
+    /// Take only the records before the first one of this time or later
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = |text: &str| parse_timestamp(text, clock::system().now_ms()))]
+    time: Option<i64>,
+
+    /// A config that differs from the source's; may be repeated
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_property)]
+    config: Vec<Property>,
+
+    /// Only check whether the clone could be made, and print where it would end at the latest
+    #[arg(long)]
+    dry_run: bool,
+
+    /// Print a JSON object
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+impl CloneTopicArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let client = self.connect.client_without_settings().await?;
+        let (source, name) = (&self.source, &self.name);
+        let mut ends = self.end_offsets(&client).await?;
+        let texts: Vec<String> = ends.iter().map(i64::to_string).collect();
+        let mut configs = self.config.clone();
+        configs.push((
+            CLONE_CONFIG.to_owned(),
+            format!("{source}:{}", texts.join(",")),
+        ));
+        let topic = NewTopic {
+            name: name.clone(),
+            configs,
+            ..NewTopic::default()
+        };
+        for created in client.admin().create_topics(&[topic], self.dry_run).await? {
+            created?;
+        }
+        if !self.dry_run {
+            ends = offsets(&client, name, ends.len(), OffsetSpec::Latest).await.map_err(|error| {
+                CommandError::failed(format!("{name} is created, but not ready yet; keep {source} until it is, and see the brokers' logs: {error}"))
+            })?;
+        }
+        let mut output = Output::new();
+        if self.json {
+            output.json(&json!({"name": name, "source": source, "end_offsets": ends, "dry_run": self.dry_run}))?;
+        } else {
+            eprintln!(
+                "{} topic {source} as {name}",
+                if self.dry_run {
+                    "could clone"
+                } else {
+                    "cloned"
+                }
+            );
+            let rows: Vec<_> = ends
+                .iter()
+                .enumerate()
+                .map(|(number, end)| vec![number.to_string(), end.to_string()])
+                .collect();
+            output.lines(&table::lines(&[">PARTITION", ">END"], &rows))?;
+        }
+        Ok(output.finish()?)
+    }
+
+    async fn end_offsets(&self, client: &Client) -> Result<Vec<i64>, CommandError> {
+        let source = &self.source;
+        let count = client
+            .admin()
+            .describe_topic(source)
+            .await?
+            .partitions
+            .len();
+        let stable = offsets(client, source, count, OffsetSpec::Latest).await?;
+        let wanted = match (self.time, &self.offset[..]) {
+            (None, []) => return Ok(stable),
+            (Some(time), _) => {
+                offsets(client, source, count, OffsetSpec::Timestamp(time.max(0))).await?
+            }
+            (None, [all]) => vec![*all; count],
+            (None, each) if each.len() == count => each.to_vec(),
+            (None, each) => {
+                return Err(CommandError::failed(format!(
+                    "--offset has {} offsets, but {source} has {count} partitions",
+                    each.len()
+                )));
+            }
+        };
+        let configs = client
+            .admin()
+            .describe_configs(&ConfigResource::Topic(source.clone()), false)
+            .await?;
+        if configs.iter().any(|it| {
+            it.name == "cleanup.policy"
+                && it.value.as_ref().is_some_and(|it| it.contains("compact"))
+        }) {
+            return Err(CommandError::failed(format!(
+                "{source} is compacted, so its earlier states are gone: clone it without --offset and --time"
+            )));
+        }
+        // −1: no record is as late.
+        Ok(wanted
+            .into_iter()
+            .zip(stable)
+            .map(|(wanted, stable)| {
+                if wanted < 0 {
+                    stable
+                } else {
+                    wanted.min(stable)
+                }
+            })
+            .collect())
+    }
+}
+
+async fn offsets(
+    client: &Client,
+    topic: &str,
+    partitions: usize,
+    spec: OffsetSpec,
+) -> Result<Vec<i64>, ClientError> {
+    let asked: BTreeMap<_, _> = (0..)
+        .take(partitions)
+        .map(|number| (TopicPartition::new(topic, number), spec))
+        .collect();
+    let found = client
+        .admin()
+        .list_offsets(asked, IsolationLevel::ReadCommitted)
+        .await;
+    found.into_values().map(|it| Ok(it?.offset.0)).collect()
+}

@@ -1,0 +1,67 @@
+//! The settings of tiered storage.
+
+use std::time::Duration;
+
+use super::build::{size, time};
+use super::error::InvalidValueReason;
+use super::report::ConfigReport;
+use super::settings::MergedSettings;
+
+const URL: &str = "ottla.remote.url";
+const ENABLE: &str = "remote.log.storage.system.enable";
+const RESTORE: &str = "ottla.remote.restore.cluster.id";
+
+/// `ottla.remote.*` and `remote.*`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TieringSettings {
+    pub url: String,
+    pub restored_cluster_id: Option<String>,
+    pub interval: Duration,
+    pub copies_at_once: usize,
+    pub copy_bytes_per_second: u64,
+    pub cache_bytes: usize,
+    pub reads_at_once: usize,
+    pub fetch_bytes_per_second: u64,
+    pub fetch_wait: Duration,
+    pub search_timeout: Duration,
+}
+
+pub(super) fn tiering(
+    settings: &mut MergedSettings,
+    report: &mut ConfigReport,
+) -> Option<TieringSettings> {
+    let text = |name| settings.text(name).filter(|it| !it.is_empty());
+    let (is_enabled, restored_cluster_id) = (settings.boolean(ENABLE), text(RESTORE));
+    let Some(url) = text(URL).filter(|_| is_enabled || !settings.is_explicit(ENABLE)) else {
+        if is_enabled {
+            report.warn(format!(
+                "{ENABLE} has no effect without {URL}, which replaces Kafka's plugins"
+            ));
+        }
+        if restored_cluster_id.is_some() {
+            settings.reject(
+                RESTORE,
+                InvalidValueReason::OutOfRange("set together with ottla.remote.url"),
+                report,
+            );
+        }
+        return None;
+    };
+    settings.set_effective(ENABLE, true.to_string());
+    Some(TieringSettings {
+        url,
+        restored_cluster_id,
+        interval: time(settings.number("remote.log.manager.task.interval.ms")),
+        copies_at_once: size(settings.number("remote.log.manager.copier.thread.pool.size")),
+        copy_bytes_per_second: settings
+            .number("remote.log.manager.copy.max.bytes.per.second")
+            .unsigned_abs(),
+        cache_bytes: size(settings.number("ottla.remote.cache.bytes")),
+        reads_at_once: size(settings.number("remote.log.reader.threads")),
+        fetch_bytes_per_second: settings
+            .number("remote.log.manager.fetch.max.bytes.per.second")
+            .unsigned_abs(),
+        fetch_wait: time(settings.number("remote.fetch.max.wait.ms")),
+        search_timeout: time(settings.number("remote.list.offsets.request.timeout.ms")),
+    })
+}

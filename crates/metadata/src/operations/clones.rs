@@ -1,0 +1,127 @@
+//! Clones: topics that begin with the records of another one. They get its settings, and replicas on its brokers.
+
+use ottla_protocol::{ErrorCode, NodeId, Offset};
+use serde::{Deserialize, Serialize};
+
+use super::{ManualAssignment, MetadataError, TopicSpec, check_brokers_read_tiering};
+use crate::image::{LOST_DIRECTORY, MetadataImage, PartitionRegistration, TopicImage, TopicOrigin};
+use crate::topic_name::{TopicName, is_internal};
+
+/// The config of a CreateTopics request that asks for a clone. It is not kept.
+pub const CLONE_CONFIG: &str = "ottla.clone.of";
+const GENERATIONS_MAX: usize = 64;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CloneSource {
+    pub topic: String,
+    /// By partition.
+    pub end_offsets: Vec<Offset>,
+}
+
+fn invalid(reason: impl std::fmt::Display) -> MetadataError {
+    MetadataError::new(
+        ErrorCode::InvalidConfig,
+        format!("{CLONE_CONFIG}: {reason}"),
+    )
+}
+
+impl CloneSource {
+    /// The value of [`CLONE_CONFIG`].
+    pub fn parse(text: &str) -> Result<CloneSource, MetadataError> {
+        let (topic, offsets) = text.split_once(':').unwrap_or((text, ""));
+        let offsets = offsets
+            .split(',')
+            .map(|it| it.trim().parse().ok().filter(|it| *it >= 0).map(Offset));
+        let end_offsets = offsets.collect::<Option<_>>().ok_or_else(|| invalid("it must be a topic and an end offset for each of its partitions, such as orders:120,98"))?;
+        Ok(CloneSource {
+            topic: TopicName::parse(topic.trim())?.as_str().to_owned(),
+            end_offsets,
+        })
+    }
+
+    /// The source, and the clone as an ordinary topic with its origin.
+    pub(super) fn resolve<'a>(
+        &self,
+        image: &'a MetadataImage,
+        clone: &TopicSpec,
+    ) -> Result<(&'a TopicImage, TopicSpec, TopicOrigin), MetadataError> {
+        check_brokers_read_tiering(image)?;
+        let name = &self.topic;
+        let source = image
+            .topic(name)
+            .ok_or_else(|| invalid(format!("topic '{name}' does not exist")))?;
+        let earlier = source.origin.iter().flat_map(|it| &it.sources).copied();
+        let sources: Vec<_> = std::iter::once(source.id).chain(earlier).collect();
+        if is_internal(name) || is_internal(&clone.name) {
+            return Err(invalid("internal topics are not cloned"));
+        } else if source.partitions.len() != self.end_offsets.len() {
+            return Err(invalid(format!(
+                "'{name}' has {} partitions, and each needs an offset",
+                source.partitions.len()
+            )));
+        } else if (
+            clone.num_partitions,
+            clone.replication_factor,
+            clone.assignments.len(),
+        ) != (-1, -1, 0)
+        {
+            return Err(invalid(
+                "a clone has the partitions and replicas of its source",
+            ));
+        } else if sources.len() > GENERATIONS_MAX {
+            return Err(invalid(format!(
+                "'{name}' is the last of {GENERATIONS_MAX} clones of clones"
+            )));
+        }
+        let assignments = source
+            .partitions
+            .iter()
+            .zip(0..)
+            .map(|(registration, partition)| {
+                let replicas = replicas_of_clone(image, registration).ok_or_else(|| {
+                    invalid(format!(
+                        "{name}-{partition} is offline or being moved: try again later"
+                    ))
+                })?;
+                Ok::<_, MetadataError>(ManualAssignment {
+                    partition,
+                    replicas,
+                })
+            });
+        let inherited = source
+            .configs
+            .iter()
+            .map(|(key, value)| (key.clone(), Some(value.clone())));
+        let spec = TopicSpec {
+            assignments: assignments.collect::<Result<_, _>>()?,
+            auto_replication_factor: source
+                .partitions
+                .iter()
+                .all(|it| it.auto_replication_factor),
+            configs: inherited.chain(clone.configs.iter().cloned()).collect(),
+            ..clone.clone()
+        };
+        Ok((
+            source,
+            spec,
+            TopicOrigin {
+                is_restored: false,
+                sources,
+                end_offsets: self.end_offsets.clone(),
+            },
+        ))
+    }
+}
+
+/// The first is to found the log, so it has to be there and have the records.
+fn replicas_of_clone(image: &MetadataImage, source: &PartitionRegistration) -> Option<Vec<NodeId>> {
+    let founder = source.target_members().position(|(node, directory)| {
+        let is_there = image
+            .broker(node)
+            .is_some_and(|it| it.is_active() && it.directories.contains(&directory));
+        is_there && directory != LOST_DIRECTORY && !source.may_begin_empty(node)
+    })?;
+    let mut replicas: Vec<NodeId> = source.target_members().map(|it| it.0).collect();
+    replicas.rotate_left(founder);
+    Some(replicas)
+}

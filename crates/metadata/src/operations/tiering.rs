@@ -1,0 +1,181 @@
+//! The object store: claiming it, restoring a cluster from it, and what brokers ask before they delete from it.
+
+use std::sync::Arc;
+
+use ottla_protocol::{ErrorCode, Offset, TopicId};
+use serde::{Deserialize, Serialize};
+
+use super::partition_plan::too_large;
+use super::topic_plan::TopicPlan;
+use super::{CreationDefaults, MetadataError, TopicSpec};
+use crate::config::{InvalidConfig, TopicConfig};
+use crate::image::{MetadataImage, TopicImage, TopicOrigin};
+use crate::record::{
+    MetadataRecord, StoreState, StoreStateRecord, TIERING_LEVEL, TopicOriginRecord, decode,
+};
+use crate::topic_name::is_internal;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum AlterStore {
+    SetState(StoreState),
+    /// Encoded records of the cluster that is being restored.
+    ImportRecords(Vec<Vec<u8>>),
+    RestoreTopic {
+        topic: TopicSpec,
+        origin: Option<TopicOrigin>,
+        #[serde(skip)] // the broker that applies the request uses its own
+        defaults: Arc<CreationDefaults>,
+    },
+}
+
+impl AlterStore {
+    pub(crate) fn decide(
+        self,
+        image: &MetadataImage,
+        fits: impl Fn(&[MetadataRecord]) -> bool,
+    ) -> Result<Vec<MetadataRecord>, MetadataError> {
+        check_brokers_read_tiering(image)?;
+        let invalid = |text: String| MetadataError::new(ErrorCode::InvalidRequest, text);
+        let records = match self {
+            AlterStore::SetState(state) if state <= image.store_state() => Vec::new(),
+            AlterStore::SetState(StoreState::Restoring) if image.topic_count() > 0 => {
+                return Err(invalid(
+                    "only a cluster without topics can be restored".into(),
+                ));
+            }
+            AlterStore::SetState(state) => {
+                vec![MetadataRecord::StoreState(StoreStateRecord { state })]
+            }
+            _ if image.store_state() != StoreState::Restoring => {
+                return Err(invalid("the cluster is not being restored".into()));
+            }
+            AlterStore::ImportRecords(encoded) => encoded
+                .iter()
+                .map(|it| decode(it))
+                .collect::<Result<_, _>>()
+                .map_err(|error| invalid(error.to_string()))?,
+            AlterStore::RestoreTopic { topic, .. } if image.topic_by_id(topic.id).is_some() => {
+                Vec::new()
+            }
+            AlterStore::RestoreTopic {
+                topic,
+                origin,
+                defaults,
+            } => {
+                let mut plan = TopicPlan::new(image, &defaults);
+                plan.create(&topic)?;
+                let mut records = plan.into_records(&fits)?;
+                records.extend(origin.map(|origin| {
+                    MetadataRecord::TopicOrigin(TopicOriginRecord {
+                        topic_id: topic.id,
+                        origin,
+                    })
+                }));
+                records
+            }
+        };
+        if fits(&records) {
+            Ok(records)
+        } else {
+            Err(too_large("the records do not fit in a batch"))
+        }
+    }
+}
+
+/// Asks who needs the objects of a partition.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct DescribeObjectUse {
+    pub topic_id: TopicId,
+    pub partition: i32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectUse {
+    /// `None` if there is no such topic.
+    pub is_tiered: Option<bool>,
+    /// The highest offset at which a clone was made, directly or not.
+    pub shared_below: Offset,
+}
+
+impl DescribeObjectUse {
+    pub fn decide(self, image: &MetadataImage) -> ObjectUse {
+        let clones = image
+            .topics()
+            .filter_map(|it| it.origin.as_ref())
+            .filter(|it| it.sources.contains(&self.topic_id));
+        ObjectUse {
+            is_tiered: image.topic_by_id(self.topic_id).map(|it| it.is_tiered()),
+            shared_below: clones
+                .filter_map(|it| it.end_offset(self.partition))
+                .max()
+                .unwrap_or_default(),
+        }
+    }
+}
+
+/// An error if a registered broker would stop at the records and frames of [`TIERING_LEVEL`].
+pub fn check_brokers_read_tiering(image: &MetadataImage) -> Result<(), MetadataError> {
+    image.broker_below(TIERING_LEVEL).map_or(Ok(()), |broker| {
+        let text = format!("broker {} is too old for tiered storage and clones: upgrade it, or unregister it if it is gone", broker.id);
+        Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
+    })
+}
+
+/// Whether a topic may get a configuration. `before` is the topic as it is, or the source of a clone.
+pub(super) fn check_tiering(
+    image: &MetadataImage,
+    name: &str,
+    before: Option<&TopicImage>,
+    next: &TopicConfig,
+) -> Result<(), MetadataError> {
+    let reason = match next.remote_storage_enable {
+        true if is_internal(name) => "internal topics cannot have remote.storage.enable=true",
+        true => return check_brokers_read_tiering(image),
+        false
+            if before.is_some_and(TopicImage::is_tiered) && !next.remote_log_delete_on_disable =>
+        {
+            "switching remote.storage.enable off deletes the records that are only in the object store: confirm that with \
+             remote.log.delete.on.disable=true, or keep them with remote.log.copy.disable=true instead"
+        }
+        false => return Ok(()),
+    };
+    Err(InvalidConfig::Tiering(reason.to_owned()).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machine::{MetadataInput, MetadataReply};
+    use crate::operations::RegisterBroker;
+    use crate::record::REGISTRY_LEVEL;
+    use crate::testing::{cluster, registration};
+
+    #[test]
+    fn older_brokers_and_a_store_exclude_each_other() {
+        let older = || {
+            MetadataInput::RegisterBroker(RegisterBroker {
+                record_level: REGISTRY_LEVEL,
+                ..registration(2)
+            })
+        };
+        let claim = || MetadataInput::AlterStore(AlterStore::SetState(StoreState::Claimed));
+        let mut mixed = cluster(1);
+        assert!(matches!(
+            mixed.execute(older()),
+            MetadataReply::RegisterBroker(Ok(_))
+        ));
+        assert!(matches!(
+            mixed.execute(claim()),
+            MetadataReply::AlterStore(Err(_))
+        ));
+        let mut upgraded = cluster(1);
+        assert!(matches!(
+            upgraded.execute(claim()),
+            MetadataReply::AlterStore(Ok(()))
+        ));
+        assert!(matches!(
+            upgraded.execute(older()),
+            MetadataReply::RegisterBroker(Err(_))
+        ));
+    }
+}

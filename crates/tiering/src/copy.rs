@@ -1,0 +1,214 @@
+//! Uploads a range of a log as one object. The batches are checked, and go out as slices of the mapped segment.
+
+use std::io;
+use std::ops::Range;
+
+use bytes::Bytes;
+use ottla_platform::work::blocking;
+use ottla_protocol::records::Batch;
+use ottla_protocol::{LeaderEpoch, Offset};
+use ottla_replication::Partition;
+use ottla_storage::{ObjectId, ReadError, RemoteSegment};
+use tokio::task::JoinSet;
+
+use crate::layout::segment_key;
+use crate::leader::Copier;
+use crate::object::{CHUNK_BYTES, Chunk, ObjectIndex};
+use crate::store::{MultipartUpload, Store, count};
+
+/// Exactly, but for the last one: S3 wants at least 5 MiB, and some stores equal sizes.
+const PART_BYTES: usize = 8 * CHUNK_BYTES;
+const PARTS_AT_ONCE: usize = 3;
+
+impl Copier {
+    /// Returns once the store has confirmed the object, and its index was read back from where it has to be.
+    pub(crate) async fn copy(
+        &self,
+        partition: &Partition,
+        object: ObjectId,
+        end: Offset,
+    ) -> io::Result<RemoteSegment> {
+        let number = partition.log().identity().partition;
+        let mut writer = ObjectWriter {
+            store: self.store.clone(),
+            key: segment_key(object, number),
+            part: Vec::new(),
+            part_bytes: 0,
+            upload: None,
+            sending: JoinSet::new(),
+        };
+        let written = self
+            .write(partition, object.base_offset..end, &mut writer)
+            .await;
+        if written.is_err() {
+            writer.abort().await;
+        }
+        let index = written?;
+        let max_timestamp = index
+            .chunks
+            .iter()
+            .map(|it| it.max_timestamp)
+            .max()
+            .unwrap_or(-1);
+        let segment = RemoteSegment {
+            object,
+            next_offset: end,
+            size_bytes: index.chunks.last().map_or(0, Chunk::end),
+            index_bytes: index.encode().len().try_into().map_err(io::Error::other)?,
+            max_timestamp,
+            newest_ms: if max_timestamp < 0 {
+                self.clock.now_ms()
+            } else {
+                max_timestamp
+            },
+        };
+        if ObjectIndex::download(&self.store, &segment, number).await? != index {
+            return Err(self.store.corrupt(&writer.key));
+        }
+        count(&self.store.stats().copied_bytes, segment.size_bytes);
+        Ok(segment)
+    }
+
+    async fn write(
+        &self,
+        partition: &Partition,
+        offsets: Range<Offset>,
+        writer: &mut ObjectWriter,
+    ) -> io::Result<ObjectIndex> {
+        let (log, all) = (partition.log().clone(), offsets.clone());
+        let mut index = ObjectIndex {
+            chunks: Vec::new(),
+            aborted: blocking(move || log.aborted_in(all)).await??,
+        };
+        loop {
+            let last = index.chunks.last();
+            let (from, position) = last.map_or((offsets.start, 0), |it| (it.next_offset, it.end()));
+            let partition = partition.clone();
+            let (chunk, slices) =
+                blocking(move || read_chunk(&partition, from..offsets.end, position)).await??;
+            if slices.is_empty() {
+                break;
+            }
+            self.throttle.take(chunk.size_bytes as usize).await;
+            index.chunks.push(chunk);
+            for slice in slices {
+                writer.write(slice).await?;
+            }
+        }
+        writer.write(index.encode()).await?;
+        writer.finish().await?;
+        Ok(index)
+    }
+}
+
+/// No slices at the end. Blocks.
+fn read_chunk(
+    partition: &Partition,
+    offsets: Range<Offset>,
+    position: u64,
+) -> io::Result<(Chunk, Vec<Bytes>)> {
+    let log = partition.log();
+    let corrupt = || {
+        partition.report_corruption();
+        io::Error::other(format!(
+            "the local segment is corrupt after offset {}, and is copied when it is repaired",
+            offsets.start
+        ))
+    };
+    if !partition.is_leader() {
+        return Err(io::Error::other("another broker leads now"));
+    }
+    let read = log
+        .read(offsets.start, CHUNK_BYTES, true, offsets.end)
+        .map_err(|error| match error {
+            error if error.is_corruption() => corrupt(),
+            ReadError::OffsetOutOfRange { .. } => io::ErrorKind::Interrupted.into(),
+            error => io::Error::other(error),
+        })?;
+    let slices: Vec<Bytes> = read.slices.into_iter().map(|it| it.bytes).collect();
+    // No checksum covers offset and leader epoch.
+    let (epochs, mut next_offset) = (log.outline().epochs, read.first_offset);
+    let chunk = Chunk::of(position, &slices, |batch: &Batch| {
+        let header = &batch.header;
+        let begun = &epochs[..epochs.partition_point(|it| it.start_offset <= header.base_offset)];
+        let epoch: Option<LeaderEpoch> = begun.last().map(|it| it.epoch);
+        std::mem::replace(&mut next_offset, header.next_offset()) <= header.base_offset
+            && epoch.is_none_or(|it| it == header.partition_leader_epoch)
+    });
+    let chunk = chunk.filter(|it| slices.is_empty() || it.next_offset == read.next_offset);
+    Ok((chunk.ok_or_else(corrupt)?, slices))
+}
+
+/// Sends an object in one request or, if it is large, in parts.
+struct ObjectWriter {
+    store: Store,
+    key: String,
+    part: Vec<Bytes>,
+    part_bytes: usize,
+    upload: Option<Box<dyn MultipartUpload>>,
+    sending: JoinSet<io::Result<()>>,
+}
+
+impl ObjectWriter {
+    async fn write(&mut self, mut bytes: Bytes) -> io::Result<()> {
+        while !bytes.is_empty() {
+            if self.part_bytes == PART_BYTES {
+                self.send_part().await?;
+            }
+            let piece = bytes.split_to(bytes.len().min(PART_BYTES - self.part_bytes));
+            self.part_bytes += piece.len();
+            self.part.push(piece);
+        }
+        Ok(())
+    }
+
+    async fn send_part(&mut self) -> io::Result<()> {
+        self.wait_until_at_most(PARTS_AT_ONCE - 1).await?;
+        let upload = match &mut self.upload {
+            Some(upload) => upload,
+            none => none.insert(self.store.begin_upload(&self.key).await?),
+        };
+        let (store, key) = (self.store.clone(), self.key.clone());
+        let part = upload.put_part(std::mem::take(&mut self.part));
+        self.part_bytes = 0;
+        self.sending
+            .spawn(async move { store.call("written", &key, part).await });
+        Ok(())
+    }
+
+    async fn wait_until_at_most(&mut self, parts: usize) -> io::Result<()> {
+        while self.sending.len() > parts
+            && let Some(sent) = self.sending.join_next().await
+        {
+            sent??;
+        }
+        Ok(())
+    }
+
+    async fn finish(&mut self) -> io::Result<()> {
+        if self.upload.is_some() {
+            self.send_part().await?;
+            self.wait_until_at_most(0).await?;
+        }
+        match &mut self.upload {
+            Some(upload) => {
+                self.store
+                    .call("written", &self.key, upload.complete())
+                    .await
+            }
+            None => {
+                self.store
+                    .put(&self.key, std::mem::take(&mut self.part))
+                    .await
+            }
+        }
+    }
+
+    async fn abort(&mut self) {
+        self.sending.shutdown().await;
+        if let Some(upload) = &mut self.upload {
+            // Otherwise the bucket's lifecycle rule removes the parts.
+            let _ = self.store.call("given up", &self.key, upload.abort()).await;
+        }
+    }
+}

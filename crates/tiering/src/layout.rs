@@ -1,0 +1,85 @@
+//! The names in a store. Numbers have 20 digits; topic ids are hexadecimal, as some file systems ignore case.
+//!
+//! | below `v1/` | content |
+//! |---|---|
+//! | `owners/GENERATION` | the id of a cluster; the highest generation is the owner |
+//! | `alive` | the time until which the owner counts as running |
+//! | `cluster` | its metadata |
+//! | `offsets/PARTITION` | the committed offsets in a partition of `__consumer_offsets` |
+//! | `topics/TOPIC_ID/PARTITION/OFFSET-VERSION-NONCE.segment` | an [object](crate::object) |
+//! | `topics/TOPIC_ID/PARTITION/VERSION.manifest` | a segment snapshot with that version of the remote list |
+
+use ottla_protocol::Offset;
+use ottla_storage::ObjectId;
+use uuid::Uuid;
+
+pub const OWNERS: &str = "v1/owners";
+pub const ALIVE: &str = "v1/alive";
+pub const CLUSTER: &str = "v1/cluster";
+pub const OFFSETS: &str = "v1/offsets";
+pub const TOPICS: &str = "v1/topics";
+
+pub fn topic_folder(topic_id: Uuid) -> String {
+    format!("{TOPICS}/{}", topic_id.simple())
+}
+
+pub fn partition_folder(topic_id: Uuid, partition: i32) -> String {
+    format!("{}/{partition}", topic_folder(topic_id))
+}
+
+pub fn segment_key(object: ObjectId, partition: i32) -> String {
+    let ObjectId {
+        topic_id,
+        base_offset,
+        version,
+        nonce,
+    } = object;
+    format!(
+        "{}/{base_offset:020}-{version:020}-{nonce:08x}.segment",
+        partition_folder(topic_id, partition)
+    )
+}
+
+pub fn manifest_key(topic_id: Uuid, partition: i32, version: u64) -> String {
+    format!(
+        "{}/{version:020}.manifest",
+        partition_folder(topic_id, partition)
+    )
+}
+
+/// What a name in a partition's folder stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StoredName {
+    Segment(ObjectId),
+    Manifest(u64),
+    /// What an upload for this version has left in a directory.
+    Unfinished(u64),
+}
+
+impl StoredName {
+    /// `None` for what others have put there, which is left alone.
+    pub fn parse(topic_id: Uuid, name: &str) -> Option<StoredName> {
+        if let Some((name, _)) = name.split_once('#') {
+            return Some(StoredName::Unfinished(
+                StoredName::parse(topic_id, name)?.version(),
+            ));
+        }
+        if let Some(version) = name.strip_suffix(".manifest") {
+            return version.parse().ok().map(StoredName::Manifest);
+        }
+        let mut parts = name.strip_suffix(".segment")?.splitn(3, '-');
+        Some(StoredName::Segment(ObjectId {
+            topic_id,
+            base_offset: Offset(parts.next()?.parse().ok()?),
+            version: parts.next()?.parse().ok()?,
+            nonce: u32::from_str_radix(parts.next()?, 16).ok()?,
+        }))
+    }
+
+    pub(crate) fn version(self) -> u64 {
+        match self {
+            StoredName::Segment(object) => object.version,
+            StoredName::Manifest(version) | StoredName::Unfinished(version) => version,
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! What a partition's leader does with the store: one change of the remote list after the other, each followed by a manifest.
+//!
+//! Nothing is undone after a failure. The log decides whether a change counts, and the [sweep](crate::sweep) deletes the rest.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_platform::clock::Clock;
+use ottla_platform::planted::PlantedBug;
+use ottla_platform::seed::secret_bytes;
+use ottla_platform::work::blocking;
+use ottla_protocol::{LeaderEpoch, Offset};
+use ottla_replication::Partition;
+use ottla_storage::{ObjectId, REMOTE_SEGMENTS_MAX, RemoteChange, RemoteEdit, RemoteList};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+use uuid::Uuid;
+
+use crate::layout::segment_key;
+use crate::store::{Store, StoreResult};
+use crate::throttle::Throttle;
+
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A sweep comes at least after so many changes, or visits without any: writes may land late, and clones go.
+const STEPS_BETWEEN_SWEEPS: u32 = 20;
+
+/// What the controller knows of a topic after it was asked. A broker's own metadata may be too old to delete by.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TopicStanding {
+    pub exists: bool,
+    pub is_tiered: bool,
+    /// Clones may need the partition's objects that begin below it.
+    pub shared_below: Offset,
+}
+
+pub trait TopicCatalog: Send + Sync {
+    fn standing(&self, topic_id: Uuid, partition: i32) -> StoreResult<'_, TopicStanding>;
+    /// Whether this cluster owned the store when that was last checked.
+    fn may_write(&self) -> bool;
+}
+
+/// Shared by all partitions that a broker leads.
+pub struct Copier {
+    pub(crate) store: Store,
+    pub(crate) catalog: Arc<dyn TopicCatalog>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) throttle: Throttle,
+    /// Taken for each step, so that one partition holds up no other.
+    turns: Semaphore,
+}
+
+/// What a leader remembers between its visits.
+#[derive(Debug, Default)]
+pub struct LeaderProgress {
+    pub(crate) epoch: LeaderEpoch,
+    /// Version and log start offset of the manifest that it has written.
+    pub(crate) manifest: Option<(u64, Offset)>,
+    steps_until_sweep: u32,
+}
+
+impl Copier {
+    pub fn new(
+        store: Store,
+        catalog: Arc<dyn TopicCatalog>,
+        clock: Arc<dyn Clock>,
+        at_once: usize,
+        bytes_per_second: u64,
+    ) -> Copier {
+        Copier {
+            store,
+            catalog,
+            clock,
+            throttle: Throttle::new(bytes_per_second),
+            turns: Semaphore::new(at_once),
+        }
+    }
+
+    /// Does all that is due. Only one visit of a partition may run at a time.
+    pub fn visit<'a>(
+        &'a self,
+        partition: &'a Partition,
+        progress: &'a mut LeaderProgress,
+    ) -> StoreResult<'a, ()> {
+        Box::pin(async move {
+            let Some(epoch) = partition.leading_epoch() else {
+                return Ok(());
+            };
+            if progress.epoch != epoch {
+                *progress = LeaderProgress {
+                    epoch,
+                    ..LeaderProgress::default()
+                };
+            }
+            let Err(error) = self.take_steps(partition, progress).await else {
+                return Ok(());
+            };
+            progress.steps_until_sweep = 0;
+            let is_overtaken = error.kind() == io::ErrorKind::Interrupted
+                || partition.leading_epoch() != Some(epoch);
+            if is_overtaken { Ok(()) } else { Err(error) }
+        })
+    }
+
+    async fn take_steps(
+        &self,
+        partition: &Partition,
+        progress: &mut LeaderProgress,
+    ) -> io::Result<()> {
+        let mut has_changed = false;
+        loop {
+            let _turn = self.turns.acquire().await.map_err(io::Error::other)?;
+            if !self.catalog.may_write() {
+                return Ok(());
+            }
+            let mut has_undecided = false;
+            if progress.steps_until_sweep == 0 {
+                has_undecided = self.sweep(partition, progress).await?;
+                (progress.steps_until_sweep, has_changed) = (STEPS_BETWEEN_SWEEPS, false);
+            }
+            progress.steps_until_sweep -= 1;
+            self.write_manifest(partition, progress).await?;
+            let list = partition.log().remote_list();
+            let edit = self.next_edit(partition, &list).await?;
+            match edit.or(has_undecided.then_some(RemoteEdit::DropBelow(Offset::ZERO))) {
+                Some(edit) => {
+                    self.commit(partition, progress.epoch, list.version, edit)
+                        .await?;
+                    has_changed = true;
+                }
+                None if has_changed => progress.steps_until_sweep = 0,
+                None => return Ok(()),
+            }
+        }
+    }
+
+    async fn next_edit(
+        &self,
+        partition: &Partition,
+        list: &RemoteList,
+    ) -> io::Result<Option<RemoteEdit>> {
+        let (log, marks, now_ms) = (
+            partition.log().clone(),
+            partition.watermarks(),
+            self.clock.now_ms(),
+        );
+        let identity = log.identity();
+        // A version above 0 also says that the folder is to be swept, even if tiering is switched off.
+        if list.version == 0
+            || list.segments_from(marks.log_start_offset).len() < list.segments.len()
+        {
+            return Ok(Some(RemoteEdit::DropBelow(marks.log_start_offset)));
+        }
+        if log.tiering().is_none() {
+            if list.segments.is_empty() || !self.is_switched_off(partition).await? {
+                return Ok(None);
+            }
+            let deleted = timeout(
+                COMMIT_TIMEOUT,
+                partition.delete_records(list.local_start_offset),
+            )
+            .await?;
+            return deleted
+                .map(|_| Some(RemoteEdit::DropBelow(Offset::MAX)))
+                .map_err(io::Error::other);
+        }
+        let plan = move || {
+            io::Result::Ok((
+                log.local_retention_target(now_ms)?,
+                log.next_to_copy(now_ms, marks.last_stable_offset)?,
+            ))
+        };
+        match blocking(plan).await?? {
+            (Some(local_start), _) => Ok(Some(RemoteEdit::RaiseLocalStart(local_start))),
+            (None, None) => Ok(None),
+            (None, Some(_)) if list.segments.len() >= REMOTE_SEGMENTS_MAX => {
+                Err(io::Error::other(format!(
+                    "the partition has {REMOTE_SEGMENTS_MAX} segments there, which is the limit: lower its retention, and raise segment.bytes"
+                )))
+            }
+            (None, Some(offsets)) => {
+                let object = ObjectId {
+                    topic_id: identity.topic_id,
+                    base_offset: offsets.start,
+                    version: list.version,
+                    nonce: u32::from_be_bytes(secret_bytes()),
+                };
+                Ok(Some(RemoteEdit::Add(
+                    self.copy(partition, object, offsets.end).await?,
+                )))
+            }
+        }
+    }
+
+    pub(crate) async fn is_switched_off(&self, partition: &Partition) -> io::Result<bool> {
+        let log = partition.log().identity();
+        let standing = self.catalog.standing(log.topic_id, log.partition).await?;
+        Ok(standing.exists && !standing.is_tiered)
+    }
+
+    async fn commit(
+        &self,
+        partition: &Partition,
+        epoch: LeaderEpoch,
+        version: u64,
+        edit: RemoteEdit,
+    ) -> io::Result<()> {
+        let log = partition.log();
+        if let RemoteEdit::Add(segment) = edit {
+            log.plant_local_start(segment.next_offset);
+        }
+        let change = RemoteChange {
+            topic_id: log.identity().topic_id,
+            epoch,
+            version,
+            edit,
+        };
+        let is_committed = tokio::select! {
+            biased;
+            () = partition.wait_until_leadership_lost(epoch) => false,
+            outcome = timeout(COMMIT_TIMEOUT, partition.change_remote_list(change)) => matches!(outcome, Ok(Ok(()))),
+        };
+        if is_committed {
+            return Ok(());
+        }
+        if let RemoteEdit::Add(segment) = edit
+            && PlantedBug::CleanUpUnknownOutcome.is_active()
+        {
+            self.store
+                .delete(&segment_key(segment.object, log.identity().partition))
+                .await?;
+        }
+        // A partition without a majority is reported elsewhere.
+        Err(io::ErrorKind::Interrupted.into())
+    }
+}

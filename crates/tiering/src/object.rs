@@ -1,0 +1,164 @@
+//! A segment in the store: its batches as in a Kafka log, then an index. The batches are read in *chunks*.
+//!
+//! The index is an envelope `OTRS` of version 1 with two lists, big-endian:
+//!
+//! | list | fields |
+//! |---|---|
+//! | chunks | position 8, size 4, next offset 8, largest timestamp 8, CRC-32C of the batches' headers 4 |
+//! | aborted transactions with records here | producer id 8, first offset 8, offset of the marker 8 |
+//!
+//! Each header has the checksum of its records, so every byte is covered.
+
+use std::io;
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use ottla_platform::work::blocking;
+use ottla_protocol::Offset;
+use ottla_protocol::records::Batch;
+use ottla_storage::codec::{MalformedData, decode_envelope, encode_envelope, get_list, put_list};
+use ottla_storage::{CompletedTransaction, RemoteSegment};
+
+use crate::layout::segment_key;
+use crate::store::Store;
+
+const MAGIC: [u8; 4] = *b"OTRS";
+const VERSION: u16 = 1;
+/// Unless one batch is larger. It is what consumers ask of a partition by default.
+pub(crate) const CHUNK_BYTES: usize = if cfg!(ottla_sim) { 1 << 10 } else { 1 << 20 };
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Chunk {
+    pub position: u64,
+    pub size_bytes: u32,
+    pub next_offset: Offset,
+    pub max_timestamp: i64,
+    crc: u32,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ObjectIndex {
+    pub chunks: Vec<Chunk>,
+    pub aborted: Vec<CompletedTransaction>,
+}
+
+impl Chunk {
+    /// Describes whole batches; `None` if one is corrupt, or is not as `is_expected` wants it.
+    pub(crate) fn of(
+        position: u64,
+        slices: &[Bytes],
+        mut is_expected: impl FnMut(&Batch) -> bool,
+    ) -> Option<Chunk> {
+        let mut chunk = Chunk {
+            position,
+            max_timestamp: -1,
+            ..Chunk::default()
+        };
+        for mut rest in slices.iter().cloned() {
+            chunk.size_bytes = chunk.size_bytes.checked_add(rest.len().try_into().ok()?)?;
+            while !rest.is_empty() {
+                let batch = Batch::split_from(&mut rest)
+                    .ok()
+                    .filter(|it| it.verify_crc().is_ok() && is_expected(it))?;
+                chunk.crc = crc32c::crc32c_append(chunk.crc, &batch.header.encode());
+                chunk.next_offset = batch.header.next_offset();
+                chunk.max_timestamp = chunk.max_timestamp.max(batch.header.max_timestamp);
+            }
+        }
+        Some(chunk)
+    }
+
+    pub(crate) fn end(&self) -> u64 {
+        self.position.saturating_add(self.size_bytes.into())
+    }
+
+    pub fn matches(&self, bytes: &Bytes) -> bool {
+        Chunk::of(self.position, std::slice::from_ref(bytes), |_| true) == Some(*self)
+    }
+
+    /// Its batches, checked.
+    pub async fn download(
+        self,
+        store: &Store,
+        segment: &RemoteSegment,
+        partition: i32,
+    ) -> io::Result<Bytes> {
+        let key = segment_key(segment.object, partition);
+        let bytes = store.get_range(&key, self.position..self.end()).await?;
+        let checked = blocking(move || self.matches(&bytes).then_some(bytes)).await?;
+        checked.ok_or_else(|| store.corrupt(&key))
+    }
+}
+
+impl ObjectIndex {
+    pub async fn download(
+        store: &Store,
+        segment: &RemoteSegment,
+        partition: i32,
+    ) -> io::Result<ObjectIndex> {
+        let key = segment_key(segment.object, partition);
+        let end = segment
+            .size_bytes
+            .saturating_add(segment.index_bytes.into());
+        let bytes = store.get_range(&key, segment.size_bytes..end).await?;
+        ObjectIndex::decode(&bytes).map_err(|_| store.corrupt(&key))
+    }
+
+    /// The chunks that end after an offset.
+    pub(crate) fn chunks_from(&self, offset: Offset) -> &[Chunk] {
+        &self.chunks[self.chunks.partition_point(|it| it.next_offset <= offset)..]
+    }
+
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut body = BytesMut::new();
+        put_list(&mut body, &self.chunks, |to, chunk| {
+            to.put_u64(chunk.position);
+            to.put_u32(chunk.size_bytes);
+            to.put_i64(chunk.next_offset.0);
+            to.put_i64(chunk.max_timestamp);
+            to.put_u32(chunk.crc);
+        });
+        put_list(&mut body, &self.aborted, |to, aborted| {
+            aborted.encode_to(to)
+        });
+        encode_envelope(MAGIC, VERSION, &body)
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<ObjectIndex, MalformedData> {
+        let from = &mut decode_envelope(MAGIC, VERSION, bytes)?;
+        let chunks = get_list(from, 32, |from| {
+            Ok(Chunk {
+                position: from.try_get_u64()?,
+                size_bytes: from.try_get_u32()?,
+                next_offset: Offset(from.try_get_i64()?),
+                max_timestamp: from.try_get_i64()?,
+                crc: from.try_get_u32()?,
+            })
+        })?;
+        Ok(ObjectIndex {
+            chunks,
+            aborted: get_list(from, 24, CompletedTransaction::decode_from)?,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_protocol::records::{BatchBuilder, Compression};
+
+    use super::*;
+
+    #[test]
+    fn every_flipped_bit_and_every_missing_byte_of_a_chunk_is_noticed() {
+        let mut builder = BatchBuilder::new(Compression::None);
+        builder.push(7, Some(b"key"), Some(b"value"), &[]);
+        let bytes = Bytes::from(builder.build().unwrap().to_bytes().repeat(2));
+        let chunk = Chunk::of(0, std::slice::from_ref(&bytes), |_| true).unwrap();
+        assert!(chunk.matches(&bytes));
+        for bit in 0..bytes.len() * 8 {
+            let mut flipped = bytes.to_vec();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            assert!(!chunk.matches(&flipped.into()), "bit {bit}");
+            assert!(!chunk.matches(&bytes.slice(..bit / 8)));
+        }
+    }
+}

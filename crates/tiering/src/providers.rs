@@ -1,0 +1,220 @@
+//! A directory, S3, Google Cloud Storage and Azure Blob Storage, by the crate `object_store`.
+
+use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::{FutureExt, TryFutureExt};
+use object_store::aws::AmazonS3Builder;
+use object_store::azure::MicrosoftAzureBuilder;
+use object_store::gcp::GoogleCloudStorageBuilder;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::{Error, GetOptions, ObjectStore, ObjectStoreExt, PutMode, RetryConfig};
+use ottla_platform::disk::{Disk, RealDisk};
+use ottla_platform::work::blocking;
+
+use crate::store::{MultipartUpload, StoreProvider, StoreResult, printable};
+
+struct Provider {
+    store: Box<dyn ObjectStore>,
+    prefix: Path,
+    /// Of a store that is a directory. The library neither lists nor deletes its unfinished uploads, `NAME#NUMBER`.
+    directory: Option<PathBuf>,
+}
+
+pub(crate) fn open(url: &str) -> io::Result<Arc<dyn StoreProvider>> {
+    let (scheme, rest) = url.split_once("://").unwrap_or_default();
+    let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+    // The callers try again, and the library's three minutes would keep them from saying what is wrong.
+    let retry = RetryConfig {
+        max_retries: 2,
+        retry_timeout: Duration::from_secs(10),
+        ..RetryConfig::default()
+    };
+    if !bucket.is_empty() && rest.contains(['@', '?']) {
+        return Err(io::Error::other(
+            "it must not have credentials or a query: those come from the environment",
+        ));
+    }
+    let mut directory = None;
+    let built = match (scheme.to_ascii_lowercase().as_str(), bucket.is_empty()) {
+        ("file", true) => {
+            RealDisk
+                .read_dir(directory.insert(PathBuf::from(rest)))
+                .map_err(|error| {
+                    io::Error::other(format!("{error}: create or mount that directory"))
+                })?;
+            LocalFileSystem::new_with_prefix(rest)
+                .map(|it| boxed(it.with_fsync(true).with_automatic_cleanup(true)))
+        }
+        ("s3", false) => AmazonS3Builder::from_env()
+            .with_bucket_name(bucket)
+            .with_retry(retry)
+            .build()
+            .map(boxed),
+        ("gs", false) => GoogleCloudStorageBuilder::from_env()
+            .with_bucket_name(bucket)
+            .with_retry(retry)
+            .build()
+            .map(boxed),
+        ("az", false) => MicrosoftAzureBuilder::from_env()
+            .with_container_name(bucket)
+            .with_retry(retry)
+            .build()
+            .map(boxed),
+        _ => {
+            return Err(io::Error::other(
+                "it must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///DIRECTORY",
+            ));
+        }
+    };
+    Ok(Arc::new(Provider {
+        store: built.map_err(|error| io::Error::other(printable(&error.to_string())))?,
+        prefix: Path::parse(if directory.is_some() { "" } else { prefix })
+            .map_err(io::Error::other)?,
+        directory,
+    }))
+}
+
+fn boxed(store: impl ObjectStore) -> Box<dyn ObjectStore> {
+    Box::new(store)
+}
+
+fn to_io(error: Error) -> io::Error {
+    let kind = match error {
+        Error::NotFound { .. } => ErrorKind::NotFound,
+        Error::AlreadyExists { .. } => ErrorKind::AlreadyExists,
+        _ => ErrorKind::Other,
+    };
+    // Only the innermost one says that a connection was refused or a certificate is wrong.
+    let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
+    let (text, cause) = (
+        error.to_string(),
+        causes.last().map(ToString::to_string).unwrap_or_default(),
+    );
+    io::Error::new(
+        kind,
+        if text.contains(&cause) {
+            text
+        } else {
+            format!("{text}: {cause}")
+        },
+    )
+}
+
+impl Provider {
+    fn path(&self, key: &str) -> Path {
+        self.prefix.parts().chain(Path::from(key).parts()).collect()
+    }
+}
+
+impl StoreProvider for Provider {
+    fn put<'a>(&'a self, key: &'a str, content: Vec<Bytes>) -> StoreResult<'a, ()> {
+        async move {
+            self.store
+                .put(&self.path(key), content.into_iter().collect())
+                .await
+                .map(drop)
+                .map_err(to_io)
+        }
+        .boxed()
+    }
+
+    fn create<'a>(&'a self, key: &'a str, content: Bytes) -> StoreResult<'a, ()> {
+        Box::pin(async move {
+            let created = self
+                .store
+                .put_opts(&self.path(key), content.into(), PutMode::Create.into())
+                .await;
+            created.map(drop).map_err(to_io)
+        })
+    }
+
+    fn begin_upload<'a>(&'a self, key: &'a str) -> StoreResult<'a, Box<dyn MultipartUpload>> {
+        Box::pin(async move {
+            let upload = self
+                .store
+                .put_multipart(&self.path(key))
+                .await
+                .map_err(to_io)?;
+            Ok(Box::new(Upload(upload)) as Box<dyn MultipartUpload>)
+        })
+    }
+
+    fn get<'a>(&'a self, key: &'a str, range: Option<Range<u64>>) -> StoreResult<'a, Bytes> {
+        Box::pin(async move {
+            let options = GetOptions {
+                range: range.map(Into::into),
+                ..GetOptions::default()
+            };
+            let answer = self
+                .store
+                .get_opts(&self.path(key), options)
+                .await
+                .map_err(to_io)?;
+            answer.bytes().await.map_err(to_io)
+        })
+    }
+
+    fn list<'a>(&'a self, folder: &'a str) -> StoreResult<'a, Vec<String>> {
+        Box::pin(async move {
+            if let Some(path) = self.directory.as_ref().map(|it| it.join(folder)) {
+                return match blocking(move || RealDisk.read_dir(&path)).await? {
+                    Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+                    entries => Ok(entries?.into_iter().map(|it| it.name).collect()),
+                };
+            }
+            let found = self
+                .store
+                .list_with_delimiter(Some(&self.path(folder)))
+                .await
+                .map_err(to_io)?;
+            let paths = found
+                .objects
+                .iter()
+                .map(|it| &it.location)
+                .chain(&found.common_prefixes);
+            Ok(paths
+                .filter_map(Path::filename)
+                .map(str::to_owned)
+                .collect())
+        })
+    }
+
+    fn delete<'a>(&'a self, key: &'a str) -> StoreResult<'a, ()> {
+        Box::pin(async move {
+            match self
+                .directory
+                .as_ref()
+                .filter(|_| key.contains('#'))
+                .map(|it| it.join(key))
+            {
+                Some(path) => blocking(move || RealDisk.remove_file(&path)).await?,
+                None => self.store.delete(&self.path(key)).await.map_err(to_io),
+            }
+        })
+    }
+}
+
+struct Upload(Box<dyn object_store::MultipartUpload>);
+
+impl MultipartUpload for Upload {
+    fn put_part(&mut self, content: Vec<Bytes>) -> StoreResult<'static, ()> {
+        self.0
+            .put_part(content.into_iter().collect())
+            .map_err(to_io)
+            .boxed()
+    }
+
+    fn complete(&mut self) -> StoreResult<'_, ()> {
+        self.0.complete().map_ok(drop).map_err(to_io).boxed()
+    }
+
+    fn abort(&mut self) -> StoreResult<'_, ()> {
+        self.0.abort().map_err(to_io).boxed()
+    }
+}
