@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use ottla_client::Address;
 use ottla_tests::broker::LaunchOptions;
+use ottla_tests::s3::S3Server;
 use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, wait};
 
 use crate::disks::BrokerDisks;
 use crate::fail_points::FailPoints;
-use crate::fault::{BROKERS, ChaosFault};
+use crate::fault::{BROKERS, ChaosFault, FaultSet};
 use crate::network::BrokerNetwork;
 use crate::plan::ChaosPlan;
 use crate::rot::{DiskCorruption, wait_until_repaired};
@@ -31,6 +32,7 @@ pub(crate) struct ChaosCluster {
     disks: Option<BrokerDisks>,
     fail_points: Option<FailPoints>,
     rot: Option<DiskCorruption>,
+    store: Option<S3Server>,
     /// By broker: its expected state.
     states: [ExpectedState; BROKERS],
     /// How often a broker ended because its disk failed.
@@ -70,6 +72,14 @@ impl ChaosCluster {
             .needs_fail_points()
             .then(FailPoints::create)
             .transpose()?;
+        let store = (nemesis == FaultSet::Store)
+            .then(S3Server::start)
+            .transpose()
+            .map_err(|error| format!("MinIO does not start: {error}"))?;
+        let common = store
+            .as_ref()
+            .map(S3Server::broker_settings)
+            .unwrap_or_default();
         let places: Vec<LaunchOptions> = (0..BROKERS)
             .map(|broker| LaunchOptions {
                 program: None,
@@ -80,6 +90,7 @@ impl ChaosCluster {
                 environment: fail_points
                     .iter()
                     .map(|fail_points| fail_points.environment(broker))
+                    .chain(common.launch.environment.clone())
                     .collect(),
                 data: disks.as_ref().map(|disks| disks.data(broker)),
             })
@@ -91,7 +102,7 @@ impl ChaosCluster {
         let cluster = ClusterProcesses::start_with_settings(BROKERS, move |number| {
             let settings = BrokerSettings {
                 launch: places[number - 1].clone(),
-                ..BrokerSettings::default()
+                ..common.clone()
             };
             match scrub_ms {
                 Some(pause) => settings.with("ottla.scrub.interval.ms", pause),
@@ -107,6 +118,7 @@ impl ChaosCluster {
             disks,
             fail_points,
             rot,
+            store,
             states: [ExpectedState::Runs; BROKERS],
             disk_failure_count: 0,
             idle: Vec::new(),
@@ -192,6 +204,13 @@ impl ChaosCluster {
                     }
                 }
             }
+            ChaosFault::Store(fault, percent) => {
+                self.store
+                    .as_ref()
+                    .ok_or("there is no object store")?
+                    .proxy()
+                    .fault = Some((*fault, *percent))
+            }
             ChaosFault::Clock { brokers, by_ms } => {
                 for &broker in brokers {
                     self.set_fail_point(broker, "clock_offset_ms", by_ms)?;
@@ -230,6 +249,9 @@ impl ChaosCluster {
     pub(crate) fn heal(&mut self) -> Result<(), String> {
         self.kill_brokers_with_failed_disk()?;
         self.idle.clear();
+        if let Some(store) = &self.store {
+            store.proxy().fault = None;
+        }
         for (broker, state) in self.cluster.brokers().iter_mut().zip(&self.states) {
             if matches!(state, ExpectedState::Runs | ExpectedState::Paused)
                 && broker.ended().is_none()
@@ -346,6 +368,33 @@ impl ChaosCluster {
             }
             spoiled.description
         })
+    }
+
+    /// Prints what the object store has seen; an error if the run has proven nothing about it.
+    pub(crate) fn report_store(&mut self) -> Result<(), String> {
+        let Some(store) = &self.store else {
+            return Ok(());
+        };
+        let brokers = self.cluster.brokers();
+        let sum = |name| {
+            brokers
+                .iter()
+                .map(|it| ottla_tests::metrics_page::metric(it, name))
+                .sum::<Result<f64, _>>()
+        };
+        let (segments, bytes, fetched) = (
+            sum("ottla_remote_segments")?,
+            sum("ottla_remote_size_bytes")?,
+            sum("ottla_remote_fetched_bytes_total")?,
+        );
+        let proxy = store.proxy();
+        println!(
+            "store: requests={} faulty={} segments={segments} bytes={bytes} fetched_bytes={fetched}",
+            proxy.requests, proxy.faulty_requests
+        );
+        (fetched > bytes / 2.0)
+            .then_some(())
+            .ok_or_else(|| "the records were not read from the object store".to_owned())
     }
 
     /// The number of flipped bits, in a run with bit rot.

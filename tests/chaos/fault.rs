@@ -6,6 +6,7 @@ use std::fmt;
 use std::time::Duration;
 
 use ottla_platform::seed::Random;
+use ottla_tests::s3::StoreFault;
 
 /// The number of brokers. Brokers are referred to by index: broker 3 has index 2.
 pub(crate) const BROKERS: usize = 3;
@@ -46,7 +47,9 @@ pub(crate) enum FaultSet {
     /// Other processes use up the file descriptors and fill the disk, and brokers are paused for
     /// half a minute.
     ExhaustedResources,
-    /// All of them, sometimes two at a time.
+    /// The topics are tiered; the object store fails, and brokers are killed and paused.
+    Store,
+    /// All of them but those of the store, sometimes two at a time.
     Mixed,
     /// Only faults that need neither root nor fail points.
     Unprivileged,
@@ -54,7 +57,7 @@ pub(crate) enum FaultSet {
 
 impl FaultSet {
     /// The choices of the command line.
-    pub(crate) const NAMED: [FaultSet; 10] = [
+    pub(crate) const NAMED: [FaultSet; 11] = [
         FaultSet::Kill,
         FaultSet::Pause,
         FaultSet::Partition,
@@ -64,6 +67,7 @@ impl FaultSet {
         FaultSet::Clock,
         FaultSet::Rot,
         FaultSet::ExhaustedResources,
+        FaultSet::Store,
         FaultSet::Mixed,
     ];
 
@@ -79,6 +83,7 @@ impl FaultSet {
             FaultSet::Clock => "clock",
             FaultSet::Rot => "rot",
             FaultSet::ExhaustedResources => "crowded",
+            FaultSet::Store => "store",
             FaultSet::Mixed => "mixed",
             FaultSet::Unprivileged => "anywhere",
         }
@@ -134,6 +139,13 @@ impl FaultSet {
                 FaultKind::Rot,
                 FaultKind::Descriptors,
             ],
+            FaultSet::Store => &[
+                FaultKind::Store,
+                FaultKind::Store,
+                FaultKind::Store,
+                FaultKind::Kill,
+                FaultKind::Pause,
+            ],
             FaultSet::Unprivileged => &[FaultKind::Kill, FaultKind::Pause],
         }
     }
@@ -150,6 +162,7 @@ enum FaultKind {
     Clock,
     Rot,
     Descriptors,
+    Store,
 }
 
 /// An end of a network connection.
@@ -274,6 +287,8 @@ pub(crate) enum ChaosFault {
         bits: u32,
         seed: u64,
     },
+    /// So many percent of the requests to the object store fail in this way.
+    Store(StoreFault, u64),
     /// Connections use up all file descriptors but `left`.
     Descriptors {
         brokers: Vec<usize>,
@@ -297,6 +312,7 @@ impl ChaosFault {
             ChaosFault::Clock { .. } => "clock",
             ChaosFault::Rot { .. } => "rot",
             ChaosFault::Descriptors { .. } => "descriptors",
+            ChaosFault::Store(..) => "store",
         }
     }
 
@@ -333,6 +349,10 @@ impl ChaosFault {
                 brokers: random_brokers(random),
                 left: random.below(FILES_LEFT_MAX),
             },
+            FaultKind::Store => ChaosFault::Store(
+                choose(&StoreFault::ALL, random),
+                choose(&[10, 30, 100], random),
+            ),
             FaultKind::Clock => {
                 let by_ms = i64::try_from(random_jump_ms(random)).expect("it is hours at most");
                 ChaosFault::Clock {
@@ -388,7 +408,7 @@ impl FaultRound {
     }
 }
 
-fn choose(kinds: &[FaultKind], random: &mut Random) -> FaultKind {
+fn choose<T: Copy>(kinds: &[T], random: &mut Random) -> T {
     let count = u64::try_from(kinds.len()).expect("there are few kinds");
     kinds[usize::try_from(random.below(count)).expect("there are few kinds")]
 }

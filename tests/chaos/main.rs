@@ -100,6 +100,7 @@ fn test_name(nemesis: FaultSet) -> &'static str {
         FaultSet::Clock => "clocks_that_jump_lose_nothing",
         FaultSet::Rot => "bit_rot_on_one_disk_is_repaired_from_the_others",
         FaultSet::ExhaustedResources => "exhausted_descriptors_and_disk_space_lose_nothing",
+        FaultSet::Store => "a_failing_object_store_loses_nothing",
         FaultSet::Mixed => "all_faults_together_lose_nothing",
         FaultSet::Unprivileged => "unprivileged_faults_lose_nothing",
     }

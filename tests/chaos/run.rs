@@ -8,7 +8,7 @@ use ottla_client::{Address, Client, ClientConfig};
 use ottla_platform::seed::Random;
 
 use crate::cluster::ChaosCluster;
-use crate::fault::FaultRound;
+use crate::fault::{FaultRound, FaultSet};
 use crate::judge;
 use crate::plan::ChaosPlan;
 use crate::probers::Probers;
@@ -17,7 +17,7 @@ use crate::readers::{self, ChaosReaders, READERS};
 use crate::recorder::HistoryRecorder;
 use crate::recovery;
 use crate::summary::Summary;
-use crate::topics::{self, ChaosTopic, TOPICS};
+use crate::topics::{self, ChaosTopic, TIERED, TOPICS};
 use crate::transaction_clients::{self, TransactionClients};
 
 /// The request timeout and the connect timeout of the clients.
@@ -51,7 +51,7 @@ pub(crate) fn run(plan: &ChaosPlan) -> Result<(), String> {
 async fn run_with_faults(plan: &ChaosPlan, world: &mut ChaosCluster) -> Result<(), String> {
     let began = Instant::now();
     let client = connect(&world.bootstrap()).await?;
-    create_topics(&client).await?;
+    create_topics(&client, plan.nemesis == FaultSet::Store).await?;
     let record = HistoryRecorder::new(CODECS.len(), READERS);
     let producers = ChaosProducers::start(&client, plan.seed, &record);
     let readers = ChaosReaders::start(&client, plan.seed, &record);
@@ -75,7 +75,9 @@ async fn run_with_faults(plan: &ChaosPlan, world: &mut ChaosCluster) -> Result<(
         record.update_history(|history| history.read_failures.push(words));
     }
     probers.finish().await;
-    if let Err(words) = tokio::task::block_in_place(|| world.wait_until_repaired()) {
+    if let Err(words) =
+        tokio::task::block_in_place(|| world.wait_until_repaired().and(world.report_store()))
+    {
         record.update_history(|history| history.read_failures.push(words));
     }
     let failures = world.unexpected_ends();
@@ -192,7 +194,7 @@ async fn connect(bootstrap: &str) -> Result<Client, String> {
     client.map_err(|error| format!("cannot connect to {bootstrap}: {error}"))
 }
 
-async fn create_topics(client: &Client) -> Result<(), String> {
+async fn create_topics(client: &Client, are_tiered: bool) -> Result<(), String> {
     let text = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());
     let bank = ChaosTopic {
         name: transaction_clients::BANK,
@@ -205,7 +207,12 @@ async fn create_topics(client: &Client) -> Result<(), String> {
             name: name.to_owned(),
             partitions: Some(topic.partitions),
             replication_factor: Some(3),
-            configs: topic.configs.iter().map(text).collect(),
+            configs: topic
+                .configs
+                .iter()
+                .chain(TIERED.iter().filter(|_| are_tiered))
+                .map(text)
+                .collect(),
             ..NewTopic::default()
         };
         let created = client.admin().create_topics(&[topic], false).await;

@@ -15,6 +15,13 @@ pub(crate) struct ChaosTopic {
 /// Small segments, so that faults also happen while segments are rolled.
 const SEGMENT: (&str, &str) = ("segment.bytes", "1048576");
 
+/// In a run with an object store: only the active segment stays on the disks.
+pub(crate) const TIERED: [(&str, &str); 3] = [
+    ("remote.storage.enable", "true"),
+    ("local.retention.bytes", "0"),
+    ("internal.segment.bytes", "262144"),
+];
+
 pub(crate) const TOPICS: [ChaosTopic; 2] = [
     ChaosTopic {
         name: "orders",

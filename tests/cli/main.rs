@@ -6,6 +6,7 @@ mod authorized_broker;
 mod backup;
 mod backup_faults;
 mod balance;
+mod clones;
 mod cluster;
 mod configs;
 mod dead_letters;
@@ -25,6 +26,10 @@ mod secured;
 mod security;
 mod serve;
 mod share_groups;
+mod tiered_restore;
+mod tiered_s3;
+mod tiered_topic;
+mod tiering;
 mod topics;
 mod witnesses;
 
@@ -58,5 +63,9 @@ fn main() -> ExitCode {
     apply::add(&mut suite);
     backup::add(&mut suite);
     backup_faults::add(&mut suite);
+    tiering::add(&mut suite);
+    tiered_s3::add(&mut suite);
+    tiered_restore::add(&mut suite);
+    clones::add(&mut suite);
     suite.run()
 }

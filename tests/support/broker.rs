@@ -77,6 +77,13 @@ impl BrokerSettings {
         self
     }
 
+    /// An object store that segments go to, and leave the disk for, without delays.
+    pub fn with_store(self, url: &str) -> BrokerSettings {
+        self.with("ottla.remote.url", url)
+            .with("remote.log.manager.task.interval.ms", "200")
+            .with("log.segment.delete.delay.ms", "0")
+    }
+
     /// Lets groups of all types form and change at once: no delays, and frequent heartbeats.
     pub fn with_quick_groups(self) -> BrokerSettings {
         self.with("group.initial.rebalance.delay.ms", "0")

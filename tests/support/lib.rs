@@ -20,6 +20,7 @@ pub mod ports;
 pub mod probe;
 pub mod process;
 pub mod registry;
+pub mod s3;
 pub mod share_member;
 pub mod suite;
 pub mod tool;

@@ -43,7 +43,7 @@ pub fn http_address(broker: &BrokerProcess) -> Result<String, String> {
 }
 
 fn logged_http_address(log: &str) -> Option<String> {
-    let mut lines = log.lines().rev();
+    let mut lines = log.lines().rev().filter(|it| !it.contains("object store"));
     let begin = lines.find_map(|line| {
         let names_port = line.contains("/readyz") || line.contains("http");
         let begin = line.find("127.0.0.1:").filter(|_| names_port)?;

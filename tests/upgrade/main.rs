@@ -14,6 +14,8 @@ mod rights;
 #[allow(dead_code, reason = "the recipe writes, the test reads")]
 mod schemas;
 #[allow(dead_code, reason = "the recipe writes, the test reads")]
+mod tiered;
+#[allow(dead_code, reason = "the recipe writes, the test reads")]
 mod users;
 
 use ottla_client::Client;
@@ -54,6 +56,9 @@ fn the_data_of_each_format_can_be_read_and_extended() {
                 schemas::check(&broker);
             }
             schemas::fill(&broker);
+            if folder.path().join(place::STORE).exists() {
+                tiered::check(&broker);
+            }
             broker.restart().unwrap();
         }
         let log = broker.log();

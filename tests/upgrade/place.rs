@@ -24,6 +24,9 @@ pub(crate) fn archives() -> Vec<PathBuf> {
 /// The log directories in an archive that has several.
 pub(crate) const DIRECTORIES: [&str; 2] = ["first", "second"];
 
+/// The object store in an archive that has one.
+pub(crate) const STORE: &str = "store";
+
 /// The log directories: the folder itself, or those in it.
 pub(crate) fn log_dirs(folder: &Path) -> Vec<PathBuf> {
     match folder.join(DIRECTORIES[0]).exists() {
@@ -42,10 +45,13 @@ pub(crate) fn settings(folder: &Path) -> BrokerSettings {
         data: Some(paths.join(",").into()),
         ..LaunchOptions::default()
     };
-    let settings = BrokerSettings {
+    let mut settings = BrokerSettings {
         launch: place,
         ..BrokerSettings::default()
     };
+    if folder.join(STORE).exists() {
+        settings = settings.with_store(&format!("file://{}/{STORE}", folder.display()));
+    }
     settings
         .with("offsets.topic.num.partitions", "1")
         .with("transaction.state.log.num.partitions", "1")

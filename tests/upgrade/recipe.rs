@@ -18,6 +18,8 @@ mod rights;
 #[allow(dead_code, reason = "the recipe writes, the test reads")]
 mod schemas;
 #[allow(dead_code, reason = "the recipe writes, the test reads")]
+mod tiered;
+#[allow(dead_code, reason = "the recipe writes, the test reads")]
 mod users;
 
 use std::process::ExitCode;
@@ -37,6 +39,9 @@ struct RecipeOptions {
     /// Give the broker two log directories
     #[arg(long)]
     two_directories: bool,
+    /// Also give it an object store, a tiered topic and clones
+    #[arg(long, requires = "two_directories")]
+    tiered: bool,
 }
 
 /// After this time, background work such as compaction is done.
@@ -62,8 +67,15 @@ fn write(options: &RecipeOptions) -> Result<(), String> {
             std::fs::create_dir(folder.path().join(place::DIRECTORIES[0]))
                 .map_err(|error| error.to_string())?;
         }
+        if options.tiered {
+            std::fs::create_dir(folder.path().join(place::STORE))
+                .map_err(|error| error.to_string())?;
+        }
         let mut broker = BrokerProcess::start(BrokerKind::Ottla, place::settings(folder.path()))?;
         schemas::fill(&broker);
+        if options.tiered {
+            tiered::fill(&broker);
+        }
         runtime.block_on(async {
             let client = connect(&broker).await;
             contents::fill(&client).await;

@@ -5,7 +5,7 @@ use ottla_tests::registry::{RegistryClient, avro_record};
 use serde_json::{Value, json};
 
 /// The names of those archives begin like this.
-pub(crate) const ARCHIVES_WITH_SCHEMAS: [&str; 1] = ["registry"];
+pub(crate) const ARCHIVES_WITH_SCHEMAS: [&str; 2] = ["registry", "format-5"];
 
 /// Writes each kind of record. Changes nothing if they are there.
 pub(crate) fn fill(broker: &BrokerProcess) {

@@ -4,6 +4,7 @@
 // a broker: it ends with status 0 and prints nothing, or with status 1 and prints what was wrong. A
 // case that hangs is ended with status 1 and the place where each goroutine was.
 // "compat member …" is a member of a group: see group_member.go.
+// "compat read HOST:PORT TOPIC COUNT" prints the first values of a topic.
 // "compat registry list" and "compat registry CASE HOST:PORT URL" are the same as the first two for the
 // cases with a schema registry, which Apache Kafka does not have.
 package main
@@ -13,6 +14,7 @@ import (
 	"os"
 	"runtime/debug"
 	"runtime/pprof"
+	"strconv"
 	"time"
 )
 
@@ -35,11 +37,14 @@ func run(arguments []string) int {
 	case len(arguments) == 5 && arguments[0] == "member":
 		runMember(arguments[1], arguments[2], arguments[3], arguments[4])
 		return 0
+	case len(arguments) == 4 && arguments[0] == "read":
+		printValues(arguments[1], arguments[2], got(strconv.Atoi(arguments[3])))
+		return 0
 	case len(arguments) == 2:
 		return runCase(allCases(), arguments[0], arguments[1])
 	}
 	fmt.Fprintln(os.Stderr, "usage: compat list | CASE HOST:PORT | member HOST:PORT TOPIC GROUP NAME")
-	fmt.Fprintln(os.Stderr, "       compat registry list | registry CASE HOST:PORT URL")
+	fmt.Fprintln(os.Stderr, "       compat registry list | registry CASE HOST:PORT URL | read HOST:PORT TOPIC COUNT")
 	return 2
 }
 

@@ -1,6 +1,6 @@
 //! The command line of the broker under test, which is built first if necessary.
 //!
-//! `cargo test` does not build the program of another package, so this module does: the program of
+//! `cargo test -p ottla-tests` does not build the program of another package, so this module does: the program of
 //! the current profile is used if it is newer than all sources; otherwise `cargo build` runs first.
 //! `OTTLA_BIN` names another program instead.
 
