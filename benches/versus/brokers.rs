@@ -8,11 +8,13 @@ use ottla_client::{Address, Client, ClientConfig};
 use ottla_tests::folders::key_store;
 use ottla_tests::process::ResourceUsage;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, wait};
+use tempfile::TempDir;
 
 use crate::VersusOptions;
 use crate::contender::Contender;
 use crate::peer::PeerBroker;
 use crate::scenario::VersusScenario;
+use crate::scenarios::tiering;
 
 /// How long the last replica may take to have all acknowledged records.
 const REPLICATED_WITHIN: Duration = Duration::from_secs(120);
@@ -24,6 +26,7 @@ pub(crate) struct ContenderBrokers {
     peer: Option<PeerBroker>,
     /// The security protocol that clients use, if not PLAINTEXT.
     protocol: Option<&'static str>,
+    store: Option<TempDir>,
 }
 
 /// The resource usage of brokers during a measurement.
@@ -47,6 +50,7 @@ impl ContenderBrokers {
                 brokers: Vec::new(),
                 peer: options.peer(),
                 protocol: None,
+                store: None,
             });
         };
         let mut settings = settings(contender, options.folder.as_deref());
@@ -64,6 +68,17 @@ impl ContenderBrokers {
                 .with("ssl.keystore.type", "PKCS12")
                 .with("ssl.keystore.password", "secret");
         }
+        let mut store = None;
+        if scenario == VersusScenario::Tiering {
+            let folder = TempDir::new_in(options.folder.clone().unwrap_or_else(std::env::temp_dir))
+                .map_err(|error| format!("cannot make a store: {error}"))?;
+            settings = tiering::with_store(
+                settings,
+                kind,
+                store.insert(folder).path(),
+                options.kafka_store_plugin.as_ref(),
+            );
+        }
         let count = scenario.brokers();
         if count <= 1 {
             let brokers = vec![BrokerProcess::start(kind, settings)?];
@@ -71,6 +86,7 @@ impl ContenderBrokers {
                 brokers,
                 peer: None,
                 protocol,
+                store,
             });
         }
         let settings = settings
@@ -82,6 +98,7 @@ impl ContenderBrokers {
             brokers,
             peer: None,
             protocol,
+            store,
         })
     }
 
@@ -97,6 +114,7 @@ impl ContenderBrokers {
             brokers: vec![BrokerProcess::start(BrokerKind::Ottla, settings)?],
             peer: None,
             protocol: None,
+            store: None,
         })
     }
 
@@ -137,6 +155,10 @@ impl ContenderBrokers {
     pub(crate) fn by_id(&mut self, number: i32) -> &mut BrokerProcess {
         let index = usize::try_from(number - 1).expect("numbers begin with one");
         &mut self.brokers[index]
+    }
+
+    pub(crate) fn store(&self) -> Option<&Path> {
+        self.store.as_ref().map(TempDir::path)
     }
 
     pub(crate) fn all(&self) -> &[BrokerProcess] {

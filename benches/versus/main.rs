@@ -30,6 +30,7 @@ use brokers::ContenderBrokers;
 use clap::{Parser, ValueEnum as _};
 use contender::Contender;
 use figures::{MeasuredFigures, VersusResults};
+use ottla_tests::BrokerKind;
 use ottla_tests::process::kill_all_on_panic;
 use peer::PeerBroker;
 use scenario::VersusScenario;
@@ -54,6 +55,9 @@ struct VersusOptions {
     /// Also measure this other `ottla` program, with the settings of each contender that is Ottla
     #[arg(long, value_name = "PROGRAM")]
     before: Option<PathBuf>,
+    /// The jar of org.apache.kafka:kafka-storage:4.4.0:test-fixtures; without it, Kafka takes no part in `tiering`
+    #[arg(long, value_name = "JAR")]
+    kafka_store_plugin: Option<PathBuf>,
     /// How often each contender is measured
     #[arg(long, default_value_t = 3)]
     rounds: u32,
@@ -116,7 +120,10 @@ fn run(options: &VersusOptions) -> Result<(), String> {
     for round in 1..=options.rounds {
         for &scenario in scenarios {
             for &contender in &contenders {
-                if contender == Contender::Peer && !scenario.suits_peer() {
+                let lacks_plugin = scenario == VersusScenario::Tiering
+                    && contender.kind() == Some(BrokerKind::Kafka)
+                    && options.kafka_store_plugin.is_none();
+                if lacks_plugin || (contender == Contender::Peer && !scenario.suits_peer()) {
                     continue;
                 }
                 let begun = Instant::now();

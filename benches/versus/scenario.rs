@@ -7,8 +7,8 @@ use clap::ValueEnum;
 use crate::brokers::ContenderBrokers;
 use crate::figures::MeasuredFigures;
 use crate::scenarios::{
-    bulk, cleaning, cold, group, handshakes, idle, leader_faults, paced, queue, transactions,
-    validation,
+    bulk, cleaning, cold, group, handshakes, idle, leader_faults, paced, queue, tiering,
+    transactions, validation,
 };
 
 /// A scenario. The order is that of the table; the comments are the titles there.
@@ -56,6 +56,8 @@ pub(crate) enum VersusScenario {
     OldReads,
     /// A paced producer, alone and while a consumer reads what no memory holds
     ColdReads,
+    /// 2 GiB are copied to a directory as the object store, alone and beside a paced producer, and read from there
+    Tiering,
     /// 500 segments of 1 MiB, of which all but the last 8 MiB may be deleted
     Rolls,
     /// 1 GiB of 1 KiB records with 100,000 keys, compacted
@@ -156,6 +158,7 @@ impl VersusScenario {
             VersusScenario::OldReads => bulk::after_restart(brokers).await,
             VersusScenario::ColdReads => cold::measure(brokers).await,
             VersusScenario::Cleaning => cleaning::measure(brokers).await,
+            VersusScenario::Tiering => tiering::measure(brokers).await,
             VersusScenario::Rolls => bulk::rolls(brokers).await,
             VersusScenario::ClusterBulk => bulk::replicated(brokers).await,
             VersusScenario::ClusterPaced => paced::paced(brokers, 3_000).await,

@@ -1,7 +1,7 @@
 //! Reading data that is only on disk, while a producer is running that should not be affected.
 
 use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ottla_client::Client;
@@ -15,35 +15,36 @@ use crate::load::paced::PacedLoad;
 use crate::load::reading::read_all;
 use crate::load::topics::create;
 
-const QUIET: Figure = lower_is_better("p99 of the producer alone, ms");
-const BESIDE: Figure = lower_is_better("p99 of the producer beside it, ms");
-const SPEED: Figure = higher_is_better("consume, MiB/s");
+pub(super) const QUIET: Figure = lower_is_better("p99 of the producer alone, ms");
+pub(super) const BESIDE: Figure = lower_is_better("p99 of the producer beside it, ms");
+pub(super) const SPEED: Figure = higher_is_better("consume, MiB/s");
+
+pub(super) const PACE: PacedLoad = PacedLoad {
+    partitions: 6,
+    record_bytes: 1_024,
+    per_second: 2_000,
+    duration: Duration::from_secs(8),
+};
 
 /// The topic that is read from disk.
 const COLD: &str = "cold";
 
 pub(crate) async fn measure(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {
     let cold = BulkLoad::of_gib(2.0);
-    let pace = PacedLoad {
-        partitions: 6,
-        record_bytes: 1_024,
-        per_second: 2_000,
-        duration: Duration::from_secs(8),
-    };
     let client = brokers.connect().await;
     for topic in [WARM_UP, TOPIC, COLD] {
         create(&client, topic, 6, &[]).await;
     }
     cold.send(&client, COLD).await;
-    pace.send(&client, WARM_UP, pace.schedule()).await;
-    let mut alone = pace.send(&client, TOPIC, pace.schedule()).await;
+    PACE.send(&client, WARM_UP, PACE.schedule()).await;
+    let mut alone = PACE.send(&client, TOPIC, PACE.schedule()).await;
     for partition in 0..cold.partitions.unsigned_abs() {
         drop_from_page_cache(&brokers.all()[0].partition_folder(COLD, partition))
             .map_err(|error| format!("cannot drop {COLD} from memory: {error}"))?;
     }
     // The reader has connections of its own, like another process.
     let reader = brokers.connect().await;
-    let producing = pace.send(&client, TOPIC, pace.schedule());
+    let producing = PACE.send(&client, TOPIC, PACE.schedule());
     let reading = async {
         let read = async { Ok(read_all(&reader, COLD, cold.partitions).await) };
         brokers.measure(read).await
@@ -60,12 +61,25 @@ pub(crate) async fn measure(brokers: &ContenderBrokers) -> Result<MeasuredFigure
 }
 
 /// Drops a folder's files from the page cache.
-fn drop_from_page_cache(folder: &Path) -> std::io::Result<()> {
-    for entry in std::fs::read_dir(folder)? {
-        let file = File::open(entry?.path())?;
+pub(super) fn drop_from_page_cache(folder: &Path) -> std::io::Result<()> {
+    for file in files_below(folder).iter().flat_map(File::open) {
         // Only data that is on disk can be dropped.
         file.sync_all()?;
         fadvise(&file, 0, None, Advice::DontNeed)?;
     }
     Ok(())
+}
+
+pub(super) fn files_below(folder: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    entries
+        .map(|it| it.path())
+        .flat_map(|it| {
+            if it.is_dir() {
+                files_below(&it)
+            } else {
+                vec![it]
+            }
+        })
+        .collect()
 }

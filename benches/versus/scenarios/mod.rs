@@ -9,6 +9,7 @@ pub(crate) mod idle;
 pub(crate) mod leader_faults;
 pub(crate) mod paced;
 pub(crate) mod queue;
+pub(crate) mod tiering;
 pub(crate) mod transactions;
 pub(crate) mod validation;
 
