@@ -151,6 +151,22 @@ tests:
               runbook: docs/alerts.md#ottlacompactionfailing
   - interval: 1m
     input_series:
+      - { series: 'ottla_remote_copy_lag_bytes{instance="b1"}', values: 9+9x30 }
+      - { series: 'ottla_remote_errors_total{instance="b1"}', values: 0+1x30 }
+      - { series: 'ottla_remote_copied_bytes_total{instance="b1"}', values: 5+0x30 }
+      - { series: 'ottla_remote_copy_lag_bytes{instance="b2"}', values: 9+0x30 }
+      - { series: 'ottla_remote_errors_total{instance="b2"}', values: 0+1x30 }
+      - { series: 'ottla_remote_copied_bytes_total{instance="b2"}', values: 5+9x30 }
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: OttlaTieringStalled
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: b1 }
+            exp_annotations:
+              summary: "b1 cannot copy segments to the object store."
+              runbook: docs/alerts.md#ottlatieringstalled
+  - interval: 1m
+    input_series:
       - { series: 'ottla_group_lag_seconds{group="g", topic="t", partition="0"}', values: 900+0x30 }
       - { series: 'ottla_group_lag_seconds{group="h", topic="t", partition="0"}', values: 5+0x30 }
     alert_rule_test:

@@ -77,6 +77,13 @@ groups:
         annotations:
           summary: "Compaction fails on {{ $labels.instance }}."
           runbook: docs/alerts.md#ottlacompactionfailing
+      - alert: OttlaTieringStalled
+        expr: ottla_remote_store_unusable > 0 or (ottla_remote_copy_lag_bytes > 0 and increase(ottla_remote_errors_total[5m]) > 0 and increase(ottla_remote_copied_bytes_total[5m]) == 0)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot copy segments to the object store."
+          runbook: docs/alerts.md#ottlatieringstalled
       - alert: OttlaGroupLagging
         expr: max by (job, group, topic) (ottla_group_lag_seconds) > 600
         for: 10m
