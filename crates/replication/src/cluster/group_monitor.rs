@@ -24,6 +24,8 @@ use crate::partition::Partition;
 const PASSES_PER_CHECK: u32 = 10;
 /// Every so many passes, all groups are checked, whether or not anything woke them.
 const PASSES_PER_FULL_CHECK: u32 = 400;
+/// So many passes after a broker has returned, commit indexes are announced again: it needs a while to open its replicas.
+const PASSES_AFTER_RETURN: [u32; 2] = [40, 400];
 /// Events within this time after an early pass was requested are handled together.
 const EARLY_PASS_DELAY: Duration = Duration::from_millis(5);
 /// How long a change of members may take before it is tried again.
@@ -40,6 +42,8 @@ struct GroupMonitor {
     commit_announcer: CommitAnnouncer,
     leadership_log: LeadershipLog,
     passes: u32,
+    /// The pass in which a broker has last come alive.
+    return_pass: u32,
 }
 
 /// Monitors all groups, forever.
@@ -71,6 +75,9 @@ impl GroupMonitor {
             liveness.alive(now)
         };
         let alive_changed = alive != self.alive;
+        if !alive.is_subset(&self.alive) {
+            self.return_pass = self.passes;
+        }
         self.alive = alive;
         let (checks, checks_all) = match is_early {
             true => (false, false),
@@ -81,7 +88,12 @@ impl GroupMonitor {
                 (is_each(PASSES_PER_CHECK), is_each(PASSES_PER_FULL_CHECK))
             }
         };
-        let replicas = self.take_active(cluster, alive_changed || checks_all);
+        let repeats =
+            !is_early && PASSES_AFTER_RETURN.contains(&self.passes.wrapping_sub(self.return_pass));
+        if repeats {
+            self.commit_announcer = CommitAnnouncer::default();
+        }
+        let replicas = self.take_active(cluster, alive_changed || checks_all || repeats);
         if checks {
             self.in_sync.check(&replicas, cluster.me(), now);
             cluster.change_members(&replicas, &self.in_sync, now);
