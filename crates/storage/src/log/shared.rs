@@ -105,7 +105,8 @@ impl LogShared {
     /// Warns when a log has so many producers that some may soon be evicted before they expire, and
     /// when they are.
     fn warn_about_producers(&self, before: usize, producers: usize) {
-        if producers < before {
+        // Eviction leaves most of them; a clone forgets all.
+        if (1..before).contains(&producers) {
             self.dir
                 .counters
                 .record_evicted_producers(before - producers + 1);
