@@ -19,19 +19,22 @@ use tokio::time::sleep;
 
 use super::workload::{chance, now, random_below, random_duration};
 
+const SLOW_LISTING: Duration = Duration::from_secs(3);
+
 #[derive(Default)]
 pub(super) struct StoreState {
     pub(super) objects: BTreeMap<String, Bytes>,
     /// One of so many calls has each kind of fault; `None` while there are no faults.
     pub(super) fault_rarity: Option<u64>,
-    pub(super) late_writes: Vec<(Duration, String, Bytes)>,
+    late_writes: Vec<(Duration, String, Bytes)>,
     /// A broker that is to be cut off from the others, and when.
     pub(super) to_isolate: Option<(Duration, i32)>,
     pub(super) deleted_too_early: Vec<String>,
     /// The cluster whose disks are all lost.
     pub(super) lost_cluster: Option<String>,
     deleted: BTreeSet<String>,
-    pub(super) down_until: Duration,
+    down_until: Duration,
+    slow_until: Duration,
     last_written: String,
 }
 
@@ -95,6 +98,11 @@ impl SimStore {
 }
 
 impl StoreState {
+    /// Whether the effects of its faults are over.
+    pub(super) fn has_recovered(&self) -> bool {
+        self.late_writes.is_empty() && self.down_until.max(self.slow_until) < now()
+    }
+
     fn is_in_newest_manifest(&self, key: &str) -> bool {
         let folder = key.rsplit_once('/').unwrap_or_default().0;
         let newest = self
@@ -171,7 +179,8 @@ impl StoreProvider for SimStore {
     fn list<'a>(&'a self, folder: &'a str) -> StoreResult<'a, Vec<String>> {
         Box::pin(async move {
             if folder.ends_with("/0") && self.asks_to_isolate(15) {
-                sleep(Duration::from_secs(3)).await;
+                self.state.lock().slow_until = now() + SLOW_LISTING;
+                sleep(SLOW_LISTING).await;
             }
             let is_stale = self.has_fault(1);
             self.call(|state| {

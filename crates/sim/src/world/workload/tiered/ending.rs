@@ -59,9 +59,7 @@ impl TieredRun {
         self.insist("writing", async || self.write(TOPIC).await)
             .await?;
         self.insist("late writes", async || {
-            let store = self.store.lock();
-            (store.late_writes.is_empty() && store.down_until < crate::world::workload::now())
-                .then_some(())
+            self.store.lock().has_recovered().then_some(())
         })
         .await?;
         let mut names: Vec<String> = self

@@ -99,7 +99,10 @@ impl TieredRun {
                 .cloned()
                 .collect();
         });
-        Ok(states.len() == topics.len() && has_manifests)
+        if states.len() > topics.len() {
+            return Err(format!("replicas differ: {states:?}").into());
+        }
+        Ok(has_manifests)
     }
 }
 
