@@ -70,8 +70,13 @@ impl ContenderBrokers {
         }
         let mut store = None;
         if scenario == VersusScenario::Tiering {
-            let folder = TempDir::new_in(options.folder.clone().unwrap_or_else(std::env::temp_dir))
-                .map_err(|error| format!("cannot make a store: {error}"))?;
+            let folder = TempDir::new_in(
+                options
+                    .store_folder
+                    .clone()
+                    .unwrap_or_else(std::env::temp_dir),
+            )
+            .map_err(|error| format!("cannot make a store: {error}"))?;
             settings = tiering::with_store(
                 settings,
                 kind,

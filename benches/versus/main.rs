@@ -64,6 +64,9 @@ struct VersusOptions {
     /// The folder for the brokers' data; the system's temporary folder by default
     #[arg(long)]
     folder: Option<PathBuf>,
+    /// The folder for the object store of `tiering`, best on another device; the system's temporary folder by default
+    #[arg(long)]
+    store_folder: Option<PathBuf>,
     /// Also write all figures as JSON to this file
     #[arg(long)]
     json: Option<PathBuf>,

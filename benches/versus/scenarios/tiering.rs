@@ -1,4 +1,4 @@
-//! Tiered storage with a directory as the store, on the disk that has the logs.
+//! Tiered storage with a directory as the store.
 
 use std::fs::File;
 use std::io::{self, Read};
