@@ -191,7 +191,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         if read.as_ref().is_err_and(is_corruption)
             && let Some(entries) = ids_and_memberships(&self.0.log, range.clone())
         {
-            self.0.log_failures.report_corruption();
+            self.0.log_failures.report_corruption_at_start(range);
             return Ok(entries);
         }
         self.headers_once_readable(read, range).await

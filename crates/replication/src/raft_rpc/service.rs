@@ -92,7 +92,7 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
         return Err(PeerError::LeaderAlive);
     }
     match request {
-        RaftRequest::Append(request) => {
+        RaftRequest::Append(mut request) => {
             let (term, committed) = (request.vote.leader_id().term, request.leader_commit);
             let first = next_index_after(request.prev_log_id.as_ref());
             let next_index = first + request.entries.len() as u64;
@@ -104,6 +104,13 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
                 // The owner of the replica then reopens it.
                 tokio::spawn(async move { partition.raft.shutdown().await });
                 return Err(PeerError::Stopped);
+            }
+            // Applying would wait for a repair. If the others have purged those entries, their snapshot would wait behind it.
+            if request.entries.is_empty()
+                && partition.log().state().last == partition.state.last_at_open
+                && partition.state.log_failures.is_corrupt_since_start().await
+            {
+                request.leader_commit = None;
             }
             let response = raft.append_entries(request).await.map_err(stopped)?;
             let catch_up = &partition.state.catch_up;

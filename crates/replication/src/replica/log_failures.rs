@@ -5,13 +5,14 @@
 //! stopped, or its log is closed.
 
 use std::io;
-use std::sync::Arc;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ottla_platform::disk::is_resource_exhausted;
 use ottla_platform::work::blocking;
-use ottla_storage::{Log, is_corruption};
+use ottla_storage::{Log, LogIndex, is_corruption};
 use tokio::time::sleep;
 
 use crate::corruption::CorruptLogs;
@@ -23,6 +24,8 @@ pub(crate) struct LogFailures {
     corrupt_logs: Arc<CorruptLogs>,
     /// The replica is being stopped: operations that wait give up.
     is_stopped: AtomicBool,
+    /// Entries that could not be read when the group started.
+    corrupt_at_start: OnceLock<Range<LogIndex>>,
 }
 
 impl LogFailures {
@@ -31,12 +34,28 @@ impl LogFailures {
             log,
             corrupt_logs,
             is_stopped: AtomicBool::new(false),
+            corrupt_at_start: OnceLock::new(),
         }
     }
 
     /// Reports to the scrubber that corrupt data was found in the log.
     pub(crate) fn report_corruption(&self) {
         self.corrupt_logs.report(self.log.identity());
+    }
+
+    pub(crate) fn report_corruption_at_start(&self, entries: Range<LogIndex>) {
+        self.corrupt_at_start.get_or_init(|| entries);
+        self.report_corruption();
+    }
+
+    /// Whether what was corrupt when the group started still is.
+    pub(crate) async fn is_corrupt_since_start(&self) -> bool {
+        let Some(entries) = self.corrupt_at_start.get().cloned() else {
+            return false;
+        };
+        let log = self.log.clone();
+        let read = blocking(move || log.entries(entries)).await;
+        read.is_ok_and(|it| it.as_ref().is_err_and(is_corruption))
     }
 
     /// Has operations fail from now on instead of being retried.

@@ -158,6 +158,10 @@ async fn with_corruption_that_was_not_applied() -> (ClusterHarness, i32) {
 async fn restart_and_catch_up(harness: &mut ClusterHarness, follower: i32) {
     let restart = tokio::time::timeout(DEADLINE, harness.restart(follower));
     restart.await.expect("the replica opens");
+    // The commit index may arrive before any entry or snapshot.
+    harness.nodes[&harness.leader(1).await].partitions[&1]
+        .send_heartbeats()
+        .await;
     let scrubbing = scrub(harness, follower, 0);
     let end = Offset(harness.produce(1, "last").await + 1);
     let replica = &harness.nodes[&follower].partitions[&1];
