@@ -36,7 +36,10 @@ pub struct ToolOutput {
 impl Tool {
     /// A program on PATH.
     pub fn program(name: impl AsRef<OsStr>) -> Tool {
-        Tool::from(Command::new(name))
+        let mut command = Command::new(name);
+        // Cargo lists what build scripts made there: kcat would load our librdkafka, which has no TLS.
+        command.env_remove("LD_LIBRARY_PATH");
+        Tool::from(command)
     }
 
     /// One of Kafka's own tools, by its class.
