@@ -267,7 +267,7 @@ mod tests {
     fn filter(newest: &[(&str, i64)]) -> CompactionFilter {
         let mut map = OffsetMap::with_capacity(100, 0.5);
         for (key, offset) in newest {
-            map.put(key.as_bytes(), Offset(*offset));
+            map.put_all(&[(key.as_bytes(), Offset(*offset))]).unwrap();
         }
         let mut filter = CompactionFilter::new(map, Offset(1_000));
         (filter.now_ms, filter.delete_retention_ms) = (NOW, RETENTION);

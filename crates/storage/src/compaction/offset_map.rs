@@ -8,9 +8,11 @@
 //! offsets that it has replaced: these records are removed without a second lookup.
 
 use std::hash::{BuildHasher, Hasher};
+use std::hint::black_box;
 
 use ottla_platform::seed::Hashing;
 use ottla_protocol::Offset;
+use smallvec::SmallVec;
 
 /// An open-addressed hash table with a fixed number of slots.
 pub(crate) struct OffsetMap {
@@ -34,6 +36,8 @@ struct KeySlot {
 pub(crate) const SLOT_BYTES: usize = size_of::<KeySlot>() + 1;
 /// A lower load factor does not make the table faster.
 const LOAD_MIN: f64 = 0.1;
+/// Keys whose slots are fetched from memory together.
+const PREFETCH_KEYS: usize = 32;
 const EMPTY: KeySlot = KeySlot {
     key: [0; 2],
     offset: Offset::NONE,
@@ -54,9 +58,28 @@ impl OffsetMap {
         }
     }
 
-    /// Sets the offset of a key. Returns false if the key is new and the map is full.
-    pub(crate) fn put(&mut self, key: &[u8], offset: Offset) -> bool {
-        let key = self.hash(key);
+    /// Sets the offsets of keys, in their order.
+    ///
+    /// # Errors
+    /// The offset at which it has stopped: that key is new, and the map is full.
+    pub(crate) fn put_all(&mut self, keys: &[(&[u8], Offset)]) -> Result<(), Offset> {
+        for keys in keys.chunks(PREFETCH_KEYS) {
+            let hashes: SmallVec<[_; PREFETCH_KEYS]> =
+                keys.iter().map(|(key, _)| self.hash(key)).collect();
+            // Nothing depends on these loads, so their cache misses overlap.
+            for hash in &hashes {
+                black_box(self.slots[self.home_slot(*hash)]);
+            }
+            for (hash, (_, offset)) in hashes.iter().zip(keys) {
+                if !self.put(*hash, *offset) {
+                    return Err(*offset);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn put(&mut self, key: [u64; 2], offset: Offset) -> bool {
         let at = self.find(key);
         let slot = &mut self.slots[at];
         if slot.offset < Offset::ZERO {
@@ -108,11 +131,15 @@ impl OffsetMap {
         [hash(first, 0), hash(second, 1)]
     }
 
+    /// Where the search for a key begins.
+    fn home_slot(&self, key: [u64; 2]) -> usize {
+        ((u128::from(key[0]) * self.slots.len() as u128) >> 64) as usize
+    }
+
     /// The slot of a key, or the empty slot where it would be inserted.
     fn find(&self, key: [u64; 2]) -> usize {
         let slots = self.slots.len();
-        let wide = u128::from(key[0]) * slots as u128;
-        let mut at = (wide >> 64) as usize;
+        let mut at = self.home_slot(key);
         while self.slots[at].offset >= Offset::ZERO && self.slots[at].key != key {
             at = if at + 1 == slots { 0 } else { at + 1 };
         }
@@ -128,6 +155,16 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn nothing_is_put_after_the_key_that_does_not_fit() {
+        let keys: Vec<u8> = (0..=40).chain([0]).collect();
+        let records: Vec<_> = keys.chunks(1).zip((0..).map(Offset)).collect();
+        let mut map = OffsetMap::with_capacity(40, 0.9);
+        assert_eq!(map.put_all(&records), Err(Offset(40)));
+        assert_eq!(map.get(&[39]), Some(Offset(39)));
+        assert_eq!(map.get(&[0]), Some(Offset(0)));
+    }
+
     proptest! {
         #[test]
         fn all_records_of_a_key_but_the_last_are_superseded(
@@ -136,9 +173,8 @@ mod tests {
         ) {
             // The marks end after 72 offsets.
             let mut map = OffsetMap::with_capacity(8, 1.0);
-            for (offset, key) in (first..).zip(&keys) {
-                prop_assert!(map.put(&[*key], Offset(offset)));
-            }
+            let records: Vec<_> = keys.chunks(1).zip((first..).map(Offset)).collect();
+            prop_assert_eq!(map.put_all(&records), Ok(()));
             for (at, key) in keys.iter().enumerate() {
                 let offset = Offset(first + at as i64);
                 prop_assert_eq!(map.is_superseded(&[*key], offset), keys[at + 1..].contains(key));
@@ -155,7 +191,7 @@ mod tests {
             let mut model: HashMap<u16, i64> = HashMap::new();
             for (key, offset) in notes {
                 let fits = model.len() < room || model.contains_key(&key);
-                prop_assert_eq!(newest.put(&key.to_be_bytes(), Offset(offset)), fits);
+                prop_assert_eq!(newest.put_all(&[(&key.to_be_bytes(), Offset(offset))]).is_ok(), fits);
                 if fits {
                     model.insert(key, offset);
                 }

@@ -520,20 +520,23 @@ impl OffsetMapBuild {
             self.transactions.on_marker_read(&batch);
         } else if !self.transactions.on_batch_read(&batch.header) {
             let records = raw_records(&batch)?;
+            let mut keys = Vec::new();
             for record in records.iter() {
                 let record = record?;
                 let offset = records.offset_of(&record);
                 if let Some(key) = record.key
                     && offset >= first_dirty
-                    && !self.newest.put(key, offset)
                 {
-                    tracing::debug!(
-                        index = index.0,
-                        offset = offset.0,
-                        "The offset map is full; the rest of the log is left to the next pass"
-                    );
-                    return Ok(false);
+                    keys.push((key, offset));
                 }
+            }
+            if let Err(offset) = self.newest.put_all(&keys) {
+                tracing::debug!(
+                    index = index.0,
+                    offset = offset.0,
+                    "The offset map is full; the rest of the log is left to the next pass"
+                );
+                return Ok(false);
             }
         }
         self.end = self.end.max(next_offset);
