@@ -1,44 +1,61 @@
-//! 2 GiB into a file and out again, in the pieces of the scenario `bulk`.
+//! 2 GiB into a file and out again, in the pieces of the scenarios `bulk` and `cold-reads`.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
 use ottla_benches::memory::touch_free_memory;
-use rustix::fs::{FallocateFlags, fallocate, sendfile};
+use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate, sendfile};
 
 use crate::loopback::exchange;
+use crate::requests::{SyncCall, measure_beside_cold_reads};
 
 const BATCH_BYTES: usize = 65_000;
 /// A MiB for each of six partitions.
 const RESPONSE_BYTES: usize = 96 * BATCH_BYTES;
 const BYTES: usize = 344 * RESPONSE_BYTES;
+/// Five requests share a sync, each with a batch for six partitions.
+const BATCHES_PER_SYNC: usize = 30;
 
-pub(crate) fn measure(folder: &Path) -> io::Result<[(String, f64); 2]> {
+pub(crate) fn measure(folder: &Path) -> io::Result<Vec<(String, f64)>> {
+    let per_gib = |title: &str, cpu: f64| {
+        let gib = BYTES as f64 / f64::from(1 << 30);
+        (format!("{title}, CPU s/GiB"), cpu / gib)
+    };
+    let synced = produce(&tempfile::tempfile_in(folder)?, File::sync_data)?;
     let file = tempfile::tempfile_in(folder)?;
-    fallocate(&file, FallocateFlags::KEEP_SIZE, 0, BYTES as u64)?;
-    touch_free_memory(BYTES as u64);
-    let gib = BYTES as f64 / f64::from(1 << 30);
-    Ok([
-        (
-            "produce (receive, checksum, append), CPU s/GiB".to_owned(),
-            produce(&file)? / gib,
+    let mut figures = vec![
+        per_gib(
+            "produce (receive, checksum, append)",
+            produce(&file, |_| Ok(()))?,
         ),
-        (
-            "consume (sendfile), CPU s/GiB".to_owned(),
-            consume(&file)? / gib,
-        ),
-    ])
+        per_gib("produce with fdatasync", synced),
+        per_gib("consume (sendfile)", consume(&file)?),
+    ];
+    for call in [SyncCall::None, SyncCall::Fdatasync] {
+        // Only data that is on disk can be dropped.
+        file.sync_all()?;
+        fadvise(&file, 0, None, Advice::DontNeed)?;
+        figures.push(measure_beside_cold_reads(folder, call, || {
+            consume(&file).map(drop)
+        })?);
+    }
+    Ok(figures)
 }
 
-fn produce(mut file: &File) -> io::Result<f64> {
+fn produce(mut file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<f64> {
+    fallocate(file, FallocateFlags::KEEP_SIZE, 0, BYTES as u64)?;
+    touch_free_memory(BYTES as u64);
     let (mut batch, sent) = (vec![0; BATCH_BYTES], vec![7; BATCH_BYTES]);
     let (cpu, ()) = exchange(
         |mut socket| {
-            for _ in 0..BYTES / BATCH_BYTES {
+            for number in 1..=BYTES / BATCH_BYTES {
                 socket.read_exact(&mut batch)?;
                 std::hint::black_box(crc32c::crc32c(&batch));
                 file.write_all(&batch)?;
+                if number % BATCHES_PER_SYNC == 0 {
+                    sync(file)?;
+                }
             }
             Ok(())
         },

@@ -70,17 +70,40 @@ impl SyncCall {
 
 pub(crate) fn measure(folder: &Path, call: SyncCall, rate: u32) -> io::Result<[(String, f64); 2]> {
     let file = call.create(folder, rate as usize)?;
-    let (cpu, mut latencies) = exchange(
+    let (cpu, latencies) = exchange(
         |socket| serve(socket, file, call),
-        |socket| send(&socket, rate),
+        |socket| send(&socket, rate, rate),
     )?;
-    latencies.sort();
     let title = format!("{rate} requests/s, {}", call.title());
     let p50 = latencies[latencies.len() / 2];
     Ok([
         (format!("{title}: CPU, µs"), cpu * 1e6 / f64::from(rate)),
         (format!("{title}: p50, ms"), p50.as_secs_f64() * 1e3),
     ])
+}
+
+/// The producer of the scenario `cold-reads`, while `read` runs.
+pub(crate) fn measure_beside_cold_reads(
+    folder: &Path,
+    call: SyncCall,
+    read: impl FnOnce() -> io::Result<()> + Send,
+) -> io::Result<(String, f64)> {
+    const RATE: u32 = 2_000;
+    const REQUESTS: u32 = 8 * RATE;
+    let file = call.create(folder, REQUESTS as usize)?;
+    std::thread::scope(|scope| {
+        let reader = scope.spawn(read);
+        let (_, latencies) = exchange(
+            |socket| serve(socket, file, call),
+            |socket| send(&socket, RATE, REQUESTS),
+        )?;
+        reader.join().expect("a reader does not panic")?;
+        let title = format!("beside cold reads, {}: p99, ms", call.title());
+        Ok((
+            title,
+            latencies[latencies.len() * 99 / 100].as_secs_f64() * 1e3,
+        ))
+    })
 }
 
 fn serve(mut socket: TcpStream, mut file: File, call: SyncCall) -> io::Result<()> {
@@ -97,17 +120,20 @@ fn serve(mut socket: TcpStream, mut file: File, call: SyncCall) -> io::Result<()
     Ok(())
 }
 
-/// Returns the latencies.
-fn send(mut socket: &TcpStream, rate: u32) -> io::Result<Vec<Duration>> {
+/// Returns the latencies, ascending.
+fn send(mut socket: &TcpStream, rate: u32, requests: u32) -> io::Result<Vec<Duration>> {
     let begins = Instant::now() + Duration::from_millis(10);
-    let schedule = || (0..rate).map(|number| begins + Duration::from_secs(number.into()) / rate);
+    let schedule =
+        || (0..requests).map(|number| begins + Duration::from_secs(number.into()) / rate);
     std::thread::scope(|scope| {
         let latency = move |due: Instant| socket.read_exact(&mut [0]).map(|()| due.elapsed());
-        let receiver = scope.spawn(move || schedule().map(latency).collect());
+        let receiver = scope.spawn(move || schedule().map(latency).collect::<io::Result<Vec<_>>>());
         for due in schedule() {
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
             socket.write_all(&[7; REQUEST_BYTES])?;
         }
-        receiver.join().expect("a receiver does not panic")
+        let mut latencies = receiver.join().expect("a receiver does not panic")?;
+        latencies.sort();
+        Ok(latencies)
     })
 }
