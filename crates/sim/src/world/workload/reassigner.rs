@@ -7,7 +7,7 @@ use ottla_client::Client;
 use ottla_client::admin::PartitionReassignment;
 use ottla_platform::sim::with_random;
 use ottla_protocol::NodeId;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::connect::{RETRY_DELAY, connect};
 use super::start::must_succeed_after_heal;
@@ -16,6 +16,8 @@ use crate::world::shared::{PARTITIONS, RunPhase, RunState, TOPIC, random_partiti
 
 /// The longest pause between two requests.
 const PAUSE_MS_MAX: u64 = 5_000;
+/// After this time without faults, no request that has timed out is still on its way.
+const REPEAT_AFTER: Duration = Duration::from_secs(15);
 
 /// Reassigns replicas until all faults are healed, and then puts them back.
 pub(super) async fn reassign_replicas(shared: RunState) -> turmoil::Result {
@@ -52,13 +54,23 @@ pub(super) async fn reassign_replicas(shared: RunState) -> turmoil::Result {
 
 /// Puts the partitions on the brokers where they belong, and waits for their replicas and witnesses.
 pub(super) async fn move_home(client: &Client, shared: &RunState) {
+    request_homes(client, shared).await;
+    let mut repeat_at = Some(Instant::now() + REPEAT_AFTER);
+    while !are_all_in_sync(client, shared).await {
+        // A reassignment that has timed out may take effect after a later one. Asking for the same target again changes
+        // nothing, so this does not help a move that is stuck.
+        if repeat_at.take_if(|at| Instant::now() >= *at).is_some() {
+            request_homes(client, shared).await;
+        }
+        sleep(RETRY_DELAY).await;
+    }
+}
+
+async fn request_homes(client: &Client, shared: &RunState) {
     for partition in 0..PARTITIONS {
         while !reassign(client, partition, shared.home_of(partition)).await {
             sleep(RETRY_DELAY).await;
         }
-    }
-    while !are_all_in_sync(client, shared).await {
-        sleep(RETRY_DELAY).await;
     }
 }
 
@@ -109,7 +121,7 @@ async fn are_all_in_sync(client: &Client, shared: &RunState) -> bool {
     })
 }
 
-/// Removes one of three voters of the metadata partition; the cluster adds it again by itself.
+/// Removes one of three voters of the metadata partition.
 async fn change_voters(client: &Client) {
     let Ok(quorum) = client.admin().describe_quorum().await else {
         return;
