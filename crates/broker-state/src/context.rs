@@ -12,6 +12,7 @@ use ottla_platform::clock::Clock;
 use ottla_platform::seed::Random;
 use ottla_protocol::NodeId;
 use ottla_protocol::request::RequestHeader;
+use ottla_protocol::types::uuid_from_random_bytes;
 use ottla_replication::cluster::Cluster;
 use ottla_storage::LogDirSet;
 use parking_lot::Mutex;
@@ -139,7 +140,7 @@ impl BrokerContext {
 
     /// A new random UUID.
     pub fn random_uuid(&self) -> Uuid {
-        uuid::Builder::from_random_bytes(self.random.lock().bytes16()).into_uuid()
+        uuid_from_random_bytes(self.random.lock().bytes16())
     }
 }
 

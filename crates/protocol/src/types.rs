@@ -211,6 +211,15 @@ impl From<Uuid> for TopicId {
     }
 }
 
+/// A new id for a cluster, log directory, topic or token. As in Kafka, its base64 form never starts with a dash, which
+/// Kafka's tools would take for an option.
+pub fn uuid_from_random_bytes(mut bytes: [u8; 16]) -> Uuid {
+    if BASE64_ALPHABET[usize::from(bytes[0] >> 2)] == b'-' {
+        bytes[0] += 1 << 2;
+    }
+    uuid::Builder::from_random_bytes(bytes).into_uuid()
+}
+
 impl fmt::Display for TopicId {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bits = self.0.as_u128();
@@ -274,6 +283,14 @@ mod tests {
         assert_eq!(one.to_string(), "AAAAAAAAAAAAAAAAAAAAAQ");
         let all = TopicId(Uuid::from_u128(u128::MAX));
         assert_eq!(all.to_string(), "_____________________w");
+    }
+
+    #[test]
+    fn a_new_id_never_starts_with_a_dash() {
+        for byte in 0..=u8::MAX {
+            let id = TopicId(uuid_from_random_bytes([byte; 16]));
+            assert!(!id.to_string().starts_with('-'), "{id}");
+        }
     }
 
     #[test]

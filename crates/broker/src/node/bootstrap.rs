@@ -18,6 +18,7 @@ use ottla_metadata::record::{BrokerEndpoint, FeatureRange, RECORD_LEVEL};
 use ottla_platform::disk::Disk;
 use ottla_platform::net::Listener;
 use ottla_platform::seed::Random;
+use ottla_protocol::types::uuid_from_random_bytes;
 use ottla_protocol::{ErrorCode, NodeId, TopicId};
 use ottla_replication::transport::{
     BrokerAddress, DiscoveryResponse, PeerSecurity, answer_discovery_while, discover,
@@ -153,7 +154,7 @@ pub(super) fn read_bootstrap_state(
 }
 
 pub(super) fn random_uuid(random: &mut Random) -> Uuid {
-    uuid::Builder::from_random_bytes(random.bytes16()).into_uuid()
+    uuid_from_random_bytes(random.bytes16())
 }
 
 /// Opens the metadata partition. `names` are the logs in the directory. The partition may start empty, even if a crash

@@ -10,10 +10,10 @@ use ottla_platform::seed::secret_bytes;
 use ottla_protocol::messages::{
     CreateDelegationTokenRequest, CreateDelegationTokenResponse, StrBytes,
 };
+use ottla_protocol::types::uuid_from_random_bytes;
 use ottla_protocol::{ErrorCode, TopicId};
 use ottla_security::principal::Principal;
 use ottla_security::sasl::delegation_token_hmac;
-use uuid::Builder;
 
 use super::delegation_tokens::{NO_TIME, REQUESTER_VERSION, settings};
 
@@ -61,7 +61,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateDelegationTokenReq
         max_ms: now_ms.saturating_add(lifetime_ms),
         expires_ms: now_ms.saturating_add(lifetime_ms.min(settings.renewal_ms)),
     };
-    let id = new_token_id(secret_bytes);
+    let id = TopicId(uuid_from_random_bytes(secret_bytes())).to_string();
     let created = response(call.version(), &owner, requester)
         .with_issue_timestamp_ms(token.issued_ms)
         .with_expiry_timestamp_ms(token.expires_ms)
@@ -84,16 +84,6 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateDelegationTokenReq
         };
         refusal.with_error_code(refused.code())
     })
-}
-
-/// An id in Kafka's format. As there, it never starts with a dash: command lines would take it for an option.
-fn new_token_id(mut random: impl FnMut() -> [u8; 16]) -> String {
-    loop {
-        let id = TopicId(Builder::from_random_bytes(random()).into_uuid()).to_string();
-        if !id.starts_with('-') {
-            return id;
-        }
-    }
 }
 
 /// Whom the token is for, if that is not the client itself.
@@ -120,17 +110,5 @@ fn response(
             .with_token_requester_principal_type(text(&requester.kind))
             .with_token_requester_principal_name(text(&requester.name)),
         false => response,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_id_never_starts_with_a_dash() {
-        // The first six bits of 0xf8 are the digit for a dash.
-        let mut draws = [[0xf8; 16], [0; 16]].into_iter();
-        assert!(new_token_id(|| draws.next().unwrap()).starts_with("AAAA"));
     }
 }
