@@ -40,6 +40,7 @@ fn main() -> io::Result<()> {
                 figures.extend(requests::measure(folder.path(), call, rate)?);
             }
         }
+        figures.push(requests::measure_single(folder.path())?);
         figures.extend(bulk::measure(folder.path())?);
         rounds.push(figures);
         println!("round {round} of {}", options.rounds);

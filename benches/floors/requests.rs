@@ -82,6 +82,27 @@ pub(crate) fn measure(folder: &Path, call: SyncCall, rate: u32) -> io::Result<[(
     ])
 }
 
+/// The scenario `single` with a sync, at its best: all five requests that are in flight share it.
+pub(crate) fn measure_single(folder: &Path) -> io::Result<(String, f64)> {
+    const IN_FLIGHT: usize = 5;
+    const REQUESTS: usize = 25_000;
+    let call = SyncCall::Fdatasync;
+    let file = call.create(folder, REQUESTS)?;
+    let (cpu, ()) = exchange(
+        |socket| serve(socket, file, call),
+        |mut socket| {
+            (0..REQUESTS / IN_FLIGHT).try_for_each(|_| {
+                socket.write_all(&[7; IN_FLIGHT * REQUEST_BYTES])?;
+                socket.read_exact(&mut [0; IN_FLIGHT])
+            })
+        },
+    )?;
+    Ok((
+        format!("five in flight, {}: CPU, µs", call.title()),
+        cpu * 1e6 / REQUESTS as f64,
+    ))
+}
+
 /// The producer of the scenario `cold-reads`, while `read` runs.
 pub(crate) fn measure_beside_cold_reads(
     folder: &Path,
