@@ -6,6 +6,7 @@
 //! producer id. Before responses are compared, the remembered values are replaced by their names.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use ottla_protocol::api::{ApiKey, ApiSpec};
@@ -18,6 +19,7 @@ use crate::codec;
 use crate::compare;
 use crate::connection::{ExchangeOutcome, RawConnection};
 use crate::findings::{ComparisonResults, Denial};
+use crate::scenarios::configs::GROUP;
 
 const READY_WITHIN: Duration = Duration::from_secs(20);
 const MAIN: &str = "main";
@@ -237,7 +239,7 @@ impl BrokerPair {
         self.wait_for_leaders(topic, partitions);
     }
 
-    /// Waits until the topic has this number of partitions with leaders that serve requests.
+    /// Waits until the topic has this number of partitions with leaders that serve requests, and groups can use them.
     pub(crate) fn wait_for_leaders(&mut self, topic: &str, partitions: i32) {
         let count = usize::try_from(partitions).expect("a count");
         let all_have_no_error = |list: Option<&Value>| {
@@ -256,6 +258,24 @@ impl BrokerPair {
         let request = json!({ "ReplicaId": -1, "Topics": [{ "Name": topic, "Partitions": list }] });
         self.wait_until(ApiKey::ListOffsets, 7, request, |answer| {
             all_have_no_error(answer.pointer("/Topics/0/Partitions"))
+        });
+        self.wait_for_coordinators();
+    }
+
+    /// Kafka's coordinators learn of a change of metadata after its leaders, but before the next change is visible
+    /// (`BrokerMetadataPublisher.onMetadataUpdate`). So this makes a change that nothing uses, and waits for it.
+    fn wait_for_coordinators(&mut self) {
+        static CHANGES: AtomicU32 = AtomicU32::new(0);
+        let key = "streams.acceptable.recovery.lag";
+        let value = CHANGES.fetch_add(1, Ordering::Relaxed).to_string();
+        let change = json!({ "Resources": [{ "ResourceType": GROUP, "ResourceName": "barrier",
+                                             "Configs": [{ "Name": key, "Value": value }] }] });
+        self.wait_until(ApiKey::IncrementalAlterConfigs, 1, change, |answer| {
+            answer["Responses"][0]["ErrorCode"] == 0
+        });
+        let read = json!({ "Resources": [{ "ResourceType": GROUP, "ResourceName": "barrier", "ConfigurationKeys": [key] }] });
+        self.wait_until(ApiKey::DescribeConfigs, 4, read, |answer| {
+            answer["Results"][0]["Configs"][0]["Value"] == value
         });
     }
 }

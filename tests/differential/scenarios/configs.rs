@@ -10,7 +10,7 @@ pub(super) const TOPIC: i8 = 2;
 pub(super) const BROKER: i8 = 4;
 pub(super) const BROKER_LOGGER: i8 = 8;
 pub(super) const CLIENT_METRICS: i8 = 16;
-pub(super) const GROUP: i8 = 32;
+pub(crate) const GROUP: i8 = 32;
 
 /// The config source of the dynamic defaults for all brokers; sources with higher numbers are
 /// static.

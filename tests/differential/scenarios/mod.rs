@@ -3,7 +3,7 @@
 mod acls;
 mod cluster;
 mod compaction;
-mod configs;
+pub(crate) mod configs;
 mod consumer_groups;
 mod cordons;
 mod frames;
