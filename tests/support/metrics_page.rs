@@ -29,8 +29,8 @@ pub fn metric_at(address: &str, series: &str) -> Result<f64, String> {
     value.ok_or_else(|| format!("{address} has no metric {series}"))
 }
 
-/// The address of the broker's HTTP port, which the system chooses: the broker logs it. It changes
-/// with each restart.
+/// The address of the broker's HTTP port without TLS, which the system chooses: the broker logs it.
+/// It changes with each restart.
 ///
 /// # Errors
 /// The log has no line with it.
@@ -43,14 +43,8 @@ pub fn http_address(broker: &BrokerProcess) -> Result<String, String> {
 }
 
 fn logged_http_address(log: &str) -> Option<String> {
-    let mut lines = log.lines().rev().filter(|it| !it.contains("object store"));
-    let begin = lines.find_map(|line| {
-        let names_port = line.contains("/readyz") || line.contains("http");
-        let begin = line.find("127.0.0.1:").filter(|_| names_port)?;
-        Some(&line[begin..])
-    })?;
-    let end = begin.find(|c: char| !c.is_ascii_digit() && c != '.' && c != ':');
-    Some(begin[..end.unwrap_or(begin.len())].to_owned())
+    let (_, rest) = log.rsplit_once("metrics on http://")?;
+    Some(rest.split_once("/metrics")?.0.to_owned())
 }
 
 /// Requests a page of the HTTP port. Returns the response with its headers.
@@ -75,4 +69,21 @@ pub fn http_get_with(address: &str, path: &str, header: &str) -> std::io::Result
     let mut response = String::new();
     stream.read_to_string(&mut response)?;
     Ok(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::logged_http_address;
+
+    #[test]
+    fn no_beginning_of_the_log_gives_another_address() {
+        let log = "INFO Serving metrics on https://127.0.0.1:40001/metrics\n\
+                   INFO Serving metrics on http://127.0.0.1:40002/metrics\n\
+                   WARN Cannot reach http://127.0.0.1:40003/v1/traces\n";
+        let mut found: Vec<_> = (0..=log.len())
+            .map(|end| logged_http_address(&log[..end]))
+            .collect();
+        found.dedup();
+        assert_eq!(found, [None, Some("127.0.0.1:40002".to_owned())]);
+    }
 }
