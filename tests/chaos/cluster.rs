@@ -9,17 +9,20 @@ use ottla_tests::broker::LaunchOptions;
 use ottla_tests::s3::S3Server;
 use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, wait};
 
-use crate::disks::BrokerDisks;
+use crate::disks::{BrokerDisks, data_folder};
 use crate::fail_points::FailPoints;
 use crate::fault::{BROKERS, ChaosFault, FaultSet};
 use crate::network::BrokerNetwork;
 use crate::plan::ChaosPlan;
+use crate::power::LoopDisks;
 use crate::rot::{DiskCorruption, wait_until_repaired};
 
 /// How long a broker may keep running after its disk has failed.
 const ENDS_WITHIN: Duration = Duration::from_secs(15);
 /// The connect timeout of connections that only use up file descriptors.
 const CONNECT_WITHIN: Duration = Duration::from_millis(100);
+/// How long syncs are slow before a power cut.
+const SLOW_BEFORE_POWER_CUT: Duration = Duration::from_millis(500);
 /// The scrub interval of brokers in a run with bit rot.
 const SCRUB_MS: &str = "3000";
 /// A part of the broker's log line about a failed disk.
@@ -30,6 +33,7 @@ pub(crate) struct ChaosCluster {
     cluster: ClusterProcesses,
     network: Option<BrokerNetwork>,
     disks: Option<BrokerDisks>,
+    loop_disks: Option<LoopDisks>,
     fail_points: Option<FailPoints>,
     rot: Option<DiskCorruption>,
     store: Option<S3Server>,
@@ -64,8 +68,10 @@ impl ChaosCluster {
             .needs_network_namespaces()
             .then(BrokerNetwork::create)
             .transpose()?;
-        let disks = nemesis
-            .needs_file_systems()
+        let loop_disks = (nemesis == FaultSet::PowerCut)
+            .then(LoopDisks::create)
+            .transpose()?;
+        let disks = (nemesis.needs_file_systems() && loop_disks.is_none())
             .then(BrokerDisks::mount)
             .transpose()?;
         let fail_points = nemesis
@@ -92,7 +98,7 @@ impl ChaosCluster {
                     .map(|fail_points| fail_points.environment(broker))
                     .chain(common.launch.environment.clone())
                     .collect(),
-                data: disks.as_ref().map(|disks| disks.data(broker)),
+                data: nemesis.needs_file_systems().then(|| data_folder(broker)),
             })
             .collect();
         let rot = nemesis
@@ -116,6 +122,7 @@ impl ChaosCluster {
             cluster,
             network,
             disks,
+            loop_disks,
             fail_points,
             rot,
             store,
@@ -149,6 +156,22 @@ impl ChaosCluster {
                 for &broker in brokers {
                     self.cluster.brokers()[broker].kill();
                     self.states[broker] = ExpectedState::Killed { again_after_ms };
+                }
+            }
+            ChaosFault::PowerCut {
+                brokers,
+                again_after_ms,
+                sync_delay_ms,
+            } => {
+                for &broker in brokers {
+                    self.set_fail_point(broker, "sync_delay_ms", sync_delay_ms)?;
+                }
+                std::thread::sleep(SLOW_BEFORE_POWER_CUT);
+                self.crash(brokers)?;
+                for &broker in brokers {
+                    self.states[broker] = ExpectedState::Killed {
+                        again_after_ms: *again_after_ms,
+                    };
                 }
             }
             ChaosFault::Pause { brokers } => {
@@ -215,6 +238,20 @@ impl ChaosCluster {
                 for &broker in brokers {
                     self.set_fail_point(broker, "clock_offset_ms", by_ms)?;
                 }
+            }
+        }
+        Ok(())
+    }
+
+    /// Kills brokers at the same moment, and cuts the power of their disks if these allow it.
+    fn crash(&mut self, brokers: &[usize]) -> Result<(), String> {
+        let processes = self.cluster.brokers();
+        // A kill waits for the process to end, while the others would go on syncing.
+        brokers.iter().for_each(|&broker| processes[broker].pause());
+        for &broker in brokers {
+            processes[broker].kill();
+            if let Some(disks) = &mut self.loop_disks {
+                disks.cut_power(broker)?;
             }
         }
         Ok(())
@@ -324,12 +361,11 @@ impl ChaosCluster {
             // The exact moment of the kill does not matter, so there is no condition to wait for.
             std::thread::sleep(Duration::from_millis(*recovered_ms));
             let which: Vec<bool> = again.iter().map(Option::is_some).collect();
-            let each = brokers.iter_mut().zip(&which);
-            each.filter(|(_, which)| **which)
-                .for_each(|(broker, _)| broker.kill());
-            spawn(brokers, &which)?;
+            let crashing: Vec<usize> = (0..BROKERS).filter(|&broker| which[broker]).collect();
+            self.crash(&crashing)?;
+            spawn(self.cluster.brokers(), &which)?;
         }
-        for (broker, state) in brokers.iter_mut().zip(&mut self.states) {
+        for (broker, state) in self.cluster.brokers().iter_mut().zip(&mut self.states) {
             if matches!(state, ExpectedState::Killed { .. }) {
                 broker.wait_until_responding()?;
                 *state = ExpectedState::Runs;
@@ -395,6 +431,10 @@ impl ChaosCluster {
         (fetched > bytes / 2.0)
             .then_some(())
             .ok_or_else(|| "the records were not read from the object store".to_owned())
+    }
+
+    pub(crate) fn report_power_cuts(&self) -> Result<(), String> {
+        self.loop_disks.as_ref().map_or(Ok(()), LoopDisks::report)
     }
 
     /// The number of flipped bits, in a run with bit rot.

@@ -10,7 +10,7 @@ use crate::fault::BROKERS;
 use crate::namespaces::{PRIVATE, run_command};
 
 /// The size of a file system that is not full, in bytes.
-const SIZE_BYTES: u64 = 8 << 30;
+pub(crate) const SIZE_BYTES: u64 = 8 << 30;
 /// Sizes have to be multiples of this.
 const PAGE_BYTES: u64 = 4096;
 /// The kernel rejects a size below the used space, and the broker may write between the two calls;
@@ -23,7 +23,7 @@ pub(crate) struct BrokerDisks;
 impl BrokerDisks {
     pub(crate) fn mount() -> Result<BrokerDisks, String> {
         for broker in 0..BROKERS {
-            let folder = folder(broker);
+            let folder = mount_point(broker);
             std::fs::create_dir_all(&folder)
                 .map_err(|error| format!("cannot make {}: {error}", folder.display()))?;
             let size = format!("size={SIZE_BYTES}");
@@ -33,15 +33,11 @@ impl BrokerDisks {
         Ok(BrokerDisks)
     }
 
-    pub(crate) fn data(&self, broker: usize) -> PathBuf {
-        folder(broker).join("data")
-    }
-
     /// Leaves this much free space, or a little more.
     pub(crate) fn fill(&self, broker: usize, left_bytes: u64) -> Result<(), String> {
         let mut why = String::new();
         let done = wait::poll(SHRUNK_WITHIN, || {
-            let shrunk = used_bytes(&folder(broker)).and_then(|used| {
+            let shrunk = used_bytes(&mount_point(broker)).and_then(|used| {
                 let pages = (used + left_bytes).div_ceil(PAGE_BYTES);
                 resize(broker, pages * PAGE_BYTES)
             });
@@ -57,7 +53,7 @@ impl BrokerDisks {
 }
 
 fn resize(broker: usize, bytes: u64) -> Result<(), String> {
-    let (size, at) = (format!("remount,size={bytes}"), folder(broker));
+    let (size, at) = (format!("remount,size={bytes}"), mount_point(broker));
     run_command("mount", &["-o", &size, &at.display().to_string()])
 }
 
@@ -66,6 +62,10 @@ fn used_bytes(folder: &Path) -> Result<u64, String> {
     Ok((status.f_blocks - status.f_bfree) * status.f_frsize)
 }
 
-fn folder(broker: usize) -> PathBuf {
+pub(crate) fn data_folder(broker: usize) -> PathBuf {
+    mount_point(broker).join("data")
+}
+
+pub(crate) fn mount_point(broker: usize) -> PathBuf {
     Path::new(PRIVATE).join(format!("chaos/disk{broker}"))
 }

@@ -36,6 +36,8 @@ pub(crate) const RECOVER_MS_MAX: u64 = 500;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FaultSet {
     Kill,
+    /// Brokers lose what they have not synced. Slow disks and kills make that more.
+    PowerCut,
     Pause,
     Partition,
     SlowDisk,
@@ -49,7 +51,7 @@ pub(crate) enum FaultSet {
     ExhaustedResources,
     /// The topics are tiered; the object store fails, and brokers are killed and paused.
     Store,
-    /// All of them but those of the store, sometimes two at a time.
+    /// All of them but power cuts and those of the store, sometimes two at a time.
     Mixed,
     /// Only faults that need neither root nor fail points.
     Unprivileged,
@@ -57,8 +59,9 @@ pub(crate) enum FaultSet {
 
 impl FaultSet {
     /// The choices of the command line.
-    pub(crate) const NAMED: [FaultSet; 11] = [
+    pub(crate) const NAMED: [FaultSet; 12] = [
         FaultSet::Kill,
+        FaultSet::PowerCut,
         FaultSet::Pause,
         FaultSet::Partition,
         FaultSet::SlowDisk,
@@ -75,6 +78,7 @@ impl FaultSet {
     pub(crate) fn name(self) -> &'static str {
         match self {
             FaultSet::Kill => "kill",
+            FaultSet::PowerCut => "power-cut",
             FaultSet::Pause => "pause",
             FaultSet::Partition => "partition",
             FaultSet::SlowDisk => "slow-disk",
@@ -98,14 +102,17 @@ impl FaultSet {
     pub(crate) fn needs_file_systems(self) -> bool {
         matches!(
             self,
-            FaultSet::FullDisk | FaultSet::ExhaustedResources | FaultSet::Mixed
+            FaultSet::PowerCut
+                | FaultSet::FullDisk
+                | FaultSet::ExhaustedResources
+                | FaultSet::Mixed
         )
     }
 
     /// Whether the program needs fail points.
     pub(crate) fn needs_fail_points(self) -> bool {
-        use FaultSet::{Clock, FailingDisk, Mixed, SlowDisk};
-        matches!(self, SlowDisk | FailingDisk | Clock | Mixed)
+        use FaultSet::{Clock, FailingDisk, Mixed, PowerCut, SlowDisk};
+        matches!(self, PowerCut | SlowDisk | FailingDisk | Clock | Mixed)
     }
 
     /// Whether bits flip on a disk.
@@ -116,6 +123,12 @@ impl FaultSet {
     fn kinds(self) -> &'static [FaultKind] {
         match self {
             FaultSet::Kill => &[FaultKind::Kill],
+            FaultSet::PowerCut => &[
+                FaultKind::PowerCut,
+                FaultKind::PowerCut,
+                FaultKind::PowerCut,
+                FaultKind::Kill,
+            ],
             FaultSet::Pause => &[FaultKind::Pause],
             FaultSet::Partition => &[FaultKind::Cut],
             FaultSet::SlowDisk => &[FaultKind::SlowDisk],
@@ -154,6 +167,7 @@ impl FaultSet {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FaultKind {
     Kill,
+    PowerCut,
     Pause,
     Cut,
     SlowDisk,
@@ -261,6 +275,13 @@ pub(crate) enum ChaosFault {
         brokers: Vec<usize>,
         again_after_ms: Option<u64>,
     },
+    /// The same, and each time their disks lose what was not synced. Just before, syncs take
+    /// `sync_delay_ms` longer, so that there is more of that.
+    PowerCut {
+        brokers: Vec<usize>,
+        again_after_ms: Option<u64>,
+        sync_delay_ms: u64,
+    },
     Pause {
         brokers: Vec<usize>,
     },
@@ -301,6 +322,7 @@ impl ChaosFault {
     pub(crate) fn name(&self) -> &'static str {
         match self {
             ChaosFault::Kill { .. } => "kill",
+            ChaosFault::PowerCut { .. } => "power-cut",
             ChaosFault::Pause { .. } => "pause",
             ChaosFault::Cut(NetworkCut::Full { .. }) => "cut-full",
             ChaosFault::Cut(NetworkCut::OneWay { .. } | NetworkCut::Mute { .. }) => "cut-one-way",
@@ -321,6 +343,15 @@ impl ChaosFault {
             FaultKind::Kill => ChaosFault::Kill {
                 brokers: random_brokers(random),
                 again_after_ms: random.chance(1, 3).then(|| random.below(RECOVER_MS_MAX)),
+            },
+            FaultKind::PowerCut => ChaosFault::PowerCut {
+                // A broker that keeps running would hide what the others have lost.
+                brokers: match random.chance(1, 2) {
+                    true => (0..BROKERS).collect(),
+                    false => random_brokers(random),
+                },
+                again_after_ms: random.chance(1, 3).then(|| random.below(RECOVER_MS_MAX)),
+                sync_delay_ms: choose(&[0, 20, 200], random),
             },
             FaultKind::Pause => ChaosFault::Pause {
                 brokers: random_brokers(random),
@@ -396,6 +427,8 @@ impl FaultRound {
         }
         let hold = match nemesis {
             _ if is_brief => SHORT_DURATION_MS,
+            // It is the moment of the cut that counts.
+            FaultSet::PowerCut => SHORT_DURATION_MS,
             FaultSet::ExhaustedResources => LONG_DURATION_MS,
             _ => DURATION_MS,
         };

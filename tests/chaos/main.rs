@@ -1,6 +1,6 @@
 //! The chaos test: three brokers as processes that are killed, paused and cut off from each other,
-//! with full, slow and failing disks and wrong clocks, while clients write and read. Then the
-//! clients' observations are checked (`judge`), as Jepsen does it.
+//! with power cuts, full, slow and failing disks and wrong clocks, while clients write and read.
+//! Then the clients' observations are checked (`judge`), as Jepsen does it.
 //!
 //! By default a run is short and has only the faults that need no special rights: kill and pause.
 //! `cargo xtask prove chaos` starts the long runs. It sets `OTTLA_CHAOS_NEMESIS` (see `fault`),
@@ -21,6 +21,7 @@ mod judge;
 mod namespaces;
 mod network;
 mod plan;
+mod power;
 mod probers;
 mod producers;
 mod readers;
@@ -92,6 +93,7 @@ fn run_trial(nemesis: FaultSet) -> Trial {
 fn test_name(nemesis: FaultSet) -> &'static str {
     match nemesis {
         FaultSet::Kill => "brokers_that_are_killed_lose_nothing",
+        FaultSet::PowerCut => "power_cuts_lose_nothing",
         FaultSet::Pause => "brokers_that_are_paused_lose_nothing",
         FaultSet::Partition => "network_partitions_lose_nothing",
         FaultSet::SlowDisk => "slow_disks_lose_nothing",

@@ -7,6 +7,7 @@ use std::process::Command;
 use ottla_tests::{Requirement, Tool};
 
 use crate::fault::FaultSet;
+use crate::power;
 
 /// Set for the process that already runs inside the namespaces.
 const INSIDE: &str = "OTTLA_CHAOS_INSIDE";
@@ -23,7 +24,13 @@ pub(crate) fn missing(nemesis: FaultSet) -> Option<String> {
     if !rustix::process::geteuid().is_root() {
         return Some("only root can have networks and file systems of its own".to_owned());
     }
-    let mut needs = PROGRAMS.map(Requirement::Program).into_iter();
+    let for_power_cuts = power::PROGRAMS
+        .into_iter()
+        .filter(|_| nemesis == FaultSet::PowerCut);
+    let mut needs = PROGRAMS
+        .into_iter()
+        .chain(for_power_cuts)
+        .map(Requirement::Program);
     needs.find_map(Requirement::missing_reason)
 }
 

@@ -75,9 +75,12 @@ async fn run_with_faults(plan: &ChaosPlan, world: &mut ChaosCluster) -> Result<(
         record.update_history(|history| history.read_failures.push(words));
     }
     probers.finish().await;
-    if let Err(words) =
-        tokio::task::block_in_place(|| world.wait_until_repaired().and(world.report_store()))
-    {
+    if let Err(words) = tokio::task::block_in_place(|| {
+        world
+            .wait_until_repaired()
+            .and(world.report_store())
+            .and(world.report_power_cuts())
+    }) {
         record.update_history(|history| history.read_failures.push(words));
     }
     let failures = world.unexpected_ends();

@@ -22,8 +22,9 @@ const FUZZ_TARGETS: [&str; 7] = [
 ];
 
 /// The faults that the chaos test can inject.
-const NEMESES: [&str; 11] = [
+const NEMESES: [&str; 12] = [
     "kill",
+    "power-cut",
     "pause",
     "partition",
     "slow-disk",
