@@ -42,6 +42,9 @@ struct InstructionsOptions {
     /// Also count system calls, by strace
     #[arg(long)]
     system_calls: bool,
+    /// Fail if a kind needs more allocations than its budget
+    #[arg(long)]
+    check: bool,
     /// Keep the profile of each kind's longer run in this folder, for callgrind_annotate
     #[arg(long)]
     keep: Option<PathBuf>,
@@ -64,6 +67,7 @@ fn run(options: &InstructionsOptions) -> Result<(), String> {
         some => some,
     };
     println!("instructions a request, ottla.flush={}", options.flush);
+    let mut over_budget = Vec::new();
     for request in all {
         let folder = tempfile::tempdir();
         let folder = folder.map_err(|error| format!("no temporary folder: {error}"))?;
@@ -90,6 +94,10 @@ fn run(options: &InstructionsOptions) -> Result<(), String> {
             request.title()
         );
         println!("{allocated:>10.1}    allocations");
+        let budget = request.allocations_max(options.flush == "fsync");
+        if options.check && allocated > f64::from(budget) {
+            over_budget.push(format!("{} ({budget})", request.name()));
+        }
         if options.system_calls {
             let calls = reports(CountingTool::Strace, request.name() + ".strace")?;
             println!(
@@ -98,7 +106,13 @@ fn run(options: &InstructionsOptions) -> Result<(), String> {
             );
         }
     }
-    Ok(())
+    match over_budget.is_empty() {
+        true => Ok(()),
+        false => Err(format!(
+            "more allocations than the budget: {}; find them with --keep and callgrind_annotate",
+            over_budget.join(", ")
+        )),
+    }
 }
 
 /// A tool's report on a broker process that handles `count` requests.

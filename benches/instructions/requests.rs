@@ -36,6 +36,18 @@ impl CountedRequest {
         format!("{}: {}", value.get_name(), help.unwrap_or_default())
     }
 
+    /// The budget of an optimised build. It has room for timers, whose share grows on a slow machine.
+    pub(crate) fn allocations_max(self, is_synced: bool) -> u32 {
+        let produce = if is_synced { 52 } else { 44 };
+        match self {
+            CountedRequest::Metadata => 20,
+            CountedRequest::ProduceSmall => produce,
+            CountedRequest::ProduceBatch => produce + 4,
+            CountedRequest::ProduceAndFetchBatch => produce + 32,
+            CountedRequest::EndToEnd => produce + 20,
+        }
+    }
+
     /// Sends `count` requests, each after the response to the previous one.
     pub(crate) async fn send(self, broker: &BrokerProcess, count: u32) {
         let client = connect(broker).await;
