@@ -42,7 +42,7 @@ struct InstructionsOptions {
     /// Also count system calls, by strace
     #[arg(long)]
     system_calls: bool,
-    /// Fail if a kind needs more allocations than its budget
+    /// Fail if a kind needs more allocations than its budget; on an idle machine, since timers add to them
     #[arg(long)]
     check: bool,
     /// Keep the profile of each kind's longer run in this folder, for callgrind_annotate

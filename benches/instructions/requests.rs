@@ -36,7 +36,7 @@ impl CountedRequest {
         format!("{}: {}", value.get_name(), help.unwrap_or_default())
     }
 
-    /// The budget of an optimised build. It has room for timers, whose share grows on a slow machine.
+    /// The budget of an optimised build, with some room for timers.
     pub(crate) fn allocations_max(self, is_synced: bool) -> u32 {
         let produce = if is_synced { 52 } else { 44 };
         match self {
