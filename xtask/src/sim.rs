@@ -62,6 +62,9 @@ pub(crate) struct SimArgs {
     /// Run the seeds of tests/seeds.tsv, each of which has found a fault
     #[arg(long, conflicts_with_all = ["seed", "seeds", "first", "bank", "planted"])]
     pinned: bool,
+    /// Build like a release, without debug assertions: takes longer to build, and runs quicker
+    #[arg(long)]
+    release: bool,
     /// Do not add a line to tests/results.tsv
     #[arg(long)]
     unrecorded: bool,
@@ -69,7 +72,7 @@ pub(crate) struct SimArgs {
 
 /// Builds the simulator and runs it.
 pub(crate) fn run(arguments: &SimArgs) -> CommandResult {
-    let program = build()?;
+    let program = build(if arguments.release { "release" } else { "sim" })?;
     if let Some(seed) = arguments.seed {
         let mut command = shell::command(program);
         command.arg(seed.to_string()).args(&arguments.planted);
@@ -86,12 +89,15 @@ pub(crate) fn run(arguments: &SimArgs) -> CommandResult {
     };
     let workload = arguments.workload.as_ref();
     let workload = workload.map(|it| format!("{it} ")).unwrap_or_default();
-    let what = match &arguments.planted {
+    let mut what = match &arguments.planted {
         Some(planted) => format!("{workload}planted={planted} seeds={seeds} first={first}"),
         None if arguments.pinned => "pinned".to_owned(),
         None if arguments.bank => format!("bank seeds={seeds} first={first}"),
         None => format!("{workload}seeds={seeds} first={first}"),
     };
+    if arguments.release {
+        what.push_str(" release");
+    }
     match arguments.unrecorded {
         true => runs(),
         false => run_and_record("sim", &what, runs),
@@ -122,9 +128,9 @@ pub(crate) fn lint() -> CommandResult {
     shell::run(cargo("clippy")?.args(["--all-targets", "--", "-D", "warnings"]))
 }
 
-fn build() -> CommandResult<PathBuf> {
-    shell::run(cargo("build")?.args(["--profile", "sim"]))?;
-    Ok(folder()?.join("sim").join("ottla-sim"))
+fn build(profile: &str) -> CommandResult<PathBuf> {
+    shell::run(cargo("build")?.args(["--profile", profile]))?;
+    Ok(folder()?.join(profile).join("ottla-sim"))
 }
 
 fn cargo(command: &str) -> CommandResult<Command> {
