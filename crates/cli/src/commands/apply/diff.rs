@@ -43,7 +43,8 @@ pub(super) fn diff(
         };
         match old.partitions.zip(new.partitions) {
             Some((old, new)) if new < old => {
-                rejections.push(format!("topic {name} has {old} partitions, and cannot have fewer: write partitions = {old}"));
+                rejections.push(format!("topic {name} has {old} partitions, and the number of partitions cannot be \
+                     reduced: set partitions = {old} in the file"));
             }
             Some((old, new)) if new > old => changes.push(PlannedChange::AddPartitions {
                 topic: name.clone(),
@@ -58,8 +59,9 @@ pub(super) fn diff(
             .filter(|(old, new)| old != new)
         {
             rejections.push(format!(
-                "topic {name} has the replication factor {old}, not {new}: change it with kafka-reassign-partitions.sh \
-                 first, or leave replication-factor out"
+                "topic {name} has replication factor {old}, but the file specifies {new}: \
+                 change the topic with kafka-reassign-partitions.sh first, or remove \
+                 replication-factor from the file"
             ));
         }
         let configs = changed(&old.configs, &new.configs);
@@ -100,8 +102,8 @@ pub(super) fn diff(
             && !wanted.acls.iter().any(|acl| allows_changing_acls(&acl))
         {
             rejections.push(format!(
-                "without the ACL \"{}\", only super.users could change ACLs: add it to the files, or remove it with \
-                 `ottla acl delete`",
+                "cannot prune the ACL \"{}\", because only super.users could then change \
+                 ACLs: add the ACL to the files, or remove it with `ottla acl delete`",
                 sentence(last)
             ));
         }
@@ -289,8 +291,8 @@ mod tests {
         let wanted = "[[topic]]\nname = 'orders.eu'\npartitions = 2\nreplication-factor = 3";
         let rejections = shown(ALL_KINDS, wanted, &[]).unwrap_err();
         assert!(
-            rejections[0].contains("cannot have fewer")
-                && rejections[1].contains("factor 1, not 3")
+            rejections[0].contains("cannot be reduced")
+                && rejections[1].contains("factor 1, but the file specifies 3")
         );
     }
 }

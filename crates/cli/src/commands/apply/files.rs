@@ -102,7 +102,7 @@ fn files_of(path: &Path) -> Result<Vec<PathBuf>, String> {
     });
     files.sort();
     if files.is_empty() {
-        Err("it has no files named *.toml (folders in it are not searched)".to_owned())
+        Err("the directory contains no *.toml files (subdirectories are not searched)".to_owned())
     } else {
         Ok(files)
     }
@@ -141,7 +141,7 @@ pub(super) fn add(definitions: &mut ClusterDefinitions, bytes: &[u8]) -> Result<
             .lines()
             .any(|it| !it.is_ascii() && !is_comment(it))
     {
-        Err("it is not UTF-8, so names with accents are ambiguous: save it as UTF-8".to_owned())
+        Err("the file is not valid UTF-8, so non-ASCII names are ambiguous: save it as UTF-8".to_owned())
     } else {
         Ok(())
     }
@@ -151,7 +151,7 @@ fn topic(section: TopicSection) -> Result<TopicDefinition, String> {
     if section.partitions.is_some_and(|it| it < 1)
         || section.replication_factor.is_some_and(|it| it < 1)
     {
-        return Err("partitions and replication-factor are at least 1".to_owned());
+        return Err("partitions and replication-factor must be at least 1".to_owned());
     }
     let mut configs = ConfigValues::new();
     for (name, value) in section.config {
@@ -201,15 +201,16 @@ fn acls(section: AclSection) -> Result<Vec<AclEntry>, String> {
         other => format!("{other:?}"),
     })?;
     let [pattern] = &patterns[..] else {
-        return Err("it needs exactly one of topic, group, transactional-id, user, delegation-token and cluster".to_owned());
+        return Err("an ACL must specify exactly one of topic, group, transactional-id, user, \
+             delegation-token or cluster".to_owned());
     };
     if section.principal.is_empty() || (section.allow.is_empty() && section.deny.is_empty()) {
-        return Err("it needs a principal, and operations in allow or deny".to_owned());
+        return Err("an ACL must specify a principal, and at least one operation in allow or deny".to_owned());
     }
     let principal = parse_principal(&section.principal)?.to_string();
     let entry = |(permission, text): (Permission, &String)| {
         let operation =
-            parse_operation(text).map_err(|known| format!("{text:?} is no operation: {known}"))?;
+            parse_operation(text).map_err(|known| format!("{text:?} is not a valid ACL operation: {known}"))?;
         check_operation(operation, pattern.resource_type)?;
         Ok(AclEntry {
             resource_type: pattern.resource_type,
@@ -251,17 +252,19 @@ fn quota(section: BTreeMap<String, Value>) -> Result<(QuotaEntityParts, QuotaVal
             }
             _ => {
                 return Err(format!(
-                    "{key:?} is none of the options of `ottla quota set`, or has a wrong value"
+                    "{key:?} is an unknown quota key or has an invalid value; the valid keys \
+                     are the options of `ottla quota set`"
                 ));
             }
         };
         if is_twice {
-            return Err(format!("{key} contradicts another key"));
+            return Err(format!("{key} conflicts with another key in the same [[quota]] section"));
         }
     }
     if entity.0.is_empty() {
         Err(
-            "it needs one of user, client-id, ip, default-user, default-client-id and default-ip"
+            "a quota must specify at least one of user, client-id, ip, default-user, \
+             default-client-id or default-ip"
                 .to_owned(),
         )
     } else {
@@ -372,16 +375,16 @@ request_percentage = 50.5
             ),
             (
                 "[[acl]]\nprincipal = 'a'\nallow = ['read']",
-                "number 1: it needs exactly one of",
+                "number 1: an ACL must specify exactly one of",
             ),
             ("[[acl]]\nprincipal = 'a'\ntopic = 't'", "allow or deny"),
             (
                 "[[acl]]\nprincipal = 'a'\nallow = ['write']\ngroup = 'g'",
                 "no operation on a group",
             ),
-            ("[[quota]]\nproducer-byte-rate = 1", "it needs one of user"),
-            ("[[quota]]\nuser = 'a'\ndefault-user = true", "contradicts"),
-            ("[[quota]]\nuser = 'a'\nrate = 1", "\"rate\" is none of"),
+            ("[[quota]]\nproducer-byte-rate = 1", "must specify at least one of user"),
+            ("[[quota]]\nuser = 'a'\ndefault-user = true", "conflicts with"),
+            ("[[quota]]\nuser = 'a'\nrate = 1", "\"rate\" is an unknown quota key"),
             (
                 "[[quota]]\nuser = 'a'\nproducer-byte-rate = -1",
                 "not a number",

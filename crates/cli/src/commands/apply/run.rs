@@ -14,19 +14,20 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::counted;
 
-/// Make topics, ACLs and quotas as TOML files define them, after showing the differences
+/// Apply topic, ACL and quota definitions from TOML files, after showing the changes
 ///
-/// The cluster checks the changes before the first is made. A topic gets exactly the configs of its file. What the
-/// files do not name stays, unless its kind is pruned.
+/// The cluster validates the changes before any is applied. If a topic is in the files, any config override
+/// that they do not list is removed from it. Topics, ACLs and quotas that are not in the files are kept, unless
+/// you use --prune.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  ottla apply --export > cluster.toml           what the cluster has now
+  ottla apply --export > cluster.toml           export the current definitions
   ottla apply cluster.toml
   ottla apply definitions/ --check              exit status 1 if the cluster differs
   ottla apply definitions/ --prune acls,quotas --yes
 
-A file:
+Example file:
   [[topic]]
   name = \"orders\"
   partitions = 6
@@ -41,23 +42,23 @@ A file:
   user = \"ann\"
   consumer-byte-rate = \"10M\"")]
 pub(crate) struct ApplyArgs {
-    /// Files, or folders with files named *.toml
+    /// Definition files, or directories that contain *.toml files
     #[arg(value_name = "PATH", required_unless_present = "export")]
     paths: Vec<PathBuf>,
 
-    /// Delete everything of these kinds that the files do not name
+    /// Delete all resources of these kinds that are not defined in the files
     #[arg(long, value_name = "KIND,…", value_delimiter = ',')]
     prune: Vec<DefinitionKind>,
 
-    /// Only show and check the changes
+    /// Show and validate the changes without applying them
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
 
-    /// The same, with the exit status 1 if there are any
+    /// Like --dry-run, but exit with status 1 if the cluster differs from the files
     #[arg(long, conflicts_with = "yes")]
     check: bool,
 
-    /// Print the cluster's topics, ACLs and quotas as such a file
+    /// Print the cluster's topics, ACLs and quotas as a TOML definition file
     #[arg(long, conflicts_with_all = ["paths", "prune", "dry_run", "check", "json", "yes"])]
     export: bool,
 
@@ -93,14 +94,14 @@ impl ApplyArgs {
         let changes = diff(&present, &wanted, &self.prune)
             .map_err(|reasons| CommandError::rejected(&reasons))?;
         if changes.is_empty() {
-            eprintln!("the cluster is as the files define it");
+            eprintln!("no changes: the cluster already matches the files");
             return Ok(());
         }
         // Not `?`: a closed output would end the command as a success.
         let printed = self.print(&changes);
         printed.map_err(|error| {
             CommandError::failed(format!(
-                "the changes cannot be shown, so none is made: {error}"
+                "failed to print the planned changes, so none were applied: {error}"
             ))
         })?;
         let rejections = execute::check(&client, &changes).await;
@@ -122,7 +123,7 @@ impl ApplyArgs {
             .await
             .map_err(|(made, error)| {
                 CommandError::failed(format!(
-                    "{error}\nottla: {made} of {count} were made; the same command makes the rest"
+                    "{error}\nottla: {made} of {count} were made; run the command again to apply the rest"
                 ))
             })?;
         eprintln!("made {count}");

@@ -27,7 +27,7 @@ pub(super) async fn collect(
     .await?;
     if let Some(missing) = topics.iter().find(|name| !found.contains_key(*name)) {
         return Err(CommandError::failed(format!(
-            "there is no topic {missing}, or it is internal"
+            "topic {missing} does not exist or is an internal topic"
         )));
     }
     let mut manifest = BackupManifest {
@@ -56,7 +56,7 @@ pub(super) async fn collect(
     {
         let added = add(client, part, &mut manifest).await;
         added.map_err(|error| {
-            CommandError::failed(format!("{error}; --skip {name} leaves them out"))
+            CommandError::failed(format!("{error}; use --skip {name} to omit this part of the backup"))
         })?;
     }
     manifest.retain_topics(|_| true);

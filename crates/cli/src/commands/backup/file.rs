@@ -91,7 +91,8 @@ impl<W: Write> BackupWriter<W> {
         let length: usize = content.iter().map(|part| part.len()).sum();
         if length > CONTENT_BYTES_MAX {
             return Err(io::Error::other(
-                "a part of it is larger than 256 MiB: back up fewer topics at a time",
+                "the backup's manifest or one of its record batches exceeds 256 MiB: back up \
+                 fewer topics at a time",
             ));
         }
         for part in [&[kind][..], &(length as u32).to_be_bytes()]
@@ -149,20 +150,21 @@ impl<R: Read> BackupReader<R> {
             .is_none_or(|start| start != MAGIC[..])
         {
             return Err(reader.error(
-                "it is not a file of `ottla backup`; if it is compressed, unpack it first",
+                "the file is not an Ottla backup; if it is compressed, decompress it first",
             ));
         }
         let format = reader.bytes(4)?.get_i32();
         if format != FORMAT {
             return Err(reader.error(format!(
-                "it has format {format}, and this version reads {FORMAT}: use a newer one"
+                "the backup has format version {format}, but this version of Ottla supports \
+                 only format {FORMAT}: upgrade Ottla"
             )));
         }
         let manifest: BackupManifest = match reader.frame()? {
             (MANIFEST, json) => {
                 serde_json::from_slice(&json).map_err(|error| reader.damaged(error))?
             }
-            _ => return Err(reader.damaged("it does not begin with a manifest")),
+            _ => return Err(reader.damaged("the file does not begin with a manifest")),
         };
         reader.topics = manifest
             .topics
@@ -180,8 +182,8 @@ impl<R: Read> BackupReader<R> {
                 .map(Some)
                 .ok_or_else(|| self.damaged("a batch is malformed")),
             (END, _) if self.bytes(1).is_err() => Ok(None),
-            (END, _) => Err(self.damaged("something follows its end")),
-            (kind, _) => Err(self.damaged(format!("a frame has the kind {kind}"))),
+            (END, _) => Err(self.damaged("unexpected data after the end of the backup")),
+            (kind, _) => Err(self.damaged(format!("unknown entry type {kind}"))),
         }
     }
 
@@ -208,14 +210,14 @@ impl<R: Read> BackupReader<R> {
         let head = self.bytes(5)?;
         let length = (&head[1..]).get_u32() as usize;
         if length > CONTENT_BYTES_MAX {
-            return Err(self.damaged("a length is wrong"));
+            return Err(self.damaged("invalid entry length"));
         }
         let content = self.bytes(length)?;
         self.crc = crc32c_append(crc32c_append(self.crc, &head), &content);
         if self.bytes(4)?.get_u32() == self.crc {
             Ok((head[0], content))
         } else {
-            Err(self.damaged("a checksum is wrong"))
+            Err(self.damaged("checksum mismatch"))
         }
     }
 
@@ -225,7 +227,7 @@ impl<R: Read> BackupReader<R> {
             Ok(()) => self.position += count as u64,
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
                 return Err(self.error(format!(
-                    "it is cut short after byte {}: copy it again",
+                    "the backup is truncated after byte {}: copy the file again",
                     self.position
                 )));
             }
@@ -236,7 +238,7 @@ impl<R: Read> BackupReader<R> {
 
     pub(in crate::commands) fn damaged(&self, reason: impl Display) -> CommandError {
         self.error(format!(
-            "it is damaged before byte {}: {reason}",
+            "the backup is corrupt before byte {}: {reason}",
             self.position
         ))
     }

@@ -73,14 +73,14 @@ pub(in crate::commands) struct BackedUpQuotas {
 /// What a backup or a restore can leave out.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(in crate::commands) enum BackupPart {
-    /// The offsets of groups
+    /// Consumer group and share group offsets
     Groups,
-    /// ACLs, and with them roles
+    /// ACLs, including roles
     Acls,
     /// The names of SCRAM users
     Users,
     Quotas,
-    /// The dynamic configs of all brokers, of groups, and of client metrics
+    /// Cluster-wide dynamic broker configs, group configs and client metrics configs
     Configs,
 }
 

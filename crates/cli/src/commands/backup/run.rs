@@ -21,31 +21,33 @@ use crate::output::Output;
 use crate::quantities::format_bytes;
 use crate::scan::{self, OffsetRanges};
 
-/// Write topics, configs, groups' offsets, ACLs, users and quotas to a file, and with --data the records
+/// Back up topics, configs, group offsets, ACLs, users and quotas to a file; --data includes the records
 ///
-/// It works with any Kafka cluster, while clients go on. The records are those that were committed when the backup
-/// began. Only what the user may see is in it, and no passwords: no broker gives them out. The file gets its name
-/// when it is whole and on disk. `ottla dump` shows and checks it, `ottla restore` restores it.
+/// This command works with any Kafka cluster, and clients can keep running. With --data, the backup contains
+/// the records that were committed when it started. It includes only what your user has permission to see, and
+/// no passwords, because brokers never return them. The file is written under a temporary name and renamed when
+/// it is complete and synced to disk. Use `ottla dump` to inspect and verify a backup, and `ottla restore` to
+/// restore it.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla backup monday.backup --data
-  ottla backup orders.backup --data --topic orders       with the groups' offsets in it
+  ottla backup orders.backup --data --topic orders       back up one topic and its group offsets
   ottla backup settings.backup -b kafka-1:9092 --skip groups")]
 pub(crate) struct BackupArgs {
-    /// The file to be written
+    /// The backup file to write
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
-    /// With the records
+    /// Include the topics' records in the backup
     #[arg(long)]
     data: bool,
 
-    /// Only these topics, and the groups' offsets in them
+    /// Back up only these topics and their group offsets
     #[arg(short, long, value_name = "TOPIC,…", value_delimiter = ',')]
     topic: Vec<String>,
 
-    /// What is left out
+    /// Parts to omit from the backup
     #[arg(long, value_name = "PART,…", value_delimiter = ',')]
     skip: Vec<BackupPart>,
 
@@ -53,7 +55,7 @@ pub(crate) struct BackupArgs {
     #[arg(long)]
     force: bool,
 
-    /// Only say what would be in it
+    /// Show what the backup would contain without writing it
     #[arg(long)]
     dry_run: bool,
 
@@ -70,7 +72,7 @@ impl BackupArgs {
         if self.file.exists() && !(self.force && self.file.is_file()) {
             let file = self.file.display();
             return Err(CommandError::failed(format!(
-                "{file} exists: choose another name, or replace a file with --force"
+                "{file} already exists: choose another name, or use --force to overwrite a regular file"
             )));
         }
         let client = self.connect.client_without_settings().await?;
@@ -106,9 +108,9 @@ impl BackupArgs {
             return Ok(output.finish()?);
         }
         let records = if self.data {
-            format!("the records of {offsets} offsets")
+            format!("records spanning {offsets} offsets")
         } else {
-            "no records (see --data)".to_owned()
+            "no records (use --data to include them)".to_owned()
         };
         let (file, summary) = (self.file.display(), manifest.summary());
         match bytes {

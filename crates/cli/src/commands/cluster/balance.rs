@@ -18,30 +18,30 @@ use crate::{table, timestamps};
 const ENABLE: &str = "ottla.balance.enable";
 const LEAVING: &str = "ottla.balance.leaving.brokers";
 
-/// Show what the cluster has moved to balance itself, and why; pause it, or have it empty a broker
+/// Show the balancer's replica moves and their reasons, pause balancing, or drain a broker
 ///
-/// The cluster spreads replicas and leaders over brokers and racks by itself. The settings `ottla.balance.*` say how
-/// often and how fast; they can be changed with `ottla config alter`.
+/// The cluster spreads replicas and leaders across brokers and racks automatically. The `ottla.balance.*`
+/// settings control how often and how fast replicas move. Change them with `ottla config alter`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  ottla cluster balance                          the brokers, and the last moves with their reasons
+  ottla cluster balance                          show the brokers and the recent moves
   ottla cluster balance --pause
-  ottla cluster balance --leave 3                broker 3 gets no new replicas, and is emptied")]
+  ottla cluster balance --leave 3                move all replicas off broker 3")]
 pub(crate) struct BalanceArgs {
-    /// Begin no further moves; those under way are completed
+    /// Pause automatic balancing; replica moves in progress still complete
     #[arg(long, conflicts_with = "resume")]
     pause: bool,
 
-    /// End a pause
+    /// Resume automatic balancing
     #[arg(long)]
     resume: bool,
 
-    /// Have this broker emptied
+    /// Drain this broker: move its replicas to other brokers and assign it no new ones
     #[arg(long, value_name = "NODE")]
     leave: Option<i32>,
 
-    /// Take back --leave
+    /// Stop draining this broker (undoes --leave)
     #[arg(long, value_name = "NODE", conflicts_with = "leave")]
     stay: Option<i32>,
 
@@ -67,12 +67,13 @@ impl BalanceArgs {
         let admin = client.admin();
         let Some(placement) = admin.describe_placement().await? else {
             return Err(CommandError::failed(
-                "this cluster does not balance itself: it is Kafka, or an older Ottla",
+                "this cluster does not support automatic balancing: it runs Apache Kafka or \
+                 an older version of Ottla",
             ));
         };
         let mut shares = shares(&client, &placement).await?;
         let Some(any_broker) = client.view().brokers.keys().copied().next() else {
-            return Err(CommandError::failed("no broker is in service"));
+            return Err(CommandError::failed("no broker is available"));
         };
         let settings = admin
             .describe_configs(&ConfigResource::Broker(any_broker), false)
@@ -96,7 +97,7 @@ impl BalanceArgs {
             match shares.get_mut(&node) {
                 Some(share) => share.is_leaving = true,
                 None if self.leave == Some(node) => {
-                    return Err(CommandError::failed(format!("there is no broker {node}")));
+                    return Err(CommandError::failed(format!("broker {node} does not exist")));
                 }
                 None => {}
             }
@@ -186,7 +187,8 @@ async fn check_room(
     });
     too_wide.map_or(Ok(()), |topic| {
         Err(CommandError::failed(format!(
-            "{staying} brokers would stay, too few for the replicas of {}: add a broker, or lower its replication factor",
+            "too few brokers would remain ({staying}) for the replicas of topic {}: add a \
+             broker, or lower the topic's replication factor",
             topic.name
         )))
     })
@@ -200,11 +202,12 @@ fn lines(
     let mut lines = vec![if is_enabled {
         "balancing is on".to_owned()
     } else {
-        "balancing is paused; --resume ends that".to_owned()
+        "balancing is paused; use --resume to continue".to_owned()
     }];
     if placement.fixed_partitions > 0 {
         lines.push(format!(
-            "{} partitions were placed by hand or by an older version, and move only with ottla.balance.all.partitions=true",
+            "{} partitions were assigned manually or by an older version; the balancer moves \
+             them only if ottla.balance.all.partitions=true",
             placement.fixed_partitions
         ));
     }

@@ -26,8 +26,8 @@ pub(in crate::commands) fn summary(survey: &ClusterSurvey) -> String {
 }
 
 pub(in crate::commands) fn unreachable(reason: String) -> CheckFinding {
-    let next = "check --bootstrap-server and the security settings; on a broker's machine, read its log and run \
-                `ottla health --http 127.0.0.1:9680`";
+    let next = "check --bootstrap-server and the security settings; on a broker's host, check the \
+         broker log and run `ottla health --http 127.0.0.1:9680`";
     Critical.finding("unreachable", reason, next)
 }
 
@@ -51,13 +51,15 @@ fn brokers(survey: &ClusterSurvey) -> Vec<CheckFinding> {
             found.push(Warning.finding(
                 "broker-fenced",
                 format!("broker {node} at {address} is out of service"),
-                format!("read its log and start it; if it is gone for good: `ottla cluster decommission {node}`"),
+                format!("check the broker's log and start the broker; if it is permanently lost, run \
+                     `ottla cluster decommission {node}`"),
             ));
         } else if let Some(Err(Unanswered::Failed(reason))) = survey.log_dirs.get(&node) {
             found.push(Warning.finding(
                 "broker-silent",
-                format!("broker {node} does not answer ({reason})"),
-                format!("check that it runs, and that clients can reach {address} (advertised.listeners)"),
+                format!("broker {node} is not responding ({reason})"),
+                format!("check that the broker is running and that clients can reach {address} \
+                     (advertised.listeners)"),
             ));
         }
     }
@@ -68,8 +70,9 @@ fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let no_leader = |reason: &str| {
         vec![Critical.finding(
             "metadata-no-leader",
-            format!("the metadata has no working leader, so topics and settings cannot change ({reason})"),
-            "start the brokers that are down: a majority of the voters has to run",
+            format!("the metadata quorum has no working leader, so topics and settings cannot be \
+                 changed ({reason})"),
+            "start the brokers that are down: a majority of the metadata voters must be running",
         )]
     };
     let voters = match &survey.quorum {
@@ -84,26 +87,29 @@ fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         .collect();
     // A leader that has lost its majority may still answer.
     if 2 * missing.len() >= voters {
-        return no_leader(&format!("voters {} take no part", missing.join(", ")));
+        return no_leader(&format!("unavailable voters: {}", missing.join(", ")));
     }
     let missing = Warning
         .finding(
             "voter-missing",
             format!(
-                "of the metadata's {}, these take no part",
+                "the metadata quorum has {}, of which the following are unavailable",
                 counted(voters, "voter")
             ),
-            "start them, or wait until the cluster has replaced them; stop no other voter",
+            "start the unavailable voters, or wait until the cluster replaces them; do not \
+             stop any other voter",
         )
         .about(missing);
     let even = voters.is_multiple_of(2).then(|| {
         Warning.finding(
             "voters-even",
             format!(
-                "the metadata has {voters} voters, which survive no more failures than {}",
+                "the metadata quorum has an even number of voters ({voters}), so it \
+                 tolerates no more failures than it would with {}",
                 voters - 1
             ),
-            "wait if a broker has just got a new disk; else `ottla cluster add-voter`",
+            "if a broker's disk was just replaced, wait; otherwise add a voter with `ottla \
+             cluster add-voter`",
         )
     });
     missing.or(even).into_iter().collect()
@@ -133,7 +139,7 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
             .finding(
                 "offline-partitions",
                 format!(
-                    "no leader, so neither reads nor writes, in {}",
+                    "reads and writes fail because there is no leader for {}",
                     count(&offline)
                 ),
                 restart,
@@ -143,7 +149,7 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
             .finding(
                 "under-min-isr",
                 format!(
-                    "too few replicas in sync for writes with acks=all in {}",
+                    "writes with acks=all fail because too few replicas are in sync in {}",
                     count(&unwritable)
                 ),
                 restart,
@@ -152,14 +158,14 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         Warning
             .finding(
                 "under-replicated",
-                format!("a replica is not in sync in {}", count(&lacking)),
-                "stop no other broker; one that has just started catches up by itself",
+                format!("at least one replica is out of sync in {}", count(&lacking)),
+                "do not stop any other broker; a broker that has just started catches up automatically",
             )
             .about(lacking),
         Note.finding(
             "reassigning",
-            format!("replicas are being moved in {}", count(&moving)),
-            "wait before you stop one of their brokers",
+            format!("a replica reassignment is in progress for {}", count(&moving)),
+            "wait for the reassignment to finish before you stop any of the brokers involved",
         )
         .about(moving),
     ];
@@ -184,11 +190,12 @@ fn placement(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let found = [
         Note.finding(
             "no-spare-replica",
-            "writes stop when a single broker fails, in these topics",
-            "give them three replicas and min.insync.replicas of at most 2; `ottla plan failure` has details",
+            "a single broker failure would stop writes to these topics",
+            "use a replication factor of 3 and min.insync.replicas of at most 2; run `ottla \
+             plan failure` for details",
         )
         .about(fragile),
-        Note.finding("leaders-displaced", "partitions are not led by their preferred leader, in these topics", "`ottla cluster rebalance-leaders`")
+        Note.finding("leaders-displaced", "these topics have partitions that are not led by their preferred leader", "run `ottla cluster rebalance-leaders`")
             .about(displaced),
     ];
     found.into_iter().flatten().collect()
@@ -232,8 +239,9 @@ fn disks(survey: &ClusterSurvey) -> Vec<CheckFinding> {
 fn cordoned(subject: &str, node: NodeId) -> CheckFinding {
     Note.finding(
         "cordoned",
-        format!("{subject} takes no new replicas"),
-        format!("to end that: `ottla config alter broker {node} --unset cordoned.log.dirs`"),
+        format!("{subject} is cordoned, so no new replicas are assigned to it"),
+        format!("to uncordon the directory, run `ottla config alter broker {node} --unset \
+             cordoned.log.dirs`"),
     )
 }
 
@@ -277,8 +285,9 @@ fn unchecked(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         ),
     ];
     let parts = parts.into_iter().filter(|(_, is_unchecked)| *is_unchecked);
-    let next = "use a user with DESCRIBE on the cluster, and DESCRIBE_CONFIGS on all topics";
-    let found = Note.finding("unchecked", "not checked", next);
+    let next = "authenticate as a user with the DESCRIBE permission on the cluster and DESCRIBE_CONFIGS \
+         on all topics";
+    let found = Note.finding("unchecked", "the following could not be checked", next);
     Vec::from_iter(found.about(parts.map(|(part, _)| part.to_owned()).collect()))
 }
 

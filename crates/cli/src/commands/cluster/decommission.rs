@@ -28,16 +28,16 @@ const MOVING_AT_ONCE_MAX: usize = 50;
 
 /// Move all replicas off a broker and unregister it
 ///
-/// The broker must run, unless other brokers have replicas of all its partitions. An interrupted run continues when
-/// the command is repeated. When it is done the broker can be stopped.
+/// The broker must be running, unless other brokers have replicas of all its partitions. If the command is
+/// interrupted, run it again to continue. When the command finishes, you can stop the broker.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  ottla cluster decommission 3 --dry-run         what would go where
+  ottla cluster decommission 3 --dry-run         show the planned moves
   ottla cluster decommission 3
-  ottla cluster decommission 3 --yes             without asking")]
+  ottla cluster decommission 3 --yes             skip the confirmation prompt")]
 pub(crate) struct DecommissionArgs {
-    /// The broker's id
+    /// The broker ID
     #[arg(value_name = "NODE")]
     node: i32,
 
@@ -113,7 +113,7 @@ async fn remaining(client: &Client, leaving: NodeId) -> Result<RemainingReplicas
     let cluster = admin.describe_cluster().await?;
     if !cluster.brokers.iter().any(|it| it.broker.id == leaving) {
         return Err(CommandError::failed(format!(
-            "there is no broker {leaving}"
+            "broker {leaving} does not exist"
         )));
     }
     // Read before the topics: a reassignment that completes in between is then seen once more, and not missed.
@@ -164,8 +164,8 @@ async fn remaining(client: &Client, leaving: NodeId) -> Result<RemainingReplicas
             fenced,
         }),
         Err(TooFewBrokers(topics)) => Err(CommandError::failed(format!(
-            "too few other brokers are in service for the replicas of {}: add a broker, or lower the \
-             replication factor of these topics",
+            "too few other brokers are available to host the replicas of {}: add a broker, \
+             or lower the replication factor of these topics",
             topics.join(", ")
         ))),
     }
@@ -179,8 +179,9 @@ async fn move_all(client: &Client, leaving: NodeId, total: usize) -> Result<(), 
         let remaining = remaining(client, leaving).await?;
         for node in remaining.fenced.difference(&reported) {
             eprintln!(
-                "ottla: broker {node} is out of service, and moves wait for it: start it, or cancel them with \
-                 kafka-reassign-partitions.sh and repeat this command"
+                "ottla: broker {node} is out of service, which blocks the reassignments: \
+                 start the broker, or cancel the reassignments with \
+                 kafka-reassign-partitions.sh and run this command again"
             );
         }
         reported = remaining.fenced;

@@ -8,13 +8,13 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::table;
 
-/// List the cluster's features: their level, and the levels that a broker supports
+/// List the cluster's features with their current and supported levels
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla cluster features")]
 pub(crate) struct FeaturesArgs {
-    /// Print a JSON object a feature
+    /// Print a JSON object for each feature
     #[arg(long)]
     json: bool,
 
@@ -24,18 +24,18 @@ pub(crate) struct FeaturesArgs {
 
 /// Turn a feature on or off, once all brokers support it
 ///
-/// Brokers of releases without the feature cannot join the cluster while it is on.
+/// While a feature is enabled, brokers whose version does not support it cannot join the cluster.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  ottla cluster set-feature group.version 1      serve the consumer protocol
-  ottla cluster set-feature streams.version 1    serve the streams protocol")]
+  ottla cluster set-feature group.version 1      enable the consumer group protocol
+  ottla cluster set-feature streams.version 1    enable the streams group protocol")]
 pub(crate) struct SetFeatureArgs {
     /// The feature, as `ottla cluster features` lists it
     #[arg(value_name = "FEATURE")]
     name: String,
 
-    /// Its new level; 0 is off
+    /// The new feature level; 0 disables the feature
     #[arg(value_name = "LEVEL")]
     level: i16,
 
@@ -43,7 +43,7 @@ pub(crate) struct SetFeatureArgs {
     #[arg(long)]
     downgrade: bool,
 
-    /// Only let the cluster check the change
+    /// Validate the change without applying it
     #[arg(long)]
     dry_run: bool,
 
@@ -92,7 +92,7 @@ impl SetFeatureArgs {
             let known: Vec<&str> = features.iter().map(|it| it.name.as_str()).collect();
             let known = known.join(", ");
             return Err(CommandError::failed(format!(
-                "the broker has no feature {name}, only {known}"
+                "unknown feature {name}; the broker supports {known}"
             )));
         };
         let is_downgrade = level < feature.level;
@@ -110,9 +110,9 @@ impl SetFeatureArgs {
         if self.json {
             output.json(&json!({"name": name, "level": level, "dry_run": self.dry_run}))?
         } else if self.dry_run {
-            eprintln!("{name} could be at level {level}")
+            eprintln!("would set {name} to level {level}")
         } else {
-            eprintln!("{name} is at level {level} now")
+            eprintln!("{name} is now at level {level}")
         }
         Ok(output.finish()?)
     }

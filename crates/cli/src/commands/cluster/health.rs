@@ -9,15 +9,15 @@ use crate::findings;
 use crate::output::Output;
 use crate::survey::SurveyArgs;
 
-/// Check the whole cluster: a verdict, its reasons, and what to do next
+/// Check the health of the whole cluster, and report any problems and how to fix them
 ///
-/// The verdict is healthy, degraded (one more fault would affect clients) or critical (they are affected). The exit
-/// status is 0 only if it is healthy. `ottla health` checks a single broker.
+/// The result is healthy, degraded (one more failure would affect clients) or critical (clients are affected).
+/// The exit status is 0 only if the cluster is healthy. `ottla health` checks a single broker.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla cluster health
-  until ottla cluster health; do sleep 1; done      before the next broker is restarted
+  until ottla cluster health; do sleep 1; done      wait before restarting the next broker
   ottla cluster health --json | jq -r '.findings[].affected[]'")]
 pub(crate) struct ClusterHealthArgs {
     /// Print a JSON object
@@ -33,7 +33,7 @@ impl ClusterHealthArgs {
         let (summary, found) = match self.survey.take().await {
             Ok((_, survey)) => (checks::summary(&survey), checks::check(&survey)),
             Err(CommandError::Failed(reason)) => (
-                "the cluster cannot be asked".to_owned(),
+                "failed to query the cluster".to_owned(),
                 vec![checks::unreachable(reason)],
             ),
             Err(other) => return Err(other),

@@ -11,7 +11,8 @@ use crate::output::Output;
 /// Print a new random secret for ottla.peer.secret
 #[derive(Args, Debug)]
 #[command(after_help = "\
-The brokers of a cluster know each other by this secret: give it to all of them. Nothing is sent or stored.
+Brokers authenticate each other with this secret, so set the same value on every broker.
+This command does not send or store the secret.
 
 Examples:
   ottla cluster secret

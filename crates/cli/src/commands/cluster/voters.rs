@@ -33,7 +33,7 @@ pub(crate) struct RemoveVoterArgs {
 
 #[derive(Args, Debug)]
 struct Voter {
-    /// The broker's id
+    /// The broker ID
     #[arg(value_name = "NODE")]
     node: i32,
 
@@ -56,12 +56,13 @@ impl AddVoterArgs {
         let node = NodeId(self.voter.node);
         let all = quorum.observers.iter().chain(&quorum.voters);
         let member = find(all, node).ok_or_else(|| {
-            CommandError::failed(format!("broker {node} has no replica of the metadata"))
+            CommandError::failed(format!("broker {node} cannot become a voter because it is not replicating \
+                 the metadata log"))
         })?;
         if self.voter.dry_run {
             if quorum.voter(node).is_some() {
                 return Err(CommandError::failed(format!(
-                    "broker {node} is a voter already"
+                    "broker {node} is already a voter"
                 )));
             }
             return self.voter.print_plan(&quorum, true);
@@ -105,7 +106,7 @@ impl Voter {
             )?
         } else {
             eprintln!(
-                "the voters would be {:?}, of which {spare} may fail",
+                "the voters would be {:?}, and the quorum would tolerate the failure of {spare} of them",
                 Vec::from_iter(voters)
             )
         }
@@ -117,10 +118,10 @@ impl Voter {
         match (self.json, votes) {
             (true, _) => output.json(&json!({"node": self.node, "votes": votes}))?,
             (false, true) => {
-                eprintln!("broker {} is a voter of the metadata quorum now", self.node)
+                eprintln!("broker {} is now a voter of the metadata quorum", self.node)
             }
             (false, false) => eprintln!(
-                "broker {} is not a voter of the metadata quorum any more",
+                "broker {} is no longer a voter of the metadata quorum",
                 self.node
             ),
         }

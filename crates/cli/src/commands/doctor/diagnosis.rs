@@ -21,16 +21,17 @@ pub(super) fn diagnose(machine: &MachineFacts) -> Vec<CheckFinding> {
     if let Some(limit) = machine.open_files_max.filter(|limit| *limit < files) {
         found.push(Warning.finding(
             "open-files",
-            format!("the limit of open files is {limit}, too few for {segments} segments and some thousand connections"),
-            format!("raise it to {}: LimitNOFILE= of systemd, or `ulimit -n`", (2 * files).max(65_536)),
+            format!("the open file limit ({limit}) is too low for {segments} log segments plus a few \
+                 thousand connections"),
+            format!("raise the limit to {} with systemd's LimitNOFILE= or `ulimit -n`", (2 * files).max(65_536)),
         ));
     }
     if let Some(limit) = machine.mappings_max.filter(|limit| *limit < 2 * segments) {
         found.push(Warning.finding(
             "mappings",
-            format!("vm.max_map_count is {limit}, and there are {segments} segments to be mapped"),
+            format!("vm.max_map_count ({limit}) is too low for {segments} memory-mapped log segments"),
             format!(
-                "`sysctl -w vm.max_map_count={}`, or larger segments",
+                "run `sysctl -w vm.max_map_count={}`, or use larger log segments",
                 4 * segments
             ),
         ));
@@ -38,8 +39,9 @@ pub(super) fn diagnose(machine: &MachineFacts) -> Vec<CheckFinding> {
     if let Some(limit) = machine.address_space_bytes_max {
         found.push(Warning.finding(
             "address-space",
-            format!("the address space is limited to {}, and segments are mapped into it", format_bytes(limit as f64)),
-            "remove the limit (LimitAS= of systemd, `ulimit -v`); limit memory with MemoryMax= instead",
+            format!("the address space is limited to {}, which may be too small because the broker \
+                 memory-maps its log segments", format_bytes(limit as f64)),
+            "remove the limit (systemd's LimitAS= or `ulimit -v`); limit memory with MemoryMax= instead",
         ));
     }
     if let Some(ahead_ms) = machine
@@ -49,8 +51,9 @@ pub(super) fn diagnose(machine: &MachineFacts) -> Vec<CheckFinding> {
         let direction = if ahead_ms > 0 { "ahead of" } else { "behind" };
         found.push(Warning.finding(
             "clock",
-            format!("this clock is {} s {direction} that of the metadata's leader", ahead_ms.unsigned_abs() / 1000),
-            "synchronize both (`timedatectl`, chrony): retention, tokens and lag in seconds depend on them",
+            format!("this machine's clock is {} s {direction} the metadata leader's clock", ahead_ms.unsigned_abs() / 1000),
+            "synchronize both clocks (`timedatectl`, chrony): retention, token expiry and \
+             time-based lag depend on them",
         ));
     }
     match &machine.disk {
@@ -58,7 +61,7 @@ pub(super) fn diagnose(machine: &MachineFacts) -> Vec<CheckFinding> {
         None => found.push(Note.finding(
             "unchecked",
             "no log directory was found, so no disk was checked",
-            "name it with --data",
+            "specify the log directory with --data",
         )),
     }
     found
@@ -69,10 +72,10 @@ fn of_disk(disk: &DiskFacts) -> Vec<CheckFinding> {
     let mut found = Vec::from_iter(free_space(&path, disk.free_bytes, disk.total_bytes));
     let kind = disk.file_system.as_deref().unwrap_or_default();
     let problem = match kind {
-        "tmpfs" | "ramfs" => Some("which a restart of the machine empties"),
+        "tmpfs" | "ramfs" => Some("which loses all data when the machine restarts"),
         "overlay" => Some("which is deleted with its container"),
         "nfs" | "nfs4" | "cifs" | "smb3" | "9p" => {
-            Some("whose outages end a broker that has mapped its files")
+            Some("a network file system whose outages crash the broker, because log files are memory-mapped")
         }
         _ => None,
     };
@@ -83,24 +86,25 @@ fn of_disk(disk: &DiskFacts) -> Vec<CheckFinding> {
             "use a volume with ext4 or XFS",
         )
     }));
-    let faster = "use a faster disk, or one that nothing else keeps busy";
+    let faster = "use a faster disk, or dedicate a disk to the broker";
     match (&disk.sync_error, disk.sync_median_ms) {
         (Some(error), _) => found.push(Warning.finding(
             "sync",
-            format!("{path} cannot be written to: {error}"),
-            "run this as the broker's user; if that is who ran it, the broker cannot write either",
+            format!("cannot write to {path}: {error}"),
+            "run this command as the broker's OS user; if you already did, the broker cannot \
+             write to the directory either",
         )),
         (_, Some(ms @ SYNC_FOR_ELECTIONS_MS_MAX..)) => {
             found.push(Critical.finding(
                 "sync",
-                format!("a sync takes {ms:.0} ms, too long to elect leaders"),
+                format!("an fsync takes {ms:.0} ms, which is too slow for leader elections to succeed"),
                 faster,
             ));
         }
         (_, Some(ms @ SYNC_MS_MAX..)) => {
             found.push(Warning.finding(
                 "sync",
-                format!("a sync takes {ms:.0} ms, and each acknowledgement waits for one"),
+                format!("an fsync takes {ms:.0} ms, which delays the acknowledgement of writes"),
                 faster,
             ));
         }

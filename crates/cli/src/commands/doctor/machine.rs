@@ -46,7 +46,7 @@ pub(super) fn measure(log_dir: Option<&Path>, pid: Option<u32>) -> Result<Machin
     let read = |path: &str| Some(fs::read_to_string(path).ok()?.trim().to_owned());
     let limits = match pid {
         Some(pid) => {
-            read(&format!("/proc/{pid}/limits")).ok_or(format!("there is no process {pid}"))?
+            read(&format!("/proc/{pid}/limits")).ok_or(format!("process {pid} does not exist"))?
         }
         None => read("/proc/self/limits").unwrap_or_default(),
     };

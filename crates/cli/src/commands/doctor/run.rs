@@ -23,22 +23,23 @@ use crate::version::version;
 /// Those of `ottla serve` and of the Debian package.
 const USUAL_LOG_DIRS: [&str; 2] = ["ottla-data", "/var/lib/ottla"];
 
-/// Check this machine (limits, disk, sync speed, clock) and the cluster, and collect what a helper needs
+/// Check this machine (limits, disk, fsync speed, clock) and the cluster, and optionally write a support bundle
 ///
-/// Run it on a broker's machine, as the broker's user. To measure syncs it writes up to 400 KiB to a temporary file in
-/// the log directory; a broker may run meanwhile. The exit status is 1 if something is critical or a warning.
+/// Run this command on a broker's machine, as the broker's OS user. To measure fsync latency, it writes up to
+/// 400 KiB to a temporary file in the log directory, which is safe while the broker is running. The exit status
+/// is 1 if there are any warnings or critical findings.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla doctor --data /var/lib/ottla --pid $(pidof ottla)
-  ottla doctor --data /mnt/new-disk --no-cluster              before a broker is installed
+  ottla doctor --data /mnt/new-disk --no-cluster              check a disk before installing a broker
   ottla doctor --bundle report.json --http 127.0.0.1:9680")]
 pub(crate) struct DoctorArgs {
     /// The log directory [default: ./ottla-data or /var/lib/ottla, if it exists]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
 
-    /// Check the limits of this process, a running broker, instead of those of this shell
+    /// Check the resource limits of this broker process instead of those of the current shell
     #[arg(long, value_name = "PID")]
     pid: Option<u32>,
 
@@ -46,11 +47,11 @@ pub(crate) struct DoctorArgs {
     #[arg(long)]
     no_cluster: bool,
 
-    /// Write all findings, settings, topics and groups to a JSON file: no records, users or secrets
+    /// Write all findings, settings, topics and groups to a JSON file; records, users and secrets are excluded
     #[arg(long, value_name = "FILE")]
     bundle: Option<PathBuf>,
 
-    /// Add the metrics of this HTTP port to the bundle
+    /// Add the metrics from this broker HTTP address to the support bundle
     #[arg(long, value_name = "HOST:PORT", requires = "bundle", value_parser = parse_metrics_address)]
     http: Option<Url>,
 
@@ -65,7 +66,7 @@ pub(crate) struct DoctorArgs {
 fn parse_metrics_address(text: &str) -> Result<Url, String> {
     let url = ottla_http_client::parse_url(&format!("http://{text}/metrics")).ok();
     let url = url.filter(|url| url.path() == "/metrics" && !text.contains('@'));
-    url.ok_or_else(|| "it is not a host and a port".to_owned())
+    url.ok_or_else(|| "expected HOST:PORT".to_owned())
 }
 
 impl DoctorArgs {
@@ -157,7 +158,8 @@ impl DoctorArgs {
                     page.lines().filter(is_kept).collect()
                 }
                 Err(error) => {
-                    eprintln!("ottla: the bundle has no metrics: {url}: {error}");
+                    eprintln!("ottla: the bundle has no metrics because the request to {url} \
+                         failed: {error}");
                     Value::Null
                 }
             };
@@ -165,7 +167,7 @@ impl DoctorArgs {
         let written = write_private(path, format!("{bundle:#}\n").as_bytes());
         written.map_err(|error| CommandError::failed(format!("{}: {error}", path.display())))?;
         eprintln!(
-            "wrote {}; it names hosts, topics and groups, so read it before you pass it on",
+            "wrote {}; the file contains host, topic and group names, so review it before you share it",
             path.display()
         );
         Ok(())
@@ -183,7 +185,7 @@ fn lines(machine: &MachineFacts, cluster: Option<String>) -> Vec<String> {
             or_dash(machine.kernel.clone()),
         ),
         format!(
-            "limits   {} open files, {} mappings",
+            "limits   {} open files, {} memory mappings",
             or_dash(machine.open_files_max.map(|it| it.to_string())),
             or_dash(machine.mappings_max.map(|it| it.to_string())),
         ),
@@ -197,13 +199,13 @@ fn lines(machine: &MachineFacts, cluster: Option<String>) -> Vec<String> {
         ));
         let syncs = disk.sync_median_ms.zip(disk.sync_max_ms);
         lines.extend(
-            syncs.map(|(median, max)| format!("sync     {median:.2} ms, the slowest {max:.2} ms")),
+            syncs.map(|(median, max)| format!("sync     {median:.2} ms median, {max:.2} ms maximum")),
         );
     }
     lines.extend(
         machine
             .clock_ahead_ms
-            .map(|ms| format!("clock    {ms:+} ms from the metadata's leader")),
+            .map(|ms| format!("clock    {ms:+} ms relative to the metadata leader")),
     );
     lines.extend(cluster.map(|summary| format!("cluster  {summary}")));
     lines

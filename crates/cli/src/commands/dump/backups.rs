@@ -38,7 +38,7 @@ pub(super) fn print(
                 let decoded = decoder.map(|decoder| decoder.decode(&record)).transpose();
                 let undecodable = |error| {
                     CommandError::failed(format!(
-                        "{name}: the record at offset {}: {error}",
+                        "{name}: cannot decode the record at offset {}: {error}",
                         record.offset
                     ))
                 };

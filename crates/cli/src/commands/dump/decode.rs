@@ -14,13 +14,14 @@ use super::share_state::share_state_json;
 /// How records are decoded.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum RecordDecoder {
-    /// By the folder's name: __consumer_offsets-…, __transaction_state-…, __share_group_state-… or __cluster_metadata-…
+    /// Choose the decoder from the directory name: __consumer_offsets-…, __transaction_state-…,
+    /// __share_group_state-… or __cluster_metadata-…
     Auto,
     /// Groups and their offsets
     Offsets,
-    /// Transactional ids and the states of their transactions
+    /// Transactional IDs and the states of their transactions
     Transactions,
-    /// Which records share groups have finished
+    /// The delivery state of records in share groups
     ShareState,
     /// The cluster's metadata
     Metadata,

@@ -23,7 +23,8 @@ pub(super) fn find(path: &Path) -> io::Result<Vec<SegmentFile>> {
         let segment_file = segment_file(path).ok_or_else(|| {
             io::Error::new(
                 io::ErrorKind::InvalidInput,
-                "it is not named like a file of a segment",
+                "unrecognized file name: expected a log segment or index file, such as \
+                 00000000000000000000.log",
             )
         })?;
         return Ok(vec![segment_file]);

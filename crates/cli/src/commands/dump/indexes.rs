@@ -14,7 +14,8 @@ pub(super) fn line(entry: &IndexEntry) -> String {
             first_index,
             previous_bytes,
         } => format!(
-            "  begins at offset {base_offset}, raft index {first_index}; {previous_bytes} bytes of the segment before count"
+            "  begins at offset {base_offset}, raft index {first_index}; the previous \
+             segment has {previous_bytes} valid bytes"
         ),
         IndexEntry::Aborted {
             producer_id,

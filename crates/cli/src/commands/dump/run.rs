@@ -21,10 +21,10 @@ use crate::progress::TransferProgress;
 /// The largest decompressed size of one batch.
 const DECOMPRESSED_BYTES_MAX: usize = 512 * 1024 * 1024;
 
-/// Print the files of a log (batches, raft-only frames, records, indexes), also while a broker runs; a backup; or an object store
+/// Print the contents of log files (batches, Raft entries, records, indexes), a backup or an object store
 ///
-/// Nothing is written and no broker is contacted. A corrupt file is reported with the position, and the exit status
-/// is 1.
+/// This command writes nothing and contacts no broker, so it is safe to use while a broker is running. If a
+/// file is corrupt, the command reports the position of the corruption and exits with status 1.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -32,11 +32,12 @@ Examples:
   ottla dump ottla-data/orders-0 --records
   ottla dump ottla-data/__consumer_offsets-* --records --json
   ottla dump ottla-data/orders-0/00000000000000000000.raftindex
-  ottla dump ottla-data                                   every log there
-  ottla dump monday.backup                                checks it too
-  ottla dump s3://bucket/prefix                           what a restore would find")]
+  ottla dump ottla-data                                   print every log in the directory
+  ottla dump monday.backup                                print and verify a backup
+  ottla dump s3://bucket/prefix                           list the data that can be restored")]
 pub(crate) struct DumpArgs {
-    /// A segment's .log or one of its index files, a partition's folder, a data directory, a backup, or an object store's URL
+    /// A segment's .log or one of its index files, a partition directory, a data directory, a backup, or an
+    /// object store's URL
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
 
@@ -54,7 +55,7 @@ pub(crate) struct DumpArgs {
     )]
     decode: RecordDecoder,
 
-    /// Print a JSON object a frame, with its records in it, or an index entry
+    /// Print a JSON object for each batch (including its records), Raft entry or index entry
     #[arg(long)]
     pub(super) json: bool,
 }
@@ -101,7 +102,7 @@ impl DumpArgs {
                     session.report_corrupt(&path.display().to_string(), &error.to_string())
                 }
                 Ok(found) if found.is_empty() => {
-                    session.report_corrupt(&path.display().to_string(), "it contains no log");
+                    session.report_corrupt(&path.display().to_string(), "the directory contains no log segments");
                 }
                 Ok(found) => found.iter().try_for_each(|file| session.file(file))?,
             }
@@ -167,7 +168,7 @@ impl DumpSession<'_> {
         if let Err(error) = &found.crc {
             self.report_corrupt(
                 name,
-                &format!("the frame at position {}: {error}", found.position),
+                &format!("corrupt log entry at position {}: {error}", found.position),
             );
         } else if self.dump.records {
             let decoder = self.dump.decode.of(directory);
@@ -178,7 +179,7 @@ impl DumpSession<'_> {
                 Err(error) => {
                     self.report_corrupt(
                         name,
-                        &format!("the records at position {}: {error}", found.position),
+                        &format!("cannot read the records at position {}: {error}", found.position),
                     );
                     Vec::new()
                 }
@@ -189,7 +190,7 @@ impl DumpSession<'_> {
                 let decoded = decoded.unwrap_or_else(|error| {
                     self.report_corrupt(
                         name,
-                        &format!("the record at offset {}: {error}", record.offset),
+                        &format!("cannot decode the record at offset {}: {error}", record.offset),
                     );
                     None
                 });

@@ -34,11 +34,11 @@ impl DumpSession<'_> {
     }
 
     async fn topics_in_store(&mut self, url: &str) -> Result<(), CommandError> {
-        let failed = |error| CommandError::failed(format!("the object store: {error}"));
+        let failed = |error| CommandError::failed(format!("cannot read the object store: {error}"));
         let store = Store::open(url).map_err(failed)?;
         let owner = owner::read(&store).await.map_err(failed)?;
         let cluster = owner
-            .ok_or_else(|| failed(io::Error::other("no cluster has used it")))?
+            .ok_or_else(|| failed(io::Error::other("no Ottla cluster has written to this location")))?
             .cluster_id;
         let image = read_metadata(&store).await.map_err(failed)?;
         let (topics, users, acls) = (

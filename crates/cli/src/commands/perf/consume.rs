@@ -18,7 +18,7 @@ Examples:
   ottla perf consume --topic load --records 1000000
   ottla perf consume --topic load -n 100000 -X fetch.min.bytes=100000 --json")]
 pub(crate) struct PerfConsumeArgs {
-    /// The topic
+    /// The topic to read from
     #[arg(long, value_name = "TOPIC", default_value = "ottla-perf")]
     topic: String,
 
@@ -26,7 +26,7 @@ pub(crate) struct PerfConsumeArgs {
     #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..))]
     records: u64,
 
-    /// Fail when no record arrives for this time
+    /// Fail if no record arrives for this long
     #[arg(short, long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     timeout: Duration,
 
@@ -68,7 +68,7 @@ impl PerfConsumeArgs {
         if has_ended_early {
             let (came, wanted) = (measure.records(), self.records);
             return Err(CommandError::Failed(format!(
-                "only {came} of {wanted} records arrived"
+                "timed out: only {came} of {wanted} records arrived"
             )));
         }
         Ok(())

@@ -27,10 +27,10 @@ use crate::failure::CommandError;
 /// Run id and due time.
 const HEAD_BYTES: usize = 16;
 
-/// Send records, read them back, and measure how long each takes from end to end
+/// Send records, read them back, and measure the end-to-end latency
 ///
-/// Latency is the time from when a record was due to when the consumer has it. Without --rate records are due as
-/// fast as they can be sent, so that latency is mostly waiting in queues.
+/// Latency is measured from a record's scheduled send time until the consumer receives it. Without --rate,
+/// records are sent as fast as possible, so the latency is mostly queueing time.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -40,7 +40,7 @@ pub(crate) struct PerfE2eArgs {
     #[command(flatten)]
     load: PerfLoadArgs,
 
-    /// Fail when no record arrives for this time
+    /// Fail if no record arrives for this long
     #[arg(short, long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     timeout: Duration,
 
@@ -56,7 +56,8 @@ impl PerfE2eArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         if (self.load.record_size as usize) < HEAD_BYTES {
             return Err(CommandError::Usage(format!(
-                "--record-size is at least {HEAD_BYTES} here: a record carries its time"
+                "--record-size must be at least {HEAD_BYTES}, because each record contains a \
+                 run ID and its send time"
             )));
         }
         let (client, config) = self.load.prepare(&self.connect).await?;
@@ -120,7 +121,7 @@ impl PerfE2eArgs {
             let Ok(fetched) = fetched else {
                 let (came, sent) = (measure.records(), self.load.records);
                 return Err(CommandError::Failed(format!(
-                    "only {came} of {sent} records came back"
+                    "timed out: the consumer received only {came} of {sent} records"
                 )));
             };
             let fetched = fetched.map_err(CommandError::failed)?;

@@ -19,7 +19,7 @@ pub(super) struct PerfLoadArgs {
     #[arg(long, value_name = "TOPIC", default_value = "ottla-perf")]
     pub(super) topic: String,
 
-    /// Number of partitions if the topic is created [default: the broker's]
+    /// Number of partitions if the topic is created [default: the broker's num.partitions]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
 
@@ -27,15 +27,15 @@ pub(super) struct PerfLoadArgs {
     #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) records: u64,
 
-    /// Bytes of each record's value
+    /// Size of each record's value, in bytes
     #[arg(long, value_name = "BYTES", default_value_t = 1024, value_parser = clap::value_parser!(u32).range(1..))]
     pub(super) record_size: u32,
 
-    /// Records per second, each due at a fixed time even if earlier ones are late; without it as fast as possible
+    /// Records to send per second, on a fixed schedule even if earlier records are late; unlimited by default
     #[arg(short, long, value_name = "RECORDS/S", value_parser = parse_rate)]
     pub(super) rate: Option<f64>,
 
-    /// Acknowledgements to wait for: 0 none, 1 of the leader, all of all in-sync replicas [default: all]
+    /// Acknowledgements to wait for: 0 (none), 1 (the leader) or all (all in-sync replicas) [default: all]
     #[arg(long, value_name = "0|1|all")]
     acks: Option<Acks>,
 
@@ -43,11 +43,11 @@ pub(super) struct PerfLoadArgs {
     #[arg(short = 'z', long, value_name = "CODEC")]
     compression: Option<CompressionArg>,
 
-    /// The largest batch, in bytes [default: the producer's]
+    /// Maximum batch size, in bytes [default: the producer's batch.size]
     #[arg(long, value_name = "BYTES")]
     batch_size: Option<u32>,
 
-    /// How long a batch waits for more records, in milliseconds [default: the producer's]
+    /// How long a batch waits for more records, in milliseconds [default: the producer's linger.ms]
     #[arg(long, value_name = "MS")]
     linger_ms: Option<u32>,
 }
@@ -93,7 +93,7 @@ impl PerfLoadArgs {
         match result {
             Err(error) if is_there(&error) && self.partitions.is_some() => {
                 eprintln!(
-                    "topic {} exists already and keeps its partitions",
+                    "topic {} already exists, so --partitions is ignored",
                     self.topic
                 );
             }

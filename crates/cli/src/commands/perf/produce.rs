@@ -19,8 +19,8 @@ const DELIVERIES_QUEUED_MAX: usize = 10_000;
 
 /// Send records and measure how fast they are acknowledged
 ///
-/// Latency is the time from when a record was due to its acknowledgement: with --rate it is due at its time in the
-/// plan, so that a stall counts for every record that it delays.
+/// Latency is measured from a record's scheduled send time until it is acknowledged. With --rate, the schedule
+/// is fixed in advance, so a stall adds to the latency of every record that it delays.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

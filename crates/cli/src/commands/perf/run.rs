@@ -5,7 +5,7 @@ use clap::Subcommand;
 use super::{consume, e2e, produce};
 use crate::failure::CommandError;
 
-/// Put load on a cluster and measure rates and latencies
+/// Run a load test against a cluster and measure throughput and latency
 #[derive(Debug, Subcommand)]
 pub(crate) enum PerfCommand {
     Produce(produce::PerfProduceArgs),

@@ -13,15 +13,16 @@ use crate::table;
 
 const TOPICS_SHOWN_MAX: usize = 10;
 
-/// Measure the load, and calculate the disks and brokers that it needs with the topics' retention
+/// Measure the produce load, and estimate the disk space and brokers needed for the topics' retention settings
 ///
-/// Bytes a second are records a second times the average size of a partition's records on disk, which is too low for
-/// compacted topics. Those are taken to keep their size. CPU time and the traffic of consumers are not measured.
+/// The byte rate is estimated as the record rate times the average size of a partition's records on disk. This
+/// estimate is too low for compacted topics, which are assumed to stay at their current size. CPU usage and
+/// consumer traffic are not measured.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla plan capacity
-  ottla plan capacity --sample 10m --growth 2       for twice the load of the next ten minutes")]
+  ottla plan capacity --sample 10m --growth 2       measure for ten minutes, plan for twice that load")]
 pub(crate) struct PlanCapacityArgs {
     /// Print a JSON object, with all topics
     #[arg(long)]
@@ -56,7 +57,7 @@ fn require_sizes_and_limits(survey: &ClusterSurvey) -> Result<(), CommandError> 
     for answer in survey.log_dirs.values() {
         if let Err(Unanswered::Rejected(reason) | Unanswered::Failed(reason)) = answer {
             return Err(CommandError::failed(format!(
-                "the sizes of replicas are unknown: {reason}"
+                "cannot read the replica sizes: {reason}"
             )));
         }
     }
@@ -66,7 +67,8 @@ fn require_sizes_and_limits(survey: &ClusterSurvey) -> Result<(), CommandError> 
         .find(|it| !survey.limits.contains_key(&it.name))
     {
         Some(topic) => Err(CommandError::failed(format!(
-            "the retention of topic {} is unknown: it needs DESCRIBE_CONFIGS, or a longer --timeout",
+            "cannot read the retention settings of topic {}: check that you have the \
+             DESCRIBE_CONFIGS permission, or increase --timeout",
             topic.name
         ))),
         None => Ok(()),
@@ -132,12 +134,14 @@ fn lines(forecast: &CapacityForecast) -> Vec<String> {
         .any(|it| it.bytes_at_retention.is_infinite());
     lines.push(match forecast.brokers_needed {
         Some(needed) => format!(
-            "This load needs {} with such disks, filled to 80 % at most. The cluster has {}.",
+            "This load needs {} with disks of the current average size, at most 80 % full. \
+             The cluster has {}.",
             counted(needed, "broker"),
             forecast.brokers.len()
         ),
         None if is_endless => {
-            "Topics with no limit fill any disk: set their retention.ms or retention.bytes."
+            "Topics with unlimited retention will eventually fill any disk: set their \
+             retention.ms or retention.bytes."
                 .to_owned()
         }
         None => "The brokers do not report the size of their disks.".to_owned(),

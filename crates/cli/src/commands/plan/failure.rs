@@ -17,24 +17,25 @@ use crate::table;
 
 /// Show what would happen now if a broker or a rack failed
 ///
-/// Without options each broker and each rack is tried by itself. The exit status is 1 if reads or writes would stop,
-/// so this also tells whether a broker may be stopped. Nothing is changed.
+/// By default, the command simulates the failure of each broker and each rack separately. The exit status is 1
+/// if reads or writes would stop, so you can use it to check whether a broker is safe to stop. The cluster is
+/// not changed.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla plan failure
   ottla plan failure --broker 2 && systemctl stop ottla
-  ottla plan failure --rack east --broker 7        both at once")]
+  ottla plan failure --rack east --broker 7        simulate both failing at once")]
 pub(crate) struct PlanFailureArgs {
-    /// Brokers that fail together
+    /// Simulate these brokers failing at the same time
     #[arg(long, value_name = "NODE,…", value_delimiter = ',')]
     broker: Vec<i32>,
 
-    /// Racks whose brokers fail together
+    /// Simulate all brokers in these racks failing at the same time
     #[arg(long, value_name = "RACK,…", value_delimiter = ',')]
     rack: Vec<String>,
 
-    /// Print a JSON object for each failure
+    /// Print a JSON object for each simulated failure
     #[arg(long)]
     json: bool,
 
@@ -85,7 +86,7 @@ impl PlanFailureArgs {
         for name in &names {
             let found = each.iter().find(|(known, _)| known == name);
             let missing = || {
-                CommandError::failed(format!("there is no {name}: see `ottla cluster describe`"))
+                CommandError::failed(format!("{name} does not exist: see `ottla cluster describe`"))
             };
             lost.extend(&found.ok_or_else(missing)?.1);
         }

@@ -99,8 +99,9 @@ impl FailureImpact {
             );
             Critical.finding(check, reason, next).about(names.clone())
         };
-        let spread = "wait until all their replicas are in sync, or give them three replicas on different brokers and racks";
-        let majority = "start the voters that are down, or add some with `ottla cluster add-voter`";
+        let spread = "wait until all replicas are in sync, or give each partition three replicas on \
+             different brokers and racks";
+        let majority = "start the voters that are down, or add voters with `ottla cluster add-voter`";
         let found = [
             about(
                 "offline-partitions",
@@ -110,13 +111,13 @@ impl FailureImpact {
             ),
             about(
                 "under-min-isr",
-                "refuse writes with acks=all",
+                "reject writes with acks=all",
                 &self.read_only,
-                "wait until all their replicas are in sync, add replicas, or lower min.insync.replicas",
+                "wait until all replicas are in sync, add replicas, or lower min.insync.replicas",
             ),
             about(
                 "only-copy",
-                "have no complete copy",
+                "have no in-sync replica left",
                 &self.only_copy,
                 spread,
             ),
@@ -124,12 +125,13 @@ impl FailureImpact {
                 Some(true) => None,
                 Some(false) => Some(Critical.finding(
                     "metadata-no-leader",
-                    format!("without {lost}, the metadata would have no leader"),
+                    format!("without {lost}, the metadata quorum would have no leader"),
                     majority,
                 )),
                 None => Some(Critical.finding(
                     "unchecked",
-                    format!("it is unknown whether the metadata can do without {lost}"),
+                    format!("cannot determine whether the metadata quorum would keep its majority \
+                         without {lost}"),
                     "see `ottla cluster health`",
                 )),
             },

@@ -10,11 +10,11 @@ use crate::durations::{format_seconds, parse_duration};
 
 #[derive(Args, Debug)]
 pub(super) struct LoadSampleArgs {
-    /// How long the load is measured; choose a busy hour
+    /// How long to measure the load; run the command during peak traffic
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     sample: Duration,
 
-    /// Plan for this many times the load
+    /// Multiply the load by this factor to plan for growth
     #[arg(long, value_name = "FACTOR", default_value = "1", value_parser = parse_positive)]
     pub(super) growth: f64,
 }

@@ -15,25 +15,26 @@ const BUSY_MAX: f64 = 0.7;
 
 /// Calculate how many partitions a topic needs for its consumers to keep up
 ///
-/// A consumer group has at most one working consumer for each partition. The count lets each be busy 70 % of the
-/// time, so that they catch up after a pause, and is a multiple of the number of brokers.
+/// A consumer group has at most one active consumer per partition. The recommended partition count keeps each
+/// consumer busy at most 70 % of the time, so that it can catch up after a pause. The count is rounded up to a
+/// multiple of the number of brokers.
 #[derive(Args, Debug)]
 #[command(
     group = ArgGroup::new("load").required(true),
     after_help = "\
 Examples:
   ottla plan partitions --rate 20000 --per-consumer 500       for a new topic
-  ottla plan partitions orders --per-consumer 500 --growth 3  for three times its present load")]
+  ottla plan partitions orders --per-consumer 500 --growth 3  for three times its current load")]
 pub(crate) struct PlanPartitionsArgs {
-    /// A topic whose load is measured
+    /// The topic whose produce rate to measure
     #[arg(value_name = "TOPIC", group = "load")]
     topic: Option<String>,
 
-    /// Records that are produced a second, instead of measuring them
+    /// Use this produce rate, in records per second, instead of measuring a topic
     #[arg(long, value_name = "COUNT", value_parser = parse_positive, group = "load", conflicts_with = "sample")]
     rate: Option<f64>,
 
-    /// Records that one consumer of the slowest group processes a second
+    /// Records per second that one consumer in the slowest group can process
     #[arg(long, value_name = "COUNT", value_parser = parse_positive)]
     per_consumer: f64,
 
@@ -79,7 +80,7 @@ impl PlanPartitionsArgs {
             return Ok(output.finish()?);
         }
         output.line(&format!(
-            "{rate:.0} records/s need {}: {} on {}.",
+            "A load of {rate:.0} records/s needs {}: use {} on {}.",
             counted(consumers, "consumer"),
             counted(needed, "partition"),
             counted(brokers, "broker"),
@@ -88,14 +89,17 @@ impl PlanPartitionsArgs {
             let present = rates.len() as u64;
             output.line(&match () {
                 () if present < consumers => format!(
-                    "{topic} has {present}: `ottla topic alter {topic} --partitions {needed}`. That moves keys to other \
-                     partitions, so new records of a key may overtake its old ones."
+                    "Topic {topic} has too few partitions ({present}): run `ottla topic \
+                     alter {topic} --partitions {needed}`. Adding partitions maps keys to \
+                     different partitions, so a key's new records may be consumed before its \
+                     old ones."
                 ),
                 () if busiest > self.per_consumer * BUSY_MAX => format!(
-                    "{topic} has {present}, but one of them gets {busiest:.0} records/s, too many for one consumer: \
-                     `ottla topic analyze {topic}` shows its keys."
+                    "Topic {topic} has enough partitions ({present}), but one receives \
+                     {busiest:.0} records/s, which is too many for one consumer: run `ottla \
+                     topic analyze {topic}` to see the key distribution."
                 ),
-                () => format!("{topic} has {present}, which is enough."),
+                () => format!("Topic {topic} has enough partitions ({present})."),
             })?;
         }
         Ok(output.finish()?)

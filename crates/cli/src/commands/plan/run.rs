@@ -5,7 +5,7 @@ use clap::Subcommand;
 use super::{capacity, failure, partitions};
 use crate::failure::CommandError;
 
-/// Calculate what the load needs, what the failure of a broker would do, and how many partitions a topic needs
+/// Estimate the required capacity, the impact of a broker failure, or the number of partitions for a topic
 #[derive(Debug, Subcommand)]
 pub(crate) enum PlanCommand {
     Capacity(capacity::PlanCapacityArgs),

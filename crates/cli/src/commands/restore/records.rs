@@ -139,8 +139,9 @@ impl TopicLoader {
             let delivered = delivery.wait().await.map_err(CommandError::failed)?;
             if let Some(offset) = delivered.offset.filter(|offset| offset.0 != expected) {
                 return Err(CommandError::failed(format!(
-                    "a record of {} got the offset {offset} instead of {expected}: somebody else writes to the topic. \
-                     Stop that, and delete the topic",
+                    "a record restored to {} was assigned offset {offset} instead of \
+                     {expected}, because another producer is writing to the topic: stop that \
+                     producer, and delete the topic",
                     delivered.partition
                 )));
             }

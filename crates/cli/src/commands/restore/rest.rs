@@ -119,12 +119,12 @@ pub(super) async fn group(
         .map_err(|error: ClientError| {
             let hint = match error.code() {
                 Some(ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup) => {
-                    "; stop its consumers"
+                    "; stop the group's consumers first"
                 }
                 _ => "",
             };
             CommandError::failed(format!(
-                "the offsets of group {:?}: {error}{hint}",
+                "failed to restore the offsets of group {:?}: {error}{hint}",
                 group.id
             ))
         })

@@ -25,37 +25,38 @@ use crate::output::Output;
 use crate::properties;
 use crate::quantities::counted;
 
-/// Restore a file of `ottla backup` onto an empty cluster, or some of its topics onto any
+/// Restore a whole backup to an empty cluster, or selected topics from a backup to any cluster
 ///
-/// The whole file is checked first. Records keep their partition, order, key, value, headers and timestamp. They keep
-/// their offsets if the log began at 0 and had no gaps; otherwise they are numbered from 0, and the groups' offsets are
-/// changed to point at the same records. Start producers and consumers only afterwards.
+/// The whole file is checked first. Records keep their partition, order, key, value, headers and timestamp.
+/// They keep their offsets if the log began at 0 and had no gaps; otherwise they are numbered from 0, and group
+/// offsets are translated to point at the same records. Do not start producers or consumers until the restore
+/// is complete.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla restore monday.backup --dry-run
   ottla restore monday.backup --passwords passwords.properties
-  ottla restore monday.backup --resume                    after an interruption
-  ottla restore monday.backup --topic orders              a topic that was deleted
+  ottla restore monday.backup --resume                    continue after an interruption
+  ottla restore monday.backup --topic orders              restore a deleted topic
   ottla restore monday.backup --replication-factor 1 --skip acls,users")]
 pub(crate) struct RestoreArgs {
-    /// The file of the backup
+    /// The backup file, as written by `ottla backup`
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
-    /// Continue a restore of the same file
+    /// Continue an interrupted restore of the same file
     #[arg(long)]
     resume: bool,
 
-    /// Only these topics, and the groups' offsets in them
+    /// Restore only these topics and their group offsets
     #[arg(short, long, value_name = "TOPIC,…", value_delimiter = ',')]
     topic: Vec<String>,
 
-    /// What is left out
+    /// Parts of the backup to skip
     #[arg(long, value_name = "PART,…", value_delimiter = ',')]
     skip: Vec<BackupPart>,
 
-    /// Configs that are left out wherever they are set, such as those that only the old cluster knows
+    /// Configs to skip wherever they are set, such as those that only the source cluster supports
     #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
     skip_config: Vec<String>,
 
@@ -67,7 +68,7 @@ pub(crate) struct RestoreArgs {
     #[arg(long, value_name = "FILE")]
     passwords: Option<PathBuf>,
 
-    /// Only check the file and the cluster
+    /// Validate the backup and the target cluster without restoring anything
     #[arg(long)]
     dry_run: bool,
 
@@ -141,7 +142,7 @@ impl RestoreArgs {
             });
         if !rejections.is_empty() {
             rejections.push(
-                "--skip, --skip-config and --replication-factor change what is restored".to_owned(),
+                "use --skip, --skip-config or --replication-factor to change what is restored".to_owned(),
             );
             return Err(CommandError::rejected(&rejections));
         }
@@ -170,7 +171,8 @@ impl RestoreArgs {
             .position(|it| !manifest.users.contains_key(&it.name) || it.value.expose().is_empty())
         {
             Some(index) => Err(CommandError::Usage(format!(
-                "{}: entry {} is not USER=PASSWORD for a user of the backup; `ottla dump` lists them",
+                "{}: entry {} must have the form USER=PASSWORD and name a user in the \
+                 backup; run `ottla dump` to list the users",
                 path.display(),
                 index + 1
             ))),
@@ -186,7 +188,7 @@ impl RestoreArgs {
             .find(|name| manifest.topics.iter().all(|it| it.name != **name))
         {
             return Err(CommandError::failed(format!(
-                "the backup has no topic {missing}; `ottla dump` lists them"
+                "the backup does not contain topic {missing}; run `ottla dump` to list its topics"
             )));
         }
         manifest
@@ -224,7 +226,7 @@ impl RestoreArgs {
         let mut contents = BackupContents::new(manifest);
         let file = self.file.metadata().ok().filter(|it| it.is_file());
         let file = file.ok_or_else(|| {
-            CommandError::failed("a backup is read twice, so it has to be a file, not a pipe")
+            CommandError::failed("the backup must be a regular file, not a pipe, because it is read twice")
         })?;
         let mut countdown = Countdown::start("checking the file", file.len());
         while let Some(scanned) = reader.next_batch()? {
@@ -288,11 +290,13 @@ impl RestoreArgs {
         let ahead: Vec<String> = groups.map(|group| group.id.clone()).collect();
         for (what, names) in [
             (
-                "records are numbered from 0, and groups' offsets changed to fit, in",
+                "record offsets are renumbered from 0, and group offsets are adjusted to \
+                 match, in these partitions",
                 &renumbered,
             ),
             (
-                "users without a password in --passwords are not created; `ottla user create` does that",
+                "these users are not restored because --passwords has no password for them \
+                 (add them with `ottla user create`)",
                 &users_without_password,
             ),
             (
@@ -300,7 +304,8 @@ impl RestoreArgs {
                 &manifest.secret_configs,
             ),
             (
-                "the backup has no records, so these groups may skip new ones until `ottla group reset-offsets`",
+                "the backup has no records, so these groups may skip new records until you \
+                 run `ottla group reset-offsets`",
                 &ahead,
             ),
         ] {
@@ -310,7 +315,7 @@ impl RestoreArgs {
         }
         if contents.header_names_not_utf8 > 0 {
             let names = counted(contents.header_names_not_utf8, "header name");
-            eprintln!("ottla: in {names}, bytes that are not UTF-8 are replaced");
+            eprintln!("ottla: invalid UTF-8 bytes are replaced with U+FFFD in {names}");
         }
         if !self.json {
             let done = if self.dry_run {

@@ -43,7 +43,8 @@ pub(super) async fn require_empty(
     } else {
         Err(CommandError::rejected(&[
             format!("the cluster is not empty: it has {}", some_of(&names)),
-            "--resume continues an interrupted restore; --topic restores topics that the cluster does not have".to_owned(),
+            "use --resume to continue an interrupted restore, or --topic to restore only \
+             topics that do not exist in the cluster".to_owned(),
         ]))
     }
 }
@@ -57,7 +58,8 @@ pub(super) async fn progress(
 ) -> Result<RestoreProgress, CommandError> {
     let foreign = |what: String| {
         CommandError::rejected(&[format!(
-            "{what}, so it is not from this restore, or has been written to since: delete the topic, and resume"
+            "{what}, so the topic was not created by this restore or has been modified \
+             since: delete the topic, and run the command again with --resume"
         )])
     };
     let existing = client.admin().list_topics().await?;
@@ -74,7 +76,7 @@ pub(super) async fn progress(
             }
             Some(count) => {
                 return Err(foreign(format!(
-                    "topic {} has {count} partitions, not {}",
+                    "topic {} has {count} partitions, but the backup has {}",
                     topic.name, topic.partitions
                 )));
             }
@@ -100,7 +102,8 @@ pub(super) async fn progress(
         let wanted = contents.records_of(&partition);
         if end.0 > wanted {
             return Err(foreign(format!(
-                "{partition} ends at offset {end}, and the backup has {wanted} records of it"
+                "{partition} ends at offset {end}, but the backup has only {wanted} records \
+                 for that partition"
             )));
         }
         last.insert(partition.clone(), (end - 1).max(starts[&partition])..end);
@@ -127,7 +130,7 @@ pub(super) async fn progress(
                 != (last.timestamp, &last.key, &last.value)
             {
                 return Err(foreign(format!(
-                    "{} has another record at offset {}",
+                    "{} differs from the backup at offset {}",
                     scanned.partition, last.offset
                 )));
             }

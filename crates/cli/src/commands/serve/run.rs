@@ -28,11 +28,11 @@ const PROVIDED_BYTES_MAX: u64 = 1 << 20;
 
 /// Run a broker
 ///
-/// Without options: a single node on 127.0.0.1:9092 with its data in ./ottla-data and its console on 127.0.0.1:9680.
-/// Settings have Kafka's names. Flags win over the environment (OTTLA_LOG_RETENTION_MS is log.retention.ms), the
-/// environment over the file, the file over the default. SIGTERM, SIGINT and SIGHUP stop the broker in order; a second
-/// one stops it at once. Under nohup SIGHUP is ignored. Settings and log levels change without a signal, by
-/// `ottla config alter`.
+/// By default, this runs a single broker on 127.0.0.1:9092, with its data in ./ottla-data and its console on
+/// 127.0.0.1:9680. Settings use Kafka's names. Flags override environment variables (OTTLA_LOG_RETENTION_MS
+/// sets log.retention.ms), which override the configuration file. SIGTERM, SIGINT and SIGHUP shut the broker
+/// down gracefully; a second signal stops it immediately. Under nohup, SIGHUP is ignored. To change settings
+/// and log levels at run time, use `ottla config alter`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -42,11 +42,11 @@ Examples:
   ottla serve --config server.properties --set log.retention.hours=24
   ottla serve --config server.properties --print-config")]
 pub(crate) struct ServeArgs {
-    /// Serve clients here; may be repeated, with a name for each [default: 127.0.0.1:9092]
+    /// Address to listen on for clients; may be repeated, with a name for each listener [default: 127.0.0.1:9092]
     #[arg(long, value_name = "[NAME://]HOST:PORT")]
     listen: Vec<String>,
 
-    /// Tell clients to connect here instead; may be repeated, with the listener's name [default: as --listen]
+    /// Address to advertise to clients; may be repeated, with the listener's name [default: as --listen]
     #[arg(long, value_name = "[NAME://]HOST:PORT")]
     advertise: Vec<String>,
 
@@ -54,23 +54,24 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "DIR")]
     data: Option<String>,
 
-    /// Serve console, schema registry, gateway, metrics and health here; none for nowhere [default: 127.0.0.1:9680]
+    /// HTTP address for the console, schema registry, gateway, metrics and health checks; `none` disables HTTP
+    /// [default: 127.0.0.1:9680]
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
 
-    /// This broker's number, unique in its cluster [default: 1]
+    /// This broker's ID, which must be unique in the cluster [default: 1]
     #[arg(long, value_name = "NUMBER")]
     node_id: Option<String>,
 
-    /// Bootstrap or join a cluster: where its brokers listen for other brokers, this one perhaps among them
+    /// Bootstrap or join a cluster through these inter-broker addresses, which may include this broker's own
     #[arg(long, value_name = "HOST:PORT,…")]
     join: Option<String>,
 
-    /// Listen here for the other brokers of the cluster, never for clients [default: 127.0.0.1:9093]
+    /// Address to listen on for inter-broker traffic; clients cannot use it [default: 127.0.0.1:9093]
     #[arg(long, value_name = "HOST:PORT")]
     peer_listen: Option<String>,
 
-    /// Tell other brokers to connect here instead [default: as --peer-listen]
+    /// Address to advertise to other brokers [default: as --peer-listen]
     #[arg(long, value_name = "HOST:PORT")]
     peer_advertise: Option<String>,
 
@@ -78,19 +79,19 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "FILE", env = "OTTLA_CONFIG")]
     config: Option<PathBuf>,
 
-    /// A setting by its name; may be repeated
+    /// Override a broker setting; may be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
 
-    /// Print every setting with its value and where that comes from, and exit
+    /// Print every setting with its value and source, and exit
     #[arg(long)]
     print_config: bool,
 
-    /// Print a server.properties with every setting in a comment, and exit
+    /// Print a server.properties template with every setting commented out, and exit
     #[arg(long)]
     print_template: bool,
 
-    /// Format of log lines; OTTLA_LOG selects which there are (info, debug, ottla_storage=trace, …)
+    /// Format of log lines; OTTLA_LOG sets the log level (info, debug, ottla_storage=trace, …)
     #[arg(
         long,
         value_name = "FORMAT",
@@ -208,7 +209,7 @@ async fn serve(built: BuiltConfig, loggers: Loggers) -> Result<(), String> {
     log_addresses(&node);
     let mut result = Ok(());
     tokio::select! {
-        signal = signals.next() => tracing::info!(signal, "Stopping; another signal stops the broker at once"),
+        signal = signals.next() => tracing::info!(signal, "Stopping; another signal stops the broker immediately"),
         reason = node.failed() => result = Err(reason),
     }
     stop(node.shutdown(), signals.next()).await.and(result)
@@ -237,7 +238,7 @@ async fn stop<E: fmt::Display>(
             tracing::info!("Stopped");
             Ok(())
         }
-        signal = at_once => Err(format!("stopped at once by a second signal ({signal})")),
+        signal = at_once => Err(format!("the graceful shutdown was aborted by a second signal ({signal})")),
     }
 }
 
