@@ -12,7 +12,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: ottla, instance: b1 }
             exp_annotations:
-              summary: "b1 does not answer."
+              summary: "b1 is down or cannot be scraped."
               runbook: docs/alerts.md#ottlabrokerdown
   - interval: 1m
     input_series:
@@ -25,7 +25,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: ottla }
             exp_annotations:
-              summary: "No broker leads the metadata quorum."
+              summary: "The cluster has no active controller."
               runbook: docs/alerts.md#ottlanocontroller
   - interval: 1m
     input_series:
@@ -51,7 +51,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: b1 }
             exp_annotations:
-              summary: "2 partitions led by b1 reject records with acks=all."
+              summary: "2 partitions led by b1 are below min.insync.replicas and reject writes with acks=all."
               runbook: docs/alerts.md#ottlaunderminisr
   - interval: 1m
     input_series:
@@ -79,7 +79,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
-              summary: "2 logs on b1 cannot be used."
+              summary: "2 replicas or witnesses on b1 are offline."
               runbook: docs/alerts.md#ottlaofflinereplicas
   - interval: 1m
     input_series:
@@ -92,7 +92,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: b1 }
             exp_annotations:
-              summary: "b1 has a full log directory, and rejects records."
+              summary: "b1 has a full log directory and is rejecting writes."
               runbook: docs/alerts.md#ottladiskfull
   - interval: 1m
     input_series:
@@ -123,7 +123,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
-              summary: "Syncs on b1 are slow."
+              summary: "Disk syncs (fsync) on b1 are slow."
               runbook: docs/alerts.md#ottlaslowdisk
   - interval: 1m
     input_series:
@@ -147,7 +147,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
-              summary: "Compaction fails on b1."
+              summary: "Log compaction is failing on b1."
               runbook: docs/alerts.md#ottlacompactionfailing
   - interval: 1m
     input_series:
@@ -176,7 +176,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, group: g, topic: t }
             exp_annotations:
-              summary: "Group g is more than ten minutes behind in t."
+              summary: "Group g is more than ten minutes behind on topic t."
               runbook: docs/alerts.md#ottlagrouplagging
   - interval: 1m
     input_series:
@@ -188,7 +188,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: b1, listener: SSL }
             exp_annotations:
-              summary: "The certificate of SSL on b1 expires within two weeks."
+              summary: "The TLS certificate of listener SSL on b1 expires within two weeks."
               runbook: docs/alerts.md#ottlacertificateexpiring
   - interval: 1m
     input_series:

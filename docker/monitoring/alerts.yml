@@ -7,14 +7,14 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer."
+          summary: "{{ $labels.instance }} is down or cannot be scraped."
           runbook: docs/alerts.md#ottlabrokerdown
       - alert: OttlaNoController
         expr: sum by (job) (ottla_controller_active) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "No broker leads the metadata quorum."
+          summary: "The cluster has no active controller."
           runbook: docs/alerts.md#ottlanocontroller
       - alert: OttlaOfflinePartitions
         expr: ottla_controller_offline_partitions > 0
@@ -28,7 +28,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} partitions led by {{ $labels.instance }} reject records with acks=all."
+          summary: "{{ $value }} partitions led by {{ $labels.instance }} are below min.insync.replicas and reject writes with acks=all."
           runbook: docs/alerts.md#ottlaunderminisr
       - alert: OttlaUnderReplicated
         expr: ottla_under_replicated_partitions > 0
@@ -42,14 +42,14 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} logs on {{ $labels.instance }} cannot be used."
+          summary: "{{ $value }} replicas or witnesses on {{ $labels.instance }} are offline."
           runbook: docs/alerts.md#ottlaofflinereplicas
       - alert: OttlaDiskFull
         expr: ottla_log_directory_full > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has a full log directory, and rejects records."
+          summary: "{{ $labels.instance }} has a full log directory and is rejecting writes."
           runbook: docs/alerts.md#ottladiskfull
       - alert: OttlaDiskFilling
         expr: predict_linear(ottla_log_directory_usable_bytes[1h], 6 * 3600) < 0 and ottla_log_directory_usable_bytes / ottla_log_directory_size_bytes < 0.3
@@ -63,7 +63,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Syncs on {{ $labels.instance }} are slow."
+          summary: "Disk syncs (fsync) on {{ $labels.instance }} are slow."
           runbook: docs/alerts.md#ottlaslowdisk
       - alert: OttlaCorruptionRepaired
         expr: increase(ottla_log_repaired_batches_total[1h]) > 0
@@ -75,7 +75,7 @@ groups:
         expr: increase(ottla_log_cleaner_failures_total[1h]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "Compaction fails on {{ $labels.instance }}."
+          summary: "Log compaction is failing on {{ $labels.instance }}."
           runbook: docs/alerts.md#ottlacompactionfailing
       - alert: OttlaTieringStalled
         expr: ottla_remote_store_unusable > 0 or (ottla_remote_copy_lag_bytes > 0 and increase(ottla_remote_errors_total[5m]) > 0 and increase(ottla_remote_copied_bytes_total[5m]) == 0)
@@ -89,13 +89,13 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Group {{ $labels.group }} is more than ten minutes behind in {{ $labels.topic }}."
+          summary: "Group {{ $labels.group }} is more than ten minutes behind on topic {{ $labels.topic }}."
           runbook: docs/alerts.md#ottlagrouplagging
       - alert: OttlaCertificateExpiring
         expr: ottla_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
-          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires within two weeks."
+          summary: "The TLS certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within two weeks."
           runbook: docs/alerts.md#ottlacertificateexpiring
       - alert: OttlaFileDescriptors
         expr: process_open_fds{job="ottla"} / process_max_fds > 0.8

@@ -34,7 +34,7 @@ impl Address {
         if addresses.is_empty() {
             return Err(InvalidAddress {
                 text: text.to_owned(),
-                reason: "no host is named",
+                reason: "the host is missing",
             });
         }
         Ok(addresses)
@@ -66,19 +66,19 @@ impl FromStr for Address {
             match rest.strip_prefix(':') {
                 Some(port) => (host, Some(port)),
                 None if rest.is_empty() => (host, None),
-                None => return Err(invalid("after the bracket a port is expected")),
+                None => return Err(invalid("expected a colon and a port after the closing bracket")),
             }
         } else {
             match text.split_once(':') {
                 Some((_, port)) if port.contains(':') => {
-                    return Err(invalid("an IPv6 address needs brackets"));
+                    return Err(invalid("an IPv6 address must be enclosed in brackets"));
                 }
                 Some((host, port)) => (host, Some(port)),
                 None => (text, None),
             }
         };
         if host.is_empty() || host.contains(|c: char| c.is_whitespace() || c == '/') {
-            return Err(invalid("the host is not a name"));
+            return Err(invalid("the host name is empty or invalid"));
         }
         let port = match port {
             None => DEFAULT_PORT,

@@ -116,7 +116,7 @@ where
         Err(_) => Err(InvalidSetting::new(
             name,
             value,
-            "must be a whole number in range",
+            "must be an integer within the allowed range",
         )),
     }
 }

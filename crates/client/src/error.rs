@@ -21,10 +21,10 @@ pub enum ConnectionError {
     #[error("cannot connect: {0}")]
     Connect(Arc<io::Error>),
     /// Connecting timed out.
-    #[error("cannot connect: no answer within {} ms", .0.as_millis())]
+    #[error("cannot connect: timed out after {} ms", .0.as_millis())]
     ConnectTimedOut(Duration),
     /// Reading or writing failed.
-    #[error("the connection broke: {0}")]
+    #[error("the connection was lost: {0}")]
     Broken(Arc<io::Error>),
     /// The broker closed the connection.
     #[error("the broker closed the connection")]
@@ -32,8 +32,8 @@ pub enum ConnectionError {
     /// The broker closed the connection when it got the first request, or before. Listeners do that if the client does
     /// not authenticate itself as they want it.
     #[error(
-        "the broker closed the connection before it answered a request: if that happens again, \
-         check that security.protocol is that of the listener"
+        "the broker closed the connection before sending any response: if this happens again, check that \
+         security.protocol matches the listener"
     )]
     ClosedEarly,
     /// The client does not use TLS, but the listener does.
@@ -45,7 +45,7 @@ pub enum ConnectionError {
     #[error(transparent)]
     Authentication(Box<AuthenticationError>),
     /// The broker does not let a client authenticate again on the same connection.
-    #[error("the session has ended")]
+    #[error("the SASL session has expired")]
     SessionEnded,
     /// This side closed the connection.
     #[error("the connection is closed")]
@@ -57,7 +57,7 @@ pub enum ConnectionError {
     #[error("{0}")]
     Frame(#[from] ottla_protocol::frame::FrameError),
     /// A response that does not belong to the oldest request without a response.
-    #[error("received a response with correlation id {}, but expected {}", id(.found), id(.expected))]
+    #[error("received a response with correlation ID {}, but expected {}", id(.found), id(.expected))]
     WrongCorrelation {
         /// The id of the oldest request without a response; `None` if there is none.
         expected: Option<i32>,
@@ -81,7 +81,7 @@ pub enum ConnectionError {
         reason: String,
     },
     /// The broker and this client have no version of an API in common.
-    #[error("the broker does not serve {api} in versions {}–{} (it serves {})", .ours.0, .ours.1, serves(.theirs))]
+    #[error("the broker does not support {api} versions {}–{} (it supports {})", .ours.0, .ours.1, serves(.theirs))]
     Unsupported {
         api: &'static str,
         /// The first and last version that this client supports.
@@ -90,7 +90,7 @@ pub enum ConnectionError {
         theirs: Option<(i16, i16)>,
     },
     /// The broker answered version negotiation with an error.
-    #[error("the broker refused to negotiate versions: {}", .0.name())]
+    #[error("the broker rejected the ApiVersions request: {}", .0.name())]
     NegotiationRejected(ErrorCode),
     /// The limit of requests in flight on one connection is reached.
     #[error("too many requests are waiting on this connection")]
@@ -163,7 +163,7 @@ impl ConnectionError {
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum AuthenticationError {
     /// The broker rejected user or password; with its message.
-    #[error("the broker refuses the user {user} with {mechanism}: {detail}")]
+    #[error("{mechanism} authentication failed for the user {user}: {detail}")]
     Rejected {
         user: String,
         mechanism: &'static str,
@@ -174,11 +174,11 @@ pub enum AuthenticationError {
         mechanism: &'static str,
         offered: Vec<String>,
     },
-    #[error("the listener has no authentication: set security.protocol to PLAINTEXT or SSL")]
+    #[error("the listener does not use SASL: set security.protocol to PLAINTEXT or SSL")]
     NotOffered,
     /// The broker cannot be trusted, or does not know the mechanism.
     /// There is none to authenticate with.
-    #[error("no access token: {0}")]
+    #[error("cannot obtain an access token: {0}")]
     AccessToken(String),
     #[error("authentication with {mechanism} failed: {reason}")]
     Exchange {

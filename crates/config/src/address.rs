@@ -18,10 +18,10 @@ pub struct HostPort {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
     /// There is no colon, or nothing follows it.
-    #[error("`{0}` has no port: write host:port")]
+    #[error("`{0}` has no port: use the format host:port")]
     NoPort(String),
     /// The port is not a number from 0 to 65535.
-    #[error("`{0}` is not a port: a port is a number from 0 to 65535")]
+    #[error("`{0}` is not a port number from 0 to 65535")]
     BadPort(String),
     /// The brackets contain something else, or the host has a colon without brackets.
     #[error("`{0}` is not an IPv6 address in brackets, as in [::1]:9092")]
@@ -30,7 +30,7 @@ pub enum AddressError {
     #[error("`{0}` is not a host name or address")]
     BadHost(String),
     /// The listener name is empty or contains an invalid character.
-    #[error("`{0}` is not a listener name: letters, digits, `-`, `_` and `.` make one")]
+    #[error("`{0}` is not a valid listener name: use only letters, digits, `-`, `_` and `.`")]
     BadName(String),
 }
 
@@ -163,17 +163,17 @@ mod tests {
 
     #[test]
     fn errors_name_what_is_wrong_with_an_address() {
-        check("localhost", Err("`localhost` has no port: write host:port"));
+        check("localhost", Err("`localhost` has no port: use the format host:port"));
         check(
             "localhost:",
-            Err("`localhost:` has no port: write host:port"),
+            Err("`localhost:` has no port: use the format host:port"),
         );
-        check("[::1]", Err("`[::1]` has no port: write host:port"));
+        check("[::1]", Err("`[::1]` has no port: use the format host:port"));
         for port in ["65536", "-1", "+1", "http", "9092/"] {
             check(
                 &format!("a:{port}"),
                 Err(&format!(
-                    "`{port}` is not a port: a port is a number from 0 to 65535"
+                    "`{port}` is not a port number from 0 to 65535"
                 )),
             );
         }
@@ -194,7 +194,7 @@ mod tests {
             check(
                 &format!("{name}://h:1"),
                 Err(&format!(
-                    "`{name}` is not a listener name: letters, digits, `-`, `_` and `.` make one"
+                    "`{name}` is not a valid listener name: use only letters, digits, `-`, `_` and `.`"
                 )),
             );
         }

@@ -61,14 +61,14 @@ pub(super) fn authorizer(
     let is_enabled = settings.text(CLASS).is_some_and(|class| !class.is_empty());
     if !is_enabled && (!super_users.is_empty() || settings.boolean(OPEN_WITHOUT_ACL)) {
         report.warn(format!(
-            "every client may do everything: set {CLASS}=org.apache.kafka.metadata.authorizer.StandardAuthorizer if ACLs \
-             are to count"
+            "every client has full access: to enforce ACLs, set \
+             {CLASS}=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
         ));
     }
     let is_trial = settings.text(MODE).as_deref() == Some("log");
     if is_enabled && is_trial {
         report.warn(format!(
-            "every client may do everything: with {MODE}=log, ACLs are only tried out"
+            "every client has full access: with {MODE}=log, ACL violations are logged but not denied"
         ));
     }
     is_enabled.then(|| AuthorizerSettings {

@@ -11,7 +11,7 @@ use super::numbers::{size, time};
 use super::report::ConfigReport;
 use super::settings::MergedSettings;
 
-pub(super) const BROKER_IDS_RULE: &str = "ids of brokers, separated by commas";
+pub(super) const BROKER_IDS_RULE: &str = "a comma-separated list of broker IDs";
 
 /// `ottla.balance.*`.
 #[derive(Clone, Debug, PartialEq, Eq)]

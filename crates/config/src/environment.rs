@@ -136,8 +136,8 @@ fn from_kafka_variables(
             || value.is_empty();
         if variable == JVM_OPTIONS && value.contains("java.security.auth.login.config") {
             report.warn(format!(
-                "{variable} (environment) names a JAAS file, which is not read: put the users of PLAIN into \
-                 listener.name.<listener>.plain.sasl.jaas.config"
+                "{variable} (environment) names a JAAS file, which Ottla does not read: define SASL/PLAIN \
+                 users in listener.name.<listener>.plain.sasl.jaas.config"
             ));
         }
         if is_other {
@@ -297,8 +297,8 @@ mod tests {
         let mistaken = "KAFKA_LOG_RETENTON_MS (environment) is ignored: there is no such setting; did you mean \
                         KAFKA_LOG_RETENTION_MS?";
         check("KAFKA_LOG_RETENTON_MS", "1", None, Some(mistaken));
-        let jaas = "KAFKA_OPTS (environment) names a JAAS file, which is not read: put the users of PLAIN into \
-                    listener.name.<listener>.plain.sasl.jaas.config";
+        let jaas = "KAFKA_OPTS (environment) names a JAAS file, which Ottla does not read: define SASL/PLAIN users in \
+             listener.name.<listener>.plain.sasl.jaas.config";
         let options = "-Djava.security.auth.login.config=/etc/kafka/secrets/jaas.conf";
         check("KAFKA_OPTS", options, None, Some(jaas));
     }

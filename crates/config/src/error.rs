@@ -50,11 +50,11 @@ pub enum ConfigProblem {
         error: SyntaxError,
     },
     /// `--set` without an equals sign.
-    #[error("--set {name}: write --set key=value")]
+    #[error("--set {name} has no value: use --set key=value")]
     SetWithoutValue { name: String },
     /// A PEM text in a properties file that ends with its first line.
     #[error(
-        "{file}:{line}: the PEM text of {key} has no end: end each of its lines but the last one with \\n\\"
+        "{file}:{line}: the PEM value of {key} is incomplete: end every line except the last with \\n\\"
     )]
     CutPem {
         file: String,
@@ -62,7 +62,7 @@ pub enum ConfigProblem {
         key: String,
     },
     /// `--set` of a setting that another flag sets as well.
-    #[error("{key} is given by {flag} and by --set: leave one out")]
+    #[error("{key} is set by both {flag} and --set: remove one of them")]
     SetTwice {
         key: String,
         /// The other flag.
@@ -89,7 +89,7 @@ pub enum ConfigProblem {
 
 fn without_quotes(value: &str) -> &'static str {
     if is_quoted(value) {
-        "; the quotes belong to the value: leave them out"
+        "; the quotes are treated as part of the value, so remove them"
     } else {
         ""
     }
@@ -114,49 +114,51 @@ pub enum InvalidValueReason {
     /// The SASL settings of a listener.
     #[error(transparent)]
     Sasl(#[from] SaslProblem),
-    #[error("no directory may be listed twice, or lie inside another one")]
+    #[error("a log directory must not be listed twice or be inside another log directory")]
     NestedLogDirs,
     /// `node.id` and `broker.id` differ.
-    #[error("node.id is {node_id}: leave broker.id out or make them equal")]
+    #[error("node.id is {node_id}: remove broker.id or set it to the same value")]
     BrokerIdDiffers { node_id: i64 },
     /// A time or size that is out of range.
-    #[error("it must be {0}")]
+    #[error("the value must be {0}")]
     OutOfRange(&'static str),
     /// The memory for requests is less than one request may need.
-    #[error("it must be at least socket.request.max.bytes, which is {request_bytes_max}")]
+    #[error("the value must be at least socket.request.max.bytes, which is {request_bytes_max}")]
     BelowRequestSize {
         /// The minimum.
         request_bytes_max: i64,
     },
     /// A session that would end between two heartbeats.
     #[error(
-        "it must be more than group.{group_type}.heartbeat.interval.ms, which is {heartbeat_ms}"
+        "the value must be greater than group.{group_type}.heartbeat.interval.ms, which is {heartbeat_ms}"
     )]
     BelowHeartbeat {
         group_type: &'static str,
         heartbeat_ms: i64,
     },
     /// Not `address:count`.
-    #[error("`{0}` is not an IP address, a colon and a number (host names are not resolved here)")]
+    #[error("`{0}` must have the format <IP address>:<count> (host names are not supported)")]
     BadOverride(String),
     /// Another setting is missing.
-    #[error("set {0} as well")]
+    #[error("{0} must also be set")]
     Needs(&'static str),
     /// Not `TYPE:NAME`.
-    #[error("`{0}` is not a principal such as User:admin; several are separated by semicolons")]
+    #[error("`{0}` is not a principal such as User:admin; separate multiple principals with semicolons")]
     Principal(String),
     /// The secret of brokers could be guessed.
     #[error(
-        "each secret needs at least {PEER_SECRET_LENGTH_MIN} characters: `ottla cluster secret` prints one"
+        "each secret must have at least {PEER_SECRET_LENGTH_MIN} characters: generate one with `ottla \
+         cluster secret`"
     )]
     ShortSecret,
     /// The brokers' port, where clients are secured.
     #[error(
-        "whoever reaches this port can do everything: set ottla.peer.secret on all brokers (`ottla cluster secret` \
-         prints one) or, if only brokers can reach it, ottla.peer.security=plaintext"
+        "anyone who can connect to the inter-broker port has full access: set ottla.peer.secret on all \
+         brokers (generate it with `ottla cluster secret`), or set ottla.peer.security=plaintext if only \
+         brokers can reach the port"
     )]
     OpenToOthers,
-    #[error("the role broker is required: there are no separate controllers")]
+    #[error("the roles must include broker, because Ottla has no dedicated controllers")]
     NoBrokerRole,
 }
 
@@ -164,38 +166,39 @@ pub enum InvalidValueReason {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ListenerProblem {
     /// Two listeners have the same name.
-    #[error("two listeners are called {0}")]
+    #[error("two listeners are named {0}")]
     SameName(String),
     /// Two listeners have the same host and port.
     #[error("two listeners use the address {0}")]
     SameAddress(String),
     /// All listeners are in `controller.listener.names`.
-    #[error("every listener is left to controllers: clients need one as well")]
+    #[error("all listeners are controller listeners: add a listener for clients")]
     NoneForClients,
     /// An entry of the protocol map is not `NAME:PROTOCOL`.
-    #[error("`{0}` is not NAME:PROTOCOL with one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL")]
+    #[error("`{0}` must have the format NAME:PROTOCOL, where PROTOCOL is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")]
     BadProtocol(String),
     /// A listener is missing in the protocol map.
     #[error("listener {0} is not in listener.security.protocol.map")]
     NotInProtocolMap(String),
     /// `inter.broker.listener.name` has a listener with another protocol.
     #[error(
-        "listener {name}, which brokers use, has the protocol {protocol}: leave this setting out"
+        "the value conflicts with the inter-broker listener {name}, which uses {protocol}: remove this setting"
     )]
     OtherProtocolBetweenBrokers {
         name: String,
         protocol: SecurityProtocol,
     },
     /// There is no listener with this name.
-    #[error("no listener is called {0}")]
+    #[error("there is no listener named {0}")]
     NoSuchListener(String),
     /// There are more advertised addresses than listeners.
-    #[error("{0} is one address more than there are listeners")]
+    #[error("there are more advertised addresses than listeners: {0} has no matching listener")]
     TooManyAdvertised(String),
     #[error("clients cannot connect to {0}: advertise a host name or address of this machine")]
     AdvertisedWildcard(String),
     /// The host name, which would be advertised, is unknown.
-    #[error("listener {0} is on every address and the host name is unknown: advertise one")]
+    #[error("listener {0} binds to all interfaces, and this machine's host name is unknown: set \
+         advertised.listeners")]
     NoHostName(String),
 }
 
@@ -203,7 +206,8 @@ pub enum ListenerProblem {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsProblem {
     #[error(
-        "listener {listener} needs a key: set this to a PEM, PKCS12 or JKS file, or set {KEY} and {CERTIFICATES}"
+        "listener {listener} requires a TLS key store: specify a PEM, PKCS12 or JKS file, or set {KEY} and \
+         {CERTIFICATES}"
     )]
     NoKey { listener: String },
     #[error(transparent)]
@@ -215,25 +219,25 @@ pub enum TlsProblem {
 /// Why a SASL setting is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SaslProblem {
-    #[error("GSSAPI (Kerberos) is not supported here: use SCRAM-SHA-512, OAUTHBEARER or mTLS")]
+    #[error("GSSAPI (Kerberos) is not supported: use SCRAM-SHA-512, OAUTHBEARER or mTLS")]
     OnlyGssapi,
-    #[error("listener {listener} needs a mechanism, for example SCRAM-SHA-512")]
+    #[error("listener {listener} requires a SASL mechanism, for example SCRAM-SHA-512")]
     NoMechanism { listener: String },
     #[error("`{0}` is not one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER")]
     UnknownMechanism(String),
     #[error(
-        "OAUTHBEARER needs the public keys of the authorization server: set this to their https: or file: URL"
+        "OAUTHBEARER requires the authorization server's public keys (JWKS): specify their https: or file: URL"
     )]
     NoTokenKeys,
-    #[error("it must begin with https:, http: or file:")]
+    #[error("the URL must begin with https:, http: or file:")]
     TokenKeysUrl,
-    #[error("OAUTHBEARER needs this, or {0}=true to accept the tokens of all")]
+    #[error("OAUTHBEARER requires this setting; to accept tokens without this check, set {0}=true")]
     Unverified(&'static str),
     #[error(transparent)]
     TrustStore(#[from] TlsOptionError),
     #[error(transparent)]
     Jaas(#[from] JaasError),
-    #[error("its login module must be {PLAIN_MODULE}")]
+    #[error("the login module must be {PLAIN_MODULE}")]
     OtherModule,
 }
 

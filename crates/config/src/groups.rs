@@ -17,7 +17,7 @@ pub(super) fn groups(settings: &MergedSettings, report: &mut ConfigReport) -> Gr
     let others = settings.items("group.streams.assignors");
     for name in others.iter().filter(|name| *name != "sticky") {
         report.warn(format!(
-            "group.streams.assignors: {name} is ignored, there is only sticky"
+            "group.streams.assignors: {name} is ignored, because only sticky is supported"
         ));
     }
     let protocols = settings.items("group.coordinator.rebalance.protocols");
@@ -69,7 +69,7 @@ fn assignors(settings: &MergedSettings, report: &mut ConfigReport) -> Vec<Partit
             "uniform" | "UniformAssignor" => assignors.push(PartitionAssignor::Uniform),
             "range" | "RangeAssignor" => assignors.push(PartitionAssignor::Range),
             _ => report.warn(format!(
-                "group.consumer.assignors: {name} is ignored, there are only uniform and range"
+                "group.consumer.assignors: {name} is ignored, because only uniform and range are supported"
             )),
         }
     }

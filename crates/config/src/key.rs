@@ -104,16 +104,16 @@ pub enum SettingValue {
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum SettingValueError {
     /// For [`SettingType::Boolean`].
-    #[error("it is neither true nor false")]
+    #[error("the value must be true or false")]
     NotBoolean,
     /// For [`SettingType::Short`], [`SettingType::Int`] and [`SettingType::Long`].
-    #[error("it is not a whole number of {bits} bits")]
+    #[error("the value must be a {bits}-bit integer")]
     NotInteger { bits: u32 },
     /// For [`SettingType::Double`].
-    #[error("it is not a number")]
+    #[error("the value must be a number")]
     NotNumber,
     /// The number is not valid by the setting's [`SettingValidator`].
-    #[error("it must be {0}")]
+    #[error("the value must be {0}")]
     OutOfRange(SettingValidator),
     /// The text is not valid by the setting's [`SettingValidator`].
     #[error("`{item}` is not one of {}", allowed.join(", "))]
@@ -122,15 +122,15 @@ pub enum SettingValueError {
         allowed: &'static [&'static str],
     },
     /// There is nothing between two commas, or before or after the only one.
-    #[error("an item of the list is empty")]
+    #[error("the list contains an empty item")]
     EmptyItem,
-    #[error("`{0}` is there twice")]
+    #[error("`{0}` is listed twice")]
     RepeatedItem(String),
     /// For [`SettingValidator::NotEmpty`].
-    #[error("it must not be empty")]
+    #[error("the value must not be empty")]
     Empty,
     /// For [`SettingValidator::Class`].
-    #[error("other classes cannot be loaded here: {instead}")]
+    #[error("Ottla cannot load custom Java classes: {instead}")]
     OtherClass { instead: &'static str },
 }
 
@@ -448,7 +448,7 @@ mod tests {
 
     #[test]
     fn errors_name_what_is_wrong_with_a_number() {
-        let whole = |bits| format!("it is not a whole number of {bits} bits");
+        let whole = |bits| format!("the value must be a {bits}-bit integer");
         check(
             SettingType::Int,
             SettingValidator::Any,
@@ -466,7 +466,7 @@ mod tests {
             SettingType::Double,
             SettingValidator::Any,
             "half",
-            Err("it is not a number"),
+            Err("the value must be a number"),
         );
         for (kind, range, text, words) in [
             (
@@ -500,7 +500,7 @@ mod tests {
                 "from 1 to 9, or -1",
             ),
         ] {
-            check(kind, range, text, Err(&format!("it must be {words}")));
+            check(kind, range, text, Err(&format!("the value must be {words}")));
         }
     }
 
@@ -512,7 +512,7 @@ mod tests {
                 SettingType::Boolean,
                 SettingValidator::Any,
                 "yes",
-                "it is neither true nor false",
+                "the value must be true or false",
             ),
             (
                 SettingType::String,
@@ -530,31 +530,31 @@ mod tests {
                 SettingType::List,
                 SettingValidator::Any,
                 "a,,b",
-                "an item of the list is empty",
+                "the list contains an empty item",
             ),
             (
                 SettingType::List,
                 SettingValidator::Any,
                 "a,",
-                "an item of the list is empty",
+                "the list contains an empty item",
             ),
             (
                 SettingType::List,
                 SettingValidator::Any,
                 "a,b,a",
-                "`a` is there twice",
+                "`a` is listed twice",
             ),
             (
                 SettingType::List,
                 SettingValidator::NotEmpty,
                 " ",
-                "it must not be empty",
+                "the value must not be empty",
             ),
             (
                 SettingType::List,
                 SettingValidator::SomeOf(AB),
                 "",
-                "it must not be empty",
+                "the value must not be empty",
             ),
             (
                 SettingType::List,

@@ -145,7 +145,7 @@ fn without_controllers(
         .partition(|(name, _)| controllers.contains(name));
     for (name, address) in &left_out {
         report.note(format!(
-            "listener {name}://{address} is left out: controllers need none of their own here"
+            "listener {name}://{address} is ignored: Ottla does not need a controller listener"
         ));
     }
     if served.is_empty() {
@@ -288,7 +288,8 @@ fn default_advertised(
         port: bind.port,
     };
     report.note(format!(
-        "listener {name} is on every address and advertises {advertised}; --advertise changes that"
+        "listener {name} binds to all interfaces and advertises {advertised}; use --advertise to advertise \
+         a different address"
     ));
     Ok(advertised)
 }
@@ -304,8 +305,8 @@ fn warn_of_loopback(listeners: &[ListenerConfig], report: &mut ConfigReport) {
     {
         if bind.is_loopback() && !advertised.is_loopback() {
             report.warn(format!(
-                "listener {name} advertises {advertised} but listens on {bind}, which only this \
-                 machine reaches"
+                "listener {name} advertises {advertised} but listens on {bind}, which other machines \
+                 cannot reach"
             ));
         }
     }

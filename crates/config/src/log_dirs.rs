@@ -11,7 +11,7 @@ use super::settings::MergedSettings;
 use super::typed::Config;
 
 /// What a value has to be, for messages.
-pub const CORDON_RULE: &str = "*, or directories of log.dirs";
+pub const CORDON_RULE: &str = "* or a list of directories from log.dirs";
 
 impl Config {
     /// `log.dirs`.

@@ -55,10 +55,10 @@ impl MergedSettings {
             ignored,
         } = without_effect;
         if !not_needed.is_empty() {
-            report.note(format!("not needed here: {}", list(not_needed)));
+            report.note(format!("ignoring settings that Ottla does not need: {}", list(not_needed)));
         }
         if !ignored.is_empty() {
-            report.warn(format!("not supported, so ignored: {}", list(ignored)));
+            report.warn(format!("ignoring unsupported settings: {}", list(ignored)));
         }
         settings
     }
@@ -95,7 +95,7 @@ impl MergedSettings {
                 ListenerSettingName::NoSuchListener => {
                     match resolve_name(&name, &names.of_controllers) {
                         ListenerSettingName::NoSuchListener => report.warn(format!(
-                            "{name} ({}) has no effect: there is no such listener, only {}",
+                            "{name} ({}) has no effect: there is no such listener (configured listeners: {})",
                             given.source,
                             names.of_clients.join(", ")
                         )),

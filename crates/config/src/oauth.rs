@@ -47,7 +47,7 @@ pub(super) fn oauth_settings(
         .is_some_and(|url| url.starts_with("http:"))
     {
         report.warn(format!(
-            "{} is not encrypted: whoever stands between can sign tokens",
+            "{} does not use HTTPS: an attacker who intercepts the connection can forge access tokens",
             settings.origin(URL)
         ));
     }

@@ -32,7 +32,7 @@ pub(super) fn observability(
         .as_ref()
         .is_some_and(|it| !it.starts_with("http://"))
     {
-        let rule = "an address of a collector that begins with http://";
+        let rule = "a collector URL that begins with http://";
         settings.reject(ENDPOINT, InvalidValueReason::OutOfRange(rule), report);
     }
     ObservabilitySettings {

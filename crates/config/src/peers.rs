@@ -153,7 +153,8 @@ fn report_open_port(
         _ if is_encrypted => {}
         Some("auto") => settings.reject(LISTEN, InvalidValueReason::OpenToOthers, report),
         chosen => report.warn(format!(
-            "{SECURITY}={}: whoever reaches {listen} can do everything, so let only brokers reach it",
+            "{SECURITY}={}: anyone who can connect to {listen} has full access, so make sure that only \
+             brokers can reach this address",
             chosen.unwrap_or_default()
         )),
     }

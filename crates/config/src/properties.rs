@@ -37,13 +37,13 @@ pub struct PropertiesEntry {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SyntaxError {
     /// Fewer than four hexadecimal digits follow `\u`.
-    #[error("\\u needs four hexadecimal digits after it")]
+    #[error("\\u must be followed by four hexadecimal digits")]
     BadUnicodeEscape { line: usize },
     /// The file cannot be decoded.
     #[error(transparent)]
     NotText(#[from] DecodeTextError),
     /// An unpaired UTF-16 surrogate.
-    #[error("\\u{unit:04x} is half of a character: its other half is missing")]
+    #[error("\\u{unit:04x} is an unpaired UTF-16 surrogate")]
     LoneSurrogate { line: usize, unit: u16 },
 }
 

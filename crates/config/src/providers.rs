@@ -48,11 +48,11 @@ impl Default for FileReader {
 /// Why a placeholder has no value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlaceholderError {
-    #[error("config.providers has {provider}, but config.providers.{provider}.class is not set")]
+    #[error("config.providers lists {provider}, but config.providers.{provider}.class is not set")]
     NoClass { provider: String },
     #[error(
-        "the provider {provider} has the class {class}, which cannot be loaded here: \
-         use FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider of {PACKAGE}*"
+        "config provider {provider} uses the class {class}, which Ottla cannot load: use \
+         FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider from {PACKAGE}*"
     )]
     OtherClass { provider: String, class: String },
     #[error("{path} cannot be read: {reason}")]
@@ -65,7 +65,7 @@ pub enum PlaceholderError {
     NoVariable(String),
     #[error("{variable} does not match config.providers.{provider}.param.allowlist.pattern")]
     VariableNotAllowed { provider: String, variable: String },
-    #[error("config.providers.{provider}.param.allowlist.pattern is not a pattern")]
+    #[error("config.providers.{provider}.param.allowlist.pattern is not a valid regular expression")]
     BadPattern { provider: String },
     #[error("a placeholder for {provider} needs a path: ${{{provider}:path:key}}")]
     NoPath { provider: String },

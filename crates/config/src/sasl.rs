@@ -94,7 +94,7 @@ fn mechanisms(
             if has_gssapi {
                 let origin = settings.origin(MECHANISMS);
                 report.warn(format!(
-                    "{origin}: GSSAPI (Kerberos) is not supported and left out"
+                    "{origin}: GSSAPI (Kerberos) is not supported and is ignored"
                 ));
             }
             Ok(mechanisms)
@@ -113,7 +113,7 @@ fn users(
     };
     if !settings.has_own(JAAS) {
         report.warn(format!(
-            "{} has no effect, as in Kafka: it is set for a mechanism of a listener, as in {}",
+            "{} has no effect without a listener and mechanism prefix, as in Kafka: use {} instead",
             settings.origin(JAAS),
             settings.own_name(JAAS)
         ));

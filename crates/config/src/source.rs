@@ -113,7 +113,7 @@ impl PropertiesFile {
         for (at, entry) in entries.iter().enumerate() {
             if let Some(later) = entries[at + 1..].iter().find(|next| next.key == entry.key) {
                 report.warn(format!(
-                    "{name}: {} is set on line {} and again on line {}; the last one counts",
+                    "{name}: {} is set on line {} and again on line {}; the last value is used",
                     entry.key, entry.line, later.line
                 ));
             }
@@ -122,12 +122,14 @@ impl PropertiesFile {
             let (key, line) = (&entry.key, entry.line);
             if entry.is_guessed {
                 report.warn(format!(
-                    "{name}:{line}: {key} is not UTF-8 and was read as Latin-1, as by Kafka: save the file as UTF-8"
+                    "{name}:{line}: {key} is not UTF-8 and was read as Latin-1, as in Kafka: save the file \
+                     as UTF-8"
                 ));
             }
             if is_quoted(&entry.value) {
                 report.warn(format!(
-                    "{name}:{line}: the quotes around {key} belong to its value, as in Kafka: leave them out"
+                    "{name}:{line}: the quotes are treated as part of the value of {key}, as in Kafka: \
+                     remove them"
                 ));
             }
         }

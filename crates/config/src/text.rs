@@ -12,10 +12,10 @@ use std::borrow::Cow;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeTextError {
     /// UTF-16 without a byte order mark, or not a text file.
-    #[error("it has zero bytes: save it as UTF-8")]
+    #[error("the file contains NUL bytes: save it as UTF-8")]
     ZeroBytes,
     /// An unpaired surrogate, or an odd number of bytes.
-    #[error("its UTF-16 is invalid: save it as UTF-8")]
+    #[error("the file contains invalid UTF-16: save it as UTF-8")]
     InvalidUtf16,
 }
 

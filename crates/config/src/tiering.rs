@@ -35,7 +35,8 @@ pub(super) fn tiering(
     let Some(url) = text(URL).filter(|_| is_enabled || !settings.is_explicit(ENABLE)) else {
         if is_enabled {
             report.warn(format!(
-                "{ENABLE} has no effect without {URL}, which replaces Kafka's plugins"
+                "{ENABLE} has no effect without {URL}, which Ottla uses instead of Kafka's remote storage \
+                 plugins"
             ));
         }
         if restored_cluster_id.is_some() {

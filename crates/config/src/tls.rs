@@ -43,8 +43,8 @@ pub(super) fn tls_settings(
     let client_auth = client_auth(settings, protocol, report);
     if client_auth != ClientAuth::None && trust_store.is_none() {
         report.warn(format!(
-            "listener {} accepts certificates of every authority that the operating system trusts, as in Kafka: set {} \
-             to those of your clients",
+            "listener {} accepts client certificates from every CA that the operating system trusts, as in \
+             Kafka: set {} to trust only your own CAs",
             settings.listener, TRUST_STORE.location
         ));
     }
@@ -120,7 +120,7 @@ fn client_auth(
         return client_auth;
     }
     report.warn(format!(
-        "{} has no effect on listener {}, which uses SASL, as in Kafka: set {} if its clients need a certificate too",
+        "{} has no effect on SASL listener {}, as in Kafka: set {} to use client certificates on this listener",
         settings.origin(CLIENT_AUTH),
         settings.listener,
         settings.own_name(CLIENT_AUTH)
@@ -153,7 +153,7 @@ fn supported<T>(
         Ok(SupportedItems { items, left_out }) => {
             if !left_out.is_empty() {
                 report.warn(format!(
-                    "{}: not supported and left out: {}",
+                    "{}: ignoring unsupported values: {}",
                     settings.origin(key),
                     left_out.join(", ")
                 ));

@@ -36,24 +36,25 @@ pub struct LoginModule {
 /// Why a text is not a value of `sasl.jaas.config`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum JaasError {
-    #[error("it is longer than {TEXT_BYTES_MAX} bytes")]
+    #[error("the JAAS configuration exceeds {TEXT_BYTES_MAX} bytes")]
     TooLong,
-    #[error("it has no login module")]
+    #[error("the JAAS configuration has no login module")]
     NoModule,
-    #[error("it has more than one login module")]
+    #[error("the JAAS configuration has more than one login module")]
     ManyModules,
-    #[error("it does not begin with the class of a login module")]
+    #[error("the JAAS configuration must begin with the class name of a login module")]
     NoClass,
     #[error(
-        "the word after the login module's class must be required, requisite, sufficient or optional"
+        "the control flag after the login module's class must be required, requisite, sufficient or optional"
     )]
     NoFlag,
     /// Counted from 1.
     #[error(
-        "option {0} is not name=\"value\"; a value with a digit or sign at its start, or a sign in it, needs quotes"
+        "JAAS option {0} must have the format name=\"value\"; quote values that start with a digit or \
+         contain special characters"
     )]
     BadOption(usize),
-    #[error("there is no semicolon at its end, or it is within a comment or quotes")]
+    #[error("the JAAS configuration must end with a semicolon that is outside comments and quotes")]
     NoSemicolon,
 }
 

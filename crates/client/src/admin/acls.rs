@@ -78,7 +78,7 @@ impl Admin<'_> {
             .await?;
         let mut results = response.results.iter();
         let outcome = |acl: &AclBinding| {
-            let subject = format!("ACL of {}", acl.principal);
+            let subject = format!("ACL for {}", acl.principal);
             match results.next() {
                 Some(result) => {
                     let message = result.error_message.as_ref();
@@ -151,7 +151,7 @@ fn filter(filter: &AclBindingFilter) -> DeleteAclsFilter {
 
 /// Each ACL has a result of its own.
 fn deletion(acl: &DeleteAclsMatchingAcl) -> Result<AclBinding, ClientError> {
-    let subject = format!("ACL of {}", acl.principal);
+    let subject = format!("ACL for {}", acl.principal);
     check(subject, acl.error_code, acl.error_message.as_ref(), ALTER)?;
     Ok(AclBinding {
         resource_type: acl.resource_type,

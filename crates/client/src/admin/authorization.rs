@@ -16,16 +16,17 @@ pub(super) fn check(
     let explained = match code {
         ErrorCode::None => return Ok(()),
         ErrorCode::ClusterAuthorizationFailed | ErrorCode::DelegationTokenAuthorizationFailed => {
-            Some(format!("this needs {needed}"))
+            Some(format!("permission denied: you need {needed}"))
         }
         ErrorCode::SecurityDisabled => {
-            Some("the brokers have no authorizer: set authorizer.class.name".to_owned())
+            Some("ACLs are not enabled: set authorizer.class.name on the brokers".to_owned())
         }
         ErrorCode::DelegationTokenAuthDisabled => {
-            Some("the brokers have no delegation tokens: set delegation.token.secret.key".to_owned())
+            Some("delegation tokens are not enabled: set delegation.token.secret.key on the brokers".to_owned())
         }
         ErrorCode::DelegationTokenRequestNotAllowed => Some(
-            "sign in with a password or a certificate: this is not allowed without, nor with a token"
+            "authenticate with a password or a certificate: anonymous clients and clients that use a \
+             delegation token cannot manage delegation tokens"
                 .to_owned(),
         ),
         _ => message.map(|text| text.to_string()),

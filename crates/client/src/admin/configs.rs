@@ -221,7 +221,7 @@ impl Admin<'_> {
             let response = self.client.send_to_any_node(build).await?;
             let needed = "DESCRIBE_CONFIGS on the cluster";
             check(
-                "the resources with configs",
+                "the list of config resources",
                 response.error_code,
                 None,
                 needed,

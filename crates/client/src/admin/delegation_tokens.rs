@@ -55,7 +55,7 @@ impl Admin<'_> {
             .client
             .retry(|_| self.client.send_to_any_node(build))
             .await?;
-        let of_owner = owner.map_or("your own user".to_owned(), Principal::to_string);
+        let of_owner = owner.map_or("to be the token's owner".to_owned(), Principal::to_string);
         let needed = format!("CREATE_TOKENS on the user {of_owner}");
         check("delegation token", response.error_code, None, &needed)?;
         Ok(TokenDescription {
@@ -125,7 +125,7 @@ impl Admin<'_> {
 }
 
 fn check_change(token: &TokenDescription, code: i16) -> Result<(), ClientError> {
-    let needed = "to be its owner or a renewer";
+    let needed = "to be the token's owner or one of its renewers";
     check(format!("token {}", token.id), code, None, needed)
 }
 

@@ -32,7 +32,7 @@ impl Admin<'_> {
             .client
             .retry(|_| self.client.send_to_any_node(build))
             .await?;
-        check("the features", response.error_code, None)?;
+        check("the cluster's features", response.error_code, None)?;
         let features = response.supported_features.iter().map(|feature| {
             let finalized = response
                 .finalized_features

@@ -62,7 +62,7 @@ impl Admin<'_> {
         let attempt = |_| async {
             let response = self.client.send_to_any_node(build).await?;
             let message = response.error_message.as_deref();
-            check("the quorum", response.error_code, message)?;
+            check("the metadata quorum", response.error_code, message)?;
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             let partition = partitions.into_iter().next();
             let partition = partition.ok_or_else(|| ClientError::Incomplete {
@@ -70,7 +70,7 @@ impl Admin<'_> {
                 subject: METADATA_TOPIC.to_owned(),
             })?;
             check(
-                "the quorum",
+                "the metadata quorum",
                 partition.error_code,
                 partition.error_message.as_deref(),
             )?;

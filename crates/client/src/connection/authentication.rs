@@ -102,7 +102,7 @@ impl BrokerConnection {
                 Ok(Some(next)) => lifetime = next,
                 Ok(None) => return,
                 Err(error) => {
-                    tracing::debug!(%error, "Authenticating again failed");
+                    tracing::debug!(%error, "Re-authentication failed");
                     let is_rejected = matches!(
                         &error,
                         ConnectionError::Authentication(why)

@@ -141,7 +141,7 @@ async fn a_certificate_for_another_host_is_refused_unless_any_is_allowed() {
     };
     let text = error.to_string();
     assert!(
-        text.contains("not for 127.0.0.2 but for localhost"),
+        text.contains("not valid for 127.0.0.2 (it is valid for localhost"),
         "{text}"
     );
     assert!(error.is_authentication());

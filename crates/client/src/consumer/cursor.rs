@@ -172,7 +172,7 @@ impl PartitionCursor {
                 return self.stop(|partition| ConsumerError::OutOfRange { partition, offset });
             }
         };
-        tracing::info!(partition = %self.partition, offset = offset.0, ?policy, "The fetch offset is out of range and will be reset by the policy");
+        tracing::info!(partition = %self.partition, offset = offset.0, ?policy, "The fetch offset is out of range and will be reset according to auto.offset.reset");
         self.state = CursorState::LookupNeeded(spec);
         CursorAction::Nothing
     }

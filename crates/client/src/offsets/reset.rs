@@ -32,7 +32,8 @@ pub enum ResetError {
     Client(#[from] ClientError),
     /// Only they can commit offsets.
     #[error(
-        "group {group} is in state {state} with {members} members: offsets can be reset while it is Empty"
+        "group {group} is in state {state} with {members} members: stop its consumers first, because \
+         offsets can only be reset while the group is Empty"
     )]
     HasMembers {
         group: String,

@@ -35,7 +35,7 @@ pub fn parse_to(text: &str) -> Result<ResetTarget, String> {
     }
     let offset = text.parse::<i64>().ok().filter(|&offset| offset >= 0);
     offset.map(|offset| ResetTarget::Offset(Offset(offset))).ok_or_else(|| {
-        format!("\"{text}\" is not earliest, latest, an offset, or @ and a moment such as @2026-11-23T10:00:00Z or @-2h")
+        format!("\"{text}\" is not earliest, latest, an offset, or a time such as @2026-11-23T10:00:00Z or @-2h")
     })
 }
 
@@ -86,7 +86,7 @@ impl ResetTarget {
             ResetTarget::Latest => Ok(plain(known.end)),
             ResetTarget::Offset(offset) => Ok(clamp_to_log(known, *offset)),
             ResetTarget::Listed(_) => {
-                let listed = known.listed.ok_or("the file does not name it")?;
+                let listed = known.listed.ok_or("the file has no offset for this partition")?;
                 Ok(clamp_to_log(known, listed))
             }
             ResetTarget::ShiftBy(by) => {
@@ -100,7 +100,7 @@ impl ResetTarget {
                 None => ResolvedOffset {
                     offset: known.end,
                     warning: Some(
-                        "there is no record at or after this time: the end of the log is used"
+                        "there is no record at or after this time: using the log end offset"
                             .to_owned(),
                     ),
                 },
@@ -114,7 +114,7 @@ fn clamp_to_log(known: PartitionOffsets, wanted: Offset) -> ResolvedOffset {
     let offset = wanted.clamp(known.start, known.end.max(known.start));
     let warning = (offset != wanted).then(|| {
         let (start, end) = (known.start, known.end);
-        format!("offset {wanted} is out of range ({start} to {end}): {offset} is used")
+        format!("offset {wanted} is out of range ({start} to {end}): using {offset} instead")
     });
     ResolvedOffset { offset, warning }
 }

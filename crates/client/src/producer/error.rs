@@ -12,14 +12,14 @@ use crate::partition::TopicPartition;
 pub enum ProducerError {
     /// The record is larger than a request may be.
     #[error(
-        "a record of {size_bytes} bytes is larger than a request may be ({limit_bytes} bytes, max.request.size)"
+        "a record of {size_bytes} bytes exceeds max.request.size ({limit_bytes} bytes)"
     )]
     RecordTooLarge {
         size_bytes: usize,
         limit_bytes: usize,
     },
     /// The record names a partition that the topic does not have.
-    #[error("topic {topic} has {partitions} partitions, there is no {partition}")]
+    #[error("partition {partition} does not exist: topic {topic} has {partitions} partitions")]
     NoSuchPartition {
         topic: String,
         partition: i32,
@@ -28,7 +28,7 @@ pub enum ProducerError {
     #[error(transparent)]
     Topic(#[from] ClientError),
     /// The buffer stayed full for `max.block.ms`.
-    #[error("no memory for the record became free within {} ms (buffer.memory, max.block.ms)", .0.as_millis())]
+    #[error("timed out after {} ms waiting for space in the producer's buffer (buffer.memory, max.block.ms)", .0.as_millis())]
     BufferFull(Duration),
     #[error("compressing the records failed: {0}")]
     Compression(String),
@@ -60,7 +60,7 @@ fn because(last: &Option<String>) -> String {
 
 fn doubt(is_in_doubt: &bool) -> &'static str {
     if *is_in_doubt {
-        " (it may have been appended)"
+        " (the record may still have been written)"
     } else {
         ""
     }

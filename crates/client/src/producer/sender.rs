@@ -234,7 +234,7 @@ impl BatchSender {
                 self.id_request.succeeded();
             }
             SenderEvent::ProducerIdReceived(Err(error)) => {
-                tracing::debug!(%error, "Requesting a producer id failed");
+                tracing::debug!(%error, "Requesting a producer ID failed");
                 self.id_request
                     .failed(now, backoff, self.client.random_u64());
                 if !error.is_retriable() {

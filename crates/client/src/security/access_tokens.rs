@@ -52,7 +52,7 @@ pub(crate) struct TokenEndpoint {
 pub enum AccessTokenError {
     #[error("{URL}: {0}")]
     Server(#[from] HttpError),
-    #[error("{URL}: the server's answer has no access_token")]
+    #[error("{URL}: the server's response has no access_token")]
     NoToken,
     #[error("{}: {why}", file.display())]
     File { file: PathBuf, why: std::io::Error },

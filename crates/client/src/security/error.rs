@@ -15,9 +15,9 @@ pub enum SecurityError {
         reason: TlsOptionError,
     },
     /// A setting of Kafka and one of librdkafka, or of two kinds.
-    #[error("{0} and {1} say something different: leave one of them out")]
+    #[error("{0} conflicts with {1}: remove one of them")]
     Contradiction(&'static str, &'static str),
-    #[error("set sasl.mechanism, for example SCRAM-SHA-512")]
+    #[error("no SASL mechanism is configured: set sasl.mechanism, for example SCRAM-SHA-512")]
     NoMechanism,
     #[error(
         "sasl.mechanism: {0} is not supported: use SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER"
@@ -30,10 +30,10 @@ pub enum SecurityError {
     #[error("sasl.jaas.config: {0}")]
     Jaas(#[from] JaasError),
     #[error(
-        "sasl.jaas.config: its login module must be {PLAIN_MODULE} for PLAIN, or {SCRAM_MODULE} for SCRAM"
+        "sasl.jaas.config: the login module must be {PLAIN_MODULE} for PLAIN, or {SCRAM_MODULE} for SCRAM"
     )]
     LoginModule,
-    #[error("sasl.jaas.config: only SCRAM has delegation tokens (tokenauth)")]
+    #[error("sasl.jaas.config: delegation tokens (tokenauth) require a SCRAM mechanism")]
     TokenWithoutScram,
     /// A key store or a trust store cannot be used.
     #[error(transparent)]

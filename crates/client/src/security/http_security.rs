@@ -38,12 +38,12 @@ impl HttpSecurity {
         }
         if protocol.uses_tls() && tls.is_none() && !is_loopback(url) {
             return Err(format!(
-                "with security.protocol={protocol}, no password is sent without TLS: use https://"
+                "with security.protocol={protocol}, credentials are only sent over TLS: use an https:// URL"
             ));
         }
         let header = match settings.login().map_err(|error| error.to_string())? {
             SaslLogin::Password(login) if login.is_token => {
-                return Err("the HTTP port does not take delegation tokens".to_owned());
+                return Err("the HTTP port does not accept delegation tokens".to_owned());
             }
             SaslLogin::Password(login) => {
                 let credentials = format!("{}:{}", login.user, login.password.expose());
@@ -55,7 +55,7 @@ impl HttpSecurity {
             }
         };
         let mut header =
-            HeaderValue::try_from(header).map_err(|_| "the access token has control characters")?;
+            HeaderValue::try_from(header).map_err(|_| "the access token contains control characters")?;
         header.set_sensitive(true);
         Ok(HttpSecurity {
             tls,

@@ -72,7 +72,7 @@ fn what_is_missing_or_contradictory_in_a_login_is_named() {
     let jaas = ("sasl.jaas.config", JAAS);
     check_login(
         &[user, password],
-        Err("set sasl.mechanism, for example SCRAM-SHA-512"),
+        Err("no SASL mechanism is configured: set sasl.mechanism, for example SCRAM-SHA-512"),
     );
     check_login(
         &[("sasl.mechanism", "GSSAPI")],
@@ -82,11 +82,11 @@ fn what_is_missing_or_contradictory_in_a_login_is_named() {
     check_login(&[mechanism, password], Err("sasl.username is missing"));
     check_login(
         &[mechanism, ("sasl.mechanisms", "PLAIN"), jaas],
-        Err("sasl.mechanism and sasl.mechanisms say something different"),
+        Err("sasl.mechanism conflicts with sasl.mechanisms"),
     );
     check_login(
         &[mechanism, jaas, ("sasl.password", "hunter3")],
-        Err("sasl.jaas.config and sasl.password say something different"),
+        Err("sasl.jaas.config conflicts with sasl.password"),
     );
     check_login(
         &[mechanism, ("sasl.jaas.config", PLAIN_JAAS)],
@@ -139,15 +139,15 @@ fn key_stores_have_two_names() {
     for (values, words) in [
         (
             [("ssl.ca.location", "a"), ("ssl.truststore.location", "b")],
-            "ssl.truststore.location and ssl.ca.location say something different",
+            "ssl.truststore.location conflicts with ssl.ca.location",
         ),
         (
             [("ssl.ca.location", "a"), ("ssl.ca.pem", "b")],
-            "ssl.truststore.location: ssl.truststore.certificates is set as well",
+            "ssl.truststore.location: this setting conflicts with ssl.truststore.certificates",
         ),
         (
             [("ssl.key.location", "a"), ("ssl.key.password", "b")],
-            "ssl.key.location: ssl.certificate.location has to be set as well",
+            "ssl.key.location: ssl.certificate.location must also be set",
         ),
         (
             [

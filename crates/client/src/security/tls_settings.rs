@@ -30,7 +30,7 @@ impl SecuritySettings {
         for (name, left_out) in [(VERSIONS, versions.left_out), (CIPHERS, suites.left_out)] {
             if !left_out.is_empty() {
                 let left_out = left_out.join(", ");
-                tracing::warn!("{name}: not supported and left out: {left_out}");
+                tracing::warn!("{name}: ignoring unsupported values: {left_out}");
             }
         }
         Ok(TlsSettings {

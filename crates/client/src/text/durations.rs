@@ -24,7 +24,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     };
     let ms = count
         .checked_mul(unit_ms)
-        .ok_or_else(|| format!("\"{text}\" is too long"))?;
+        .ok_or_else(|| format!("the duration \"{text}\" is too long"))?;
     Ok(Duration::from_millis(ms))
 }
 

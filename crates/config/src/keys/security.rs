@@ -7,11 +7,11 @@ use crate::key::{SettingDefinition, SettingType, SettingValidator};
 /// Kafka loads classes that make keys, users or answers to clients. Its own ones do what is done here.
 const SSL_ENGINE_FACTORY: SettingValidator = SettingValidator::Class {
     known: &["org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"],
-    instead: "leave it out, and set ssl.keystore.location and ssl.truststore.location",
+    instead: "remove this setting, and set ssl.keystore.location and ssl.truststore.location",
 };
 const PRINCIPAL_BUILDER: SettingValidator = SettingValidator::Class {
     known: &["org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"],
-    instead: "leave it out, and make user names from certificates with ssl.principal.mapping.rules",
+    instead: "remove this setting, and map certificates to user names with ssl.principal.mapping.rules",
 };
 const SERVER_CALLBACK_HANDLER: SettingValidator = SettingValidator::Class {
     known: &[
@@ -21,14 +21,14 @@ const SERVER_CALLBACK_HANDLER: SettingValidator = SettingValidator::Class {
         "org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler",
         "org.apache.kafka.common.security.scram.internals.ScramServerCallbackHandler",
     ],
-    instead: "leave it out, and use SCRAM-SHA-512 or OAUTHBEARER with Kafka's settings",
+    instead: "remove this setting, and use the built-in SCRAM-SHA-512 or OAUTHBEARER mechanism",
 };
 const JWT_VALIDATOR: SettingValidator = SettingValidator::Class {
     known: &[
         "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator",
         "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
     ],
-    instead: "leave it out, and use Kafka's settings sasl.oauthbearer.*",
+    instead: "remove this setting, and use the sasl.oauthbearer.* settings",
 };
 
 /// A setting that each listener can have as well.

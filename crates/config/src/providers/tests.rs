@@ -112,7 +112,7 @@ fn missing_values_and_providers_are_errors() {
         ),
         (
             "${file:/secrets/bad.properties:key}",
-            "/secrets/bad.properties cannot be read: \\u needs four hexadecimal digits after it",
+            "/secrets/bad.properties cannot be read: \\u must be followed by four hexadecimal digits",
         ),
         (
             "${file:key}",
@@ -134,12 +134,12 @@ fn missing_values_and_providers_are_errors() {
         ),
         (
             "${none:x}",
-            "config.providers has none, but config.providers.none.class is not set",
+            "config.providers lists none, but config.providers.none.class is not set",
         ),
         (
             "${vault:x:y}",
-            "the provider vault has the class com.example.Vault, which cannot be loaded here: \
-             use FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider of \
+            "config provider vault uses the class com.example.Vault, which Ottla cannot load: use \
+             FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider from \
              org.apache.kafka.common.config.provider.*",
         ),
     ] {

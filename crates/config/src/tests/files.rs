@@ -12,9 +12,9 @@ fn the_default_file_of_kafka_is_valid() {
     assert_eq!(
         notes,
         [
-            "not needed here: controller.quorum.bootstrap.servers, num.io.threads, \
+            "ignoring settings that Ottla does not need: controller.quorum.bootstrap.servers, num.io.threads, \
              num.network.threads, num.recovery.threads.per.data.dir",
-            "listener CONTROLLER://:9093 is left out: controllers need none of their own here",
+            "listener CONTROLLER://:9093 is ignored: Ottla does not need a controller listener",
         ]
     );
     assert_eq!(warnings, [""; 0]);
@@ -47,7 +47,7 @@ fn every_setting_of_kafka_is_accepted_in_a_file() {
         .collect();
     let built = built(file(&text));
     assert_eq!(built.warnings.len(), 1, "{:?}", built.warnings);
-    assert!(built.warnings[0].starts_with("not supported, so ignored: alter.log.dirs."));
+    assert!(built.warnings[0].starts_with("ignoring unsupported settings: alter.log.dirs."));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn the_authorizer_is_kafkas() {
     let built = built(file("super.users=User:ann"));
     assert_eq!(built.config.authorizer, None);
     assert!(
-        built.warnings[0].starts_with("every client may do everything: set authorizer.class.name=")
+        built.warnings[0].starts_with("every client has full access: to enforce ACLs, set authorizer.class.name=")
     );
 }
 

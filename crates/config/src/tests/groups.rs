@@ -33,7 +33,7 @@ fn assignors_are_named_as_in_kafka_and_java_classes_are_left_out() {
 #[test]
 fn a_session_must_outlast_the_time_between_heartbeats() {
     let lines = rejected(set(&["group.streams.session.timeout.ms=5000"]));
-    assert!(lines[0].ends_with("more than group.streams.heartbeat.interval.ms, which is 5000"));
+    assert!(lines[0].ends_with("greater than group.streams.heartbeat.interval.ms, which is 5000"));
 }
 
 /// The metadata has a table of its own, since it cannot depend on this crate.

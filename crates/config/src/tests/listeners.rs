@@ -93,8 +93,8 @@ fn a_listener_on_all_addresses_advertises_the_host_name_with_a_note() {
         assert_eq!(
             planned.notes,
             [
-                "listener PLAINTEXT is on every address and advertises myhost:1; \
-              --advertise changes that"
+                "listener PLAINTEXT binds to all interfaces and advertises myhost:1; use --advertise to advertise \
+                 a different address"
             ]
         );
     }
@@ -108,8 +108,7 @@ fn advertising_a_loopback_listener_to_other_machines_causes_a_warning() {
     assert_eq!(
         planned.warnings,
         [
-            "listener PLAINTEXT advertises broker:1 but listens on 127.0.0.1:1, which only this \
-          machine reaches"
+            "listener PLAINTEXT advertises broker:1 but listens on 127.0.0.1:1, which other machines cannot reach"
         ]
     );
     assert_eq!(
@@ -128,7 +127,7 @@ fn controller_listeners_are_ignored() {
     assert_eq!(planned.listeners, ["PLAINTEXT://a:1 b:1"]);
     assert_eq!(
         planned.notes,
-        ["listener CONTROLLER://:2 is left out: controllers need none of their own here"]
+        ["listener CONTROLLER://:2 is ignored: Ottla does not need a controller listener"]
     );
 }
 

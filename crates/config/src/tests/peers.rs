@@ -52,13 +52,13 @@ fn a_secret_can_be_replaced() {
 fn secrets_that_are_missing_or_short_are_refused() {
     assert_eq!(
         rejected(set(&["ottla.peer.security=both"])),
-        ["ottla.peer.security=both (flag --set): set ottla.peer.secret as well"]
+        ["ottla.peer.security=both (flag --set): ottla.peer.secret must also be set"]
     );
     assert_eq!(
         rejected(set(&["ottla.peer.secret=secret"])),
         [
-            "ottla.peer.secret=[hidden] (flag --set): each secret needs at least 32 characters: `ottla cluster secret` \
-             prints one"
+            "ottla.peer.secret=[hidden] (flag --set): each secret must have at least 32 characters: generate one \
+             with `ottla cluster secret`"
         ]
     );
 }
@@ -74,9 +74,9 @@ fn the_port_of_brokers_is_not_left_open_beside_secured_clients() {
     assert_eq!(
         rejected(set(&remote)),
         [
-            "ottla.peer.listener=10.0.0.1:9093 (flag --set): whoever reaches this port can do everything: set \
-             ottla.peer.secret on all brokers (`ottla cluster secret` prints one) or, if only brokers can reach it, \
-             ottla.peer.security=plaintext"
+            "ottla.peer.listener=10.0.0.1:9093 (flag --set): anyone who can connect to the inter-broker port has \
+             full access: set ottla.peer.secret on all brokers (generate it with `ottla cluster secret`), or set \
+             ottla.peer.security=plaintext if only brokers can reach the port"
         ]
     );
     // The listener that brokers would use is not the only one that counts.
@@ -91,7 +91,8 @@ fn the_port_of_brokers_is_not_left_open_beside_secured_clients() {
     assert_eq!(
         built(set(&switching)).warnings,
         [
-            "ottla.peer.security=both: whoever reaches 10.0.0.1:9093 can do everything, so let only brokers reach it"
+            "ottla.peer.security=both: anyone who can connect to 10.0.0.1:9093 has full access, so make sure that \
+             only brokers can reach this address"
         ]
     );
     let built = built(set(
@@ -101,7 +102,8 @@ fn the_port_of_brokers_is_not_left_open_beside_secured_clients() {
     assert_eq!(
         built.warnings,
         [
-            "ottla.peer.security=plaintext: whoever reaches 10.0.0.1:9093 can do everything, so let only brokers reach it"
+            "ottla.peer.security=plaintext: anyone who can connect to 10.0.0.1:9093 has full access, so make sure \
+             that only brokers can reach this address"
         ]
     );
 }

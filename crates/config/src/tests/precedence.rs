@@ -108,7 +108,7 @@ fn a_duplicate_setting_in_a_file_causes_a_warning() {
     assert_eq!(
         built.warnings,
         [
-            "server.properties: num.partitions is set on line 1 and again on line 3; the last one counts"
+            "server.properties: num.partitions is set on line 1 and again on line 3; the last value is used"
         ]
     );
 }
@@ -120,8 +120,8 @@ fn a_placeholder_without_its_provider_is_used_literally_as_by_kafka() {
         (built.config.rack.unwrap_or_default(), built.warnings)
     };
     assert_eq!(rack("broker.rack=${x}"), ("${x}".to_owned(), Vec::new()));
-    let warning = "broker.rack (flag --set) has a placeholder whose provider is not in config.providers, so it is used \
-                   as it is, as by Kafka";
+    let warning = "broker.rack (flag --set) has a placeholder whose provider is not in config.providers, so the placeholder \
+         is not replaced, as in Kafka";
     assert_eq!(
         rack("broker.rack=${env:RACK}"),
         ("${env:RACK}".to_owned(), vec![warning.to_owned()])

@@ -32,10 +32,9 @@ fn invalid_values_are_reported_with_setting_source_and_reason() {
         rejected(sources),
         [
             "log.cleanup.policy=shred (flag --set): `shred` is not one of compact, delete",
-            "log.preallocate=maybe (file server.properties:2): it is neither true nor false",
-            "log.segment.bytes=1k (environment OTTLA_LOG_SEGMENT_BYTES): \
-             it is not a whole number of 32 bits",
-            "num.partitions=0 (file server.properties:1): it must be 1 or more",
+            "log.preallocate=maybe (file server.properties:2): the value must be true or false",
+            "log.segment.bytes=1k (environment OTTLA_LOG_SEGMENT_BYTES): the value must be a 32-bit integer",
+            "num.partitions=0 (file server.properties:1): the value must be 1 or more",
         ]
     );
 }
@@ -54,12 +53,12 @@ fn a_custom_replica_selector_is_rejected_with_the_supported_ones() {
 
 #[test]
 fn contradictory_flags_are_rejected() {
-    check(&["novalue"], &["--set novalue: write --set key=value"]);
+    check(&["novalue"], &["--set novalue has no value: use --set key=value"]);
     let mut sources = set(&["log.dirs=/a"]);
     sources.flags.data = Some("/b".to_owned());
     assert_eq!(
         rejected(sources),
-        ["log.dirs is given by flag --data and by --set: leave one out"]
+        ["log.dirs is set by both flag --data and --set: remove one of them"]
     );
 }
 
@@ -67,11 +66,11 @@ fn contradictory_flags_are_rejected() {
 fn a_file_with_an_invalid_escape_is_rejected_with_its_line() {
     assert_eq!(
         rejected(file("a=1\nb=\\u00")),
-        ["server.properties:2: \\u needs four hexadecimal digits after it"]
+        ["server.properties:2: \\u must be followed by four hexadecimal digits"]
     );
     assert_eq!(
         rejected(file("a=\\ud800")),
-        ["server.properties:1: \\ud800 is half of a character: its other half is missing"]
+        ["server.properties:1: \\ud800 is an unpaired UTF-16 surrogate"]
     );
 }
 
@@ -79,27 +78,29 @@ fn a_file_with_an_invalid_escape_is_rejected_with_its_line() {
 fn an_unusable_broker_is_rejected() {
     check(
         &["node.id=1", "broker.id=2"],
-        &["broker.id=2 (flag --set): node.id is 1: leave broker.id out or make them equal"],
+        &["broker.id=2 (flag --set): node.id is 1: remove broker.id or set it to the same value"],
     );
     check(
         &["broker.id=-1"],
-        &["broker.id=-1 (flag --set): it must be 0 or more"],
+        &["broker.id=-1 (flag --set): the value must be 0 or more"],
     );
     check(
         &["process.roles=controller"],
         &[
-            "process.roles=controller (flag --set): the role broker is required: there are no separate controllers",
+            "process.roles=controller (flag --set): the roles must include broker, because Ottla has no dedicated \
+             controllers",
         ],
     );
     check(
         &["log.dirs=/a,/a/b"],
         &[
-            "log.dirs=/a,/a/b (flag --set): no directory may be listed twice, or lie inside another one",
+            "log.dirs=/a,/a/b (flag --set): a log directory must not be listed twice or be inside another log \
+             directory",
         ],
     );
     check(
         &["ottla.http.address=9680"],
-        &["ottla.http.address=9680 (flag --set): `9680` has no port: write host:port"],
+        &["ottla.http.address=9680 (flag --set): `9680` has no port: use the format host:port"],
     );
 }
 
@@ -116,7 +117,7 @@ fn invalid_times_are_rejected() {
     ] {
         check(
             &[text],
-            &[&format!("{text} (flag --set): it must be {must_be}")],
+            &[&format!("{text} (flag --set): the value must be {must_be}")],
         );
     }
 }
@@ -126,8 +127,8 @@ fn invalid_limits_are_rejected() {
     check(
         &["queued.max.request.bytes=10", "socket.request.max.bytes=11"],
         &[
-            "queued.max.request.bytes=10 (flag --set): it must be at least \
-           socket.request.max.bytes, which is 11",
+            "queued.max.request.bytes=10 (flag --set): the value must be at least socket.request.max.bytes, which \
+             is 11",
         ],
     );
     for entry in ["localhost:5", "10.0.0.1", "10.0.0.1:many", "10.0.0.1:-1"] {
@@ -136,8 +137,8 @@ fn invalid_limits_are_rejected() {
                 "max.connections.per.ip.overrides=10.0.0.2:1,{entry}"
             )],
             &[&format!(
-                "max.connections.per.ip.overrides=10.0.0.2:1,{entry} (flag --set): `{entry}` is \
-                 not an IP address, a colon and a number (host names are not resolved here)"
+                "max.connections.per.ip.overrides=10.0.0.2:1,{entry} (flag --set): `{entry}` must have the format \
+                 <IP address>:<count> (host names are not supported)"
             )],
         );
     }
@@ -159,18 +160,18 @@ fn placeholders_without_a_value_are_rejected() {
 #[test]
 fn invalid_listeners_are_rejected() {
     for (text, why) in [
-        ("listeners=a", "`a` has no port: write host:port"),
-        ("listeners=", "it must not be empty"),
-        ("listeners=A://a:1,a://b:2", "two listeners are called A"),
+        ("listeners=a", "`a` has no port: use the format host:port"),
+        ("listeners=", "the value must not be empty"),
+        ("listeners=A://a:1,a://b:2", "two listeners are named A"),
         (
             "listeners=A://a:1,B://a:1",
             "two listeners use the address a:1",
         ),
         (
             "security.inter.broker.protocol=SSL",
-            "no listener is called SSL",
+            "there is no listener named SSL",
         ),
-        ("inter.broker.listener.name=IN", "no listener is called IN"),
+        ("inter.broker.listener.name=IN", "there is no listener named IN"),
         (
             "advertised.listeners=0.0.0.0:1",
             "clients cannot connect to 0.0.0.0:1: advertise a host name or address of this machine",
@@ -181,20 +182,20 @@ fn invalid_listeners_are_rejected() {
         ),
         (
             "advertised.listeners=a:1,b:1",
-            "b:1 is one address more than there are listeners",
+            "there are more advertised addresses than listeners: b:1 has no matching listener",
         ),
-        ("advertised.listeners=B://b:1", "no listener is called B"),
+        ("advertised.listeners=B://b:1", "there is no listener named B"),
         (
             "advertised.listeners=PLAINTEXT://a:1,PLAINTEXT://b:1",
-            "two listeners are called PLAINTEXT",
+            "two listeners are named PLAINTEXT",
         ),
         (
             "listener.security.protocol.map=A",
-            "`A` is not NAME:PROTOCOL with one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
+            "`A` must have the format NAME:PROTOCOL, where PROTOCOL is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
         ),
         (
             "listener.security.protocol.map=A:TLS",
-            "`A:TLS` is not NAME:PROTOCOL with one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
+            "`A:TLS` must have the format NAME:PROTOCOL, where PROTOCOL is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
         ),
     ] {
         check(&[text], &[&format!("{text} (flag --set): {why}")]);
@@ -218,8 +219,7 @@ fn listeners_are_validated_together_with_their_protocols() {
     check(
         &["listeners=C://a:1", "controller.listener.names=C"],
         &[
-            "listeners=C://a:1 (flag --set): every listener is left to controllers: clients need \
-           one as well",
+            "listeners=C://a:1 (flag --set): all listeners are controller listeners: add a listener for clients",
         ],
     );
 }
@@ -231,8 +231,8 @@ fn a_wildcard_without_a_host_name_to_advertise_is_rejected() {
     assert_eq!(
         rejected(sources),
         [
-            "listeners=0.0.0.0:1 (flag --set): listener PLAINTEXT is on every address and the host \
-          name is unknown: advertise one"
+            "listeners=0.0.0.0:1 (flag --set): listener PLAINTEXT binds to all interfaces, and this machine's \
+             host name is unknown: set advertised.listeners"
         ]
     );
 }

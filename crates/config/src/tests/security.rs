@@ -62,14 +62,14 @@ fn a_file_for_ssl_with_key_stores_of_java_is_read() {
     assert_eq!(
         built.warnings,
         [
-            "ssl.enabled.protocols (file server.properties:21): not supported and left out: TLSv1.1, TLSv1",
-            "ssl.cipher.suites (file server.properties:20): not supported and left out: TLS_RSA_WITH_AES_128_CBC_SHA",
+            "ssl.enabled.protocols (file server.properties:21): ignoring unsupported values: TLSv1.1, TLSv1",
+            "ssl.cipher.suites (file server.properties:20): ignoring unsupported values: TLS_RSA_WITH_AES_128_CBC_SHA",
         ]
     );
     assert_eq!(
         built.notes[0],
-        "not needed here: controller.quorum.voters, listener.name.controller.ssl.client.auth, \
-         ssl.secure.random.implementation"
+        "ignoring settings that Ottla does not need: controller.quorum.voters, \
+         listener.name.controller.ssl.client.auth, ssl.secure.random.implementation"
     );
 }
 
@@ -112,8 +112,8 @@ fn a_file_for_sasl_with_jaas_texts_is_read() {
     }
     let without_effect = |name: &str| {
         format!(
-            "ssl.client.auth (file server.properties:32) has no effect on listener {name}, which uses SASL, as in \
-             Kafka: set listener.name.{}.ssl.client.auth if its clients need a certificate too",
+            "ssl.client.auth (file server.properties:32) has no effect on SASL listener {name}, as in Kafka: set \
+             listener.name.{}.ssl.client.auth to use client certificates on this listener",
             name.to_lowercase()
         )
     };
@@ -121,7 +121,7 @@ fn a_file_for_sasl_with_jaas_texts_is_read() {
         built.warnings,
         [
             &without_effect("INTERNAL"),
-            "sasl.enabled.mechanisms (file server.properties:13): GSSAPI (Kerberos) is not supported and left out",
+            "sasl.enabled.mechanisms (file server.properties:13): GSSAPI (Kerberos) is not supported and is ignored",
             &without_effect("CLIENT"),
         ]
     );
@@ -232,8 +232,9 @@ fn a_setting_for_a_listener_that_does_not_exist_or_cannot_have_it_causes_a_warni
     assert_eq!(
         warnings,
         [
-            "listener.name.external.ssl.client.auth (flag --set) has no effect: there is no such listener, only SSL",
-            "not supported, so ignored: listener.name.ssl.max.connections, listener.name.ssl.ssl.client.auht",
+            "listener.name.external.ssl.client.auth (flag --set) has no effect: there is no such listener \
+             (configured listeners: SSL)",
+            "ignoring unsupported settings: listener.name.ssl.max.connections, listener.name.ssl.ssl.client.auht",
         ]
     );
 }
@@ -273,7 +274,7 @@ fn a_pem_text_without_continued_lines_is_rejected_without_its_lines() {
             "ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIIE\nAQAB==\n-----END PRIVATE KEY-----"
         )),
         [
-            "server.properties:1: the PEM text of ssl.keystore.key has no end: end each of its lines but the last one \
+            "server.properties:1: the PEM value of ssl.keystore.key is incomplete: end every line except the last \
              with \\n\\"
         ]
     );
@@ -284,16 +285,16 @@ fn invalid_key_stores_are_rejected() {
     for (sets, expected) in [
         (
             &[][..],
-            "ssl.keystore.location= (default): listener SSL needs a key: set this to a PEM, PKCS12 or JKS file, or set \
-             ssl.keystore.key and ssl.keystore.certificate.chain",
+            "ssl.keystore.location= (default): listener SSL requires a TLS key store: specify a PEM, PKCS12 or \
+             JKS file, or set ssl.keystore.key and ssl.keystore.certificate.chain",
         ),
         (
             &["ssl.keystore.key=x"],
-            "ssl.keystore.key=[hidden] (flag --set): ssl.keystore.certificate.chain has to be set as well",
+            "ssl.keystore.key=[hidden] (flag --set): ssl.keystore.certificate.chain must also be set",
         ),
         (
             &["ssl.keystore.certificate.chain=x"],
-            "ssl.keystore.certificate.chain=[hidden] (flag --set): ssl.keystore.key has to be set as well",
+            "ssl.keystore.certificate.chain=[hidden] (flag --set): ssl.keystore.key must also be set",
         ),
         (
             &[
@@ -301,12 +302,12 @@ fn invalid_key_stores_are_rejected() {
                 "ssl.keystore.key=x",
                 "ssl.keystore.certificate.chain=x",
             ],
-            "ssl.keystore.location=/k (flag --set): ssl.keystore.key is set as well: leave one of them out",
+            "ssl.keystore.location=/k (flag --set): this setting conflicts with ssl.keystore.key: remove one of them",
         ),
         (
             &[KEY, "ssl.keystore.type=pem", "ssl.keystore.password=x"],
-            "ssl.keystore.password=[hidden] (flag --set): PEM has no such password: leave it out; ssl.key.password is \
-             that of a private key",
+            "ssl.keystore.password=[hidden] (flag --set): the PEM format has no store password: remove this \
+             setting, and use ssl.key.password if the private key is encrypted",
         ),
         (
             &[KEY, "ssl.keystore.type=BCFKS"],
@@ -315,7 +316,7 @@ fn invalid_key_stores_are_rejected() {
         ),
         (
             &[KEY, "ssl.truststore.password=x"],
-            "ssl.truststore.password=[hidden] (flag --set): ssl.truststore.location has to be set as well",
+            "ssl.truststore.password=[hidden] (flag --set): ssl.truststore.location must also be set",
         ),
     ] {
         check_rejected("SSL", sets, expected);
@@ -327,11 +328,12 @@ fn versions_and_cipher_suites_must_leave_something() {
     for (text, why) in [
         (
             "ssl.enabled.protocols=TLSv1,TLSv1.1",
-            "none of these is supported: use TLSv1.2 and TLSv1.3",
+            "none of the listed TLS versions is supported: use TLSv1.2 or TLSv1.3",
         ),
         (
             "ssl.cipher.suites=TLS_RSA_WITH_AES_128_CBC_SHA",
-            "none of these is supported with ssl.enabled.protocols: leave it out for all that are",
+            "none of the listed cipher suites is supported for the TLS versions in ssl.enabled.protocols: remove \
+             ssl.cipher.suites to enable all supported suites",
         ),
     ] {
         check_rejected("SSL", &[KEY, text], &format!("{text} (flag --set): {why}"));
@@ -343,8 +345,8 @@ fn versions_and_cipher_suites_must_leave_something() {
             "ssl.enabled.protocols=TLSv1.2",
             "ssl.cipher.suites=TLS_AES_256_GCM_SHA384",
         ],
-        "ssl.cipher.suites=TLS_AES_256_GCM_SHA384 (flag --set): none of these is supported with ssl.enabled.protocols: \
-         leave it out for all that are",
+        "ssl.cipher.suites=TLS_AES_256_GCM_SHA384 (flag --set): none of the listed cipher suites is supported for \
+         the TLS versions in ssl.enabled.protocols: remove ssl.cipher.suites to enable all supported suites",
     );
 }
 
@@ -359,8 +361,8 @@ fn client_certificates_without_a_trust_store_cause_a_warning() {
     assert_eq!(
         warnings,
         [
-            "listener SSL accepts certificates of every authority that the operating system trusts, as in Kafka: set \
-             ssl.truststore.location to those of your clients"
+            "listener SSL accepts client certificates from every CA that the operating system trusts, as in \
+             Kafka: set ssl.truststore.location to trust only your own CAs"
         ]
     );
 }
@@ -372,12 +374,13 @@ fn invalid_sasl_settings_are_rejected() {
     for (sets, expected) in [
         (
             &[][..],
-            "sasl.enabled.mechanisms=GSSAPI (default): GSSAPI (Kerberos) is not supported here: use SCRAM-SHA-512, \
+            "sasl.enabled.mechanisms=GSSAPI (default): GSSAPI (Kerberos) is not supported: use SCRAM-SHA-512, \
              OAUTHBEARER or mTLS",
         ),
         (
             &["sasl.enabled.mechanisms="],
-            "sasl.enabled.mechanisms= (flag --set): listener SASL_PLAINTEXT needs a mechanism, for example SCRAM-SHA-512",
+            "sasl.enabled.mechanisms= (flag --set): listener SASL_PLAINTEXT requires a SASL mechanism, for \
+             example SCRAM-SHA-512",
         ),
         (
             &["sasl.enabled.mechanisms=SCRAM-SHA512"],
@@ -387,13 +390,14 @@ fn invalid_sasl_settings_are_rejected() {
         (
             &["sasl.enabled.mechanisms=plain", &jaas("a.B required")],
             &format!(
-                "{JAAS}=[hidden] (flag --set): there is no semicolon at its end, or it is within a comment or quotes"
+                "{JAAS}=[hidden] (flag --set): the JAAS configuration must end with a semicolon that is outside \
+                 comments and quotes"
             ),
         ),
         (
             &["sasl.enabled.mechanisms=plain", &jaas("a.B required;")],
             &format!(
-                "{JAAS}=[hidden] (flag --set): its login module must be \
+                "{JAAS}=[hidden] (flag --set): the login module must be \
                  org.apache.kafka.common.security.plain.PlainLoginModule"
             ),
         ),
@@ -450,12 +454,12 @@ fn tokens_that_nobody_checks_have_to_be_allowed() {
     assert_eq!(
         rejected(set(&[address, OAUTH])),
         [
-            "sasl.oauthbearer.jwks.endpoint.url= (default): OAUTHBEARER needs the public keys of the authorization server: \
-             set this to their https: or file: URL",
-            "sasl.oauthbearer.expected.audience= (default): OAUTHBEARER needs this, or \
-             sasl.oauthbearer.allow.unverified.audience=true to accept the tokens of all",
-            "sasl.oauthbearer.expected.issuer= (default): OAUTHBEARER needs this, or \
-             sasl.oauthbearer.allow.unverified.issuer=true to accept the tokens of all",
+            "sasl.oauthbearer.jwks.endpoint.url= (default): OAUTHBEARER requires the authorization server's \
+             public keys (JWKS): specify their https: or file: URL",
+            "sasl.oauthbearer.expected.audience= (default): OAUTHBEARER requires this setting; to accept tokens \
+             without this check, set sasl.oauthbearer.allow.unverified.audience=true",
+            "sasl.oauthbearer.expected.issuer= (default): OAUTHBEARER requires this setting; to accept tokens \
+             without this check, set sasl.oauthbearer.allow.unverified.issuer=true",
         ]
     );
     let (listener, warnings) = listener(
@@ -472,7 +476,8 @@ fn tokens_that_nobody_checks_have_to_be_allowed() {
     assert_eq!(
         warnings,
         [
-            "sasl.oauthbearer.jwks.endpoint.url (flag --set) is not encrypted: whoever stands between can sign tokens"
+            "sasl.oauthbearer.jwks.endpoint.url (flag --set) does not use HTTPS: an attacker who intercepts the \
+             connection can forge access tokens"
         ]
     );
 }
@@ -485,8 +490,8 @@ fn a_jaas_text_without_listener_and_mechanism_has_no_effect_as_in_kafka() {
     assert_eq!(
         warnings,
         [
-            "sasl.jaas.config (flag --set) has no effect, as in Kafka: it is set for a mechanism of a listener, as in \
-             listener.name.sasl_plaintext.plain.sasl.jaas.config"
+            "sasl.jaas.config (flag --set) has no effect without a listener and mechanism prefix, as in Kafka: \
+             use listener.name.sasl_plaintext.plain.sasl.jaas.config instead"
         ]
     );
 }
@@ -496,16 +501,16 @@ fn classes_that_decide_who_may_do_what_stop_the_start() {
     check_rejected(
         "PLAINTEXT",
         &["principal.builder.class=com.example.Builder"],
-        "principal.builder.class=com.example.Builder (flag --set): other classes cannot be loaded here: leave it out, and \
-         make user names from certificates with ssl.principal.mapping.rules",
+        "principal.builder.class=com.example.Builder (flag --set): Ottla cannot load custom Java classes: remove \
+         this setting, and map certificates to user names with ssl.principal.mapping.rules",
     );
     let name = "listener.name.ssl.plain.sasl.server.callback.handler.class";
     check_rejected(
         "SSL",
         &[KEY, &format!("{name}=com.example.Handler")],
         &format!(
-            "{name}=com.example.Handler (flag --set): other classes cannot be loaded here: leave it out, and use \
-             SCRAM-SHA-512 or OAUTHBEARER with Kafka's settings"
+            "{name}=com.example.Handler (flag --set): Ottla cannot load custom Java classes: remove this setting, \
+             and use the built-in SCRAM-SHA-512 or OAUTHBEARER mechanism"
         ),
     );
     for value in [
@@ -529,8 +534,8 @@ fn the_listener_between_brokers_can_have_any_protocol() {
             "inter.broker.listener.name=SSL",
             "security.inter.broker.protocol=SASL_SSL",
         ],
-        "security.inter.broker.protocol=SASL_SSL (flag --set): listener SSL, which brokers use, has the protocol SSL: \
-         leave this setting out",
+        "security.inter.broker.protocol=SASL_SSL (flag --set): the value conflicts with the inter-broker listener \
+         SSL, which uses SSL: remove this setting",
     );
 }
 
@@ -559,7 +564,7 @@ fn times_are_in_their_typed_fields() {
     check_rejected(
         "PLAINTEXT",
         &["connections.max.idle.ms=100"],
-        "connection.failed.authentication.delay.ms=100 (default): it must be less than connections.max.idle.ms",
+        "connection.failed.authentication.delay.ms=100 (default): the value must be less than connections.max.idle.ms",
     );
 }
 
@@ -578,11 +583,11 @@ fn the_founding_user_needs_a_name_and_a_password() {
     check_rejected(
         "PLAINTEXT",
         &[user],
-        "ottla.founding.user=admin (flag --set): set ottla.founding.password as well",
+        "ottla.founding.user=admin (flag --set): ottla.founding.password must also be set",
     );
     check_rejected(
         "PLAINTEXT",
         &[password],
-        "ottla.founding.password=[hidden] (flag --set): set ottla.founding.user as well",
+        "ottla.founding.password=[hidden] (flag --set): ottla.founding.user must also be set",
     );
 }

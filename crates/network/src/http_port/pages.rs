@@ -45,11 +45,11 @@ const CHALLENGE: &str = "Basic realm=\"ottla\", charset=\"UTF-8\"";
 const INDEX: &str = "\
 ottla
 
-/metrics  counters and gauges in the text format of Prometheus; if the cluster has users, only for them
-/livez    200 while the process works, 503 when only a restart helps
-/readyz   200 while clients are served, 503 with the reason otherwise
-/subjects the schema registry, with the API of Confluent's
-/ui/      the console, for browsers
+/metrics  metrics in Prometheus text format; requires authentication if the cluster has users
+/livez    200 if the process is healthy, 503 if it must be restarted
+/readyz   200 if the broker is ready for clients, otherwise 503 with the reason
+/subjects the schema registry (Confluent-compatible API)
+/ui/      the web console
 ";
 
 impl Pages {
@@ -66,7 +66,7 @@ impl Pages {
             if let Some(application) = application {
                 return application.respond(request, client).await;
             }
-            let text = "the broker is starting or stopping: /readyz has its state\n";
+            let text = "the broker is starting or stopping: see /readyz for its status\n";
             page(StatusCode::SERVICE_UNAVAILABLE, TEXT, text)
         };
         own.map(|body| body.map_err(|never| match never {}).boxed_unsync())
@@ -75,7 +75,7 @@ impl Pages {
     async fn own_page(&self, request: &Parts, client: SocketAddr) -> Response<Full<Bytes>> {
         let method = &request.method;
         if method != Method::GET && method != Method::HEAD {
-            let rejection = "only GET and HEAD are served here\n";
+            let rejection = "this path supports only GET and HEAD\n";
             let mut response = page(StatusCode::METHOD_NOT_ALLOWED, TEXT, rejection);
             let allowed = HeaderValue::from_static("GET, HEAD");
             response.headers_mut().insert(ALLOW, allowed);
@@ -119,18 +119,19 @@ fn probe(state: Result<(), String>) -> Response<Full<Bytes>> {
 fn rejected(rejection: &MetricsRejection) -> Response<Full<Bytes>> {
     let text = match rejection {
         MetricsRejection::Starting => {
-            "the broker is starting, and does not know yet who may read its metrics: /readyz has its state".to_owned()
+            "the broker is starting and cannot check permissions for metrics yet: see /readyz for its status".to_owned()
         }
         MetricsRejection::NoPassword => {
-            "the metrics are for users of this cluster: send a user and a password (basic_auth in Prometheus, --user in curl)"
+            "authentication is required to read metrics: send a username and password (basic_auth in \
+             Prometheus, --user in curl)"
                 .to_owned()
         }
-        MetricsRejection::WrongPassword => "the user or the password is wrong".to_owned(),
+        MetricsRejection::WrongPassword => "invalid username or password".to_owned(),
         MetricsRejection::TooManyFailures { wait } => {
-            format!("too many wrong passwords: try again in {} s", seconds(*wait))
+            format!("too many failed authentication attempts: try again in {} s", seconds(*wait))
         }
         MetricsRejection::NotAuthorized(principal) => format!(
-            "{principal} may not read the metrics: that needs an ACL for the operation Describe on the cluster"
+            "{principal} is not authorized to read metrics: the Describe permission on the cluster is required"
         ),
     };
     let status = match rejection {

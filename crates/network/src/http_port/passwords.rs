@@ -96,7 +96,7 @@ impl HttpPasswords {
         let checked = turn.check(login, attempt.stored.clone(), Arc::clone(users));
         if checked.await.is_err() {
             let user: String = user.chars().take(SHOWN_CHARACTERS_MAX).collect();
-            tracing::warn!(target: LOGGER, %address, user, "A client of the HTTP port sent a wrong user or password");
+            tracing::warn!(target: LOGGER, %address, user, "An HTTP client sent an invalid username or password");
             return Err(PasswordRejection::Wrong);
         }
         self.sign_ins.lock().succeeded(attempt, Instant::now());

@@ -35,17 +35,19 @@ pub struct HttpCaller {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum SignInRejection {
     #[error(
-        "This cluster is for its users: send a user and a password (Basic), an access token (Bearer) or a certificate."
+        "Authentication is required: send a username and password (Basic), an access token (Bearer) or a \
+         client certificate."
     )]
     NoCredentials,
-    #[error("The user or the password is wrong.")]
+    #[error("Invalid username or password.")]
     WrongPassword { user: String },
     #[error("The access token is not valid: {0}.")]
     InvalidToken(String),
-    #[error("Too many wrong passwords: try again in {} s.", wait.as_secs() + 1)]
+    #[error("Too many failed authentication attempts: try again in {} s.", wait.as_secs() + 1)]
     TooManyFailures { wait: Duration },
     #[error(
-        "Passwords and tokens from other machines need TLS: use an https:// address of ottla.http.address, or set ottla.http.plaintext.passwords=true."
+        "Passwords and tokens from other machines require TLS: connect to an https:// address listed in \
+         ottla.http.address, or set ottla.http.plaintext.passwords=true."
     )]
     NotEncrypted,
 }
@@ -143,7 +145,7 @@ impl HttpSignIn {
         address: SocketAddr,
         token: &Secret,
     ) -> Result<HttpCaller, SignInRejection> {
-        let mut why = "no listener of this broker has OAUTHBEARER".to_owned();
+        let mut why = "OAUTHBEARER is not enabled on any listener of this broker".to_owned();
         for verifier in &self.token_verifiers {
             match verifier.verify(token).await {
                 Ok(token) => {

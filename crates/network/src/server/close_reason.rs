@@ -68,7 +68,8 @@ impl CloseReason {
                 tracing::info!(target: LOGGER, %peer, %listener, "Closed a connection: a produce request with acks=0 failed");
             }
             CloseReason::SessionEnded => {
-                tracing::info!(target: LOGGER, %peer, %listener, "Closed a connection: its session has ended (connections.max.reauth.ms), or its user was deleted")
+                tracing::info!(target: LOGGER, %peer, %listener, "Closed a connection: the SASL session expired (connections.max.reauth.ms), or the \
+                     user was deleted")
             }
             CloseReason::Shutdown => {
                 tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection: the broker is shutting down")
@@ -90,7 +91,7 @@ fn invalid_frame_cause(error: &FrameError) -> &'static str {
         b"GET " | b"HEAD" | b"POST" | b"PUT " | b"DELE" | b"OPTI" | b"PRI " => {
             "the client uses HTTP, but this listener serves the Kafka protocol"
         }
-        _ => "invalid frame size",
+        _ => "invalid request size",
     }
 }
 
@@ -108,6 +109,6 @@ mod tests {
         };
         assert!(cause(&[22, 3, 1, 2]).contains("TLS"));
         assert!(cause(b"GET ").contains("HTTP"));
-        assert_eq!(cause(&[1, 2, 3, 4]), "invalid frame size");
+        assert_eq!(cause(&[1, 2, 3, 4]), "invalid request size");
     }
 }

@@ -78,7 +78,7 @@ pub(super) enum GreetingError {
     #[error("the client did not authenticate within ottla.authentication.timeout.ms")]
     TimedOut,
     /// The place is needed for another client.
-    #[error("too many clients have not authenticated, and this one has tried for longest")]
+    #[error("too many connections are authenticating at once, and this connection was the oldest")]
     Displaced,
 }
 

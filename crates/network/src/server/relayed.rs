@@ -60,7 +60,7 @@ pub async fn introduce(
 async fn read_introduction(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<ClientPeer> {
     let length = stream.read_u32().await? as usize;
     if length > INTRODUCTION_BYTES_MAX {
-        return Err(io::Error::other("the introduction is too long"));
+        return Err(io::Error::other("the header that identifies the HTTP user is too long"));
     }
     let mut body = vec![0; length];
     stream.read_exact(&mut body).await?;
@@ -96,14 +96,16 @@ impl SocketServer {
 
     async fn serve_relayed(self: Arc<Self>, mut stream: impl RequestStream) {
         let Ok(_place) = self.relayed_places.try_acquire() else {
-            tracing::warn!(target: LOGGER, limit = RELAYED_CONNECTIONS_MAX, "Refused a connection for a user of an HTTP port: there are too many");
+            tracing::warn!(target: LOGGER, limit = RELAYED_CONNECTIONS_MAX, "Rejected an internal connection on behalf of an HTTP client: the limit on such \
+                 connections was reached");
             return;
         };
         let introduced = timeout(INTRODUCTION_TIMEOUT, read_introduction(&mut stream)).await;
         let mut peer = match introduced.unwrap_or_else(|elapsed| Err(elapsed.into())) {
             Ok(peer) => peer,
             Err(error) => {
-                tracing::debug!(target: LOGGER, %error, "Closed a connection of an HTTP port that named no user");
+                tracing::debug!(target: LOGGER, %error, "Closed an internal connection from a broker's HTTP server: the user's identity could \
+                     not be read");
                 return;
             }
         };

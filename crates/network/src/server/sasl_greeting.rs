@@ -35,10 +35,11 @@ pub(super) enum SaslError {
     Disconnected(#[from] io::Error),
     #[error(transparent)]
     Rejected(#[from] Rejected),
-    #[error("the client wants the mechanism {0:?}, which sasl.enabled.mechanisms does not have")]
+    #[error("the client requested the SASL mechanism {0:?}, which is not in sasl.enabled.mechanisms")]
     Mechanism(String),
     #[error(
-        "the client sent a request of the API {0} first: set its security.protocol to that of the listener"
+        "the client sent a request (API key {0}) before authenticating: set the client's security.protocol \
+         to match the listener"
     )]
     UnexpectedRequest(i16),
     #[error(transparent)]

@@ -124,7 +124,7 @@ impl SaslSession {
         };
         // The next request closes the connection.
         self.validity.lock().is_rejected = true;
-        tracing::warn!(target: LOGGER, principal = %self.principal, reason = rejection, "A client could not renew its session");
+        tracing::warn!(target: LOGGER, principal = %self.principal, reason = rejection, "A client failed to re-authenticate");
         sleep(self.failed_authentication_delay).await;
         SaslAuthenticateResponse::default()
             .with_error_code(ErrorCode::SaslAuthenticationFailed.code())

@@ -22,15 +22,15 @@ const NOT_DOT: &str = r"\x{A}\x{D}\x{85}\x{2028}\x{2029}";
 pub(super) enum PatternError {
     #[error("`{0}` is not supported in patterns")]
     Unsupported(String),
-    #[error("`{0}` is no name for a group, or there is another one")]
+    #[error("the capture group name `{0}` is invalid or already used")]
     GroupName(String),
     #[error("nothing to repeat before `{0}`")]
     NothingToRepeat(String),
-    #[error("a parenthesis, bracket or brace has no counterpart")]
+    #[error("the pattern has an unmatched parenthesis, bracket or brace")]
     Unbalanced,
-    #[error("the pattern ends within `{0}`")]
+    #[error("the pattern ends unexpectedly (incomplete `{0}`)")]
     Unfinished(&'static str),
-    #[error("a range of characters or repetitions goes backwards")]
+    #[error("the start of a character range or repetition range is greater than its end")]
     BackwardRange,
 }
 
@@ -164,7 +164,7 @@ impl Translator<'_> {
         if let Some(kind) = plain.into_iter().find(|kind| self.eat(kind)) {
             write!(self.translated, "({kind}").expect("a String takes all text");
         } else if self.eat("?<") {
-            let name = self.until(">", "a group's name")?;
+            let name = self.until(">", "group name")?;
             let sound = name.starts_with(|first: char| first.is_ascii_alphabetic())
                 && name.chars().all(|next| next.is_ascii_alphanumeric());
             if !sound || self.translated.contains(&format!("(?<{name}>")) {
@@ -266,7 +266,7 @@ impl Translator<'_> {
                 '&' if self.eat("&") => {
                     // Java ignores an empty side.
                     if empty || self.rest.starts_with([']', '&']) {
-                        return Err(PatternError::Unsupported("&& beside nothing".to_owned()));
+                        return Err(PatternError::Unsupported("&& with an empty operand".to_owned()));
                     }
                     self.translated.push_str("&&");
                 }
@@ -334,7 +334,7 @@ impl Translator<'_> {
             'R' => Escape::Other(format!(r"(?:\x{{D}}\x{{A}}|[{VERTICAL}])")),
             '1'..='9' => Escape::Other(self.back_reference(character)?),
             'k' if self.eat("<") && !self.flags.ignore_case => {
-                let name = self.until(">", "a group's name")?;
+                let name = self.until(">", "group name")?;
                 Escape::Other(format!("(?:\\k<{name}>)"))
             }
             't' => Escape::Character('\t'),
@@ -357,7 +357,7 @@ impl Translator<'_> {
     }
 
     fn numbered_character(&mut self, length: usize) -> Result<Escape, PatternError> {
-        let unfinished = PatternError::Unfinished("a character's number");
+        let unfinished = PatternError::Unfinished("character code");
         let (digits, rest) = self.rest.split_at_checked(length).ok_or(unfinished)?;
         self.rest = rest;
         character_with_number(digits).map(Escape::Character)

@@ -78,7 +78,7 @@ fn read_group(rest: &mut std::str::Chars<'_>, pattern: &Regex) -> Result<Part, S
             Ok(Part::Text('$'))
         }
         None => {
-            Err("a group of the pattern must follow the dollar sign; \\$ stands for itself".into())
+            Err("`$` must be followed by a capture group of the pattern; use \\$ for a literal dollar sign".into())
         }
     }
 }

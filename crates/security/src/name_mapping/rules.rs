@@ -64,9 +64,9 @@ pub struct RulesError {
 /// Why a distinguished name has no principal. The client is rejected.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum MappingError {
-    #[error("no rule of ssl.principal.mapping.rules fits `{0}`")]
+    #[error("no rule in ssl.principal.mapping.rules matches `{0}`")]
     NoRule(String),
-    #[error("a rule of ssl.principal.mapping.rules takes too long for `{0}`")]
+    #[error("a rule in ssl.principal.mapping.rules takes too long to evaluate for `{0}`")]
     TooSlow(String),
 }
 
@@ -82,7 +82,7 @@ impl NameMapping {
             match after.strip_prefix(',') {
                 Some(next) => rest = next,
                 None if after.is_empty() => return Ok(NameMapping { rules: parsed }),
-                None => return Err(error(rest, "a comma must follow")),
+                None => return Err(error(rest, "expected a comma after the rule")),
             }
         }
     }
@@ -126,7 +126,7 @@ fn read_rule(text: &str) -> Result<(Option<Rule>, &str), RulesError> {
     });
     let Some((pattern, replacement, rest)) = parts else {
         let form =
-            "it must be DEFAULT or RULE:pattern/replacement/, with L or U at the end if needed";
+            "a rule must be DEFAULT or RULE:pattern/replacement/, optionally followed by L or U";
         return Err(error(text, form));
     };
     let (case, rest) = match (rest.strip_prefix('L'), rest.strip_prefix('U')) {

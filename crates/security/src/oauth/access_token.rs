@@ -41,29 +41,29 @@ pub struct AccessToken {
 /// Why a token is not accepted. The client only learns that it is invalid.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum TokenError {
-    #[error("it is malformed, or signed with an algorithm that is not supported")]
+    #[error("the token is malformed, or is signed with an unsupported algorithm")]
     Malformed,
     /// The authorization server could not be asked since the broker started.
-    #[error("the keys of the authorization server are not known yet")]
+    #[error("the authorization server's signing keys have not been loaded yet")]
     NoKeys,
     /// The authorization server may have a new key.
-    #[error("no key of the authorization server has the id {0:?}")]
+    #[error("the authorization server has no signing key with the ID {0:?}")]
     UnknownKey(String),
-    #[error("it does not say which of the authorization server's keys has signed it")]
+    #[error("the token has no key ID (kid) to identify its signing key")]
     NoKeyId,
-    #[error("its signature is wrong")]
+    #[error("the token's signature is invalid")]
     InvalidSignature,
-    #[error("it is signed with an algorithm that is not supported for its key")]
+    #[error("the token's signature algorithm is not supported for its signing key")]
     Algorithm,
-    #[error("it has no claim `{0}`, or not of the right type")]
+    #[error("the token's `{0}` claim is missing or has the wrong type")]
     Claim(String),
-    #[error("it has expired")]
+    #[error("the token has expired")]
     Expired,
-    #[error("it is not valid yet: check the clocks")]
+    #[error("the token is not valid yet: check the clocks of the broker and the authorization server")]
     NotYetValid,
-    #[error("it is for another audience (sasl.oauthbearer.expected.audience)")]
+    #[error("the token's audience does not match sasl.oauthbearer.expected.audience")]
     Audience,
-    #[error("it is from another issuer (sasl.oauthbearer.expected.issuer)")]
+    #[error("the token's issuer does not match sasl.oauthbearer.expected.issuer")]
     Issuer,
 }
 

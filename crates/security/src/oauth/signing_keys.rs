@@ -11,9 +11,9 @@ pub struct SigningKeys(Vec<Jwk>);
 /// Why a key set cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum SigningKeysError {
-    #[error("it is not a JSON web key set: {0}")]
+    #[error("the content is not a JSON web key set: {0}")]
     Malformed(#[from] serde_json::Error),
-    #[error("it has no public key for signatures")]
+    #[error("the JSON web key set has no public key for verifying signatures")]
     NoKey,
 }
 

@@ -25,7 +25,7 @@ pub struct Credential {
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("{0} iterations: SCRAM credentials need {ITERATIONS_MIN} to {ITERATIONS_MAX}")]
+#[error("SCRAM credentials require {ITERATIONS_MIN} to {ITERATIONS_MAX} iterations, not {0}")]
 pub struct IterationsError(pub i64);
 
 impl Credential {

@@ -20,26 +20,26 @@ pub enum ServerError {
         "Authentication failed: Client requested an authorization id that is different from username"
     )]
     OtherAuthorizationId,
-    #[error("the message has {0} bytes, more than a user and a password need")]
+    #[error("the SASL message is too large ({0} bytes)")]
     MessageTooLong(usize),
     #[error("the client's first SCRAM message is malformed")]
     MalformedFirstMessage,
     #[error("the client's final SCRAM message is malformed")]
     MalformedFinalMessage,
-    #[error("the nonce in the client's final message is not the one that it was sent")]
+    #[error("the nonce in the client's final SCRAM message does not match the server's nonce")]
     InvalidNonce,
     #[error("the password is wrong, or the user does not exist")]
     InvalidProof,
     #[error("the client's OAUTHBEARER message is malformed")]
     MalformedBearerMessage,
-    #[error("the access token is not accepted: {0}")]
+    #[error("the access token was rejected: {0}")]
     Token(TokenError),
     #[error(
         "Authentication failed: Client requested an authorization id ({requested}) that is different from the token's \
          principal name ({subject})"
     )]
     OtherTokenUser { requested: String, subject: String },
-    #[error("a message came that the mechanism does not expect")]
+    #[error("the client sent an unexpected SASL message")]
     UnexpectedMessage,
 }
 
@@ -102,14 +102,14 @@ pub const INVALID_TOKEN: &str = "{\"status\":\"invalid_token\"}";
 pub enum SaslClientError {
     #[error("the server's SASL message is malformed")]
     MalformedMessage,
-    #[error("the server's nonce does not begin with ours")]
+    #[error("the server's SCRAM nonce does not begin with the client's nonce")]
     InvalidNonce,
-    #[error("the server asks for {0} iterations, and 4096 to 16384 are allowed")]
+    #[error("the server requested {0} SCRAM iterations, but only 4096 to 16384 are allowed")]
     Iterations(u32),
-    #[error("the server refused the authentication: {0}")]
+    #[error("the server rejected the authentication: {0}")]
     Rejected(String),
-    #[error("the server does not know the password: its signature is wrong")]
+    #[error("the server's SCRAM signature is invalid, so its identity cannot be verified")]
     InvalidSignature,
-    #[error("the server sent a message that the mechanism does not expect")]
+    #[error("the server sent an unexpected SASL message")]
     UnexpectedMessage,
 }

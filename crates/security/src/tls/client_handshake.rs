@@ -75,10 +75,10 @@ impl fmt::Display for TlsRejection {
         let text = match &*self.0 {
             Error::InvalidCertificate(why) => return rejected_certificate(why, formatter),
             Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
-                "the broker does not use TLS on this port: set security.protocol to that of the listener"
+                "the broker does not use TLS on this port: set security.protocol to match the listener"
             }
             Error::AlertReceived(Alert::CertificateRequired) => {
-                "the broker wants a certificate of this client: set ssl.keystore.location"
+                "the broker requires a client certificate: set ssl.keystore.location"
             }
             Error::AlertReceived(
                 Alert::UnknownCA
@@ -87,7 +87,8 @@ impl fmt::Display for TlsRejection {
                 | Alert::CertificateExpired
                 | Alert::CertificateRevoked,
             ) => {
-                "the broker does not accept this client's certificate, or wants one: check ssl.keystore.location; the broker's log has the reason"
+                "the client certificate is missing or was rejected by the broker: check \
+                 ssl.keystore.location, and see the broker's log for the reason"
             }
             Error::AlertReceived(Alert::HandshakeFailure | Alert::ProtocolVersion)
             | Error::PeerIncompatible(_) => {
@@ -109,8 +110,9 @@ fn rejected_certificate(why: &CertificateError, formatter: &mut fmt::Formatter<'
             let names: Vec<&str> = presented.iter().map(|name| plain_name(name)).collect();
             return write!(
                 formatter,
-                "the broker's certificate is not for {} but for {}: connect to one of its names, or leave \
-                 ssl.endpoint.identification.algorithm empty to accept any host",
+                "the broker's certificate is not valid for {} (it is valid for {}): connect to a host name \
+                 in the certificate, or set ssl.endpoint.identification.algorithm to an empty value to \
+                 disable host name verification",
                 expected.to_str(),
                 if names.is_empty() {
                     "no host".to_owned()
@@ -128,13 +130,13 @@ fn rejected_certificate(why: &CertificateError, formatter: &mut fmt::Formatter<'
         Certificate::Revoked => "the broker's certificate is revoked",
         // The last one is a certificate that is its own authority.
         Certificate::UnknownIssuer | Certificate::Other(_) => {
-            "the broker's certificate is not from a trusted authority: set ssl.truststore.location to a file with \
-             the certificate of the authority that signed it"
+            "the broker's certificate is not signed by a trusted CA: set ssl.truststore.location to a file \
+             that contains the CA certificate"
         }
         other => {
             return write!(
                 formatter,
-                "the broker's certificate is not accepted: {other}"
+                "the broker's certificate was rejected: {other}"
             );
         }
     };
@@ -166,7 +168,7 @@ mod tests {
         ));
         let text = rejection.to_string();
         assert!(
-            text.contains("not for a.example but for localhost, 127.0.0.1:"),
+            text.contains("not valid for a.example (it is valid for localhost, 127.0.0.1):"),
             "{text}"
         );
     }

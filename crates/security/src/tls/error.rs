@@ -13,15 +13,15 @@ pub enum TlsError {
     /// The file, or the setting that has its content.
     #[error("{file} cannot be used: {why}")]
     Unusable { file: String, why: KeyStoreError },
-    #[error("the private key does not belong to the certificate")]
+    #[error("the private key does not match the certificate")]
     KeyMismatch,
     #[error("ssl.keystore.location is missing")]
     NoKeyStore,
     #[error(
-        "ssl.truststore.location is missing, and this machine has no list of trusted authorities"
+        "ssl.truststore.location is not set, and this machine has no system CA certificates"
     )]
     NoTrustStore,
-    #[error("no cipher suite of ssl.cipher.suites is supported")]
+    #[error("none of the cipher suites in ssl.cipher.suites is supported")]
     NoCipherSuite,
     #[error(transparent)]
     Certificate(#[from] CertificateError),

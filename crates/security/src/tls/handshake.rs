@@ -44,15 +44,16 @@ fn cause(error: &Error) -> String {
     use CertificateError as Certificate;
     let text = match error {
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
-            "the client does not use TLS: set its security.protocol to that of the listener"
+            "the client does not use TLS: set its security.protocol to match the listener"
         }
         Error::AlertReceived(
             Alert::UnknownCA | Alert::CertificateUnknown | Alert::BadCertificate,
         ) => {
-            "the client does not trust this broker's certificate, or it is for another host name: check the client's trust store"
+            "the client does not trust this broker's certificate, or the certificate does not match the \
+             host name: check the client's trust store"
         }
         Error::AlertReceived(Alert::CertificateExpired) => {
-            "the client says that this broker's certificate has expired"
+            "the client reports that this broker's certificate has expired"
         }
         Error::NoCertificatesPresented => {
             "the client has no certificate, but ssl.client.auth=required"
@@ -65,7 +66,7 @@ fn cause(error: &Error) -> String {
         ) => "the client's certificate is not valid yet",
         Error::InvalidCertificate(Certificate::Revoked) => "the client's certificate is revoked",
         Error::InvalidCertificate(Certificate::UnknownIssuer) => {
-            "the client's certificate is not from an authority in this broker's trust store"
+            "the client's certificate is not signed by a CA in this broker's trust store"
         }
         Error::PeerIncompatible(why) => {
             return format!("client and broker have no TLS version or cipher in common: {why:?}");

@@ -12,33 +12,35 @@ pub(super) struct Identity {
 /// Why a key store cannot be used. The texts complete "FILE cannot be used: …".
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum KeyStoreError {
-    #[error("it is empty")]
+    #[error("the key store or trust store is empty")]
     Empty,
     #[error(
-        "it is neither PEM nor PKCS12 nor JKS; convert it: keytool -importkeystore -srckeystore OLD -destkeystore NEW.p12 -deststoretype PKCS12"
+        "the format is not PEM, PKCS12 or JKS; convert the file: keytool -importkeystore -srckeystore OLD \
+         -destkeystore NEW.p12 -deststoretype PKCS12"
     )]
     UnknownFormat,
-    #[error("its password is missing: set ssl.keystore.password or ssl.truststore.password")]
+    #[error("the store password is missing: set ssl.keystore.password or ssl.truststore.password")]
     NoStorePassword,
-    #[error("its password is wrong, or the file is damaged")]
+    #[error("the store password is wrong, or the file is corrupt")]
     WrongStorePassword,
-    #[error("its private key is encrypted: set ssl.key.password")]
+    #[error("the private key is encrypted: set ssl.key.password")]
     NoKeyPassword,
-    #[error("the password of its private key (ssl.key.password) is wrong")]
+    #[error("the private key password (ssl.key.password) is wrong")]
     WrongKeyPassword,
     #[error(
-        "its private key is encrypted in an old way; convert it: openssl pkcs8 -topk8 -in OLD -out NEW"
+        "the private key uses an unsupported legacy encryption format; convert it: openssl pkcs8 -topk8 \
+         -in OLD -out NEW"
     )]
     OldEncryption,
-    #[error("it has no private key")]
+    #[error("the key store has no private key")]
     NoPrivateKey,
-    #[error("it has no certificate for the private key")]
+    #[error("the key store has no certificate for the private key")]
     NoCertificate,
-    #[error("it has no trusted certificates")]
+    #[error("the trust store has no trusted certificates")]
     NothingTrusted,
-    #[error("its block {0} is damaged")]
+    #[error("the PEM block {0} is corrupt")]
     BadBlock(String),
-    #[error("it is damaged: {0}")]
+    #[error("the key store or trust store is corrupt: {0}")]
     Damaged(String),
     #[error("this program was built without support for {0} (cargo feature keystores); use PEM")]
     NotBuilt(&'static str),

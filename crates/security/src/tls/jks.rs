@@ -94,14 +94,14 @@ fn read<'a>(bytes: &'a [u8], password: Option<&Secret>) -> Result<Vec<Entry<'a>>
                 Entry::Key { encrypted, chain }
             }
             2 => Entry::Trusted(reader.certificate(version)?),
-            other => return Err(KeyStoreError::Damaged(format!("entry of type {other}"))),
+            other => return Err(KeyStoreError::Damaged(format!("unknown JKS entry type {other}"))),
         });
     }
     Ok(entries)
 }
 
 fn cut_off() -> KeyStoreError {
-    KeyStoreError::Damaged("it is cut off".to_owned())
+    KeyStoreError::Damaged("the file is truncated".to_owned())
 }
 
 struct Reader<'a>(&'a [u8]);
@@ -140,7 +140,7 @@ impl<'a> Reader<'a> {
 
 /// Decrypts a key, which is the last octet string of the `EncryptedPrivateKeyInfo`.
 fn decrypt(info: &[u8], password: &Secret) -> Result<Vec<u8>, KeyStoreError> {
-    let bad = || KeyStoreError::Damaged("its private key is not encrypted as in JKS".to_owned());
+    let bad = || KeyStoreError::Damaged("the private key is not in the JKS encryption format".to_owned());
     let data = octets(info).ok_or_else(bad)?;
     let (salt, rest) = data
         .split_first_chunk::<SHA1_OUTPUT_LEN>()

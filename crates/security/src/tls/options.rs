@@ -42,20 +42,22 @@ const PEM: &str = "PEM";
 /// Why a setting is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsOptionError {
-    #[error("{0} has to be set as well")]
+    #[error("{0} must also be set")]
     Missing(&'static str),
-    #[error("{0} is set as well: leave one of them out")]
+    #[error("this setting conflicts with {0}: remove one of them")]
     Twice(&'static str),
-    #[error("PEM has no such password: leave it out; ssl.key.password is that of a private key")]
+    #[error("the PEM format has no store password: remove this setting, and use ssl.key.password if the \
+         private key is encrypted")]
     PasswordOfPem,
     #[error(
         "only PEM, PKCS12 and JKS can be read: convert the file with keytool -importkeystore -srckeystore OLD \
          -destkeystore NEW.p12 -deststoretype PKCS12"
     )]
     StoreType,
-    #[error("none of these is supported: use TLSv1.2 and TLSv1.3")]
+    #[error("none of the listed TLS versions is supported: use TLSv1.2 or TLSv1.3")]
     NoVersion,
-    #[error("none of these is supported with {VERSIONS}: leave it out for all that are")]
+    #[error("none of the listed cipher suites is supported for the TLS versions in {VERSIONS}: remove \
+         ssl.cipher.suites to enable all supported suites")]
     NoCipherSuite,
 }
 

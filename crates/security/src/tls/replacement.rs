@@ -7,11 +7,13 @@ use crate::distinguished_name::CertificateSubject;
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum ReplacementError {
     #[error(
-        "it is for {new}, and the present one for {old}: set ssl.allow.dn.changes=true if that is meant"
+        "the new certificate is for {new}, but the current one is for {old}: set ssl.allow.dn.changes=true \
+         to allow this change"
     )]
     OtherName { old: String, new: String },
     #[error(
-        "it lacks the alternative names {0} of the present one: set ssl.allow.san.changes=true if that is meant"
+        "the new certificate lacks subject alternative names that the current one has ({0}): set \
+         ssl.allow.san.changes=true to allow this change"
     )]
     MissingNames(String),
 }

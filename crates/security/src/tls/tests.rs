@@ -179,7 +179,7 @@ fn a_listener_is_configured_or_the_error_names_the_file() {
     let text = error(&settings("key.jks"));
     assert!(
         text.ends_with(
-            "key.jks cannot be used: the password of its private key (ssl.key.password) is wrong"
+            "key.jks cannot be used: the private key password (ssl.key.password) is wrong"
         ),
         "{text}"
     );

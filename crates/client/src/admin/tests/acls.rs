@@ -101,6 +101,6 @@ async fn each_acl_is_created_or_refused_alone() {
     assert!(outcomes[0].is_ok());
     assert_eq!(
         outcomes[1].as_ref().unwrap_err().to_string(),
-        "ACL of User:ann: this needs ALTER on the cluster (CLUSTER_AUTHORIZATION_FAILED)"
+        "ACL for User:ann: permission denied: you need ALTER on the cluster (CLUSTER_AUTHORIZATION_FAILED)"
     );
 }

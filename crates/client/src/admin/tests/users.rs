@@ -89,7 +89,7 @@ async fn a_missing_right_is_named() {
     let rejected = admin.describe_scram_users().await.unwrap_err();
     assert_eq!(
         rejected.to_string(),
-        "users: this needs DESCRIBE on the cluster (CLUSTER_AUTHORIZATION_FAILED)"
+        "users: permission denied: you need DESCRIBE on the cluster (CLUSTER_AUTHORIZATION_FAILED)"
     );
     let deletion = ScramAlteration {
         user: "ann".to_owned(),
@@ -99,6 +99,6 @@ async fn a_missing_right_is_named() {
     let outcomes = admin.alter_scram_users(&[deletion]).await.unwrap();
     assert_eq!(
         outcomes["ann"].as_ref().unwrap_err().to_string(),
-        "user ann: this needs ALTER on the cluster (CLUSTER_AUTHORIZATION_FAILED)"
+        "user ann: permission denied: you need ALTER on the cluster (CLUSTER_AUTHORIZATION_FAILED)"
     );
 }

@@ -108,10 +108,10 @@ async fn only_get_and_head_of_known_pages_are_served() {
     for path in ["/metrics", "/livez", "/readyz"] {
         assert!(index.contains(path), "{index}");
     }
-    let starting = "the broker is starting or stopping: /readyz has its state\n";
+    let starting = "the broker is starting or stopping: see /readyz for its status\n";
     server.check("GET", "/subjects", 503, starting).await;
     for method in ["POST", "PUT", "DELETE", "OPTIONS"] {
-        let rejection = "only GET and HEAD are served here\n";
+        let rejection = "this path supports only GET and HEAD\n";
         server.check(method, "/metrics", 405, rejection).await;
     }
 }

@@ -11,14 +11,16 @@ use crate::principal::Principal;
 /// Why a key is not that of a broker.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum NoBroker {
-    #[error("it has another ottla.peer.secret")]
+    #[error("the other broker has a different ottla.peer.secret")]
     OtherSecret,
     #[error(
-        "its certificate is for {0}, which is neither the principal of this broker's certificate nor in super.users"
+        "the other broker's certificate is for {0}, which is neither the principal of this broker's \
+         certificate nor in super.users"
     )]
     Principal(Principal),
     #[error(
-        "its certificate names nobody, so it could be a client's: set ottla.peer.secret on all brokers"
+        "the other broker's certificate does not identify a principal, so it could belong to a client: set \
+         ottla.peer.secret on all brokers"
     )]
     Nameless,
 }
@@ -40,26 +42,28 @@ impl fmt::Display for PeerTlsFailure {
         use CertificateError as Certificate;
         let text = match &*self.0 {
             Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
-                "it does not use TLS: set ottla.peer.security and ottla.peer.secret alike on all brokers"
+                "the other broker does not use TLS: use the same ottla.peer.security and ottla.peer.secret \
+                 on all brokers"
             }
             Error::InvalidCertificate(Certificate::Other(why)) => return why.fmt(formatter),
             Error::InvalidCertificate(
                 Certificate::Expired | Certificate::ExpiredContext { .. },
-            ) => "its certificate has expired",
-            Error::InvalidCertificate(Certificate::Revoked) => "its certificate is revoked",
+            ) => "the other broker's certificate has expired",
+            Error::InvalidCertificate(Certificate::Revoked) => "the other broker's certificate is revoked",
             Error::InvalidCertificate(Certificate::UnknownIssuer) => {
-                "its certificate is not from an authority in this broker's trust store"
+                "the other broker's certificate is not signed by a CA in this broker's trust store"
             }
             Error::InvalidCertificate(other) => {
-                return write!(formatter, "its certificate is not accepted: {other}");
+                return write!(formatter, "the other broker's certificate was rejected: {other}");
             }
-            Error::NoCertificatesPresented => "it has shown no key, so it is not a broker",
+            Error::NoCertificatesPresented => "the remote host presented no certificate or key, so it cannot be authenticated as a broker",
             Error::AlertReceived(AlertDescription::HandshakeFailure)
             | Error::PeerIncompatible(_) => {
-                "only one of the two uses ottla.peer.secret: set it on all brokers"
+                "only one of the two brokers uses ottla.peer.secret: set it on all brokers"
             }
             Error::AlertReceived(_) => {
-                "it does not accept this broker's key: its log has the reason"
+                "the other broker rejected this broker's certificate or key: see the other broker's log \
+                 for the reason"
             }
             other => return write!(formatter, "TLS failed: {other}"),
         };

@@ -83,7 +83,7 @@ async fn brokers_with_the_same_secret_connect() {
         (Ok(()), Ok(()))
     );
     let (opened, _) = connect(&one, &other).await;
-    assert_eq!(opened.unwrap_err(), "it has another ottla.peer.secret");
+    assert_eq!(opened.unwrap_err(), "the other broker has a different ottla.peer.secret");
 }
 
 #[tokio::test]
@@ -105,7 +105,7 @@ async fn a_certificate_has_to_be_that_of_a_broker() {
     assert_eq!(connect(&strict, &broker).await, (Ok(()), Ok(())));
     let nameless = with_certificate("RULE:.*//", &[]);
     let (opened, accepted) = connect(&nameless, &broker).await;
-    assert!(opened.unwrap_err().contains("names nobody"));
+    assert!(opened.unwrap_err().contains("does not identify a principal"));
     assert!(accepted.is_err());
 }
 
@@ -114,7 +114,7 @@ async fn a_broker_with_a_secret_and_one_with_a_certificate_tell_what_to_do() {
     let (secret, certificate) = (with_secrets(&["one"]), with_certificate("DEFAULT", &[]));
     for (from, to) in [(&secret, &certificate), (&certificate, &secret)] {
         let (opened, accepted) = connect(from, to).await;
-        let advice = "only one of the two uses ottla.peer.secret: set it on all brokers";
+        let advice = "only one of the two brokers uses ottla.peer.secret: set it on all brokers";
         assert_eq!(opened.unwrap_err(), advice);
         assert_eq!(accepted.unwrap_err(), advice);
     }
