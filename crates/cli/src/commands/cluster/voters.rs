@@ -62,7 +62,7 @@ impl AddVoterArgs {
         if self.voter.dry_run {
             if quorum.voter(node).is_some() {
                 return Err(CommandError::failed(format!(
-                    "broker {node} is already a voter"
+                    "broker {node} is already a metadata voter"
                 )));
             }
             return self.voter.print_plan(&quorum, true);
