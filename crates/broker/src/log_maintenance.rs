@@ -111,15 +111,24 @@ async fn apply_retention(partition: &Partition, now_ms: i64) {
     let name = partition.log().name();
     match partition.apply_retention(now_ms).await {
         Ok(Some(log_start_offset)) => {
-            tracing::info!(partition = %name, log_start_offset = log_start_offset.0, "Retention deleted records");
+            tracing::info!(
+                partition = %name, log_start_offset = log_start_offset.0,
+                "Deleted records that exceeded the retention limit"
+            );
         }
         Ok(None) => {}
         Err(error) => {
-            tracing::warn!(partition = %name, %error, "Retention failed; the next check tries again");
+            tracing::warn!(
+                partition = %name, %error,
+                "Could not apply the retention policy; retrying at the next retention check"
+            );
         }
     }
     if let Err(error) = partition.purge().await {
-        tracing::warn!(partition = %name, %error, "The disk space of deleted records could not be freed; the next retention check tries again");
+        tracing::warn!(
+            partition = %name, %error,
+            "Could not free the disk space of deleted records; retrying at the next retention check"
+        );
     }
 }
 
@@ -163,7 +172,7 @@ async fn maintain_directory(directory: LogDir) {
         let outcome = blocking(move || log_dir.maintain()).await;
         if let Ok(Err(error)) = outcome {
             let directory = directory.path().display();
-            tracing::warn!(%directory, %error, "The maintenance of the log directory failed; it is tried again in a few seconds");
+            tracing::warn!(%directory, %error, "Log directory maintenance failed; retrying in a few seconds");
         }
     }
 }

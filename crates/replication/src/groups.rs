@@ -86,23 +86,23 @@ pub enum OpenPartitionError {
     #[error(transparent)]
     Log(#[from] ottla_storage::LogOpenError),
     /// The log is missing although it should exist: a wiped or swapped disk.
-    #[error("the partition's data is not in this log directory any more")]
+    #[error("the partition's data is missing from this log directory")]
     Missing,
     /// Acknowledged data is corrupt, and no other replica that can be reached has it. Nothing was changed,
     /// and this replica stays offline.
-    #[error("{0}, and no other replica that can be reached has it")]
+    #[error("{0}, and no other reachable replica has the data")]
     Corrupt(Corruption),
     /// Several replicas are assigned, but this broker has no peers.
-    #[error("the partition has {0} replicas; this broker has no peers")]
+    #[error("the partition has {0} replicas, but this broker is running without inter-broker connections")]
     NoPeers(usize),
     /// An I/O error while opening.
     #[error(transparent)]
     Io(#[from] io::Error),
     /// The first files of a clone or a restored log cannot be made yet.
-    #[error("it cannot begin: {0}")]
+    #[error("cannot create the cloned or restored partition: {0}")]
     Foundation(String),
     /// The group stopped or did not start.
-    #[error("the group did not start: {0}")]
+    #[error("the partition's Raft group failed to start: {0}")]
     Raft(String),
 }
 
@@ -316,7 +316,12 @@ impl RaftGroups {
                 _ => Err(NoFrames::Unavailable),
             };
             if frames.as_ref().is_err_and(|it| *it == NoFrames::Purged) {
-                tracing::warn!(partition = name, %damage, "The other replicas have deleted what is corrupt here; this one copies the log again, and does not vote until it has caught up");
+                tracing::warn!(
+                    partition = name, %damage,
+                    "Cannot repair the corrupt log because the other replicas have already deleted the \
+                     affected records; this replica will copy the log again, and will not vote in leader \
+                     elections until it has caught up"
+                );
                 on_damage = OnCorruption::Truncate;
                 continue;
             }
@@ -333,7 +338,10 @@ impl RaftGroups {
                     _ => OpenPartitionError::Corrupt(damage),
                 });
             }
-            tracing::warn!(partition = name, %damage, count, "Repaired corrupt frames from another replica");
+            tracing::warn!(
+                partition = name, %damage, count,
+                "Repaired corrupt log entries with data from another replica"
+            );
             repaired_at = Some(damage.index);
         }
     }
@@ -395,7 +403,7 @@ impl RaftGroups {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(error)) => Err(stopped(&error)),
             Err(_) => Err(OpenPartitionError::Raft(
-                "no leader was elected in time".to_owned(),
+                "the leader election timed out".to_owned(),
             )),
         }
     }
@@ -491,7 +499,11 @@ async fn stop_group(partition: Partition, last: fn(&Log) -> io::Result<()>) -> i
         let log = partition.log();
         let theirs = partition.state.conflicting_entry.get();
         if let Some(error) = theirs.and_then(|theirs| truncate_conflict(log, theirs).err()) {
-            tracing::warn!(partition = %log.name(), %error, "Could not truncate committed records that conflict with the leader's log; this is tried again after the partition is reopened");
+            tracing::warn!(
+                partition = %log.name(), %error,
+                "Could not truncate committed records that conflict with the leader's log; retrying after \
+                 the partition is reopened"
+            );
         }
         last(log)
     };
@@ -504,7 +516,8 @@ fn log_recovery(name: &str, recovered: &RecoveryReport) {
         tracing::warn!(
             partition = name,
             torn_bytes = recovered.torn_bytes,
-            "Truncated an incomplete or damaged write at the end of the log after a crash; what was committed of it is copied from the other replicas"
+            "Truncated an incomplete or damaged write at the end of the log after a crash; any committed \
+             records in it will be copied from the other replicas"
         );
     }
     if !recovered.clean_shutdown && !recovered.created {

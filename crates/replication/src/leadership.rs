@@ -39,7 +39,10 @@ impl Partition {
     /// Bootstraps the group with these members, unless that has been done.
     pub(crate) async fn bootstrap(&self, members: &[ReplicaKey]) {
         if let Err(reason) = self.raft.initialize(to_raft_nodes(members)).await {
-            tracing::debug!(partition = %self.log().name(), %reason, "The group was not bootstrapped");
+            tracing::debug!(
+                partition = %self.log().name(), %reason,
+                "Did not bootstrap the partition's Raft group"
+            );
         }
     }
 
@@ -49,7 +52,7 @@ impl Partition {
             self.step_down().await;
         }
         if let Err(reason) = self.raft.trigger().elect(true).await {
-            tracing::debug!(partition = %self.log().name(), %reason, "No election was started");
+            tracing::debug!(partition = %self.log().name(), %reason, "Could not start a leader election");
         }
     }
 
@@ -62,7 +65,10 @@ impl Partition {
     /// Sends a heartbeat to the followers: who leads, and the commit index.
     pub(crate) async fn send_heartbeats(&self) {
         if let Err(reason) = self.raft.trigger().heartbeat().await {
-            tracing::debug!(partition = %self.log().name(), %reason, "No heartbeat was sent to the followers");
+            tracing::debug!(
+                partition = %self.log().name(), %reason,
+                "Could not send a heartbeat to the followers"
+            );
         }
     }
 
@@ -78,7 +84,7 @@ impl Partition {
             .transfer_leader(RaftNodeId(node.0))
             .await
         {
-            tracing::debug!(partition = %self.log().name(), %reason, "Leadership was not transferred");
+            tracing::debug!(partition = %self.log().name(), %reason, "Could not transfer leadership");
         }
     }
 
@@ -114,7 +120,7 @@ impl Partition {
                 tracing::info!(partition = %self.log().name(), "The leadership transfer timed out: stepped down to start a new election")
             }
             Err(reason) => {
-                tracing::debug!(partition = %self.log().name(), %reason, "The leader did not step down")
+                tracing::debug!(partition = %self.log().name(), %reason, "Could not step down as leader")
             }
         }
     }

@@ -70,8 +70,8 @@ impl ConflictingEntry {
                 partition = %log.name(),
                 %theirs,
                 committed = log.read_committed().map(tracing::field::display),
-                "The leader's log conflicts with records that were committed here, which will be truncated: machines lost \
-                 power without having synced them",
+                "The leader's log conflicts with committed records on this replica, which will be truncated; \
+                 the likely cause is that brokers lost power before syncing the records to disk",
             );
         }
     }

@@ -82,14 +82,23 @@ async fn recover_when_answered(
         }
         if !std::mem::replace(&mut has_waited, true) {
             let missing: Vec<i32> = lost.unanswered.iter().map(|voter| voter.host().0).collect();
-            tracing::warn!(partition = %log.name(), ?missing, "The last vote of this replica may be lost: it neither votes nor acknowledges records until all other voters have answered. Start the missing brokers, and replace lost disks");
+            tracing::warn!(
+                partition = %log.name(), ?missing,
+                "This replica may have lost its last leader election vote, so it will not vote or \
+                 acknowledge records until all other voters have responded; start the missing brokers, and \
+                 replace any lost disks"
+            );
         }
         sleep(RETRY_PAUSE).await;
     }
     if partition.vote_for_itself(lost.highest_term).await {
         log.confirm_vote();
         if has_waited {
-            tracing::info!(partition = %log.name(), "All other voters have answered: the replica votes and acknowledges records again");
+            tracing::info!(
+                partition = %log.name(),
+                "All other voters have responded; this replica can vote in leader elections and acknowledge \
+                 records again"
+            );
         }
     }
 }

@@ -120,7 +120,7 @@ impl Partition {
                 return stopped.to_string();
             }
             if metrics.changed().await.is_err() {
-                return "the group has been closed".to_owned();
+                return "the partition's Raft group has been closed".to_owned();
             }
         }
     }
@@ -457,7 +457,7 @@ pub enum RetentionError {
     Io(#[from] std::io::Error),
     #[error(transparent)]
     LogStart(#[from] DeleteRecordsError),
-    #[error("the group has stopped")]
+    #[error("the partition's Raft group has stopped")]
     Stopped,
 }
 

@@ -105,7 +105,10 @@ impl Scrubber {
         let indexes = self.find(log).map(|it| it.segment_first_indexes());
         for first_index in indexes.unwrap_or_default() {
             if let Err(error) = self.check_segment(log, first_index, rate).await {
-                tracing::warn!(partition = self.name(log), first_index = first_index.0, %error, "Could not check the segment");
+                tracing::warn!(
+                    partition = self.name(log), first_index = first_index.0, %error,
+                    "Could not check the segment for corruption"
+                );
             }
         }
     }
@@ -179,7 +182,10 @@ impl Scrubber {
             blocking(move || (check.repair_frames(committed, frames), check)).await?;
         let count = count?;
         if count > 0 {
-            tracing::warn!(partition = self.name(log), %damage, count, "Repaired corrupt frames from another replica");
+            tracing::warn!(
+                partition = self.name(log), %damage, count,
+                "Repaired corrupt log entries with data from another replica"
+            );
         }
         Ok((count > 0, check))
     }
@@ -235,7 +241,11 @@ impl Scrubber {
 
     fn log_unrepaired(&mut self, log: PartitionIdentity, damage: &Corruption) {
         if self.unrepaired.insert((log, damage.index)) {
-            tracing::error!(partition = self.name(log), %damage, "The log is corrupt and no reachable replica has the data; it stays unreadable until such a replica is reachable");
+            tracing::error!(
+                partition = self.name(log), %damage,
+                "The log is corrupt and no reachable replica has the data; the affected records are \
+                 unreadable until a replica with an intact copy is available"
+            );
         }
     }
 }

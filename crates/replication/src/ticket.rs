@@ -23,7 +23,7 @@ pub struct AppendedBatch {
 /// Why records were not appended, or may not have been.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
-    #[error("not the leader")]
+    #[error("this broker is not the leader of the partition")]
     NotLeader,
     /// The log rejects the batch: sequence numbers, producer epoch, conditions.
     #[error(transparent)]
@@ -31,10 +31,10 @@ pub enum AppendError {
     #[error(transparent)]
     DiskFull(#[from] DiskFull),
     /// More proposals are in flight than the group accepts.
-    #[error("the partition's queue is full")]
+    #[error("the partition's write queue is full")]
     Busy,
     /// Leadership was lost or the group was closed while the batch was in flight; it may yet be committed.
-    #[error("the outcome is unknown")]
+    #[error("the write was interrupted and may or may not have been committed")]
     OutcomeUnknown,
 }
 

@@ -70,7 +70,7 @@ pub struct ReleasedReply<T, R> {
 pub enum StepError<T, I> {
     /// Too many requests wait for a reply or too many records for their commit. Nothing happened;
     /// try again later.
-    #[error("too many steps are waiting for their commit")]
+    #[error("too many changes are waiting to be committed")]
     Busy {
         /// The caller's token for the request.
         token: T,
@@ -86,7 +86,7 @@ pub enum StepError<T, I> {
 /// A step wrote more than one batch may hold. None of its records was applied, but the volatile
 /// state may be ahead of the log: the runner takes no further step and must be discarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a step wrote more than one batch may hold")]
+#[error("the state change is too large for one record batch")]
 pub struct Overflow;
 
 impl<M: StateMachine, T> Runner<M, T> {

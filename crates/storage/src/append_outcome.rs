@@ -32,7 +32,7 @@ pub enum AppendOutcome {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
     /// The producer was fenced by one with a newer epoch.
-    #[error("producer {producer_id} sent epoch {found}, the log has seen {current}")]
+    #[error("producer {producer_id} sent epoch {found}, but its current epoch is {current}")]
     StaleProducerEpoch {
         producer_id: i64,
         current: ProducerEpoch,
@@ -47,19 +47,20 @@ pub enum Rejection {
         found: i32,
     },
     /// Non-transactional records from a producer with an open transaction.
-    #[error("producer {producer_id} has a transaction open since offset {first_offset}")]
+    #[error("producer {producer_id} sent non-transactional records during an open transaction that began at \
+         offset {first_offset}")]
     TransactionOpen {
         producer_id: i64,
         first_offset: Offset,
     },
     /// A marker from a transaction coordinator that was fenced.
-    #[error("coordinator epoch {found} is older than {current}")]
+    #[error("coordinator epoch {found} is older than the current epoch {current}")]
     StaleCoordinatorEpoch {
         current: LeaderEpoch,
         found: LeaderEpoch,
     },
     /// The proposal's [`AppendCondition`] does not hold.
-    #[error("the log's term or end offset is not the one that the proposal expects")]
+    #[error("the leader epoch or log end offset changed before the write was appended")]
     ConditionFailed,
 }
 
@@ -81,20 +82,20 @@ pub struct AppendCondition {
 /// Why a frame from the leader is not appended. Nothing was changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FollowerAppendError {
-    #[error("frame for index {found}, expected {expected}")]
+    #[error("the replicated log entry has index {found}, expected {expected}")]
     WrongIndex { expected: LogIndex, found: LogIndex },
     /// The term goes back, or a new term begins without a blank frame.
-    #[error("frame with leader epoch {found} after {expected}")]
+    #[error("the replicated log entry has unexpected leader epoch {found} after epoch {expected}")]
     WrongTerm {
         /// The last one in the log; −1 if the log is empty.
         expected: LeaderEpoch,
         found: LeaderEpoch,
     },
     /// The base offset is not the log end offset.
-    #[error("frame with base offset {found}, expected {expected}")]
+    #[error("the replicated log entry has base offset {found}, expected {expected}")]
     WrongOffset { expected: Offset, found: Offset },
     /// Checksum, length or private bytes are wrong.
-    #[error("the frame is corrupt")]
+    #[error("the replicated log entry is corrupt")]
     Corrupt,
 }
 

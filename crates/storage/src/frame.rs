@@ -82,10 +82,10 @@ pub struct CheckedFrame {
 /// Why a frame's private bytes cannot be decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RaftOnlyError {
-    #[error("a raft-only frame of {0} private bytes is too short for its kind")]
+    #[error("a Raft control entry is too short for its type ({0} bytes)")]
     TooShort(usize),
     /// Written by a newer program.
-    #[error("raft-only frame of unknown version {version} or kind {kind}")]
+    #[error("a Raft control entry has an unknown version ({version}) or type ({kind})")]
     Unknown { version: u8, kind: u8 },
 }
 

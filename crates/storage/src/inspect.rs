@@ -38,7 +38,7 @@ pub struct FoundFrame {
 #[derive(Debug, thiserror::Error)]
 pub enum InspectError {
     /// The bytes are not a frame.
-    #[error("no frame at position {position}: {reason}")]
+    #[error("invalid log entry at position {position}: {reason}")]
     InvalidFrame { position: u64, reason: BatchError },
     #[error("cannot read at position {position}: {error}")]
     Io { position: u64, error: io::Error },
@@ -262,7 +262,7 @@ pub fn read_segment_snapshot(disk: &dyn Disk, path: &Path) -> io::Result<Segment
 }
 
 fn invalid_entry(position: u64) -> io::Error {
-    let text = format!("no entry at position {position}");
+    let text = format!("invalid index entry at position {position}");
     io::Error::new(io::ErrorKind::InvalidData, text)
 }
 
@@ -320,7 +320,7 @@ mod tests {
             Offset(10),
             SegmentFileKind::OffsetIndex,
         );
-        assert_eq!(read.unwrap_err().to_string(), "no entry at position 8");
+        assert_eq!(read.unwrap_err().to_string(), "invalid index entry at position 8");
         file(&disk, &[0, 0, 0, 1, 0, 0, 0, 2]);
         let read = read_index(
             &disk,

@@ -62,7 +62,7 @@ pub struct SegmentSnapshot {
 
 /// The bytes are not a valid segment snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not a segment snapshot: checksum, version or lengths are wrong")]
+#[error("invalid segment snapshot: wrong checksum, version or length")]
 pub struct InvalidSegmentSnapshot;
 
 impl From<MalformedData> for InvalidSegmentSnapshot {

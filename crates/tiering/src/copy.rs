@@ -111,12 +111,12 @@ fn read_chunk(
     let corrupt = || {
         partition.report_corruption();
         io::Error::other(format!(
-            "the local segment is corrupt after offset {}, and is copied when it is repaired",
+            "the local segment is corrupt after offset {}, and cannot be uploaded until it is repaired",
             offsets.start
         ))
     };
     if !partition.is_leader() {
-        return Err(io::Error::other("another broker leads now"));
+        return Err(io::Error::other("this broker is no longer the leader"));
     }
     let read = log
         .read(offsets.start, CHUNK_BYTES, true, offsets.end)
@@ -212,7 +212,7 @@ impl ObjectWriter {
         self.sending.shutdown().await;
         if let Some(upload) = &mut self.upload {
             // Otherwise the bucket's lifecycle rule removes the parts.
-            let _ = self.store.call("given up", &self.key, upload.abort()).await;
+            let _ = self.store.call("aborted", &self.key, upload.abort()).await;
         }
     }
 }

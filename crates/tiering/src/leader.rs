@@ -175,7 +175,8 @@ impl Copier {
             (None, None) => Ok(None),
             (None, Some(_)) if list.segments.len() >= REMOTE_SEGMENTS_MAX => {
                 Err(io::Error::other(format!(
-                    "the partition has {REMOTE_SEGMENTS_MAX} segments there, which is the limit: lower its retention, and raise segment.bytes"
+                    "the partition has reached the limit of {REMOTE_SEGMENTS_MAX} segments in the object \
+                     store: lower the topic's retention, and raise segment.bytes"
                 )))
             }
             (None, Some(offsets)) => {

@@ -37,7 +37,7 @@ pub(crate) fn open(url: &str) -> io::Result<Arc<dyn StoreProvider>> {
     };
     if !bucket.is_empty() && rest.contains(['@', '?']) {
         return Err(io::Error::other(
-            "it must not have credentials or a query: those come from the environment",
+            "the URL must not contain credentials or a query string: use environment variables instead",
         ));
     }
     let mut directory = None;
@@ -68,7 +68,8 @@ pub(crate) fn open(url: &str) -> io::Result<Arc<dyn StoreProvider>> {
             .map(boxed),
         _ => {
             return Err(io::Error::other(
-                "it must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///DIRECTORY",
+                "the URL must be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or \
+                 file:///DIRECTORY",
             ));
         }
     };

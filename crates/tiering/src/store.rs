@@ -146,7 +146,7 @@ impl Store {
         count(&self.stats.errors, 1);
         io::Error::new(
             ErrorKind::InvalidData,
-            format!("{key} came from the object store with a wrong checksum or length"),
+            format!("{key} was read from the object store with a wrong checksum or length"),
         )
     }
 

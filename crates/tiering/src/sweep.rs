@@ -103,7 +103,8 @@ impl Copier {
                     && partition.log().remote_list().version == ours.version
                 {
                     io::Error::other(
-                        "the store has a newer remote list than this replica, which has lost its file remote.list: let another replica lead",
+                        "this replica has lost its remote.list file, so its list of remote segments is older \
+                         than the object store's: move leadership to another replica",
                     )
                 } else {
                     io::ErrorKind::Interrupted.into()

@@ -66,7 +66,8 @@ impl PatternResolver {
                 Ok(None) | Err(_) => tracing::warn!(
                     group = ?excerpt(&group_id),
                     pattern = ?excerpt(pattern),
-                    "Gave up matching a regular expression against the topics, so its subscribers get no new ones: use a simpler expression"
+                    "Could not finish matching a subscription's regular expression against the topic names, \
+                     so its consumers will not be assigned new topics; use a simpler expression"
                 ),
             }
         }

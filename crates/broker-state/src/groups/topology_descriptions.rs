@@ -67,7 +67,7 @@ impl TopologyDescriptions {
             || encoded.len() > TOPOLOGY_DESCRIPTION_BYTES_MAX
         {
             return Err(format!(
-                "The description exceeds {TOPOLOGY_DESCRIPTION_BYTES_MAX} bytes."
+                "The topology description exceeds {TOPOLOGY_DESCRIPTION_BYTES_MAX} bytes."
             ));
         }
         self.0

@@ -67,7 +67,10 @@ impl Balancer {
             }
             self.cancel_moves_to_fenced_brokers(&image).await;
             if !settings.is_enabled {
-                tracing::trace!(target: "ottla_broker::balancer", "Skipped a round of balancing, which is paused");
+                tracing::trace!(
+                    target: "ottla_broker::balancer",
+                    "Skipped a balancing round because the balancer is paused"
+                );
                 last = None;
                 continue;
             }
@@ -175,7 +178,7 @@ impl Balancer {
                 };
                 self.reassign(
                     back,
-                    format!("the move to broker {gone} is called off: it is out of service"),
+                    format!("cancelled the replica move to broker {gone}, which is out of service"),
                 )
                 .await;
             }

@@ -91,7 +91,10 @@ impl Controller {
                 // What fails now is tried again in the next pass.
                 if let Ok(Ok(())) = self.metadata.set_fenced(fence).await {
                     if fenced {
-                        tracing::warn!(target: LOGGER, %node, "No heartbeat for broker.session.timeout.ms: the broker is out of service (fenced)");
+                        tracing::warn!(
+                            target: LOGGER, %node,
+                            "Fenced a broker that sent no heartbeat within broker.session.timeout.ms"
+                        );
                     } else {
                         tracing::info!(target: LOGGER, %node, "The broker is back in service (unfenced)")
                     }
@@ -159,7 +162,7 @@ impl Controller {
         tracing::info!(
             target: LOGGER,
             partitions = partitions.len(),
-            "There are more brokers: partitions get additional replicas"
+            "Adding replicas to partitions because more brokers are now available"
         );
         let grow = AlterReassignments {
             partitions,
@@ -180,7 +183,11 @@ impl Controller {
         let partitions = plan.partitions.len();
         // What fails now is tried again in the next pass.
         if partitions > 0 && self.metadata.set_witnesses(plan).await.is_ok() {
-            tracing::info!(target: LOGGER, partitions, "Changed the witnesses of partitions with two replicas");
+            tracing::info!(
+                target: LOGGER, partitions,
+                "Changed the witnesses (brokers that vote in leader elections but store no records) of \
+                 partitions with two replicas"
+            );
         }
         partitions > 0
     }
@@ -199,7 +206,8 @@ impl Controller {
                 target: LOGGER,
                 %broker,
                 replicas,
-                "The broker came back with another log directory: its replicas start empty there and are copied from their leaders"
+                "A broker rejoined with a different log directory; its replicas will be copied again from \
+                 the partition leaders"
             );
         }
     }

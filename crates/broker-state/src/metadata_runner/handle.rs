@@ -234,7 +234,10 @@ impl MetadataHandle {
         match allocated.await? {
             Ok(ProducerIdBlock { first, count }) => Ok(first..first.saturating_add(count)),
             Err(rejected) => {
-                tracing::error!(target: LOGGER, refused = %rejected, "The controller refused to allocate a block of producer ids");
+                tracing::error!(
+                    target: LOGGER, refused = %rejected,
+                    "The controller rejected a request for a block of producer IDs"
+                );
                 Err(rejected.code)
             }
         }

@@ -121,7 +121,10 @@ impl MetadataPublisher {
                 .raise_format(DirectoryMeta::WITH_SCRAM_USERS),
         };
         if let Ok(Err(error)) = blocking(raising).await {
-            tracing::error!(target: LOGGER, %error, "The format of the log directory could not be raised");
+            tracing::error!(
+                target: LOGGER, %error,
+                "Could not upgrade the format version of the log directory"
+            );
         }
     }
 }

@@ -103,7 +103,8 @@ impl LogMover {
                     Ok(false) => tracing::info!(
                         partition = name,
                         directory,
-                        "The move of the log was called off, or its replica was closed"
+                        "Stopped moving the log to another directory, because the move was cancelled or the \
+                         replica was closed"
                     ),
                     Err(error) => {
                         tracing::error!(partition = name, directory, %error, "The log could not be moved; fix the cause and request the move again")

@@ -281,7 +281,10 @@ impl ReplicaManager {
         let state = opened.unwrap_or_else(|error| {
             let (topic, partition) = (&described.id.topic, described.id.partition);
             if error.is_retriable() {
-                tracing::error!(target: LOGGER, %topic, partition, %error, "The partition is offline: its log could not be opened, which will be tried again");
+                tracing::error!(
+                    target: LOGGER, %topic, partition, %error,
+                    "The partition is offline: its log could not be opened; retrying"
+                );
                 HostedState::AwaitingSpace
             } else {
                 tracing::error!(target: LOGGER, %topic, partition, %error, "The partition is offline: its log could not be opened; fix the cause and restart the broker");
@@ -362,7 +365,10 @@ impl ReplicaManager {
             hosted.state = HostedState::AwaitingSpace;
             let (topic, partition) = (&hosted.described.id.topic, id.1);
             let reason = replica.stop_reason();
-            tracing::error!(target: LOGGER, %topic, partition, reason, "The partition is offline: its log stopped and will be reopened");
+            tracing::error!(
+                target: LOGGER, %topic, partition, reason,
+                "The partition is offline: the replica stopped after an error, and its log will be reopened"
+            );
         }
         self.changes.send_modify(|moves| *moves += 1);
         self.close_one(id, replica).await;

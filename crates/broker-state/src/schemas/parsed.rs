@@ -74,7 +74,7 @@ pub(super) fn parse(
     parser: SchemaParser,
 ) -> Result<(Schema, usize), InvalidSchema> {
     let schema_type = SchemaType::from_name(&stored.schema_type);
-    let schema_type = schema_type.ok_or_else(|| InvalidSchema("its type is unknown".into()))?;
+    let schema_type = schema_type.ok_or_else(|| InvalidSchema("the schema type is unknown".into()))?;
     let mut resolver = ReferenceResolver {
         registry,
         schema_type: &stored.schema_type,
@@ -112,7 +112,8 @@ impl<'a> ReferenceResolver<'a> {
             self.size_bytes += schema.text.len();
             if self.seen.len() > REFERENCED_SCHEMAS_MAX || self.size_bytes > REFERENCED_BYTES_MAX {
                 return Err(InvalidSchema(format!(
-                    "it refers to more than {REFERENCED_SCHEMAS_MAX} schemas or {REFERENCED_BYTES_MAX} bytes"
+                    "the schema's references exceed the limit of {REFERENCED_SCHEMAS_MAX} schemas or \
+                     {REFERENCED_BYTES_MAX} bytes"
                 )));
             }
             self.add(subject.context(), &schema.references)?;
@@ -125,14 +126,14 @@ impl<'a> ReferenceResolver<'a> {
     }
 
     fn find(&self, subject: &SubjectName, version: i32) -> Result<&'a StoredSchema, InvalidSchema> {
-        let which = || format!("version {version} of subject '{subject}', which it refers to,");
+        let which = || format!("referenced version {version} of subject '{subject}'");
         let found = self.registry.version(subject, version);
         let found = found.ok_or_else(|| InvalidSchema(format!("{} does not exist", which())))?;
         let schema = self.registry.schema_of(subject, found);
         if schema.schema_type == self.schema_type {
             Ok(schema)
         } else {
-            Err(InvalidSchema(format!("{} has another type", which())))
+            Err(InvalidSchema(format!("{} has a different schema type", which())))
         }
     }
 }

@@ -23,14 +23,14 @@ pub struct RenderedPart {
 
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum RenderError {
-    #[error("it names no schema")]
+    #[error("the data has no schema ID")]
     NoSchema,
     /// The image may be a moment behind: `catch_up_with_registry` helps then.
-    #[error("it names {name}, which is not registered or may not be read")]
+    #[error("the data uses {name}, which is not registered or which you do not have permission to read")]
     UnknownSchema { name: String },
     #[error("schema {id} cannot be read: {why}")]
     InvalidSchema { id: i32, why: InvalidSchema },
-    #[error("it cannot be shown with schema {id}: {why}")]
+    #[error("the data cannot be decoded with schema {id}: {why}")]
     Mismatch { id: i32, why: Mismatch },
 }
 

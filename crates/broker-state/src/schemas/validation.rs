@@ -169,7 +169,7 @@ impl BatchValidation {
         };
         service.rejected_batches.increment();
         ValidationOutcome::Invalid(PartitionProduceError {
-            message: Some(format!("topic {} validates schemas: {why}", self.topic)),
+            message: Some(format!("schema validation failed for topic {}: {why}", self.topic)),
             records: rejected,
             ..ErrorCode::InvalidRecord.into()
         })
@@ -186,7 +186,7 @@ impl FieldValidator<'_> {
         let Some((name, rest)) = SchemaName::read(header.unwrap_or(bytes)) else {
             let field = self.field;
             return Err(RecordProblem::Invalid(format!(
-                "the {field} names no schema: write it with a serializer that uses the registry"
+                "the {field} has no schema ID: produce it with a serializer that uses the schema registry"
             )));
         };
         let known = self.accepted.iter().position(|(known, _)| *known == name);
@@ -212,7 +212,7 @@ impl FieldValidator<'_> {
         };
         let field = self.field;
         checked.map_err(|why| {
-            RecordProblem::Invalid(format!("the {field} does not fit {name}: {why}"))
+            RecordProblem::Invalid(format!("the {field} does not match {name}: {why}"))
         })
     }
 
@@ -244,10 +244,10 @@ impl FieldValidator<'_> {
         let (topic, field) = (self.topic, self.field);
         let subject = match self.rule.strategy {
             SubjectStrategy::TopicName => format!("the subject {topic}-{field}"),
-            SubjectStrategy::RecordName => "the subject of its record's name".to_owned(),
+            SubjectStrategy::RecordName => "the subject named after its record type".to_owned(),
             SubjectStrategy::TopicRecordName => format!("the subject {topic}-RECORD"),
         };
-        let message = format!("the {field} names {name}, which is not registered under {subject}");
+        let message = format!("the {field} uses {name}, which is not registered under {subject}");
         Err(RecordProblem::NotRegistered(message))
     }
 

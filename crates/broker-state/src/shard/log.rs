@@ -24,19 +24,19 @@ pub enum ShardLogError {
     #[error(transparent)]
     Read(#[from] ReadError),
     /// The data is no valid batch.
-    #[error("no record batch at offset {offset}: {source}")]
+    #[error("invalid record batch at offset {offset}: {source}")]
     Batch { offset: Offset, source: BatchError },
     /// The batch cannot be decompressed.
-    #[error("batch at offset {offset}: {source}")]
+    #[error("cannot decompress the batch at offset {offset}: {source}")]
     Unpack {
         offset: Offset,
         source: CompressionError,
     },
     /// The records of a batch cannot be parsed.
-    #[error("batch at offset {offset}: {source}")]
+    #[error("cannot parse the batch at offset {offset}: {source}")]
     Records { offset: Offset, source: io::Error },
     /// This version does not know the record.
-    #[error("record at offset {offset}: {source}")]
+    #[error("cannot decode the record at offset {offset}: {source}")]
     Record {
         offset: Offset,
         source: UndecodableRecord,

@@ -305,7 +305,11 @@ impl<M: LoggedStateMachine<State: Clone>> ShardManager<M> {
         };
         if let Err(error) = outcome {
             let (topic, partition) = (self.options.topic, id.1);
-            tracing::error!(target: LOGGER, topic, partition, %error, "Could not read the state in this partition: its groups or transactions are unavailable");
+            tracing::error!(
+                target: LOGGER, topic, partition, %error,
+                "Could not load the coordinator state from this partition; the groups or transactions stored \
+                 in it are unavailable"
+            );
             self.set_state(id, ShardState::Failed);
         }
     }

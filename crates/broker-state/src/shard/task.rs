@@ -96,7 +96,11 @@ where
             replay = back;
             match loaded {
                 Err(error) if error.is_corruption() && tries_left > 0 => {
-                    tracing::warn!(target: LOGGER, partition = %name, %error, "The log of this state machine is corrupt and could not be loaded: trying again, since another replica may repair it");
+                    tracing::warn!(
+                        target: LOGGER, partition = %name, %error,
+                        "Could not load coordinator or metadata state because the log is corrupt; retrying, \
+                         since the log may be repaired from another replica"
+                    );
                     tries_left -= 1;
                     tokio::time::sleep(CORRUPT_LOG_BACKOFF).await;
                 }
@@ -134,11 +138,19 @@ where
             let partition = self.options.partition.log().name();
             match failure {
                 StopReason::LostLeadership => {
-                    tracing::info!(target: LOGGER, %partition, "Lost leadership of the partition: its state machine follows the new leader")
+                    tracing::info!(
+                        target: LOGGER, %partition,
+                        "Lost leadership of the internal partition; this broker is no longer its coordinator \
+                         or controller"
+                    )
                 }
                 StopReason::Closed => return Ok(()),
                 StopReason::Append(_) | StopReason::Overflow(_) => {
-                    tracing::warn!(target: LOGGER, %partition, %failure, "Could not append a change to the log: the state is loaded again from what is committed");
+                    tracing::warn!(
+                        target: LOGGER, %partition, %failure,
+                        "Could not write a coordinator or metadata change to the log; reloading the last \
+                         committed state"
+                    );
                 }
             }
             tokio::select! {
@@ -215,9 +227,9 @@ enum StopReason {
     Append(#[from] AppendError),
     #[error(transparent)]
     Overflow(#[from] Overflow),
-    #[error("no handle for requests is left")]
+    #[error("the request queue was closed")]
     Closed,
-    #[error("another broker leads")]
+    #[error("this broker is no longer the leader")]
     LostLeadership,
 }
 

@@ -87,7 +87,11 @@ pub(super) async fn write_all(
                     .fetch_add(1, Ordering::Relaxed);
                 // What a change of leaders causes is over before that.
                 if pause == PAUSE_MAX && problem != logged {
-                    tracing::warn!(target: LOGGER, group = ?hosted.key.group_id, partition = %hosted.log.log().name(), problem, "Could not write dead letters; their records are kept until it succeeds");
+                    tracing::warn!(
+                        target: LOGGER, group = ?hosted.key.group_id, partition = %hosted.log.log().name(), problem,
+                        "Could not write to the dead-letter queue; the records are kept until a retry \
+                         succeeds"
+                    );
                     logged = problem;
                 }
                 sleep(pause).await;
@@ -115,7 +119,7 @@ async fn write(
     let image = broker.metadata_cache.current();
     let source = image
         .topic_by_id(key.topic_id)
-        .ok_or("the group's topic was deleted")?;
+        .ok_or("the source topic was deleted")?;
     let first = dead
         .first()
         .filter(|_| config.copies_records)
@@ -165,7 +169,8 @@ async fn find_target(
     let prefix = &config.share_groups.dead_letter_prefix;
     if !name.starts_with(prefix) {
         return Err(format!(
-            "the name of topic {name} does not begin with {prefix}, as errors.deadletterqueue.topic.name.prefix demands"
+            "the name of dead-letter topic {name} must begin with {prefix} \
+             (errors.deadletterqueue.topic.name.prefix)"
         ));
     }
     if broker.metadata_cache.current().topic(name).is_none()
@@ -196,7 +201,7 @@ async fn find_target(
         .resolve(&topic.configs);
     if !config.dead_letter_queue_enabled {
         return Err(format!(
-            "topic {name} does not take dead letters: set its {ENABLE}=true"
+            "topic {name} is not enabled as a dead-letter queue: set {ENABLE}=true on the topic"
         ));
     }
     let count = i32::try_from(topic.partitions.len())

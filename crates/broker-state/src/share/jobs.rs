@@ -34,7 +34,11 @@ pub fn initialize_in_background(broker: &Arc<BrokerContext>, job: ShareInitializ
         // It has a state, which is all that members need.
         failures.retain(|_, it| *it != ShareFailure::Rejected(ShareStateError::FencedStateEpoch));
         if let Some(failure) = failures.values().next() {
-            tracing::warn!(target: LOGGER, group = ?job.group_id, partitions = failures.len(), error = %failure.message(), "Could not initialize share partitions in __share_group_state; they are assigned once that succeeds");
+            tracing::warn!(
+                target: LOGGER, group = ?job.group_id, partitions = failures.len(), error = %failure.message(),
+                "Could not initialize share partitions in __share_group_state; they will not be assigned to \
+                 consumers until a retry succeeds"
+            );
         }
         let _ = report_initialized(&own, job, &failures).await;
     });

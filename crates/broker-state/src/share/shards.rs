@@ -107,7 +107,10 @@ pub(super) async fn prune(shards: Arc<ShareShards>, every: Duration) {
                 && let Err(error) = shard.partition.delete_records(needed_from).await
             {
                 let partition = shard.partition.log().name();
-                tracing::info!(target: LOGGER, %partition, %error, "Could not delete old share state; the next round tries again");
+                tracing::info!(
+                    target: LOGGER, %partition, %error,
+                    "Could not delete old share group state; retrying at the next cleanup"
+                );
             }
         }
     }

@@ -115,7 +115,11 @@ async fn insist(
             decided => return decided,
         }
         if hosted.time.now().since_ms(began) > 10_000 && !std::mem::replace(&mut has_warned, true) {
-            tracing::warn!(target: LOGGER, group = ?hosted.key.group_id, partition = %hosted.log.log().name(), "The share coordinator has not answered for 10 s, so nothing is delivered: check that all partitions of __share_group_state have leaders");
+            tracing::warn!(
+                target: LOGGER, group = ?hosted.key.group_id, partition = %hosted.log.log().name(),
+                "The share coordinator has not responded for 10 s, so no records are being delivered; check \
+                 that all partitions of __share_group_state have leaders"
+            );
         }
         sleep(pause).await;
         pause = (pause * 2).min(Duration::from_millis(500));

@@ -91,7 +91,7 @@ pub async fn read_metadata(store: &Store) -> io::Result<MetadataImage> {
     let records = store.get(CLUSTER, decode).await?;
     let mut image = MetadataImage::default();
     for bytes in
-        records.ok_or_else(|| io::Error::other(format!("the object store has no {CLUSTER}")))?
+        records.ok_or_else(|| io::Error::other(format!("the cluster metadata ({CLUSTER}) is missing from the object store")))?
     {
         image.apply(&record::decode(&bytes).map_err(io::Error::other)?);
     }
@@ -113,7 +113,7 @@ pub(super) async fn read_offsets(
                 value: Some(value),
             })) => Ok((key, value)),
             _ => Err(io::Error::other(format!(
-                "{OFFSETS}/{partition} was written by a newer version"
+                "{OFFSETS}/{partition} was written by a newer version of Ottla"
             ))),
         }
     });

@@ -181,22 +181,23 @@ impl Foundations {
             .is_none()
         {
             return Err(io::Error::other(
-                "its source is no longer on this broker: delete the clone",
+                "the clone's source partition is no longer on this broker: delete the clone",
             ));
         }
         let source = hosted
             .find(*topic_id, number)
-            .map_err(|_| not_yet("its source is offline"))?
+            .map_err(|_| not_yet("the clone's source partition is offline"))?
             .partition;
         let stable = source.watermarks().last_stable_offset;
         if stable < new.end {
             return Err(not_yet(format!(
-                "it is to end at offset {}, but the last stable offset of its source is {stable}",
+                "cannot clone up to offset {}, because the last stable offset of the source partition is \
+                 {stable}",
                 new.end
             )));
         }
         if !source.log().close_segments_below(new.end) {
-            return Err(not_yet("its source is being synced"));
+            return Err(not_yet("the clone's source partition is being synced to disk"));
         }
         Ok(Some(source))
     }
@@ -223,7 +224,7 @@ impl Foundations {
             }
         }
         Err(not_yet(
-            "the broker of its first replica has not made it yet",
+            "waiting for another broker to create the partition's first replica",
         ))
     }
 
@@ -234,7 +235,7 @@ impl Foundations {
             .peers
             .outline_of_leader(log.identity().group_id)
             .await
-            .ok_or_else(|| not_yet("its source has no leader"))?;
+            .ok_or_else(|| not_yet("the clone's source partition has no leader"))?;
         let first_local = log.first_local_offset();
         if leader.log_start_offset < end && end < first_local {
             let batch = required(self.tiering.as_ref())?
@@ -262,7 +263,8 @@ impl Foundations {
         let mut start = manifest.unwrap_or_default();
         if start.next_offset < new.end {
             return Err(io::Error::other(
-                "its manifest is no longer in the object store",
+                "the partition's manifest (its list of segments) is missing from the object store or out of \
+                 date",
             ));
         }
         let batches = if &*id.topic == CONSUMER_OFFSETS {

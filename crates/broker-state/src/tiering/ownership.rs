@@ -17,8 +17,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn foreign(Owner { cluster_id, .. }: &Owner) -> io::Error {
     io::Error::other(format!(
-        "the object store belongs to cluster {cluster_id}. Give this cluster a prefix of its own; or, if that one is lost, \
-         restore it with ottla.remote.restore.cluster.id={cluster_id}"
+        "the object store belongs to cluster {cluster_id}. Use a different prefix for this cluster. If the \
+         other cluster is lost, you can restore it with ottla.remote.restore.cluster.id={cluster_id}"
     ))
 }
 
@@ -62,7 +62,8 @@ pub(super) async fn check(broker: &BrokerContext, store: &Store) -> io::Result<b
             .await
             .map(|()| true),
         None if state == StoreState::Claimed => Err(io::Error::other(
-            "it is not the one that this cluster has used: all brokers need the same ottla.remote.url, and a directory has to be shared and mounted",
+            "this is not the object store that the cluster has been using: set the same ottla.remote.url on \
+             all brokers and, for a file:// URL, mount the same shared directory on each",
         )),
         Some(_) | None => Ok(state == StoreState::Claimed),
     }

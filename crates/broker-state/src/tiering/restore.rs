@@ -49,7 +49,8 @@ pub async fn restore(broker: &Arc<BrokerContext>) -> io::Result<()> {
         ) {
             (StoreState::Claimed, _) | (StoreState::Unclaimed, None) => return Ok(()),
             (StoreState::Restoring, None) => return Err(rejection(
-                "the cluster is being restored: keep the setting on all brokers until that is done"
+                "the cluster is being restored: keep this setting on all brokers until the restore is \
+                 complete"
                     .into(),
             )),
             (_, Some(lost)) => lost,
@@ -76,12 +77,12 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
     let ours = image.cluster_id().unwrap_or_default();
     if image.store_state() == StoreState::Unclaimed && image.topic_count() > 0 {
         return Err(rejection(
-            "this cluster has topics: restore onto empty log directories".into(),
+            "cannot restore into a cluster that already has topics: start with empty log directories".into(),
         ));
     }
     let found = owner::read(store)
         .await?
-        .ok_or_else(|| rejection("no cluster has used this object store".into()))?;
+        .ok_or_else(|| rejection("there is nothing to restore, because no cluster has used this object store".into()))?;
     if found.cluster_id != ours && found.cluster_id != lost {
         return Err(rejection(format!(
             "the object store belongs to cluster {}, not to {lost}",
@@ -91,11 +92,11 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
     let brokers = image.brokers().filter(|it| it.is_active()).count();
     if !broker.metadata.is_controller() {
         return Err(io::Error::other(
-            "the controller carries it out; see its log",
+            "the restore runs on the controller; see the controller's log",
         ));
     } else if brokers < broker.config.peers.seeds.len() {
         return Err(io::Error::other(
-            "not all brokers of ottla.peer.seeds are running",
+            "not all brokers in ottla.peer.seeds are running",
         ));
     }
     if found.cluster_id != ours {
@@ -104,7 +105,8 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
             .saturating_sub(broker.clock.now_ms());
         if left_ms > 0 {
             return Err(io::Error::other(format!(
-                "cluster {lost} may still be running: it has to be silent for another {} s",
+                "cluster {lost} may still be running: the restore starts if that cluster stays inactive for \
+                 another {} s",
                 left_ms / 1000 + 1
             )));
         }

@@ -70,7 +70,7 @@ impl TieredStorage {
 
 pub(super) fn required(tiering: Option<&Arc<TieredStorage>>) -> io::Result<&Arc<TieredStorage>> {
     tiering.ok_or_else(|| {
-        io::Error::other("records are in an object store, but this broker has no ottla.remote.url")
+        io::Error::other("the records are in an object store, but ottla.remote.url is not set on this broker")
     })
 }
 

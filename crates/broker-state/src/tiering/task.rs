@@ -45,7 +45,11 @@ pub fn start(broker: &Arc<BrokerContext>) -> JoinSet<()> {
             .topics()
             .find(|it| it.is_tiered())
         {
-            tracing::error!(target: LOGGER, topic = %topic.name, "Topics are tiered, but this broker has no ottla.remote.url: it can neither copy nor read their old records");
+            tracing::error!(
+                target: LOGGER, topic = %topic.name,
+                "Some topics use tiered storage, but ottla.remote.url is not set, so this broker cannot \
+                 upload or read their remote segments"
+            );
         }
         return tasks;
     };
@@ -70,7 +74,7 @@ impl TopicCatalog for Rounds {
                 partition,
             };
             let answer = self.broker.metadata.describe_object_use(request).await;
-            let answer = answer.map_err(|_| io::Error::other("the controller does not answer"))?;
+            let answer = answer.map_err(|_| io::Error::other("the controller did not respond"))?;
             Ok(TopicStatus {
                 exists: answer.is_tiered.is_some(),
                 is_tiered: answer.is_tiered == Some(true),
@@ -91,7 +95,11 @@ impl Rounds {
             && warned_at.is_none_or(|at| at.elapsed() > WARNING_INTERVAL)
         {
             *warned_at = Some(Instant::now());
-            tracing::warn!(target: LOGGER, subject, %error, "The object store cannot be updated; local segments stay until it can");
+            tracing::warn!(
+                target: LOGGER, subject, %error,
+                "Could not update the object store; segments stay on the local disk until they can be \
+                 uploaded"
+            );
         }
     }
 

@@ -132,8 +132,8 @@ pub(super) async fn check_seeds(
     for cluster in clusters.filter_map(|other| other.cluster) {
         if cluster.cluster_id != cluster_id {
             return Err(format!(
-                "{} belongs to cluster {cluster_id}, but the brokers in ottla.peer.seeds belong to {}: use a log \
-                 directory of that cluster, an empty one, or other seeds",
+                "{} belongs to cluster {cluster_id}, but the brokers in ottla.peer.seeds belong to {}: \
+                 correct ottla.peer.seeds, or use a log directory that is empty or belongs to their cluster",
                 directory.display(),
                 cluster.cluster_id
             ));

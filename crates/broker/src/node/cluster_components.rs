@@ -269,7 +269,11 @@ fn resume_moves(
         match partitions.find(id.0, id.1) {
             Ok(replica) => mover.request(id, &replica.partition, target),
             Err(_) => {
-                tracing::warn!(%log, "An interrupted move to another log directory is not resumed: the replica is not open")
+                tracing::warn!(
+                    %log,
+                    "Could not resume an interrupted move to another log directory, because the replica is \
+                     offline or no longer on this broker"
+                )
             }
         }
     }
@@ -349,9 +353,9 @@ async fn run_metadata(
         // Replicas of other partitions are reopened, but the broker cannot work without this one.
         reason = partition.wait_until_stopped() => reason,
     };
-    tracing::error!(%error, "The metadata log cannot be read any more; the broker stops");
+    tracing::error!(%error, "The metadata log can no longer be read; shutting down the broker");
     fail(&format!(
-        "the metadata log cannot be read any more: {error}"
+        "the metadata log can no longer be read: {error}"
     ));
 }
 
@@ -384,7 +388,8 @@ async fn wait_for_partitions(
     let published = metadata_cache.subscribe();
     if !partitions.wait_for_current(own, published, deadline).await {
         tracing::warn!(
-            "Serving clients although some partitions are still being opened; requests for these get NOT_LEADER_OR_FOLLOWER"
+            "Serving clients although some partitions are still being opened; requests for those partitions \
+             fail with NOT_LEADER_OR_FOLLOWER"
         );
     }
 }

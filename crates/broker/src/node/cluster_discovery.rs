@@ -50,9 +50,9 @@ pub(super) fn decide(me: &DiscoveryResponse, answers: &SeedResponses) -> Discove
             let active = other.filter(|it| !cluster.out_of_service.contains(&it.node));
             if let Some(other) = active {
                 return DiscoveryDecision::Wait(format!(
-                    "cluster {cluster_id} already has a broker with node.id {}, at {}:{}, with another log \
-                     directory: give this broker its own node.id or, if it is the same broker with an empty \
-                     disk, wait until the cluster has taken the old one out of service (fenced)",
+                    "cluster {cluster_id} already has a broker with node.id {}, at {}:{}, with a different \
+                     log directory: give this broker a unique node.id or, if you replaced its disk, wait \
+                     until the cluster has fenced the old instance",
                     other.node, other.host, other.port
                 ));
             }
@@ -82,7 +82,8 @@ fn decide_on_bootstrap(me: &DiscoveryResponse, answers: &SeedResponses) -> Disco
         };
         if other.seeds.iter().collect::<BTreeSet<_>>() != seeds {
             return DiscoveryDecision::Wait(format!(
-                "{address} has other seeds ({}): configure the same ottla.peer.seeds on all brokers",
+                "the broker at {address} has different seeds ({}): configure the same ottla.peer.seeds on \
+                 all brokers",
                 other.seeds.join(",")
             ));
         }
@@ -90,7 +91,7 @@ fn decide_on_bootstrap(me: &DiscoveryResponse, answers: &SeedResponses) -> Disco
         if previous.is_some_and(|previous| previous.me.directory != other.me.directory) {
             let node = other.me.node;
             return DiscoveryDecision::Wait(format!(
-                "{address} and another broker both have node.id {node}: give each broker its own"
+                "{address} and another broker both have node.id {node}: give each broker a unique node.id"
             ));
         }
     }
@@ -98,7 +99,7 @@ fn decide_on_bootstrap(me: &DiscoveryResponse, answers: &SeedResponses) -> Disco
     if same_id.is_none_or(|founder| founder.me.directory != me.me.directory) {
         return DiscoveryDecision::Wait(match same_id {
             Some(other) => format!(
-                "another broker, at {}:{}, also has node.id {}: give each broker its own",
+                "another broker, at {}:{}, also has node.id {}: give each broker a unique node.id",
                 other.me.host, other.me.port, me.me.node
             ),
             None => {
@@ -142,7 +143,7 @@ pub(super) async fn discover_cluster(
         let is_recent =
             |(text, at): &(String, Instant)| *text == reason && at.elapsed() < REMINDER_INTERVAL;
         if !logged.as_ref().is_some_and(is_recent) {
-            tracing::info!("This broker has no cluster yet: {reason}");
+            tracing::info!("This broker has not joined a cluster yet: {reason}");
             health.set_not_ready(&format!("no cluster yet: {reason}"));
             logged = Some((reason, Instant::now()));
         }
@@ -250,7 +251,7 @@ mod tests {
         let mut there = of_cluster(1, "ours", &[1, 2, 3], &[1, 2, 3]);
         there.cluster.as_mut().unwrap().brokers[1].directory = Uuid::from_u128(99);
         let reason = waits(2, vec![there]);
-        assert!(reason.contains("with another log directory"), "{reason}");
+        assert!(reason.contains("with a different log directory"), "{reason}");
     }
 
     #[test]
@@ -276,7 +277,7 @@ mod tests {
         let mut other = empty(2);
         other.seeds.pop();
         let reason = waits(1, vec![empty(1), other, empty(3)]);
-        assert!(reason.contains("has other seeds"), "{reason}");
+        assert!(reason.contains("has different seeds"), "{reason}");
         let reason = waits(9, (1..=3).map(empty).collect());
         assert!(reason.contains("to bootstrap their cluster"), "{reason}");
         let two = vec![of_cluster(1, "a", &[1], &[]), of_cluster(2, "b", &[2], &[])];

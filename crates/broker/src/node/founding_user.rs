@@ -46,7 +46,8 @@ fn upsertion(mechanism: ScramMechanism, name: &str, password: &Secret) -> ScramU
 pub(super) fn note_if_ignored(image: &MetadataImage, user: &FoundingUser, is_founder: bool) {
     if is_ignored(image, user, is_founder) {
         tracing::info!(
-            "ottla.founding.user and ottla.founding.password have no effect, since the cluster exists already: remove them, and change passwords with kafka-configs"
+            "ottla.founding.user and ottla.founding.password have no effect, because the cluster already \
+             exists; remove both settings, and use kafka-configs to change passwords"
         );
     }
 }

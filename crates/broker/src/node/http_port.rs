@@ -104,7 +104,7 @@ impl HttpPort {
                 .collect(),
         };
         let application = Arc::clone(&self.application);
-        subsystems.started("slot of the HTTP port", async move {
+        subsystems.started("HTTP services", async move {
             application.lock().take();
             Ok(())
         });

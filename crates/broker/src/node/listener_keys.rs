@@ -44,7 +44,7 @@ struct TlsListener {
 enum ReloadError {
     #[error(transparent)]
     Tls(#[from] TlsError),
-    #[error("the new certificate is not used: {0}")]
+    #[error("the new certificate was rejected: {0}")]
     Replacement(#[from] ReplacementError),
 }
 
@@ -155,11 +155,15 @@ impl TlsListener {
         match reloaded {
             Ok(None) => false,
             Ok(Some(name)) => {
-                tracing::info!(%listener, certificate = name, "New connections use the new key files");
+                tracing::info!(%listener, certificate = name, "Reloaded the TLS key files for new connections");
                 true
             }
             Err(error) => {
-                tracing::error!(%listener, %error, "The changed key files cannot be used; the present ones stay in use");
+                tracing::error!(
+                    %listener, %error,
+                    "Could not reload the changed TLS key files; the listener keeps its previous keys and \
+                     certificates"
+                );
                 false
             }
         }

@@ -55,12 +55,12 @@ pub(super) fn start_server(
     let relay = Relay::new(Arc::clone(broker), Arc::clone(&network));
     let peers = Arc::clone(&broker.peers);
     peers.set_client_streams(Some(Box::new(relay.clone())));
-    subsystems.started("users of other brokers", async move {
+    subsystems.started("clients relayed by other brokers", async move {
         peers.set_client_streams(None);
         Ok(())
     });
     let announcing = tokio::spawn(announce_users(Arc::clone(broker)));
-    subsystems.started("users of metrics", async move {
+    subsystems.started("metrics authentication notice", async move {
         announcing.abort();
         let _ = announcing.await;
         Ok(())

@@ -74,7 +74,10 @@ impl AdministratorFile {
         let text = self.text(*address, keys);
         if let Err(error) = files::write_private(&self.path, text.as_bytes()) {
             let file = self.path.display();
-            tracing::warn!(%file, %error, "The settings of the local administrator cannot be written");
+            tracing::warn!(
+                %file, %error,
+                "Could not write the client configuration file for the local administrator"
+            );
         }
     }
 
@@ -90,7 +93,7 @@ impl AdministratorFile {
             bound.to_string()
         };
         let mut text = format!(
-            "# Whoever can read this file may do everything in this cluster, until the broker stops. For example:\n\
+            "# Anyone who can read this file has full access to the cluster until the broker stops. For example:\n\
              #   ottla topic list --command-config {}\n\
              bootstrap.servers={address}\n\
              security.protocol={}\n\

@@ -86,7 +86,8 @@ pub(super) async fn report_lost_replicas(
     tracing::warn!(
         directories = missing.join(","),
         replicas = lost.len(),
-        "Gave up lost log directories: their replicas are copied from other brokers, where there are any"
+        "Removed the lost log directories from this broker; their partitions will be copied from other \
+         brokers if another replica exists"
     );
     Ok(())
 }

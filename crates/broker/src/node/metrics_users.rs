@@ -48,7 +48,8 @@ pub(super) async fn announce_users(broker: Arc<BrokerContext>) {
     let has_users = images.wait_for(|_| broker.stored_users.any_exists());
     if has_users.await.is_ok() {
         tracing::info!(
-            "/metrics asks for a user and a password, because the cluster has users: give Prometheus basic_auth, or set ottla.http.authentication=none"
+            "/metrics requires a user name and password, because the cluster has users; configure basic_auth \
+             in Prometheus, or set ottla.http.authentication=none"
         );
     }
 }

@@ -42,7 +42,10 @@ pub(super) fn follow_listener_keys(
     match peer_tls(config, keys, listener_keys) {
         Ok(tls) => security.set_tls(tls),
         Err(error) => {
-            tracing::error!(%error, "Connections between brokers keep the old keys: the new ones cannot be used");
+            tracing::error!(
+                %error,
+                "Could not load the new TLS keys for inter-broker connections; the previous keys stay in use"
+            );
         }
     }
 }

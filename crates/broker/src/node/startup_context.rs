@@ -70,7 +70,10 @@ pub enum StartError {
     Directories(#[from] LogDirSetError),
     /// A further log directory is not there, and replicas with it.
     #[error(
-        "{replicas} replicas, such as {example}, were in a log directory that is missing (directory.id {ids}): mount its disk and list it in log.dirs. If it is lost for good, start with ottla.lost.log.dirs={ids}: replicas are then copied from other brokers, and partitions that had no other replica stay offline"
+        "{replicas} replicas, such as {example}, were in a log directory that is missing (directory.id \
+         {ids}): mount its disk and list it in log.dirs. If the disk is permanently lost, start with \
+         ottla.lost.log.dirs={ids}: replicas are then copied from other brokers, and partitions that had no \
+         other replica stay offline"
     )]
     MissingDirectories {
         ids: String,
@@ -97,7 +100,7 @@ pub enum StartError {
     #[error("the cluster rejected the registration of this broker: {0}")]
     Rejected(MetadataError),
     /// The registration of this broker was not committed.
-    #[error("the metadata quorum accepts no changes: {0}")]
+    #[error("the metadata quorum could not commit this broker's registration: {0}")]
     NotCommitted(ErrorCode),
 }
 

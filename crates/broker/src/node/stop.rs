@@ -21,7 +21,7 @@ impl Node {
     /// # Errors
     /// The logs were not closed cleanly; the next startup recovers them.
     pub fn shutdown(self) -> BoxFuture<'static, io::Result<()>> {
-        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "the shutdown took too long");
+        let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "the shutdown timed out");
         async move { timeout(STOP_MAX, self.stop()).await.map_err(timed_out)? }.boxed()
     }
 

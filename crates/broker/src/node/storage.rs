@@ -170,7 +170,11 @@ async fn find_peers_in_log(metadata: &Partition, discovery: &PeerDiscovery) {
     match blocking(reading).await {
         Ok(Ok(replay)) => discovery.assume(replay.state()),
         Ok(Err(error)) => {
-            tracing::warn!(%error, "The other brokers could not be read from the metadata log: this one connects to those that it joined the cluster with");
+            tracing::warn!(
+                %error,
+                "Could not read the list of brokers from the metadata log; connecting to the brokers that \
+                 were known when this broker joined the cluster"
+            );
         }
         // The broker is shutting down.
         Err(_) => {}
@@ -248,7 +252,8 @@ fn check_seeds(context: &StartupContext, meta: &DirectoryMeta) {
         if let Err(reason) = checked {
             tracing::error!(
                 error = reason,
-                "The log directory and ottla.peer.seeds belong to different clusters; the broker stops"
+                "The log directory and the brokers in ottla.peer.seeds belong to different clusters; \
+                 shutting down the broker"
             );
             fail(&reason);
         }

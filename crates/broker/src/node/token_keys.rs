@@ -97,7 +97,10 @@ async fn refresh(
         let pause = match source.read().await {
             Ok(keys) => {
                 if logged.take().is_some() {
-                    tracing::info!(%listener, url, "The keys of the authorization server can be read again");
+                    tracing::info!(
+                        %listener, url,
+                        "Fetching the OAuth signing keys (JWKS) succeeded after earlier failures"
+                    );
                 }
                 verifier.refreshed(Some(keys));
                 backoff = settings.retry_backoff;
@@ -106,7 +109,10 @@ async fn refresh(
             Err(error) => {
                 let reason = error.to_string();
                 if logged.as_ref() != Some(&reason) {
-                    tracing::warn!(%listener, url, reason, "Cannot read the keys of the authorization server; retrying");
+                    tracing::warn!(
+                        %listener, url, reason,
+                        "Could not fetch the OAuth signing keys (JWKS); retrying"
+                    );
                     logged = Some(reason);
                 }
                 verifier.refreshed(None);

@@ -135,7 +135,11 @@ impl SpanExporter {
                 };
                 self.dropped.add((spans.len() - sent) as u64);
                 if !std::mem::replace(&mut is_failing, true) {
-                    tracing::warn!(%error, "Spans are dropped until the collector at ottla.traces.endpoint takes them again");
+                    tracing::warn!(
+                        %error,
+                        "Could not export trace spans to ottla.traces.endpoint; spans are dropped until the \
+                         collector accepts them again"
+                    );
                 }
                 break;
             }

@@ -154,9 +154,9 @@ fn with_path(path: &Path, error: io::Error) -> io::Error {
             let seen = path.ancestors().find(|it| it.try_exists().unwrap_or(false));
             match seen {
                 Some(seen) if seen != path && seen != Path::new("") => {
-                    format!("user {user} may not enter or write to {}", seen.display())
+                    format!("permission denied: user {user} cannot access or write to {}", seen.display())
                 }
-                _ => format!("user {user} may not read or write it"),
+                _ => format!("permission denied: user {user} cannot read or write this path"),
             }
         }
         io::ErrorKind::ReadOnlyFilesystem | io::ErrorKind::NotADirectory => error.to_string(),
@@ -174,7 +174,10 @@ fn open_to_sync(path: &Path) -> io::Result<File> {
             Err(error) if is_out_of_descriptors(&error) => {
                 if !std::mem::replace(&mut is_logged, true) {
                     let directory = path.display();
-                    tracing::warn!(%directory, %error, "Waiting for a file descriptor: raise the limit of open files");
+                    tracing::warn!(
+                        %directory, %error,
+                        "Waiting for a file descriptor; raise the limit on open files (ulimit -n)"
+                    );
                 }
                 std::thread::sleep(DESCRIPTOR_REST);
             }

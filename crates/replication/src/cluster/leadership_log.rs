@@ -33,7 +33,10 @@ impl LeadershipLog {
             tracing::info!(partition = %partition.log().name(), %epoch, "Became leader of the partition");
         }
         if more > 0 {
-            tracing::info!(partitions = more, "Became leader of more partitions");
+            tracing::info!(
+                partitions = more,
+                "Became leader of more partitions, which are not logged individually"
+            );
         }
     }
 

@@ -272,7 +272,7 @@ impl InFlightAppend {
         let response = wire::decode_append_response(answer).map_err(malformed)?;
         if !self.is_possible(&response) {
             let peer = self.target;
-            tracing::warn!(%peer, ?response, "Ignored an impossible response from another broker");
+            tracing::warn!(%peer, ?response, "Ignored an invalid replication response from another broker");
             return Err(malformed(wire::MalformedMessage));
         }
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {

@@ -53,7 +53,11 @@ impl Endpoint {
                             let endpoint = Arc::clone(&self);
                             connections.spawn(endpoint.serve_one(peer, inbound, Arc::clone(&service)));
                         } else {
-                            tracing::warn!(%peer, "Closed a connection of another broker: there are too many");
+                            tracing::warn!(
+                                %peer,
+                                "Closed a connection from another broker: too many inter-broker connections \
+                                 are open"
+                            );
                         }
                     }
                     continue;
@@ -148,7 +152,10 @@ async fn accept_handshake(
             return None;
         }
         Err(_) => {
-            tracing::warn!(%peer, "Closed a connection to the inter-broker listener: no TLS handshake in time");
+            tracing::warn!(
+                %peer,
+                "Closed a connection to the inter-broker listener: the TLS handshake timed out"
+            );
             return None;
         }
     };
@@ -186,18 +193,18 @@ async fn accept_handshake(
     if verdict != HandshakeStatus::Accepted {
         let (node, cluster) = (hello.from.node, &hello.from.cluster_id);
         let reason = match verdict {
-            HandshakeStatus::OtherCluster => "it belongs to another cluster",
-            HandshakeStatus::OtherNode => "it expected another broker at this address",
-            HandshakeStatus::SameNode => "it has this broker's node id",
+            HandshakeStatus::OtherCluster => "the other broker belongs to a different cluster",
+            HandshakeStatus::OtherNode => "the other broker expected a different node.id at this address",
+            HandshakeStatus::SameNode => "the other broker has the same node.id as this broker",
             HandshakeStatus::OtherDirectory => {
-                "its log directory is not the one that the cluster knows: its disk was emptied or swapped"
+                "the other broker's log directory is not the registered one: its disk was wiped or replaced"
             }
             HandshakeStatus::OlderDirectory => {
-                "its log directory is older than one that it ran on before: an older copy was restored"
+                "the other broker's log directory is out of date: an older copy was restored"
             }
             HandshakeStatus::Accepted => "",
         };
-        tracing::warn!(%peer, %node, %cluster, reason, "Rejected the connection of another broker");
+        tracing::warn!(%peer, %node, %cluster, reason, "Rejected a connection from another broker");
         if verdict == HandshakeStatus::OtherDirectory {
             drop((read, write));
             endpoint.look_for_registration(&hello.from).await;

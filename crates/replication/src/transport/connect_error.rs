@@ -10,39 +10,40 @@ use uuid::Uuid;
 /// Why connecting to a peer failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PeerConnectError {
-    #[error("it cannot be reached: {0}")]
+    #[error("the other broker cannot be reached: {0}")]
     Io(io::Error),
     #[error(transparent)]
     Tls(PeerTlsFailure),
     #[error(
-        "it closed the connection during the TLS handshake: it may not use TLS, see ottla.peer.security"
-    )]
-    HandshakeLost,
-    #[error("it did not answer in time")]
-    TimedOut,
-    #[error(
-        "the peer does not answer as a broker: it may still be starting, be of another version, or have another \
+        "the other broker closed the connection during the TLS handshake and might not be using TLS: check \
          ottla.peer.security"
     )]
+    HandshakeLost,
+    #[error("the connection attempt timed out")]
+    TimedOut,
+    #[error(
+        "the other broker did not send a valid handshake: it may still be starting, run an incompatible \
+         version, or have a different ottla.peer.security"
+    )]
     UnknownProtocol,
-    #[error("it belongs to cluster {0}")]
+    #[error("the other broker belongs to a different cluster ({0})")]
     OtherCluster(Arc<str>),
-    #[error("node {0} listens there")]
+    #[error("the address belongs to a different broker (node {0})")]
     OtherNode(NodeId),
-    #[error("it has the same node id as this broker")]
+    #[error("the other broker has the same node.id as this broker")]
     SameNode,
     #[error(
-        "it knows this broker by another log directory: this broker's disk was emptied or swapped"
+        "this broker is registered with a different log directory: its disk was wiped or replaced"
     )]
     OwnDirectoryChanged,
     #[error(
-        "this broker's log directory is older than the one that the cluster has seen: an older copy was restored. \
-         Acknowledged data is missing in it: empty it, and this broker copies its data from the others"
+        "this broker's log directory is out of date and is missing acknowledged data: an older copy was \
+         restored. Restart the broker with an empty directory to copy the data from the other brokers"
     )]
     OwnDirectoryOutdated,
-    #[error("its log directory is older than it was before: an older copy was restored")]
+    #[error("the other broker's log directory is out of date: an older copy was restored")]
     PeerDirectoryOutdated,
-    #[error("it has log directory {found}, not {expected}: its disk was emptied or swapped")]
+    #[error("the other broker has directory ID {found}, not {expected}: its disk was wiped or replaced")]
     PeerDirectoryChanged { expected: Uuid, found: Uuid },
 }
 

@@ -180,7 +180,7 @@ async fn answer_once(
             .await?
         {
             Some(frame) if is_discovery_request(&frame) => respond(&mut write, presence).await,
-            _ => Err(io::Error::other("it did not ask which cluster this is")),
+            _ => Err(io::Error::other("expected a cluster discovery request")),
         }
     };
     let answered = timeout(HANDSHAKE_TIMEOUT, answering).await;
@@ -236,7 +236,7 @@ mod tests {
         });
         let plain = PeerSecurity::default();
         let found = discover(&plain, "127.0.0.1", port).await;
-        assert!(found.unwrap_err().contains("does not answer as a broker"));
+        assert!(found.unwrap_err().contains("did not send a valid handshake"));
         foreign.await.unwrap().unwrap();
         let found = discover(&plain, "127.0.0.1", port).await;
         assert!(found.is_err(), "nobody listens");
@@ -265,7 +265,7 @@ mod tests {
         }
         let rejected = finds(&plain, &tls).await.unwrap_err();
         assert!(
-            rejected.contains("another ottla.peer.security"),
+            rejected.contains("a different ottla.peer.security"),
             "{rejected}"
         );
         assert!(finds(&tls, &plain).await.is_err());

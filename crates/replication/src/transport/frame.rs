@@ -51,22 +51,22 @@ pub enum PeerRequestKind {
 /// Why a request was not carried out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
-    #[error("the peer does not host this group")]
+    #[error("the other broker has no replica of this partition")]
     UnknownGroup,
     /// The group exists but has stopped.
-    #[error("the peer's replica has stopped")]
+    #[error("the replica on the other broker has stopped")]
     Stopped,
     /// The request is malformed or corrupt.
-    #[error("the peer could not read the request")]
+    #[error("the other broker could not parse the request")]
     Malformed,
     /// The peer does not support requests of this kind.
-    #[error("the peer does not support such requests")]
+    #[error("the other broker does not support this request type")]
     Unsupported,
     /// No new leader is needed: the group's leader is alive.
-    #[error("the group's leader is alive")]
+    #[error("no election is needed, because the partition's leader is still alive")]
     LeaderAlive,
     /// The peer cannot handle the request now: it does not lead, or has too many requests.
-    #[error("the peer cannot handle the request now")]
+    #[error("the other broker is temporarily unable to handle the request")]
     Unavailable,
 }
 

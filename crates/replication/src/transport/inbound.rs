@@ -57,7 +57,7 @@ impl InboundConnection {
                     let Some(frame) = frame? else { return Ok(()) };
                     let size = frame.len();
                     let Some(request) = PeerRequest::decode(frame) else {
-                        return Err(io::Error::other("the peer sent a malformed request"));
+                        return Err(io::Error::other("the other broker sent a malformed request"));
                     };
                     answering_bytes += size;
                     let mut response = self.handle_request(&*service, request, size);

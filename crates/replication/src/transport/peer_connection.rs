@@ -36,7 +36,7 @@ use super::security::{PeerConnector, PeerSecurity, PeerStream};
 pub enum PeerConnectionError {
     /// There is no connection, or it broke before the response: the peer may or may not have handled the
     /// request.
-    #[error("no connection to the peer")]
+    #[error("not connected to the other broker")]
     Disconnected,
     /// The peer has not carried it out.
     #[error(transparent)]
@@ -325,7 +325,7 @@ impl ConnectionTask {
         tokio::select! {
             ended = writing => ended.err(),
             ended = read_replies(&mut read, &unanswered) => Some(ended),
-            () = broken => Some(io::Error::other("the peer does not respond any more")),
+            () = broken => Some(io::Error::other("the other broker stopped responding")),
         }
     }
 }
@@ -371,16 +371,16 @@ async fn read_replies(
                 let is_late =
                     |waiting: &PendingRequest| waiting.since.elapsed() >= PEER_RESPONSE_TIMEOUT;
                 if unanswered.lock().values().any(is_late) {
-                    return io::Error::other("the peer does not respond on this connection");
+                    return io::Error::other("a request to the other broker timed out");
                 }
                 continue;
             }
         };
         let Some((number, response)) = decode_response(frame) else {
-            return io::Error::other("the peer sent a malformed response");
+            return io::Error::other("the other broker sent a malformed response");
         };
         let Some(waiting) = unanswered.lock().remove(&number) else {
-            return io::Error::other("the peer sent a response without a request");
+            return io::Error::other("the other broker sent a response to an unknown request");
         };
         // The requester may have stopped waiting.
         let _ = waiting.answer.send(response);

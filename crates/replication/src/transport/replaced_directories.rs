@@ -47,7 +47,11 @@ impl Endpoint {
             if let Some(registration) = registration {
                 let node = rejected.node;
                 self.replaced.0.lock().insert(node, registration);
-                tracing::info!(%node, "A broker has got another log directory while this one was away: its connections are accepted now");
+                tracing::info!(
+                    %node,
+                    "Accepting connections from a broker whose log directory was replaced while this broker \
+                     was offline"
+                );
                 return;
             }
         }

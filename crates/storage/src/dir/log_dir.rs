@@ -89,7 +89,12 @@ impl LogDir {
         let (journal, has_lost_votes) =
             StateJournal::open(Arc::clone(&disk), directory, was_clean, unknown, partitions)?;
         if has_lost_votes {
-            tracing::error!(directory = %directory.display(), "state.journal is missing or corrupt, and may have lost votes of this broker: each of its replicas waits until all other voters of its partition have answered; check the disk");
+            tracing::error!(
+                directory = %directory.display(),
+                "state.journal is missing or corrupt, so this broker may have lost its leader election \
+                 votes. Each replica on this broker will wait until the partition's other voters have \
+                 responded; check the disk"
+            );
         }
         let shared = Arc::new(DirShared {
             disk,
@@ -321,7 +326,10 @@ impl LogDir {
             let all_closed = logs.values().all(|slot| matches!(slot, LogSlot::Closed));
             drop(logs);
             if !all_closed {
-                tracing::warn!("The log directory is closed while some of its logs are still open; the next start will check them");
+                tracing::warn!(
+                    "The log directory was closed while some logs were still open; they will be checked at \
+                     the next startup"
+                );
                 return Ok(());
             }
             let path = shared.path.join(CLEAN_FILE);
@@ -344,7 +352,7 @@ impl Owner {
             // joined
             let ended = workers.next().is_none_or(Worker::join);
             if !ended {
-                tracing::error!("A thread of the log directory panicked");
+                tracing::error!("An I/O thread of the log directory panicked");
             }
         }
     }

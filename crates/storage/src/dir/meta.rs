@@ -79,7 +79,7 @@ impl DirectoryMeta {
         };
         let invalid =
             |what: &str| io::Error::new(io::ErrorKind::InvalidData, format!("{FILE}: {what}"));
-        let text = String::from_utf8(bytes).map_err(|_| invalid("not text"))?;
+        let text = String::from_utf8(bytes).map_err(|_| invalid("the file is not valid UTF-8"))?;
         DirectoryMeta::parse(&text).map(Some).map_err(invalid)
     }
 
@@ -117,8 +117,8 @@ impl DirectoryMeta {
     }
 
     fn parse(text: &str) -> Result<DirectoryMeta, &'static str> {
-        let (lines, crc) = text.split_once(CRC_KEY).ok_or("no checksum")?;
-        let crc = u32::from_str_radix(crc.trim_end(), 16).map_err(|_| "no checksum")?;
+        let (lines, crc) = text.split_once(CRC_KEY).ok_or("the checksum is missing")?;
+        let crc = u32::from_str_radix(crc.trim_end(), 16).map_err(|_| "invalid checksum")?;
         if crc32c::crc32c(lines.as_bytes()) != crc {
             return Err("checksum mismatch");
         }
@@ -127,7 +127,7 @@ impl DirectoryMeta {
             pairs.find(|(k, _)| *k == key).map(|(_, v)| v)
         };
         let format = value("ottla.format").and_then(|format| format.parse().ok());
-        let format: u32 = format.ok_or("no ottla.format")?;
+        let format: u32 = format.ok_or("ottla.format is missing or invalid")?;
         if format > FORMAT {
             return Err("written by a newer version of Ottla");
         }
@@ -136,10 +136,10 @@ impl DirectoryMeta {
         // Directories created before starts were counted have no such line.
         let starts = value(STARTS_KEY).map_or(Some(0), |starts| starts.parse().ok());
         Ok(DirectoryMeta {
-            directory_id: directory_id.ok_or("no directory.id")?,
-            cluster_id: value("cluster.id").ok_or("no cluster.id")?.to_owned(),
-            node_id: node_id.ok_or("no node.id")?,
-            starts: starts.ok_or("no number of starts")?,
+            directory_id: directory_id.ok_or("directory.id is missing or invalid")?,
+            cluster_id: value("cluster.id").ok_or("cluster.id is missing")?.to_owned(),
+            node_id: node_id.ok_or("node.id is missing or invalid")?,
+            starts: starts.ok_or("the count of broker starts is invalid")?,
             bootstrap: value(BOOTSTRAP_KEY).map(str::to_owned),
             format,
         })

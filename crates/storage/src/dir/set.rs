@@ -39,12 +39,14 @@ pub enum LogDirSetError {
     #[error("{}: {source}", path.display())]
     Directory { path: PathBuf, source: LogDirError },
     #[error(
-        "{} is the first in log.dirs, but is not the directory that this broker has had first, or has lost its file {}: restore the order",
+        "{} is listed first in log.dirs, but it was not first before, or its file {} is missing: restore the \
+         original order of log.dirs",
         .0.display(), roster::FILE
     )]
     NotFirst(PathBuf),
     #[error(
-        "{} has logs, but not of the directories that this broker last ran with: remove it from log.dirs, or empty it",
+        "{} contains logs, but is not one of the log directories that this broker last used: remove it from \
+         log.dirs, or empty it",
         .0.display()
     )]
     Foreign(PathBuf),
@@ -243,7 +245,8 @@ impl LogDirSet {
             [one, other, ..] => {
                 let (one, other) = (one.path().display(), other.path().display());
                 let text =
-                    format!("both {one} and {other} have {name}: move the outdated one away");
+                    format!("partition {name} exists in both {one} and {other}: move the outdated copy out of \
+                         its log directory");
                 return Err(io::Error::new(io::ErrorKind::AlreadyExists, text));
             }
         }

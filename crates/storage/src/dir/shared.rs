@@ -113,7 +113,10 @@ impl DirShared {
         meta.write(&*self.disk, &self.path)?;
         *format = needed;
         let directory = self.path.display();
-        tracing::info!(%directory, needed, "The format of the log directory was raised; older versions of Ottla can no longer open it");
+        tracing::info!(
+            %directory, needed,
+            "Upgraded the format version of the log directory; older versions of Ottla can no longer open it"
+        );
         Ok(())
     }
 
@@ -156,9 +159,15 @@ impl DirShared {
         if self.full.swap(full, Ordering::Relaxed) != full {
             let directory = self.path.display();
             if full {
-                tracing::warn!(%directory, free, "The log directory is full and accepts no records; delete data or lower retention");
+                tracing::warn!(
+                    %directory, free,
+                    "The log directory is full and is rejecting writes; delete data or lower retention"
+                );
             } else {
-                tracing::info!(%directory, free, "The log directory has free space again and accepts records");
+                tracing::info!(
+                    %directory, free,
+                    "The log directory has free space again and is accepting writes"
+                );
             }
         }
         Ok(!full)
@@ -239,7 +248,10 @@ impl DirShared {
     ) -> io::Result<()> {
         self.sync_one_by_one(files, directories)?;
         let directory = self.path.display();
-        tracing::warn!(%directory, %error, "The file system reported a lost write, but no file of Ottla is affected; check the disk");
+        tracing::warn!(
+            %directory, %error,
+            "The file system reported a lost write, but Ottla's files are not affected; check the disk"
+        );
         Ok(())
     }
 
@@ -269,7 +281,7 @@ impl DirShared {
         let result = self.journal.lock().sync();
         match &result {
             Err(error) if !is_resource_exhausted(error) => {
-                self.fail("sync the state journal", error);
+                self.fail("cannot sync the state journal", error);
             }
             _ => {}
         }

@@ -535,7 +535,8 @@ impl OffsetMapBuild {
                 tracing::debug!(
                     index = index.0,
                     offset = offset.0,
-                    "The offset map is full; the rest of the log is left to the next pass"
+                    "The log cleaner's offset map is full; the rest of the log will be compacted in the next \
+                     pass"
                 );
                 return Ok(false);
             }

@@ -114,7 +114,7 @@ impl Log {
         let (views, terms, is_recent, in_memory) = {
             let inner = self.shared.inner.lock();
             if start < inner.first_index() || start >= inner.derived.next_index() || start >= end {
-                let text = format!("no frame at index {start}");
+                let text = format!("the log has no entry at index {start}");
                 return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
             }
             let in_memory = inner.unwritten(start..end, max_bytes);
@@ -218,7 +218,7 @@ fn check_term(terms: &TermTable, meta: &EntryMeta) -> io::Result<()> {
     if terms.term_at(meta.id.index) == Some(meta.id.term) {
         return Ok(());
     }
-    let text = format!("the frame at {} has a wrong leader epoch", meta.id);
+    let text = format!("the log entry at {} has the wrong leader epoch", meta.id);
     Err(io::Error::new(io::ErrorKind::InvalidData, text))
 }
 

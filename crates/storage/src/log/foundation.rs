@@ -131,20 +131,20 @@ impl LogFoundation {
     ) -> io::Result<()> {
         let committed = source
             .read_committed()
-            .ok_or_else(|| busy("has committed nothing"))?;
+            .ok_or_else(|| busy("has no committed records yet"))?;
         let own = source.outline();
         let log_start_offset = leader.log_start_offset.max(own.log_start_offset);
         let is_covered = |first_local| {
             if leader.remote.first_offset(first_local) <= log_start_offset {
                 Ok(())
             } else {
-                Err(busy("was purged meanwhile"))
+                Err(busy("had segments deleted during cloning"))
             }
         };
         is_covered(own.next_offset)?;
         let end = source.batch_start(end, own.next_offset.max(log_start_offset))?;
         if source.first_local_offset() != first_local {
-            return Err(busy("was purged meanwhile"));
+            return Err(busy("had segments deleted during cloning"));
         }
         if end <= own.next_offset.max(log_start_offset) {
             let start = SegmentSnapshot {
@@ -160,7 +160,7 @@ impl LogFoundation {
         is_covered(first.base_offset)?;
         let cut = taken.cut_index(end)?.ok_or_else(|| {
             io::Error::other(format!(
-                "{} is compacted beyond offset {end}, so its state there is gone",
+                "cannot clone {} at offset {end}, because the log has been compacted beyond that offset",
                 source.name()
             ))
         })?;
@@ -272,7 +272,7 @@ impl LogFoundation {
             }
         };
         if source.inner.lock().position_of(&taken.segments).is_none() || taken.source.is_closed() {
-            return Err(busy("was purged meanwhile"));
+            return Err(busy("had segments deleted during cloning"));
         }
         Ok(Prefix {
             end: state.snapshot(Offset::ZERO),
@@ -341,7 +341,7 @@ impl<'a> SourceSegments<'a> {
         let _lock =
             RewriteLock::try_acquire(&source.shared).ok_or_else(|| busy("is being compacted"))?;
         if !source.close_segments_below(end) {
-            return Err(busy("is being synced"));
+            return Err(busy("is being synced to disk"));
         }
         let inner = source.shared.inner.lock();
         let count = inner
@@ -359,7 +359,7 @@ impl<'a> SourceSegments<'a> {
                 following: following.clone(),
                 _lock,
             }),
-            None => Err(busy("was purged meanwhile")),
+            None => Err(busy("had segments deleted during cloning")),
         }
     }
 
@@ -424,7 +424,7 @@ impl Log {
             let entry = self.entries(middle..middle.next())?.pop();
             if holds(
                 entry
-                    .ok_or_else(|| busy("was purged meanwhile"))?
+                    .ok_or_else(|| busy("had segments deleted during cloning"))?
                     .base_offset,
             ) {
                 high = middle
@@ -437,7 +437,7 @@ impl Log {
 }
 
 fn busy(what: &str) -> io::Error {
-    io::Error::new(ErrorKind::WouldBlock, format!("its source {what}"))
+    io::Error::new(ErrorKind::WouldBlock, format!("the clone's source partition {what}"))
 }
 
 /// Ends the transactions that are open at a cut as they ended in the source.

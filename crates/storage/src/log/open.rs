@@ -219,14 +219,14 @@ fn create(
 ) -> Result<RecoveredLog, LogOpenError> {
     if has_frames(dir, directory)? {
         let text = format!(
-            "{} has frames but no partition.metadata",
+            "{} contains log data, but its partition.metadata file is missing",
             directory.display()
         );
         return Err(io::Error::new(io::ErrorKind::InvalidData, text).into());
     }
     if saved.durable_index > LogIndex::ZERO {
         let text = format!(
-            "{} is missing, although it contained acknowledged frames",
+            "{} is missing, although it contained acknowledged data",
             directory.display()
         );
         return Err(io::Error::new(io::ErrorKind::NotFound, text).into());

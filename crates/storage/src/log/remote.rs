@@ -173,7 +173,7 @@ pub(super) fn read_file(disk: &dyn Disk, directory: &Path) -> io::Result<Segment
         .or_else(|_| SegmentSnapshot::decode(second))
         .map_err(|_| {
             let text = format!(
-                "{} is corrupt: put the file of an in-sync replica in its place",
+                "{} is corrupt: replace it with a copy of the same file from an in-sync replica",
                 path.display()
             );
             io::Error::new(io::ErrorKind::InvalidData, text)

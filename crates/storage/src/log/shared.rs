@@ -110,7 +110,12 @@ impl LogShared {
             self.dir
                 .counters
                 .record_evicted_producers(before - producers + 1);
-            tracing::warn!(partition = %self.name(), producers, "Too many idempotent producers write to this partition: those idle longest were removed and lose their protection against duplicates. Lower producer.id.expiration.ms, or have clients reuse producers");
+            tracing::warn!(
+                partition = %self.name(), producers,
+                "Too many idempotent producers write to this partition; the least recently active ones were \
+                 evicted, so their retries may create duplicates. Lower producer.id.expiration.ms, or have \
+                 clients reuse producers"
+            );
         } else if before < PRODUCERS_WARNING && producers >= PRODUCERS_WARNING {
             tracing::warn!(partition = %self.name(), producers, "Many idempotent producers write to this partition; lower producer.id.expiration.ms to remove idle ones earlier");
         }

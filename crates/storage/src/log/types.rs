@@ -57,7 +57,7 @@ pub struct RecoveryReport {
 /// Acknowledged data that is corrupt or unreadable.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{} is corrupt at byte {position}: index {index} (offset {offset}) cannot be read",
+    "{} is corrupt at byte {position}: the entry at index {index} (offset {offset}) cannot be read",
     file.display()
 )]
 pub struct Corruption {
@@ -87,7 +87,7 @@ pub enum CheckProgress {
 #[derive(Debug, thiserror::Error)]
 pub enum LogOpenError {
     /// The directory belongs to another topic, partition or group.
-    #[error("the folder belongs to {found}, not to {expected}")]
+    #[error("the partition directory belongs to {found}, not to {expected}")]
     WrongIdentity {
         expected: PartitionIdentity,
         found: PartitionIdentity,
@@ -96,7 +96,7 @@ pub enum LogOpenError {
     #[error(transparent)]
     Corrupt(#[from] Corruption),
     /// The log is open already.
-    #[error("the log is open already")]
+    #[error("the log is already open")]
     InUse,
     #[error("the log cannot be read: {0}")]
     Io(#[from] io::Error),
@@ -117,7 +117,7 @@ pub struct ReadSlices {
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The offset is below the log start offset or above the log end offset.
-    #[error("offset outside of {log_start_offset} to {log_end_offset}")]
+    #[error("the offset is out of range ({log_start_offset} to {log_end_offset})")]
     OffsetOutOfRange {
         log_start_offset: Offset,
         log_end_offset: Offset,

@@ -57,7 +57,7 @@ impl LogBytes {
 
 fn corrupt_if_unreadable(error: io::Error, position: u32) -> io::Error {
     if is_unreadable(&error) {
-        let text = format!("the disk cannot read the log at or after position {position}");
+        let text = format!("disk read error at or after position {position} of the log");
         io::Error::new(io::ErrorKind::InvalidData, text)
     } else {
         error

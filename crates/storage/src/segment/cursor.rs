@@ -238,6 +238,6 @@ impl FrameCursor {
 }
 
 fn invalid_frame(position: u32) -> io::Error {
-    let text = format!("no frame at position {position}");
+    let text = format!("invalid log entry at position {position}");
     io::Error::new(io::ErrorKind::InvalidData, text)
 }

@@ -156,7 +156,7 @@ impl SegmentFiles {
         }
         match file {
             Some(file) if file.lost_bytes > 0 => {
-                let text = format!("the disk cannot read all of {}", path.display());
+                let text = format!("disk read error in part of {}", path.display());
                 Err(io::Error::new(io::ErrorKind::InvalidData, text))
             }
             file => Ok(file.map(|file| file.bytes)),

@@ -176,7 +176,10 @@ impl SegmentView {
         found.unwrap_or_else(|error| {
             let index = self.files.path(kind);
             let index = index.display();
-            tracing::warn!(%index, %error, "An index cannot be used; the segment is searched from its start");
+            tracing::warn!(
+                %index, %error,
+                "An index cannot be used; scanning the segment from the beginning instead"
+            );
             None
         })
     }
@@ -220,7 +223,7 @@ impl SegmentView {
             Ok(Some(floor))
         } else {
             Err(mismatch(
-                "there is no frame with the index and position of an entry",
+                "an entry in the index file does not match the log",
             ))
         }
     }

@@ -114,7 +114,7 @@ fn write_log(dir: &DirShared, log: &Arc<LogShared>) -> bool {
             return true;
         }
         Err(error) => {
-            dir.fail("write a segment", &error);
+            dir.fail("cannot write a segment", &error);
             log.fail_submissions();
         }
     }

@@ -92,7 +92,8 @@ fn a_log_in_two_directories_is_not_opened() {
         .unwrap();
     let error = set.locate("topic-0", identity(0)).err().unwrap();
     assert!(
-        error.to_string().contains("and second have topic-0"),
+        error.to_string().contains("topic-0 exists in both ")
+            && error.to_string().contains(" and second:"),
         "{error}"
     );
 }

@@ -49,11 +49,11 @@ fn wrong_endpoints(call: RequestContext<'_>, asked: i8) -> DescribeClusterRespon
     let (code, message) = match asked {
         CONTROLLERS => (
             ErrorCode::MismatchedEndpointType,
-            "this is an endpoint of a broker, not of a controller".to_owned(),
+            "the request is for a controller endpoint, but was sent to a broker endpoint".to_owned(),
         ),
         other => (
             ErrorCode::UnsupportedEndpointType,
-            format!("there is no endpoint type {other}"),
+            format!("unsupported endpoint type {other}"),
         ),
     };
     let code = if call.version() == 0 {

@@ -11,14 +11,18 @@ use ottla_protocol::messages::{
 
 pub(crate) fn handshake(call: RequestContext<'_>, _request: SaslHandshakeRequest) -> Reply {
     let (peer, listener) = (call.peer.address, &call.peer.listener);
-    tracing::info!(%peer, %listener, "A client tried to authenticate with SASL on a listener without authentication: set its security.protocol to PLAINTEXT");
+    tracing::info!(
+        %peer, %listener,
+        "A client tried to authenticate with SASL on a listener that does not use SASL; set the client's \
+         security.protocol to PLAINTEXT"
+    );
     let code = ErrorCode::IllegalSaslState;
     Access::open(Open::Rejection).now(SaslHandshakeResponse::default().with_error_code(code.code()))
 }
 
 pub(crate) fn authenticate(_call: RequestContext<'_>, _request: SaslAuthenticateRequest) -> Reply {
     let code = ErrorCode::IllegalSaslState;
-    let message = "This listener has no authentication: use security.protocol=PLAINTEXT";
+    let message = "This listener does not use SASL authentication: use security.protocol=PLAINTEXT";
     Access::open(Open::Rejection).now(
         SaslAuthenticateResponse::default()
             .with_error_code(code.code())

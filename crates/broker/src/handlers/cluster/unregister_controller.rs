@@ -18,7 +18,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: UnregisterControllerRequ
         let error = ErrorCode::ClusterAuthorizationFailed;
         (error, error.message().to_owned())
     } else if call.broker.metadata.voters().contains(&node) {
-        let message = format!("broker {node} is a voter: remove it from the quorum first");
+        let message = format!("broker {node} is a metadata voter: remove it from the quorum first");
         (ErrorCode::InvalidRequest, message)
     } else if call.metadata_image().broker(node).is_none() {
         let message = format!("Controller ID {node} is not currently registered.");

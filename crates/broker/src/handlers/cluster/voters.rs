@@ -85,7 +85,7 @@ impl VoterChange {
             return Err(MetadataError::from_code(ErrorCode::InconsistentClusterId));
         }
         if self.node.0 < 0 || self.directory.is_nil() {
-            let message = "a voter is identified by its broker id and the id of its log directory";
+            let message = "the request must specify the voter's broker ID and directory ID";
             return Err(MetadataError::new(ErrorCode::InvalidRequest, message));
         }
         let known = image.broker(self.node);
@@ -94,20 +94,20 @@ impl VoterChange {
         let votes = call.broker.metadata.voters().contains(&self.node);
         let node = self.node;
         if self.votes && votes && choice != VoterPolicy::Never {
-            let message = format!("broker {node} is a voter already");
+            let message = format!("broker {node} is already a metadata voter");
             return Err(MetadataError::new(ErrorCode::DuplicateVoter, message));
         }
         // A broker that was added but does not vote yet can be removed too.
         if !self.votes && !(is_here && (votes || choice == VoterPolicy::Always)) {
             let message = format!(
-                "broker {node} with log directory {} is no voter",
+                "broker {node} with directory ID {} is not a metadata voter",
                 self.directory
             );
             return Err(MetadataError::new(ErrorCode::VoterNotFound, message));
         }
         if !is_here {
             let message = format!(
-                "no broker {node} with log directory {} is registered",
+                "broker {node} with directory ID {} is not registered",
                 self.directory
             );
             return Err(MetadataError::new(ErrorCode::InvalidRequest, message));

@@ -46,7 +46,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterConfigsRequest) -> 
 fn replacement(configs: Vec<AlterableConfig>) -> Result<ConfigAlteration, ConfigFailure> {
     let names: BTreeSet<&str> = configs.iter().map(|config| &*config.name).collect();
     if names.len() < configs.len() {
-        return Err(ConfigFailure::invalid("a key is given more than once"));
+        return Err(ConfigFailure::invalid("the request has duplicate config keys"));
     }
     let mut next = Configs::new();
     for config in configs {
@@ -62,7 +62,7 @@ fn replacement(configs: Vec<AlterableConfig>) -> Result<ConfigAlteration, Config
 fn check_stored(call: RequestContext<'_>, kind: i8, name: &str) -> Result<(), ConfigFailure> {
     match check_alterable(call, kind, name)? {
         ConfigurableResource::BrokerLogger => Err(ConfigFailure::invalid(
-            "log levels can only be changed incrementally",
+            "log levels can only be changed with IncrementalAlterConfigs",
         )),
         ConfigurableResource::Topic
         | ConfigurableResource::Broker

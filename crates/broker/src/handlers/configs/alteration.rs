@@ -37,7 +37,7 @@ pub(super) fn reject_duplicates<T>(wanted: &mut [ResourceAlteration<T>]) {
     }
     for one in wanted {
         if counts[&(one.kind, one.name.clone())] > 1 {
-            one.change = Err(ConfigFailure::invalid("a resource is named more than once"));
+            one.change = Err(ConfigFailure::invalid("the resource appears more than once in the request"));
         }
     }
 }
@@ -82,7 +82,7 @@ fn check_cordon(
     };
     match value {
         Some(_) if broker.is_empty() => Err(ConfigFailure::invalid(format!(
-            "{CORDONED_LOG_DIRS} can only be set for one broker"
+            "{CORDONED_LOG_DIRS} can only be set for a specific broker, not as a cluster-wide default"
         ))),
         Some(value) if !call.broker.config.can_cordon(value) => Err(ConfigFailure::invalid(
             format!("{CORDONED_LOG_DIRS} must be {CORDON_RULE}"),

@@ -120,14 +120,14 @@ fn describe(
         }
         ConfigurableResource::BrokerLogger => {
             if name.is_empty() {
-                return Err(ConfigFailure::invalid("no broker is named"));
+                return Err(ConfigFailure::invalid("the broker ID must not be empty"));
             }
             check_broker(call, name)?;
             Ok(entries::of_loggers(call.broker.loggers.describe()))
         }
         ConfigurableResource::ClientMetrics => {
             if name.is_empty() {
-                return Err(ConfigFailure::invalid("no subscription is named"));
+                return Err(ConfigFailure::invalid("the client metrics subscription name must not be empty"));
             }
             let configs = of_resource(call, ResourceType::ClientMetrics, name);
             Ok(entries::of_resource(
@@ -137,7 +137,7 @@ fn describe(
         }
         ConfigurableResource::Group => {
             if name.is_empty() {
-                return Err(ConfigFailure::invalid("no group is named"));
+                return Err(ConfigFailure::invalid("the group ID must not be empty"));
             }
             let configs = of_resource(call, ResourceType::Group, name);
             let defaults = call.broker.dynamic_config.topic_defaults();

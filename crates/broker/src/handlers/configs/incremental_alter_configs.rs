@@ -54,7 +54,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: IncrementalAlterConfigsR
 fn changes(configs: Vec<AlterableConfig>) -> Result<Changes, ConfigFailure> {
     let names: BTreeSet<&str> = configs.iter().map(|config| &*config.name).collect();
     if names.len() < configs.len() {
-        return Err(ConfigFailure::invalid("a key is given more than once"));
+        return Err(ConfigFailure::invalid("the request has duplicate config keys"));
     }
     let mut changes = Changes::new();
     for config in configs {
@@ -71,7 +71,7 @@ fn key_change(operation: i8, value: Option<&str>) -> Result<KeyChange, String> {
     if operation == DELETE {
         return Ok(KeyChange::Delete);
     }
-    let value = value.ok_or("its value cannot be null")?.to_owned();
+    let value = value.ok_or("the value cannot be null")?.to_owned();
     match operation {
         0 => Ok(KeyChange::Set(value)),
         2 => Ok(KeyChange::Append(value)),
@@ -129,20 +129,21 @@ fn level_change(
 ) -> Result<LevelChange, ConfigFailure> {
     let is_list_change = matches!(change, KeyChange::Append(_) | KeyChange::Subtract(_));
     if is_list_change {
-        return Err(ConfigFailure::invalid("a log level is not a list"));
+        return Err(ConfigFailure::invalid("APPEND and SUBTRACT are not supported for log levels"));
     }
     let rejected = |why| Err(ConfigFailure::with_message(ErrorCode::InvalidConfig, why));
     if !loggers.exists(name) {
-        return rejected(format!("there is no logger {name}"));
+        return rejected(format!("logger {name} does not exist"));
     }
     match change {
         KeyChange::Set(level) => match LogLevel::parse(&level) {
             Some(level) => Ok(LevelChange::Set(level)),
             None => rejected(format!(
-                "{name} cannot have the level {level}: levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN"
+                "invalid level {level} for logger {name}: valid levels are DEBUG, ERROR, FATAL, INFO, TRACE, \
+                 WARN"
             )),
         },
-        _ if name == ROOT => Err(ConfigFailure::invalid("the root logger must have a level")),
+        _ if name == ROOT => Err(ConfigFailure::invalid("the level of the root logger cannot be removed")),
         _ => Ok(LevelChange::Unset),
     }
 }

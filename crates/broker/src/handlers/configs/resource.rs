@@ -119,10 +119,10 @@ pub(super) fn check_broker(call: RequestContext<'_>, name: &str) -> Result<(), C
     match name.parse::<i32>() {
         Ok(id) if id == own => Ok(()),
         Ok(id) => Err(ConfigFailure::invalid(format!(
-            "this is broker {own}, not {id}"
+            "the request is for broker {id}, but was sent to broker {own}"
         ))),
         Err(_) => Err(ConfigFailure::invalid(format!(
-            "a broker's id is a number, not '{name}'"
+            "the broker ID must be an integer, not '{name}'"
         ))),
     }
 }

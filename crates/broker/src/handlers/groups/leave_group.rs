@@ -50,7 +50,7 @@ fn leaving(request: LeaveGroupRequest, version: i16) -> Vec<LeavingMember> {
     let members = request.members.into_iter().map(|member| {
         if let Some(reason) = &member.reason {
             let (group, member) = (group_id.as_str(), member.member_id.as_str());
-            tracing::debug!(group, member, %reason, "A member leaves its group");
+            tracing::debug!(group, member, %reason, "A member is leaving the group");
         }
         LeavingMember {
             member_id: member.member_id.to_string(),

@@ -47,13 +47,14 @@ impl ServedProtocol {
         };
         let message = if !is_enabled {
             format!(
-                "The {name} protocol is not in this broker's group.coordinator.rebalance.protocols."
+                "The {name} protocol is not enabled in this broker's group.coordinator.rebalance.protocols."
             )
         } else if call.metadata_image().feature_level(feature) < 1 {
             let supported = SUPPORTED_FEATURES.iter().find(|it| it.name == feature);
             let level = supported.map_or(1, |it| it.max);
             format!(
-                "The {name} protocol is off in this cluster. When all brokers are upgraded, run: ottla cluster set-feature {feature} {level}"
+                "The {name} protocol is disabled in this cluster. When all brokers are upgraded, run: ottla \
+                 cluster set-feature {feature} {level}"
             )
         } else {
             return Ok(());

@@ -34,7 +34,8 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterUserScramCredential
         return access.now(rejection(users, &MetadataError::from_code(code)));
     }
     if request.deletions.len() + request.upsertions.len() > CHANGES_MAX {
-        let text = format!("a request can have {CHANGES_MAX} changes: split it into smaller ones");
+        let text = format!("the request exceeds the limit of {CHANGES_MAX} credential changes: split it into smaller \
+             requests");
         let rejected = MetadataError::new(ErrorCode::PolicyViolation, text);
         return access.now(rejection(users, &rejected));
     }

@@ -167,7 +167,7 @@ fn clone_source(
     if !is_allowed(Operation::Read) || !is_allowed(Operation::DescribeConfigs) {
         return Err(MetadataError::new(
             ErrorCode::TopicAuthorizationFailed,
-            "a clone needs READ and DESCRIBE_CONFIGS on its source",
+            "cloning a topic requires the READ and DESCRIBE_CONFIGS permissions on the source topic",
         ));
     }
     // An older controller would create an empty topic.

@@ -83,10 +83,13 @@ pub(crate) fn create_for_client(
         for outcome in &outcomes {
             match &outcome.result {
                 Ok(_) => {
-                    tracing::info!(topic = %outcome.name, "Created a topic that a client requested");
+                    tracing::info!(topic = %outcome.name, "Auto-created a topic that a client requested");
                 }
                 Err(rejected) => {
-                    tracing::info!(topic = %outcome.name, refused = %rejected, "Could not create a topic that a client requested");
+                    tracing::info!(
+                        topic = %outcome.name, refused = %rejected,
+                        "Could not auto-create a topic that a client requested"
+                    );
                 }
             }
         }
@@ -142,7 +145,8 @@ fn warn_about_two_replicas(topics: &[&Arc<TopicImage>]) {
         if topic.partitions.iter().any(|it| it.replicas.len() == 2) {
             tracing::warn!(
                 topic = %topic.name,
-                "The topic has only two replicas and no witness: its partitions have no leader while one of the two brokers is down; a third broker avoids that",
+                "The topic has only two replicas and no witness (a third broker that votes in leader \
+                 elections), so its partitions are unavailable if either broker is down; add a third broker",
             );
         }
     }

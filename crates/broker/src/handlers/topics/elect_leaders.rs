@@ -122,8 +122,8 @@ fn requested(image: &MetadataImage, request: ElectLeadersRequest) -> (Vec<Reques
                 number,
                 found: match topic.map(|topic| topic.partition(number)) {
                     Some(Some(partition)) => Ok(partition.clone()),
-                    Some(None) => Err("the topic has no such partition"),
-                    None => Err("there is no such topic"),
+                    Some(None) => Err("the partition does not exist"),
+                    None => Err("the topic does not exist"),
                 },
             })
     });
