@@ -12,14 +12,14 @@ use crate::commands::{
 };
 use crate::version::version;
 
-/// A Kafka-compatible broker in one binary, and the tools to use one.
+/// A Kafka-compatible broker and its command-line tools, in one binary.
 ///
-/// Most commands also work with Apache Kafka. Data goes to standard output, messages go to standard error.
-/// Exit status: 0 done, 1 refused or failed, 2 wrong usage.
+/// Most commands also work with Apache Kafka. Data goes to standard output, and messages go to standard error.
+/// The exit status is 0 on success, 1 on failure and 2 on a usage error.
 #[derive(Debug, Parser)]
 #[command(name = "ottla", version = version(), propagate_version = false, after_help = EXAMPLES)]
 pub(crate) struct OttlaArgs {
-    /// The profile of the cluster to connect to, see `ottla profile`
+    /// The connection profile to use (see `ottla profile`)
     #[arg(long, global = true, value_name = "NAME", env = "OTTLA_PROFILE")]
     pub(crate) profile: Option<String>,
 
@@ -29,7 +29,7 @@ pub(crate) struct OttlaArgs {
 
 const EXAMPLES: &str = "\
 Examples:
-  ottla serve                              a broker on 127.0.0.1:9092, data in ./ottla-data
+  ottla serve                              start a broker on 127.0.0.1:9092, with data in ./ottla-data
   ottla topic create orders --partitions 3
   echo 'hello' | ottla produce orders
   ottla consume orders --from earliest --exit-at-end

@@ -9,7 +9,7 @@ use crate::failure::CommandError;
 /// The option of every destructive command.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ConfirmArgs {
-    /// Do not ask for confirmation; needed without a terminal
+    /// Do not ask for confirmation; required if standard input is not a terminal
     #[arg(short, long)]
     yes: bool,
 }
@@ -22,7 +22,7 @@ impl ConfirmArgs {
         }
         if !io::stdin().is_terminal() {
             return Err(CommandError::Usage(format!(
-                "there is no terminal to confirm this: use --yes to {what}"
+                "cannot ask for confirmation without a terminal: use --yes to {what}"
             )));
         }
         read_answer(what, &mut io::stdin().lock(), &mut io::stderr())
@@ -34,7 +34,7 @@ fn read_answer(
     from: &mut impl BufRead,
     to: &mut impl Write,
 ) -> Result<(), CommandError> {
-    let rejected = || CommandError::Failed("nothing is changed".to_owned());
+    let rejected = || CommandError::Failed("nothing was changed".to_owned());
     write!(to, "{what}? [y/N] ").map_err(|_| rejected())?;
     to.flush().map_err(|_| rejected())?;
     let mut answer = String::new();

@@ -16,7 +16,7 @@ const DEFAULT_BROKER: &str = "127.0.0.1:9092";
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct ConnectArgs {
-    /// Brokers to connect to first, any of which is enough [default: 127.0.0.1:9092]
+    /// The brokers to use for the initial connection; only one needs to be reachable [default: 127.0.0.1:9092]
     #[arg(
         short,
         long,
@@ -25,11 +25,11 @@ pub(crate) struct ConnectArgs {
     )]
     bootstrap_server: Option<String>,
 
-    /// Settings by Kafka's names, in a properties file
+    /// A properties file with Kafka client settings
     #[arg(long, value_name = "FILE", env = "OTTLA_COMMAND_CONFIG")]
     command_config: Option<PathBuf>,
 
-    /// A setting by Kafka's name, such as security.protocol=SSL; may be repeated
+    /// A Kafka client setting, such as security.protocol=SSL; may be repeated
     #[arg(short = 'X', long, value_name = "NAME=VALUE", value_parser = ClientPropertyParser)]
     pub(crate) property: Vec<ClientProperty>,
 }
@@ -70,7 +70,7 @@ impl ConnectArgs {
         let security = ConnectionSecurity::open(&config.security).await;
         let security = security.map_err(|error| CommandError::Usage(error.to_string()))?;
         let first = config.bootstrap.into_iter().next();
-        let first = first.ok_or_else(|| CommandError::Usage("no broker is named".to_owned()))?;
+        let first = first.ok_or_else(|| CommandError::Usage("no bootstrap server is specified".to_owned()))?;
         Ok((first, security))
     }
 

@@ -31,7 +31,7 @@ impl CommandError {
         for reason in reasons {
             eprintln!("ottla: {}", escaped(reason));
         }
-        CommandError::Failed("nothing is changed".to_owned())
+        CommandError::Failed("nothing was changed".to_owned())
     }
 
     /// Prints the error and returns the exit status.

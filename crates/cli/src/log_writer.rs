@@ -108,7 +108,7 @@ impl LogWriter {
     /// Writes what the standard library would. The process may end right after it.
     fn log_panic(&self, panic: &PanicHookInfo<'_>) {
         let thread = std::thread::current();
-        let thread = thread.name().unwrap_or("without a name").to_owned();
+        let thread = thread.name().unwrap_or("<unnamed>").to_owned();
         let mut text = format!("thread '{thread}' {panic}\n");
         let backtrace = Backtrace::capture();
         if backtrace.status() == BacktraceStatus::Captured {

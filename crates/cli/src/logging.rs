@@ -11,10 +11,10 @@ use tracing_subscriber::reload::Handle;
 /// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, ValueEnum)]
 pub(crate) enum LogFormat {
-    /// For people
+    /// Human-readable text
     #[default]
     Text,
-    /// An object a line, for machines
+    /// One JSON object per line
     Json,
 }
 

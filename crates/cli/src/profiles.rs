@@ -56,7 +56,7 @@ pub(crate) fn in_use() -> Result<Option<ClusterProfile>, CommandError> {
         return match chosen {
             None => Ok(None),
             Some(_) => Err(CommandError::Usage(format!(
-                "no folder for profiles is known: set {FILE_VARIABLE}"
+                "cannot determine the location of the profiles file: set {FILE_VARIABLE}"
             ))),
         };
     };
@@ -89,7 +89,7 @@ impl Profiles {
     pub(crate) fn open() -> Result<Self, CommandError> {
         let path = path().ok_or_else(|| {
             CommandError::Failed(format!(
-                "no folder for profiles is known: set {FILE_VARIABLE}"
+                "cannot determine the location of the profiles file: set {FILE_VARIABLE}"
             ))
         })?;
         Profiles::read(&path)
@@ -146,7 +146,7 @@ impl Profiles {
         };
         let table = table
             .as_table_like()
-            .ok_or_else(|| wrong("is not a table"))?;
+            .ok_or_else(|| wrong("a profile must be a TOML table"))?;
         let known = [BOOTSTRAP, COMMAND_CONFIG, PROPERTIES];
         if let Some((other, _)) = table.iter().find(|(key, _)| !known.contains(key)) {
             return Err(wrong(&format!("{other} is not a known key")));
@@ -180,7 +180,7 @@ impl Profiles {
         let all = all.as_table_like_mut();
         let all = all.ok_or_else(|| {
             CommandError::Usage(format!(
-                "{}: {PROFILES} is not a table",
+                "{}: {PROFILES} must be a TOML table",
                 self.path.display()
             ))
         })?;
@@ -230,7 +230,7 @@ impl Profiles {
         };
         let path = self.path.display();
         CommandError::Usage(format!(
-            "there is no profile {name} in {path} (there: {known})"
+            "profile {name} does not exist in {path} (available profiles: {known})"
         ))
     }
 }
@@ -303,7 +303,7 @@ properties = { \"request.timeout.ms\" = \"5\" }
         let Err(CommandError::Usage(text)) = profiles.get("c") else {
             panic!("there is no c");
         };
-        assert_eq!(text, "there is no profile c in config.toml (there: a, b)");
+        assert_eq!(text, "profile c does not exist in config.toml (available profiles: a, b)");
     }
 
     #[test]

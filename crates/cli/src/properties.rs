@@ -44,7 +44,7 @@ impl TypedValueParser for ClientPropertyParser {
     ) -> Result<ClientProperty, clap::Error> {
         let parsed = text.to_str().and_then(|text| parse_property(text).ok());
         let (name, value) = parsed.ok_or_else(|| {
-            let text = "a value of --property is not NAME=VALUE\n";
+            let text = "a value of --property is not in the format NAME=VALUE\n";
             clap::Error::raw(ErrorKind::ValueValidation, text).with_cmd(command)
         })?;
         Ok(ClientProperty::new(name, value))
@@ -60,7 +60,7 @@ pub(crate) fn parse_property(text: &str) -> Result<Property, String> {
         Some((name, value)) if !name.trim().is_empty() => {
             Ok((name.trim().to_owned(), value.to_owned()))
         }
-        _ => Err(format!("\"{text}\" is not NAME=VALUE")),
+        _ => Err(format!("\"{text}\" is not in the format NAME=VALUE")),
     }
 }
 

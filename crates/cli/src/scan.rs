@@ -104,14 +104,14 @@ pub(crate) async fn scan(
         let starts = offsets(client, &partitions, OffsetSpec::Earliest, ISOLATION).await?;
         if starts[&overtaken] <= left[&overtaken].start {
             return Err(CommandError::failed(format!(
-                "{overtaken} has become shorter while it was read"
+                "partition {overtaken} was truncated while it was being read"
             )));
         }
         for (partition, range) in &mut left {
             let start = starts[partition].min(range.end);
             if start > range.start {
                 eprintln!(
-                    "ottla: {partition}: records before offset {start} were deleted meanwhile"
+                    "ottla: {partition}: records before offset {start} were deleted before they could be read"
                 );
                 countdown.add(span(&(range.start..start)));
                 range.start = start;
@@ -175,7 +175,7 @@ async fn read(
 fn stalled(left: &OffsetRanges) -> CommandError {
     let names: Vec<String> = left.keys().map(ToString::to_string).collect();
     CommandError::failed(format!(
-        "no records of {} came for {} s: see `ottla cluster health`",
+        "no records were received from {} for {} s: check `ottla cluster health`",
         some_of(&names),
         STALL_MAX.as_secs()
     ))

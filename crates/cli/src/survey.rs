@@ -28,7 +28,7 @@ const VOTER_SILENCE_MAX_MS: i64 = 10_000;
 
 #[derive(Args, Debug)]
 pub(crate) struct SurveyArgs {
-    /// How long to wait for each answer
+    /// How long to wait for each response
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = parse_duration)]
     pub(crate) timeout: Duration,
 
@@ -141,7 +141,7 @@ impl SurveyArgs {
     }
 
     fn silence(&self) -> String {
-        format!("no answer within {} ms", self.timeout.as_millis())
+        format!("no response within {} ms", self.timeout.as_millis())
     }
 }
 

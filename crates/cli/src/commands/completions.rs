@@ -6,7 +6,7 @@ use clap_complete::Shell;
 use crate::failure::CommandError;
 use crate::output::Output;
 
-/// Print a script that completes command lines
+/// Print a shell completion script
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -14,7 +14,7 @@ Examples:
   ottla completions zsh > ~/.zfunc/_ottla
   ottla completions fish > ~/.config/fish/completions/ottla.fish")]
 pub(crate) struct CompletionsArgs {
-    /// The shell it is for
+    /// The shell to generate the script for
     shell: Shell,
 }
 

@@ -22,30 +22,31 @@ const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Check whether a broker is healthy: exit status 0 if it is, 1 if not
 ///
-/// A broker is healthy if it answers ApiVersions and Metadata in time and knows of at least one broker. With --http
-/// its HTTP port is queried instead: whether clients should connect to it, or, with --live, whether it should be
-/// left running. A broker that waits for others of its cluster is alive, but not ready.
+/// A broker is healthy if it responds to ApiVersions and Metadata requests in time, and its metadata lists at
+/// least one broker. With --http, the command queries the HTTP port instead, to check readiness (the broker can
+/// serve clients) or, with --live, liveness (the broker does not need a restart). A broker that is waiting for
+/// other brokers in its cluster is alive but not ready.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla health
   ottla health -b broker-1:9092 --timeout 2s
   ottla health --http 127.0.0.1:9680
-  ottla health --http 127.0.0.1:9680 --live     for what restarts a broker that is not healthy")]
+  ottla health --http 127.0.0.1:9680 --live     for use as a liveness probe")]
 pub(crate) struct HealthArgs {
     /// Query /readyz on this HTTP port, not the Kafka port
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
 
-    /// Query /livez instead, which fails if only a restart helps
+    /// Query /livez instead of /readyz; this check fails when the broker needs a restart
     #[arg(long, requires = "http")]
     live: bool,
 
-    /// Time limit of the whole check
+    /// The timeout for the whole check
     #[arg(short, long, value_name = "TIME", default_value = "5s", value_parser = parse_duration)]
     timeout: Duration,
 
-    /// Print a JSON object, also if it is not healthy
+    /// Print the result as a JSON object, even if the broker is unhealthy
     #[arg(long)]
     json: bool,
 
@@ -72,7 +73,7 @@ impl HealthArgs {
         };
         let outcome = tokio::time::timeout(self.timeout, asked).await;
         let result = outcome
-            .unwrap_or_else(|_| Err(format!("no answer within {} ms", self.timeout.as_millis())));
+            .unwrap_or_else(|_| Err(format!("no response within {} ms", self.timeout.as_millis())));
         let ms = begun.elapsed().as_millis();
         let mut output = Output::new();
         let printed = match (&result, self.json) {
@@ -111,9 +112,9 @@ impl HealthArgs {
         let response = connection.call_with(no_topics).await;
         let response = response.map_err(|error| error.to_string())?;
         match response.brokers.len() {
-            0 => Err("it knows of no broker yet".to_owned()),
-            1 => Ok("1 broker is known".to_owned()),
-            count => Ok(format!("{count} brokers are known")),
+            0 => Err("the broker's metadata does not list any brokers yet".to_owned()),
+            1 => Ok("the metadata lists 1 broker".to_owned()),
+            count => Ok(format!("the metadata lists {count} brokers")),
         }
     }
 }
@@ -139,7 +140,7 @@ fn one_address(text: &str) -> Result<Address, CommandError> {
     match <[Address; 1]>::try_from(addresses) {
         Ok([address]) => Ok(address),
         Err(_) => Err(CommandError::Usage(
-            "--http names one host and port".to_owned(),
+            "--http requires exactly one HOST:PORT".to_owned(),
         )),
     }
 }
@@ -158,7 +159,7 @@ async fn query_http(address: &Address, probe: &Probe) -> Result<String, String> 
     };
     exchanged
         .await
-        .map_err(|error| format!("the connection broke: {error}"))?;
+        .map_err(|error| format!("the connection was lost: {error}"))?;
     judge_http(&String::from_utf8_lossy(&answer), probe)
 }
 

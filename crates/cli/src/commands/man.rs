@@ -6,14 +6,14 @@ use clap::{Args, Command};
 
 use crate::failure::CommandError;
 
-/// Write the manual pages
+/// Generate the man pages
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla man /usr/local/share/man/man1
   ottla man . && man ./ottla.1")]
 pub(crate) struct ManArgs {
-    /// The folder that they are written to
+    /// The directory to write the man pages to
     folder: PathBuf,
 }
 

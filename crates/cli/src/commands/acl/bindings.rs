@@ -10,7 +10,7 @@ pub(in crate::commands) async fn read_all(client: &Client) -> Result<Vec<AclEntr
     let mut known: Vec<AclEntry> = all.iter().filter_map(entry).collect();
     if known.len() < all.len() {
         eprintln!(
-            "ottla: {} ACLs are left out: they are for resources or operations that this version does not know",
+            "ottla: ignoring {} ACLs with resource types or operations that this version does not support",
             all.len() - known.len()
         );
     }

@@ -16,9 +16,10 @@ use crate::outcomes::report_each;
 use crate::output::Output;
 use crate::principals::parse_principal;
 
-/// Allow or deny something: creates an ACL for each principal, operation and resource
+/// Create ACLs, one for each combination of principal, operation and resource
 ///
-/// A denial wins over all that is allowed. Whoever may read, write, delete or alter something may describe it, too.
+/// A deny ACL takes precedence over any allow ACL. Permission to read, write, delete or alter a resource implies
+/// permission to describe it.
 #[derive(Args, Debug)]
 #[command(
     group = ArgGroup::new("whom").required(true).multiple(true),
@@ -31,27 +32,29 @@ Examples:
   ottla acl create --allow Role:admin --operation all --cluster --topic '*' --group '*'
   ottla acl create --deny User:ann --operation delete --topic '*' --dry-run")]
 pub(crate) struct CreateAclsArgs {
-    /// Who may do it: User:ann, Role:analyst, or 'User:*' for everybody; may be repeated
+    /// The principal to allow: User:ann, Role:analyst, or 'User:*' for all users; may be repeated
     #[arg(long, value_name = "PRINCIPAL", group = "whom")]
     allow: Vec<String>,
 
-    /// Who may not do it; may be repeated
+    /// The principal to deny; may be repeated
     #[arg(long, value_name = "PRINCIPAL", group = "whom")]
     deny: Vec<String>,
 
-    /// What: all, read, write, create, delete, alter, describe, describe-configs, alter-configs and more
+    /// The operations to allow or deny, such as all, read, write, create, delete, alter, describe,
+    /// describe-configs or alter-configs
     #[arg(short, long, value_name = "OPERATION,…", value_delimiter = ',', value_parser = parse_operation, group = "what")]
     operation: Vec<Operation>,
 
-    /// All that a producer needs, with topics and transactional ids
+    /// Allow the operations that a producer needs on the given topics and transactional IDs
     #[arg(long, group = "what", conflicts_with = "deny")]
     producer: bool,
 
-    /// All that a consumer needs, with topics and groups
+    /// Allow the operations that a consumer needs on the given topics and groups
     #[arg(long, group = "what", conflicts_with = "deny")]
     consumer: bool,
 
-    /// Only for clients from this address or network, such as 10.0.0.0/8; may be repeated [default: all]
+    /// Apply the ACLs only to clients from this IP address or network, such as 10.0.0.0/8; may be repeated
+    /// [default: all]
     #[arg(long, value_name = "ADDRESS", value_parser = parse_host)]
     host: Vec<AclHost>,
 
@@ -59,7 +62,7 @@ pub(crate) struct CreateAclsArgs {
     #[arg(long)]
     dry_run: bool,
 
-    /// Print a JSON object an ACL
+    /// Print one JSON object per ACL
     #[arg(long)]
     json: bool,
 
@@ -130,7 +133,7 @@ impl CreateAclsArgs {
         let patterns = self.resources.patterns()?;
         if patterns.is_empty() {
             return Err(CommandError::Usage(
-                "name a resource, for example with --topic".to_owned(),
+                "specify a resource, for example with --topic".to_owned(),
             ));
         }
         let mut grants = Vec::new();
@@ -159,7 +162,8 @@ impl CreateAclsArgs {
         });
         if operations.is_empty() {
             Err(format!(
-                "--producer and --consumer allow nothing on a {}: use --operation for it",
+                "--producer and --consumer grant no permission on the {} resource in this command: \
+                 use --operation",
                 type_word(resource_type)
             ))
         } else {
@@ -175,7 +179,7 @@ impl CreateAclsArgs {
             return Ok(output.json(&object)?);
         }
         let done = match (created.existed, self.dry_run) {
-            (true, _) => "exists already",
+            (true, _) => "already exists",
             (false, true) => "would create",
             (false, false) => "created",
         };
@@ -234,10 +238,10 @@ mod tests {
         for (line, reason) in [
             ("--operation read --topic a", "--allow"),
             ("--allow ann --topic a", "--operation"),
-            ("--allow ann --operation read", "name a resource"),
+            ("--allow ann --operation read", "specify a resource"),
             (
                 "--allow ann --operation write --group g",
-                "no operation on a group",
+                "not a valid operation on a group",
             ),
             ("--allow ann --producer --group g", "use --operation"),
             ("--deny ann --consumer --group g", "cannot be used with"),

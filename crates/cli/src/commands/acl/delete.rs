@@ -12,21 +12,21 @@ use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
 
-/// Delete the ACLs that fit the options
+/// Delete the ACLs that match the given filters
 ///
 /// `--topic orders` deletes only ACLs for exactly this name, and `--topic 'orders-*'` only those for exactly this prefix.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla acl delete --allow User:ann --operation write --topic orders
-  ottla acl delete --principal User:ann --dry-run          what would be deleted
+  ottla acl delete --principal User:ann --dry-run          show what would be deleted
   ottla acl delete --topic 'orders-*' --yes")]
 pub(crate) struct DeleteAclsArgs {
     /// Only print what would be deleted
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
 
-    /// Print a JSON object an ACL
+    /// Print one JSON object per ACL
     #[arg(long)]
     json: bool,
 
@@ -47,14 +47,14 @@ impl DeleteAclsArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         if self.selection.is_empty() {
             return Err(CommandError::Usage(
-                "say which ACLs, for example with --principal or --topic".to_owned(),
+                "specify which ACLs to delete, for example with --principal or --topic".to_owned(),
             ));
         }
         let client = self.connect.client_without_settings().await?;
         let all = read_all(&client).await?;
         let selected = self.selection.select(&all, NamedResource::Exactly)?;
         if selected.is_empty() {
-            eprintln!("no ACL fits: nothing is deleted");
+            eprintln!("no ACL matches the filters, so nothing was deleted");
             return Ok(());
         }
         let selected: Vec<AclEntry> = selected.into_iter().cloned().collect();

@@ -20,10 +20,10 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::principals::parse_principal;
 
-/// Tell whether a user may do something, and which ACL decides it
+/// Show whether a principal is allowed to perform an operation, and which ACL decides
 ///
-/// It reads the cluster's ACLs and, if you may see them, the brokers' super.users. Apache Kafka does not show those, and has no
-/// roles.
+/// The command reads the cluster's ACLs and, if you have permission, the brokers' super.users setting. Apache
+/// Kafka does not expose super.users and does not support roles.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 A resource is topic:NAME, group:NAME, transactional-id:ID, delegation-token:ID, user:PRINCIPAL or cluster.
@@ -33,23 +33,23 @@ Examples:
   ottla acl explain User:ann read group:billing --host 10.0.0.1
   ottla acl explain User:ann create cluster --json | jq .allowed")]
 pub(crate) struct ExplainArgs {
-    /// Who wants to do it, for example User:ann
+    /// The principal to check, for example User:ann
     #[arg(value_name = "PRINCIPAL", value_parser = parse_principal)]
     principal: Principal,
 
-    /// What, for example write
+    /// The operation to check, for example write
     #[arg(value_name = "OPERATION", value_parser = parse_operation)]
     operation: Operation,
 
-    /// With what, for example topic:orders
+    /// The resource to check, for example topic:orders
     #[arg(value_name = "RESOURCE", value_parser = parse_resource)]
     resource: ExplainedResource,
 
-    /// A group of the client, as its access token names it; may be repeated
+    /// A group that is listed in the client's OAuth access token; may be repeated
     #[arg(short, long, value_name = "GROUP")]
     group: Vec<String>,
 
-    /// The client's address; without it, ACLs for certain addresses do not count
+    /// The client's IP address; if omitted, host-specific ACLs are ignored
     #[arg(long, value_name = "ADDRESS")]
     host: Option<IpAddr>,
 
@@ -136,11 +136,11 @@ impl ExplainArgs {
         let count = self.acls_for_certain_hosts(&acls, &explanation);
         if count > 0 && self.host.is_none() && !reason.allows() {
             eprintln!(
-                "ACLs for certain addresses do not count here ({count}): --host names the client's"
+                "host-specific ACLs were ignored ({count}): specify the client's address with --host"
             );
         }
         if settings.is_trial {
-            eprintln!("ottla.authorizer.mode is log: nothing is refused yet");
+            eprintln!("ottla.authorizer.mode is log, so denials are logged but not enforced");
         }
         Ok(())
     }
@@ -158,12 +158,12 @@ impl ExplainArgs {
         let acl = match (reason, explanation.decided_by) {
             (Reason::SuperUser, _) => {
                 return vec![format!(
-                    "allowed: {principal} is in super.users of the brokers"
+                    "allowed: {principal} is listed in the brokers' super.users"
                 )];
             }
             (Reason::Open, _) => {
                 let text =
-                    "allowed: nobody has an ACL for it, and allow.everyone.if.no.acl.found is set";
+                    "allowed: the resource has no ACLs, and allow.everyone.if.no.acl.found is set";
                 return vec![text.to_owned()];
             }
             (Reason::NoAcl, _) | (_, None) => {

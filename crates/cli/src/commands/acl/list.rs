@@ -9,19 +9,20 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
 
-/// List ACLs: all, or those that fit the options
+/// List all ACLs, or those that match the given filters
 ///
-/// With the name of a resource, it lists all ACLs that apply to it, also those for prefixes and for all names.
+/// If you specify a resource name, all ACLs that apply to that resource are listed, including prefixed and
+/// wildcard ACLs.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla acl list
-  ottla acl list --topic orders                    who may do what with it
+  ottla acl list --topic orders                    all ACLs that apply to this topic
   ottla acl list --topic 'orders-*'                only ACLs for exactly this prefix
   ottla acl list --principal User:ann --operation write
   ottla acl list --json | jq -r 'select(.permission == \"DENY\").principal'")]
 pub(crate) struct ListAclsArgs {
-    /// Print a JSON object an ACL
+    /// Print one JSON object per ACL
     #[arg(long)]
     json: bool,
 

@@ -11,7 +11,7 @@ pub(in crate::commands) fn parse_operation(text: &str) -> Result<Operation, Stri
     let found = all.find(|operation| letters(operation.name()) == letters(text));
     found.copied().ok_or_else(|| {
         let names = Operation::ALL.iter().map(|it| word(*it));
-        format!("there are {}", names.collect::<Vec<String>>().join(", "))
+        format!("valid operations are {}", names.collect::<Vec<String>>().join(", "))
     })
 }
 
@@ -31,7 +31,7 @@ pub(in crate::commands) fn check_operation(
     }
     let words: Vec<String> = known.iter().map(|it| word(*it)).collect();
     Err(format!(
-        "{} is no operation on a {}: use all, {}",
+        "{} is not a valid operation on a {}: use all, {}",
         word(operation),
         type_word(resource_type),
         words.join(", ")
@@ -62,7 +62,7 @@ mod tests {
             Ok(())
         );
         let rejected = check_operation(Operation::Write, ResourceType::Group);
-        let text = "write is no operation on a group: \
+        let text = "write is not a valid operation on a group: \
                     use all, read, describe, delete, describe-configs, alter-configs";
         assert_eq!(rejected, Err(text.to_owned()));
     }

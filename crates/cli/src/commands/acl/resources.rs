@@ -9,7 +9,8 @@ use crate::principals::parse_principal;
 #[derive(Args, Debug, Default)]
 #[command(next_help_heading = "Resources")]
 pub(in crate::commands) struct ResourceArgs {
-    /// A topic; 'orders-*' is all whose names begin with orders-, '*' is all; may be repeated, as the following
+    /// A topic name, a prefix such as 'orders-*', or '*' for all topics; may be repeated, as may the other
+    /// options that name a resource
     #[arg(short, long, value_name = "TOPIC")]
     pub(in crate::commands) topic: Vec<String>,
 
@@ -17,27 +18,27 @@ pub(in crate::commands) struct ResourceArgs {
     #[arg(short, long, value_name = "GROUP")]
     pub(in crate::commands) group: Vec<String>,
 
-    /// The transactional id of a producer
+    /// The transactional ID of a producer
     #[arg(long, value_name = "ID")]
     pub(in crate::commands) transactional_id: Vec<String>,
 
-    /// The cluster: users, ACLs, quotas, brokers and their settings, and the creation of topics
+    /// The cluster resource, which covers users, ACLs, quotas, brokers and their settings, and topic creation
     #[arg(long)]
     pub(in crate::commands) cluster: bool,
 
-    /// A user, whose delegation tokens others may create or see
+    /// A user resource, which controls who can create or describe that user's delegation tokens
     #[arg(long, value_name = "PRINCIPAL")]
     pub(in crate::commands) user: Vec<String>,
 
-    /// The id of a delegation token
+    /// The ID of a delegation token
     #[arg(long, value_name = "ID")]
     pub(in crate::commands) delegation_token: Vec<String>,
 
-    /// The names are prefixes, as if they ended with *
+    /// Treat the resource names as prefixes, as if they ended with *
     #[arg(long)]
     pub(in crate::commands) prefixed: bool,
 
-    /// A name that ends with * is only a name
+    /// Treat a trailing * as part of the resource name instead of as a prefix wildcard
     #[arg(long, conflicts_with = "prefixed")]
     pub(in crate::commands) literal: bool,
 }
@@ -93,7 +94,7 @@ impl ResourceArgs {
             _ if self.literal => (PatternType::Literal, name),
             Some(_) if self.prefixed => {
                 return Err(CommandError::Usage(format!(
-                    "\"{name}\" is a prefix by its * already: leave out --prefixed"
+                    "\"{name}\" ends with *, so it is already a prefix: omit --prefixed"
                 )));
             }
             None if self.prefixed => (PatternType::Prefixed, name),
@@ -101,7 +102,7 @@ impl ResourceArgs {
             Some(prefix) => (PatternType::Prefixed, prefix),
         };
         if name.is_empty() {
-            return Err(CommandError::Usage("a name cannot be empty".to_owned()));
+            return Err(CommandError::Usage("a resource name cannot be empty".to_owned()));
         }
         Ok(ResourcePattern {
             resource_type,

@@ -5,7 +5,7 @@ use clap::Subcommand;
 use super::{create, delete, explain, list};
 use crate::failure::CommandError;
 
-/// Manage ACLs, which say who may do what, and find out why something is refused
+/// Manage access control lists (ACLs), and find out why an operation is denied
 #[derive(Debug, Subcommand)]
 pub(crate) enum AclCommand {
     List(list::ListAclsArgs),

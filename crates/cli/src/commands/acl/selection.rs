@@ -12,23 +12,23 @@ use crate::principals::parse_principal;
 
 #[derive(Args, Debug, Default)]
 pub(super) struct AclSelection {
-    /// Only ACLs for this principal, such as User:ann; may be repeated
+    /// Select only ACLs for this principal, such as User:ann; may be repeated
     #[arg(long, value_name = "PRINCIPAL")]
     principal: Vec<String>,
 
-    /// Only ACLs that allow this principal something; may be repeated
+    /// Select only ALLOW ACLs for this principal; may be repeated
     #[arg(long, value_name = "PRINCIPAL")]
     allow: Vec<String>,
 
-    /// Only ACLs that deny this principal something; may be repeated
+    /// Select only DENY ACLs for this principal; may be repeated
     #[arg(long, value_name = "PRINCIPAL")]
     deny: Vec<String>,
 
-    /// Only ACLs for these operations
+    /// Select only ACLs for these operations
     #[arg(short, long, value_name = "OPERATION,…", value_delimiter = ',', value_parser = parse_operation)]
     operation: Vec<Operation>,
 
-    /// Only ACLs for clients from this address, as it is written in the ACL; may be repeated
+    /// Select only ACLs with this host, exactly as written in the ACL; may be repeated
     #[arg(long, value_name = "ADDRESS")]
     host: Vec<String>,
 

@@ -10,7 +10,7 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::properties::{Property, parse_property};
 
-/// Change configs; all changes of one command are made, or none
+/// Change configs atomically: either all changes are applied, or none
 #[derive(Args, Debug)]
 #[command(
     group = ArgGroup::new("changes").required(true).multiple(true),
@@ -24,7 +24,7 @@ pub(crate) struct AlterConfigArgs {
     #[command(flatten)]
     resource: ConfigResourceArgs,
 
-    /// Give a config this value; may be repeated
+    /// Set a config to this value; may be repeated
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_property, group = "changes")]
     set: Vec<Property>,
 
@@ -32,19 +32,19 @@ pub(crate) struct AlterConfigArgs {
     #[arg(short, long, value_name = "NAME", group = "changes")]
     unset: Vec<String>,
 
-    /// Add to a config that is a list; may be repeated
+    /// Add a value to a list-type config; may be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_property, group = "changes")]
     append: Vec<Property>,
 
-    /// Remove from a config that is a list; may be repeated
+    /// Remove a value from a list-type config; may be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_property, group = "changes")]
     subtract: Vec<Property>,
 
-    /// Only check whether the changes could be made
+    /// Validate the changes without applying them
     #[arg(long)]
     dry_run: bool,
 
-    /// Print a JSON object about what was done
+    /// Print the result as a JSON object
     #[arg(long)]
     json: bool,
 
@@ -73,7 +73,7 @@ impl AlterConfigArgs {
         }
         let count = changes.len();
         if self.dry_run {
-            eprintln!("{resource}: {count} changes could be made");
+            eprintln!("{resource}: {count} changes would be made");
         } else {
             eprintln!("{resource}: {count} changes made");
         }

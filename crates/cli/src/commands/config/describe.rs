@@ -10,12 +10,12 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::table;
 
-/// Show what is set, and where each value comes from
+/// Show the configs of a resource and the source of each value
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  ottla config describe topic orders               what differs from the default
-  ottla config describe topic orders --all         everything, with the values behind it
+  ottla config describe topic orders               configs that differ from the default
+  ottla config describe topic orders --all         all configs, with their synonyms
   ottla config describe broker 1 --json | jq -r 'select(.source != \"default\").name'
   ottla config describe broker --default
   ottla config describe broker-logger 1")]
@@ -27,7 +27,7 @@ pub(crate) struct DescribeConfigArgs {
     #[arg(short, long)]
     all: bool,
 
-    /// Print a JSON object a config
+    /// Print one JSON object per config
     #[arg(long)]
     json: bool,
 

@@ -13,11 +13,11 @@ pub(super) struct ConfigResourceArgs {
     #[arg(value_enum, value_name = "KIND")]
     kind: ConfigResourceKind,
 
-    /// The name of the topic, group or subscription, or the broker's id
+    /// The name of the topic, group or subscription, or the broker ID
     #[arg(value_name = "NAME", required_unless_present = "default")]
     name: Option<String>,
 
-    /// The cluster-wide default of all brokers
+    /// Select the cluster-wide defaults for all brokers
     #[arg(long, conflicts_with = "name")]
     default: bool,
 }
@@ -32,7 +32,7 @@ enum ConfigResourceKind {
     Group,
     /// The log levels of a broker
     BrokerLogger,
-    /// A subscription to metrics of clients
+    /// A client metrics subscription
     ClientMetrics,
 }
 
@@ -42,14 +42,14 @@ impl ConfigResourceArgs {
             return match self.kind {
                 ConfigResourceKind::Broker => Ok(ConfigResource::AllBrokers),
                 _ => Err(CommandError::Usage(
-                    "only brokers have a --default".to_owned(),
+                    "--default can only be used with the broker resource type".to_owned(),
                 )),
             };
         };
         let id = || {
             let id = name.parse::<i32>().ok().filter(|&id| id >= 0);
             id.map(NodeId)
-                .ok_or_else(|| CommandError::Usage(format!("\"{name}\" is not a broker's id")))
+                .ok_or_else(|| CommandError::Usage(format!("\"{name}\" is not a valid broker ID")))
         };
         Ok(match self.kind {
             ConfigResourceKind::Topic => ConfigResource::Topic(name.clone()),

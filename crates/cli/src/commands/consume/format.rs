@@ -91,10 +91,10 @@ fn token(symbol: Option<char>) -> Result<Option<FormatToken>, String> {
         Some('%') => return Ok(None),
         Some(other) => {
             return Err(format!(
-                "%{other} is unknown; the tokens are %s %S %k %K %t %p %o %T %h and %%"
+                "unknown format token %{other}; valid tokens are %s %S %k %K %t %p %o %T %h and %%"
             ));
         }
-        None => return Err("the template ends with a single %".to_owned()),
+        None => return Err("the template ends with a single %: use %% for a percent sign".to_owned()),
     }))
 }
 
@@ -106,9 +106,9 @@ fn escaped(symbol: Option<char>) -> Result<u8, String> {
         Some('0') => Ok(0),
         Some('\\') => Ok(b'\\'),
         Some(other) => Err(format!(
-            "\\{other} is unknown; the escapes are \\n \\r \\t \\0 and \\\\"
+            "unknown escape sequence \\{other}; valid escapes are \\n \\r \\t \\0 and \\\\"
         )),
-        None => Err("the template ends with a single \\".to_owned()),
+        None => Err("the template ends with a single \\: use \\\\ for a backslash".to_owned()),
     }
 }
 

@@ -21,32 +21,34 @@ use crate::output::Output;
 
 /// Print the records of a topic
 ///
-/// Reads all partitions, or those named, without a consumer group. Records of one partition come in order.
+/// Reads all partitions, or those given with --partition, without joining a consumer group. The records of each
+/// partition are printed in order.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Format tokens: %s value, %S its size, %k key, %K its size, %t topic, %p partition, %o offset,
+Format tokens: %s value, %S value size, %k key, %K key size, %t topic, %p partition, %o offset,
 %T timestamp in ms, %h headers, %% a percent sign; \\n \\r \\t \\0 \\\\.
 
 Examples:
-  ottla consume orders                                       what comes from now on
+  ottla consume orders                                       print new records as they arrive
   ottla consume orders --from earliest --exit-at-end
   ottla consume orders --from -2h --format '%T %k=%s\\n'
   ottla consume orders --partition 0 --offset 1000 --count 1 --json
-  ottla consume orders --partition 0 --offset -10 --exit-at-end    the last ten")]
+  ottla consume orders --partition 0 --offset -10 --exit-at-end    the last ten records")]
 pub(crate) struct ConsumeArgs {
-    /// The topic
+    /// The topic to read
     #[arg(value_name = "TOPIC")]
     topic: String,
 
-    /// Where to begin: earliest, latest, a moment (2026-11-23T10:00:00Z, milliseconds since 1970), or a span of time ago (-2h)
+    /// Where to start reading: earliest, latest, a timestamp (2026-11-23T10:00:00Z, or milliseconds since 1970),
+    /// or a relative time (-2h)
     #[arg(short, long, value_name = "WHERE", default_value = "latest", value_parser = parse_from, allow_hyphen_values = true)]
     from: ConsumeStart,
 
-    /// Only this partition; may be repeated
+    /// Read only this partition; may be repeated
     #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Vec<i32>,
 
-    /// Begin at this offset of the one partition named; -10 means ten before its end
+    /// Start at this offset; -10 means ten offsets before the end. Requires exactly one --partition
     #[arg(
         short,
         long,
@@ -61,23 +63,23 @@ pub(crate) struct ConsumeArgs {
     #[arg(short = 'n', long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
 
-    /// Stop when no record arrives for this time, such as 5s; fails if --count is not reached
+    /// Stop if no record arrives for this long, such as 5s; the command fails if --count has not been reached
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     timeout: Option<Duration>,
 
-    /// Stop at the end offsets that the partitions had at the start
+    /// Stop at the end offsets that the partitions had when the command started
     #[arg(short, long)]
     exit_at_end: bool,
 
-    /// How a record is printed, see below [default: %s\n]
+    /// The output template for each record; see the format tokens below [default: %s\n]
     #[arg(long, value_name = "TEMPLATE", value_parser = parse_template, conflicts_with = "json")]
     format: Option<RecordFormat>,
 
-    /// Print a JSON object a record
+    /// Print one JSON object per record
     #[arg(long)]
     json: bool,
 
-    /// Whether records of open and aborted transactions are read
+    /// The isolation level, which determines whether records of open and aborted transactions are read
     #[arg(long, value_name = "LEVEL")]
     isolation: Option<IsolationArg>,
 
@@ -87,10 +89,10 @@ pub(crate) struct ConsumeArgs {
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum IsolationArg {
-    /// Read them
+    /// Include records of open and aborted transactions
     #[value(name = "read_uncommitted", alias = "uncommitted")]
     ReadUncommitted,
-    /// Do not read them
+    /// Exclude records of open and aborted transactions
     #[value(name = "read_committed", alias = "committed")]
     ReadCommitted,
 }
@@ -147,7 +149,7 @@ impl ConsumeArgs {
             .find(|partition| !all.contains(partition))
         {
             return Err(CommandError::Failed(format!(
-                "topic {} has {} partitions, there is no {missing}",
+                "topic {} has {} partitions, so partition {missing} does not exist",
                 topic.name, all.end
             )));
         }
@@ -284,7 +286,7 @@ impl ConsumeArgs {
     fn timed_out(&self, remaining: u64) -> Result<(), CommandError> {
         match self.count {
             Some(count) => Err(CommandError::Failed(format!(
-                "only {} of {count} records arrived in time",
+                "only {} of {count} records arrived before the timeout",
                 count - remaining
             ))),
             None => Ok(()),

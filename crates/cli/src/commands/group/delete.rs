@@ -12,14 +12,14 @@ use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
 
-/// Delete groups and their committed offsets; only groups without members
+/// Delete groups and their committed offsets; the groups must have no active members
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla group delete billing
   ottla group delete billing audit --yes --if-exists")]
 pub(crate) struct DeleteGroupArgs {
-    /// The groups' ids
+    /// The group IDs
     #[arg(required = true, value_name = "GROUP")]
     groups: Vec<String>,
 
@@ -31,7 +31,7 @@ pub(crate) struct DeleteGroupArgs {
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
 
-    /// Print a JSON object a group
+    /// Print one JSON object per group
     #[arg(long)]
     json: bool,
 
@@ -44,7 +44,7 @@ pub(crate) struct DeleteGroupArgs {
 
 impl DeleteGroupArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
-        let what = format!("delete {} with all offsets", self.groups.join(", "));
+        let what = format!("delete {} and all associated offsets", self.groups.join(", "));
         if !self.dry_run {
             self.confirm.ask(&what)?;
         }
@@ -65,7 +65,7 @@ impl DeleteGroupArgs {
             let is_missing = |error: &ClientError| error.code() == Some(ErrorCode::GroupIdNotFound);
             match outcome {
                 Err(error) if self.if_exists && is_missing(&error) => {
-                    eprintln!("there is no group {group}");
+                    eprintln!("group {group} does not exist");
                     None
                 }
                 outcome => Some(outcome.map(|()| group)),

@@ -12,14 +12,14 @@ use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
 
-/// Delete a group's offsets in topics to which none of its members subscribes
+/// Delete a group's committed offsets for topics that none of its members subscribes to
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla group delete-offsets billing --topic orders
   ottla group delete-offsets billing --topic orders:3 --yes")]
 pub(crate) struct DeleteOffsetsArgs {
-    /// The group's id
+    /// The group ID
     #[arg(value_name = "GROUP")]
     group: String,
 
@@ -27,11 +27,11 @@ pub(crate) struct DeleteOffsetsArgs {
     #[arg(short, long, required = true, value_name = "TOPIC[:0,1…]", value_parser = parse_selection)]
     topic: Vec<TopicSelection>,
 
-    /// Only print which offsets there are to delete
+    /// Only print which offsets would be deleted
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
 
-    /// Print a JSON object a partition
+    /// Print one JSON object per partition
     #[arg(long)]
     json: bool,
 
@@ -57,7 +57,7 @@ impl DeleteOffsetsArgs {
         let described = admin.describe_group(&self.group).await;
         let is_share = described.is_ok_and(|it| is_share(&it));
         if is_share && !self.topic.iter().all(TopicSelection::is_whole) {
-            let text = "a share group's offsets are deleted by topic: name no partitions";
+            let text = "a share group's offsets can only be deleted for a whole topic: omit the partitions";
             return Err(CommandError::Usage(text.to_owned()));
         }
         let outcomes = if self.dry_run {

@@ -23,11 +23,11 @@ Examples:
   ottla group describe billing
   ottla group describe billing --json | jq '.partitions[] | select(.lag > 0)'")]
 pub(crate) struct DescribeGroupArgs {
-    /// The groups' ids
+    /// The group IDs
     #[arg(required = true, value_name = "GROUP")]
     groups: Vec<String>,
 
-    /// Print a JSON object a group
+    /// Print one JSON object per group
     #[arg(long)]
     json: bool,
 
@@ -165,7 +165,7 @@ impl GroupDetails {
             let formatted = table::lines(&heads, &rows);
             lines.extend(formatted.into_iter().map(|line| format!("  {line}")));
             let total = number_or_dash(Some(positions::total_lag(&self.positions)));
-            lines.push(format!("  lag in all: {total} records"));
+            lines.push(format!("  total lag: {total} records"));
         }
         lines
     }
@@ -289,7 +289,7 @@ billing (Stable, 1 members, coordinator 1 at localhost:9092)
   TOPIC   PARTITION  COMMITTED  END  LAG  MEMBER
   orders          0          4    9    5  c-1
   orders          1          -    9    -  -
-  lag in all: 5 records";
+  total lag: 5 records";
         assert_eq!(described().to_lines().join("\n"), expected);
     }
 

@@ -20,12 +20,12 @@ use crate::table;
 
 /// Show the lag of groups, once or repeatedly
 ///
-/// Lag is the log end offset minus the committed offset. Where the group has not committed an offset it is unknown: shown
-/// as -, and not counted. For a share group, COMMITTED is the start offset, and the lag counts the records that are
-/// not finished.
+/// Lag is the log end offset minus the committed offset. If the group has not committed an offset for a
+/// partition, the lag is shown as - and excluded from the total. For a share group, COMMITTED is the start
+/// offset, and the lag is the number of unfinished records.
 ///
-/// SECONDS is the age of the oldest record that the group has not committed, by its timestamp. It is read from the
-/// topic, and is - without the right to.
+/// SECONDS is the age of the oldest record that the group has not committed, based on the record's timestamp. It
+/// is shown as - if you do not have permission to read the topic.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -33,7 +33,7 @@ Examples:
   ottla group lag billing --watch --interval 5s
   ottla group lag --json | jq 'select(.lag > 1000)'")]
 pub(crate) struct GroupLagArgs {
-    /// The groups' ids; none means all
+    /// The group IDs; if omitted, all groups are shown
     #[arg(value_name = "GROUP")]
     groups: Vec<String>,
 
@@ -41,15 +41,15 @@ pub(crate) struct GroupLagArgs {
     #[arg(short, long)]
     seconds: bool,
 
-    /// Repeat until Ctrl-C, with the lag in seconds
+    /// Refresh the output until you press Ctrl-C; implies --seconds
     #[arg(short, long)]
     watch: bool,
 
-    /// Time between two updates
+    /// The time between updates with --watch
     #[arg(short, long, value_name = "TIME", default_value = "2s", value_parser = parse_duration, requires = "watch")]
     interval: Duration,
 
-    /// Print a JSON object a group, on a line for each update
+    /// Print one JSON object per group on every update, each on its own line
     #[arg(long)]
     json: bool,
 

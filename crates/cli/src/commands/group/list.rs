@@ -8,7 +8,7 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::table;
 
-/// List groups with their state, kind and protocol
+/// List groups with their state, type and protocol
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -16,11 +16,11 @@ Examples:
   ottla group list --state empty --state dead
   ottla group list --json | jq -r 'select(.state == \"Stable\").id'")]
 pub(crate) struct ListGroupsArgs {
-    /// Only groups in this state, such as stable or empty; may be repeated
+    /// List only groups in this state, such as stable or empty; may be repeated
     #[arg(short, long, value_name = "STATE")]
     state: Vec<String>,
 
-    /// Print a JSON object a group
+    /// Print one JSON object per group
     #[arg(long)]
     json: bool,
 

@@ -40,7 +40,7 @@ fn parse(text: &str, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, St
             [of, topic, partition, offset] if !topic.is_empty() => (of, topic, partition, offset),
             _ => {
                 return Err(format!(
-                    "{number}: \"{line}\" is not topic,partition,offset"
+                    "{number}: \"{line}\" is not in the format topic,partition,offset"
                 ));
             }
         };
@@ -51,8 +51,8 @@ fn parse(text: &str, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, St
             let count = text.parse::<i64>().ok().filter(|count| *count >= 0);
             count.ok_or_else(|| format!("{number}: \"{text}\" is not {what}"))
         };
-        let partition = i32::try_from(count(partition, "a partition's number")?)
-            .map_err(|_| format!("{number}: \"{partition}\" is not a partition's number"))?;
+        let partition = i32::try_from(count(partition, "a valid partition number")?)
+            .map_err(|_| format!("{number}: \"{partition}\" is not a valid partition number"))?;
         let offset = Offset(count(offset, "an offset")?);
         if of != group {
             others += 1;
@@ -60,14 +60,14 @@ fn parse(text: &str, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, St
         }
         let partition = TopicPartition::new(topic, partition);
         if offsets.insert(partition.clone(), offset).is_some() {
-            return Err(format!("{number}: {partition} is there twice"));
+            return Err(format!("{number}: {partition} is listed more than once"));
         }
     }
     match (offsets.is_empty(), others) {
         (false, _) => Ok(offsets),
-        (true, 0) => Err(" it names no offset".to_owned()),
+        (true, 0) => Err(" the file contains no offsets".to_owned()),
         (true, _) => Err(format!(
-            " it has offsets of other groups only, none of {group}"
+            " the file contains offsets only for other groups, not for {group}"
         )),
     }
 }
@@ -124,20 +124,20 @@ mod tests {
     fn errors_name_their_line() {
         check(
             "orders,0\n",
-            Err("1: \"orders,0\" is not topic,partition,offset"),
+            Err("1: \"orders,0\" is not in the format topic,partition,offset"),
         );
-        check("a,0,1\na,x,1", Err("2: \"x\" is not a partition's number"));
+        check("a,0,1\na,x,1", Err("2: \"x\" is not a valid partition number"));
         check("a,0,1.000", Err("1: \"1.000\" is not an offset"));
         check("a,0,\"1,500\"", Err("1: \"1,500\" is not an offset"));
-        check(",0,1", Err("1: \",0,1\" is not topic,partition,offset"));
+        check(",0,1", Err("1: \",0,1\" is not in the format topic,partition,offset"));
         check("a,0,-1", Err("1: \"-1\" is not an offset"));
-        check("a,0,1\na,0,2", Err("2: a-0 is there twice"));
-        check("", Err(" it names no offset"));
+        check("a,0,1\na,0,2", Err("2: a-0 is listed more than once"));
+        check("", Err(" the file contains no offsets"));
         // A name that contains another separator is not split into group and topic.
         check("or\tders,0,1", Ok(&[("or\tders", 0, 1)]));
         check(
             "other,a,0,1",
-            Err(" it has offsets of other groups only, none of billing"),
+            Err(" the file contains offsets only for other groups, not for billing"),
         );
     }
 }

@@ -21,10 +21,11 @@ use crate::outcomes::report_each;
 use crate::output::Output;
 use crate::table;
 
-/// Reset a group's offsets; without --execute only show the new ones
+/// Reset a group's offsets; without --execute, only show the new offsets
 ///
-/// Only for groups without members. An offset that is out of range is moved to the nearer end of the log, with a
-/// warning. A share group gets new start offsets, and forgets which later records it has finished.
+/// The group must have no active members. An offset that is out of range is moved to the nearest end of the log,
+/// with a warning. For a share group, the command sets new start offsets and clears the delivery state of later
+/// records.
 #[derive(Args, Debug)]
 #[command(
     group = ArgGroup::new("which").required(true),
@@ -38,7 +39,7 @@ Examples:
   ottla group reset-offsets billing --topic orders --shift-by -100 --execute
   ottla group reset-offsets billing --from-file offsets.csv --execute")]
 pub(crate) struct ResetOffsetsArgs {
-    /// The group's id; created as a consumer group if it does not exist
+    /// The group ID; a group that does not exist is created as a consumer group
     #[arg(value_name = "GROUP")]
     group: String,
 
@@ -46,7 +47,7 @@ pub(crate) struct ResetOffsetsArgs {
     #[arg(short, long, value_name = "TOPIC[:0,1…]", value_parser = parse_selection, group = "which")]
     topic: Vec<TopicSelection>,
 
-    /// All partitions in which the group has committed an offset
+    /// Reset all partitions for which the group has committed an offset
     #[arg(long, group = "which")]
     all_topics: bool,
 
@@ -54,7 +55,7 @@ pub(crate) struct ResetOffsetsArgs {
     #[arg(long, value_name = "WHERE", value_parser = parse_to, group = "where")]
     to: Option<ResetTarget>,
 
-    /// Shift the committed offset by this many records, back if negative
+    /// Shift the committed offset by this many records; a negative number moves it backward
     #[arg(
         long,
         value_name = "COUNT",
@@ -63,11 +64,12 @@ pub(crate) struct ResetOffsetsArgs {
     )]
     shift_by: Option<i64>,
 
-    /// To the first record that is no older than this, such as 2h
+    /// Reset to the first record that is no older than this duration, such as 2h
     #[arg(long, value_name = "TIME", value_parser = parse_duration, group = "where")]
     by_duration: Option<Duration>,
 
-    /// Each partition to the offset that a file names, as kafka-consumer-groups exports it: topic,partition,offset
+    /// Reset to the offsets in a CSV file, in the format that kafka-consumer-groups exports:
+    /// topic,partition,offset
     #[arg(long, value_name = "FILE", groups = ["which", "where"])]
     from_file: Option<PathBuf>,
 
@@ -75,7 +77,7 @@ pub(crate) struct ResetOffsetsArgs {
     #[arg(long)]
     execute: bool,
 
-    /// Print a JSON object a partition
+    /// Print one JSON object per partition
     #[arg(long)]
     json: bool,
 
@@ -91,7 +93,7 @@ impl ResetOffsetsArgs {
         let plan = self.plan(&client, &reset, &target).await?;
         self.print(&plan)?;
         if !self.execute {
-            eprintln!("nothing is changed: use --execute to commit the new offsets");
+            eprintln!("nothing was changed: use --execute to commit the new offsets");
             return Ok(());
         }
         if plan.is_empty() {
@@ -115,7 +117,7 @@ impl ResetOffsetsArgs {
         let shifted = self.shift_by.map(ResetTarget::ShiftBy);
         let aged = self.by_duration.map(ResetTarget::ByDuration);
         let target = self.to.clone().or(shifted).or(aged);
-        target.ok_or_else(|| CommandError::Usage("there is no target".to_owned()))
+        target.ok_or_else(|| CommandError::Usage("specify --to, --shift-by, --by-duration or --from-file".to_owned()))
     }
 
     async fn plan(
@@ -134,7 +136,7 @@ impl ResetOffsetsArgs {
             _ => selection::partitions(client, &self.topic).await?,
         };
         if partitions.is_empty() {
-            eprintln!("group {} has committed no offset", self.group);
+            eprintln!("group {} has no committed offsets", self.group);
         }
         let now_ms = SystemClock::default().now_ms();
         let plan = reset.plan(partitions, target, now_ms).await?;

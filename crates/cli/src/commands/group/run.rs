@@ -5,7 +5,7 @@ use clap::Subcommand;
 use super::{dead_letters, delete, delete_offsets, describe, lag, list, reset_offsets};
 use crate::failure::CommandError;
 
-/// List, describe, reset and delete groups, see how far behind they are, and handle dead letters
+/// List, describe, reset and delete groups, show their lag, and manage dead letters
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupCommand {
     List(list::ListGroupsArgs),

@@ -36,7 +36,7 @@ pub(super) fn parse_selection(text: &str) -> Result<TopicSelection, String> {
         None => (text, None),
     };
     if topic.is_empty() {
-        return Err(format!("\"{text}\" names no topic"));
+        return Err(format!("\"{text}\" does not contain a topic name"));
     }
     let number = |number: &str| {
         let parsed = number
@@ -44,7 +44,7 @@ pub(super) fn parse_selection(text: &str) -> Result<TopicSelection, String> {
             .parse::<i32>()
             .ok()
             .filter(|&number| number >= 0);
-        parsed.ok_or_else(|| format!("\"{number}\" is not a partition's number"))
+        parsed.ok_or_else(|| format!("\"{number}\" is not a valid partition number"))
     };
     let numbers = numbers.map(|numbers| numbers.split(',').map(number).collect());
     Ok(TopicSelection {
@@ -68,7 +68,7 @@ pub(super) async fn partitions(
         };
         if let Some(missing) = numbers.iter().find(|&&number| number >= count) {
             return Err(CommandError::Failed(format!(
-                "topic {} has {count} partitions, there is no {missing}",
+                "topic {} has {count} partitions, so partition {missing} does not exist",
                 topic.name
             )));
         }

@@ -71,7 +71,7 @@ impl PendingDeliveries {
     /// Results are reported in order: all records before this one were delivered.
     fn failed(&self, error: &ProducerError) -> CommandError {
         CommandError::Failed(format!(
-            "record {}: {error}; the {} before it were delivered",
+            "record {}: {error}; the {} records before it were delivered",
             self.delivered + 1,
             self.delivered
         ))

@@ -45,7 +45,7 @@ impl LineFormat {
 pub(super) fn parse_header(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
-        _ => Err(format!("\"{text}\" is not NAME=VALUE")),
+        _ => Err(format!("\"{text}\" is not in the format NAME=VALUE")),
     }
 }
 

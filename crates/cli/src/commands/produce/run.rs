@@ -20,9 +20,9 @@ use crate::progress::TransferProgress;
 
 /// Send lines of text as records
 ///
-/// Each line of the file, or of standard input, becomes one record. Without a key records are spread over the
-/// partitions; records with the same key go to the same partition. The first record that cannot be delivered ends
-/// the command.
+/// Each line of the file, or of standard input, becomes one record. Records without a key are spread over the
+/// partitions, and records with the same key go to the same partition. The command stops at the first record that
+/// cannot be delivered.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -31,39 +31,39 @@ Examples:
   printf 'a:1\\nb:NULL\\n' | ottla produce state --key-separator : --null NULL
   ottla produce audit --header source=cli --property linger.ms=50 < audit.log")]
 pub(crate) struct ProduceArgs {
-    /// The topic; the broker may create it
+    /// The topic to write to; the broker may create it automatically
     #[arg(value_name = "TOPIC")]
     topic: String,
 
-    /// Where the lines come from [default: standard input]
+    /// The file to read lines from [default: standard input]
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
 
-    /// Each line is a key, this text, and a value; \t is a tab
+    /// Split each line into a key and a value at this separator; use \t for a tab
     #[arg(short, long, value_name = "TEXT", value_parser = parse_separator)]
     key_separator: Option<String>,
 
-    /// A key or value that is this text is null
+    /// Send null for any key or value that equals this text
     #[arg(long, value_name = "TEXT")]
     null: Option<String>,
 
-    /// A header for every record; may be repeated
+    /// Add this header to every record; may be repeated
     #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = parse_header)]
     header: Vec<(String, String)>,
 
-    /// The partition for all records
+    /// Send all records to this partition
     #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
 
-    /// Acknowledgements to wait for: 0 none, 1 of the leader, all of all in-sync replicas [default: all]
+    /// The acknowledgements to wait for: 0 (none), 1 (the leader) or all (all in-sync replicas) [default: all]
     #[arg(long, value_name = "0|1|all")]
     acks: Option<Acks>,
 
-    /// Compression of batches [default: none]
+    /// The compression codec for record batches [default: none]
     #[arg(short = 'z', long, value_name = "CODEC")]
     compression: Option<CompressionArg>,
 
-    /// Print a JSON object a record with its partition and offset
+    /// Print one JSON object per record, with its partition and offset
     #[arg(long)]
     json: bool,
 

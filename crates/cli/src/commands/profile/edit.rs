@@ -10,7 +10,7 @@ use crate::failure::CommandError;
 use crate::profiles::{ClusterProfile, Profiles};
 use crate::properties::{ClientProperty, ClientPropertyParser};
 
-/// Create a profile, or change the given settings of it
+/// Create a profile, or update the given settings of an existing profile
 #[derive(Args, Debug)]
 #[command(
     group = ArgGroup::new("what").required(true).multiple(true),
@@ -20,19 +20,19 @@ Examples:
   ottla profile set prod --property request.timeout.ms=5000
   ottla --profile prod topic list")]
 pub(crate) struct SetProfileArgs {
-    /// The profile
+    /// The profile name
     #[arg(value_name = "NAME", value_parser = parse_name)]
     name: String,
 
-    /// Brokers to connect to first
+    /// The bootstrap servers of the cluster
     #[arg(long, value_name = "HOST:PORT,…", value_parser = parse_servers, group = "what")]
     bootstrap_servers: Option<String>,
 
-    /// A properties file with settings by Kafka's names
+    /// A properties file with Kafka client settings
     #[arg(long, value_name = "FILE", group = "what")]
     command_config: Option<PathBuf>,
 
-    /// A setting by Kafka's name; may be repeated
+    /// A Kafka client setting; may be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = ClientPropertyParser, group = "what")]
     property: Vec<ClientProperty>,
 }
@@ -63,15 +63,15 @@ impl SetProfileArgs {
         };
         profiles.set(&self.name, &new)?;
         profiles.save()?;
-        eprintln!("profile {} is set", self.name);
+        eprintln!("saved profile {}", self.name);
         Ok(())
     }
 }
 
-/// Use a profile from now on if no other is given
+/// Set the default profile, which is used when no other profile is specified
 #[derive(Args, Debug)]
 pub(crate) struct UseProfileArgs {
-    /// The profile
+    /// The profile name
     #[arg(value_name = "NAME")]
     name: String,
 }
@@ -81,7 +81,7 @@ impl UseProfileArgs {
         let mut profiles = Profiles::open()?;
         profiles.set_current(&self.name)?;
         profiles.save()?;
-        eprintln!("profile {} is used from now on", self.name);
+        eprintln!("profile {} is now the default", self.name);
         Ok(())
     }
 }
@@ -89,7 +89,7 @@ impl UseProfileArgs {
 /// Remove a profile
 #[derive(Args, Debug)]
 pub(crate) struct RemoveProfileArgs {
-    /// The profile
+    /// The profile name
     #[arg(value_name = "NAME")]
     name: String,
 
@@ -103,7 +103,7 @@ impl RemoveProfileArgs {
         profiles.remove(&self.name)?;
         self.confirm.ask(&format!("remove profile {}", self.name))?;
         profiles.save()?;
-        eprintln!("profile {} is removed", self.name);
+        eprintln!("removed profile {}", self.name);
         Ok(())
     }
 }

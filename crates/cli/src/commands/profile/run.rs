@@ -5,10 +5,10 @@ use clap::Subcommand;
 use super::{edit, show};
 use crate::failure::CommandError;
 
-/// Give clusters names, to be used as --profile NAME
+/// Manage profiles: named connection settings that you select with --profile NAME
 ///
-/// Profiles are in ~/.config/ottla/config.toml, or the file that OTTLA_PROFILES names. Flags and environment
-/// variables take precedence over a profile.
+/// Profiles are stored in ~/.config/ottla/config.toml, or in the file given by OTTLA_PROFILES. Flags and
+/// environment variables take precedence over a profile.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProfileCommand {
     List(show::ListProfilesArgs),

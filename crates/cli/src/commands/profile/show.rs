@@ -9,10 +9,10 @@ use crate::output::Output;
 use crate::profiles::Profiles;
 use crate::properties::ClientProperty;
 
-/// List profiles, a name a line; the current one has a star
+/// List profile names, one per line; the default profile is marked with *
 #[derive(Args, Debug)]
 pub(crate) struct ListProfilesArgs {
-    /// Print a JSON object a profile
+    /// Print one JSON object per profile
     #[arg(long)]
     json: bool,
 }
@@ -36,7 +36,7 @@ impl ListProfilesArgs {
 /// Show the settings of a profile, as properties; passwords are hidden
 #[derive(Args, Debug)]
 pub(crate) struct ShowProfileArgs {
-    /// The profile
+    /// The profile name
     #[arg(value_name = "NAME")]
     name: String,
 

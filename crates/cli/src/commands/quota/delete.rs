@@ -12,7 +12,7 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::format_quantity;
 
-/// Delete all quotas of a user, client id or address, or some of them
+/// Delete some or all quotas of a user, client ID or IP address
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -20,7 +20,7 @@ Examples:
   ottla quota delete --user ann --quota producer-byte-rate --dry-run
   ottla quota delete --default-user --client-id batch")]
 pub(crate) struct DeleteQuotaArgs {
-    /// Only these, for example producer-byte-rate
+    /// Delete only these quotas, for example producer-byte-rate
     #[arg(long, value_name = "QUOTA,…", value_delimiter = ',', value_parser = parse_key)]
     quota: Vec<QuotaKey>,
 
@@ -43,7 +43,7 @@ fn parse_key(text: &str) -> Result<QuotaKey, String> {
     let known = QuotaKey::from_name(&text.replace('-', "_"));
     known.ok_or_else(|| {
         let names = QuotaKey::ALL.map(|key| key.name().replace('_', "-"));
-        format!("there are {}", names.join(", "))
+        format!("valid quotas are {}", names.join(", "))
     })
 }
 
@@ -57,7 +57,7 @@ impl DeleteQuotaArgs {
         let shown = escaped(&entity.to_string());
         if quotas.is_empty() {
             return Err(CommandError::Failed(format!(
-                "{shown}: there is no such quota"
+                "{shown}: no matching quota is set"
             )));
         }
         let changes = quotas.keys().map(|key| QuotaChange {

@@ -8,29 +8,29 @@ use ottla_metadata::quota::EntityType;
 use crate::failure::CommandError;
 
 #[derive(Args, Debug)]
-#[command(next_help_heading = "Whom")]
+#[command(next_help_heading = "Quota entity")]
 pub(super) struct EntityArgs {
-    /// A user, without User:
+    /// A user name, without the User: prefix
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
 
-    /// Each user without a quota of its own
+    /// The default for users that have no quota of their own
     #[arg(long, conflicts_with = "user")]
     default_user: bool,
 
-    /// Clients that call themselves so (client.id); with a user, only that user's
+    /// A client ID (client.id); combined with a user, it selects only that user's clients
     #[arg(long, value_name = "ID")]
     client_id: Option<String>,
 
-    /// Each client id without a quota of its own
+    /// The default for client IDs that have no quota of their own
     #[arg(long, conflicts_with = "client_id")]
     default_client_id: bool,
 
-    /// An IP address, for connection-creation-rate
+    /// An IP address, for the connection-creation-rate quota
     #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["user", "default_user", "client_id", "default_client_id"])]
     ip: Option<String>,
 
-    /// Each address without a quota of its own
+    /// The default for IP addresses that have no quota of their own
     #[arg(long, conflicts_with_all = ["ip", "user", "default_user", "client_id", "default_client_id"])]
     default_ip: bool,
 }
@@ -54,7 +54,7 @@ impl EntityArgs {
         }
         match self.user.as_ref().and_then(|it| it.strip_prefix("User:")) {
             Some(name) => Err(CommandError::Usage(format!(
-                "quotas name users without User:, so this is --user {name}"
+                "omit the User: prefix for quotas, and use --user {name}"
             ))),
             None => Ok(parts),
         }
@@ -65,7 +65,7 @@ impl EntityArgs {
         let parts = self.parts()?;
         if parts.0.is_empty() {
             Err(CommandError::Usage(
-                "say whom the quota is for, for example with --user or --default-user".to_owned(),
+                "specify who the quota applies to, for example with --user or --default-user".to_owned(),
             ))
         } else {
             Ok(parts)

@@ -12,15 +12,15 @@ use crate::output::Output;
 use crate::quantities::format_quantity;
 use crate::table;
 
-/// List quotas: all, or those of the users, client ids and addresses that are named
+/// List all quotas, or those of the given user, client ID or IP address
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla quota list
-  ottla quota list --user ann                      also those for one of ann's client ids
+  ottla quota list --user ann                      includes quotas for ann's client IDs
   ottla quota list --json | jq .producer_byte_rate")]
 pub(crate) struct ListQuotasArgs {
-    /// Print a JSON object for each user, client id or address
+    /// Print one JSON object per user, client ID or IP address
     #[arg(long)]
     json: bool,
 

@@ -5,11 +5,11 @@ use clap::Subcommand;
 use super::{delete, list, set};
 use crate::failure::CommandError;
 
-/// Limit how much users, client ids and addresses may use
+/// Manage quotas for users, client IDs and IP addresses
 ///
-/// Each broker counts for itself, and lets a client wait that goes beyond. One quota applies to a client: a user's own before
-/// that of the default user, and this before one for a client id alone. Among those of a user, the one for the client id comes
-/// first.
+/// Each broker enforces quotas independently, and throttles clients that exceed them. Only the most specific
+/// quota applies to a client. The order of precedence is the user's own quota, the default user quota, and then
+/// the quota for the client ID alone. Among a user's quotas, the one for the client's ID takes precedence.
 #[derive(Debug, Subcommand)]
 pub(crate) enum QuotaCommand {
     List(list::ListQuotasArgs),

@@ -12,7 +12,7 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::{format_quantity, parse_quantity};
 
-/// Set quotas; other quotas of the same user, client id or address stay
+/// Set quotas for a user, client ID or IP address, leaving its other quotas unchanged
 #[derive(Args, Debug)]
 #[command(
     group = ArgGroup::new("quotas").required(true).multiple(true),
@@ -23,27 +23,27 @@ Examples:
   ottla quota set --user ann --client-id batch --producer-byte-rate 512K
   ottla quota set --default-ip --connection-creation-rate 20")]
 pub(crate) struct SetQuotaArgs {
-    /// Bytes that are produced a second, for example 10M
+    /// The maximum number of bytes produced per second, for example 10M
     #[arg(long, value_name = "BYTES", value_parser = parse_quantity, group = "quotas")]
     producer_byte_rate: Option<f64>,
 
-    /// Bytes that are consumed a second
+    /// The maximum number of bytes consumed per second
     #[arg(long, value_name = "BYTES", value_parser = parse_quantity, group = "quotas")]
     consumer_byte_rate: Option<f64>,
 
-    /// Time for which a broker works for the client, in percent of one processor
+    /// The maximum time that a broker spends on the client's requests, as a percentage of one CPU core
     #[arg(long, value_name = "PERCENT", value_parser = parse_quantity, group = "quotas")]
     request_percentage: Option<f64>,
 
-    /// Partitions that are created or deleted a second
+    /// The maximum number of partitions created or deleted per second
     #[arg(long, value_name = "COUNT", value_parser = parse_quantity, group = "quotas")]
     controller_mutation_rate: Option<f64>,
 
-    /// New connections a second, for addresses
+    /// The maximum number of new connections per second; applies only to IP addresses
     #[arg(long, value_name = "COUNT", value_parser = parse_quantity, group = "quotas")]
     connection_creation_rate: Option<f64>,
 
-    /// Only let the cluster check the quotas
+    /// Validate the quotas without applying them
     #[arg(long)]
     dry_run: bool,
 

@@ -16,12 +16,12 @@ use crate::outcomes::report_each;
 use crate::output::Output;
 use crate::principals::parse_principal;
 
-/// Make users members of a role
+/// Add users to a role
 ///
-/// It takes effect at once, also for users that are signed in.
+/// The change takes effect immediately, even for users who are already connected.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Each membership is an ACL: the user may do ALL with the user resource Role:NAME. Only Ottla gives it a meaning.
+A membership is stored as an ACL that allows ALL on the user resource Role:NAME. It has no effect in Apache Kafka.
 
 Examples:
   ottla role grant analyst ann bob
@@ -36,7 +36,7 @@ pub(crate) struct GrantRoleArgs {
 #[command(after_help = "\
 Examples:
   ottla role revoke analyst bob
-  ottla acl delete --principal Role:analyst          takes the role's rights away")]
+  ottla acl delete --principal Role:analyst          removes the role's permissions")]
 pub(crate) struct RevokeRoleArgs {
     #[command(flatten)]
     members: MembersArgs,
@@ -48,7 +48,7 @@ struct MembersArgs {
     #[arg(value_name = "ROLE", value_parser = parse_role)]
     role: String,
 
-    /// The users, with or without User:, and groups of access tokens as Group:NAME
+    /// User names, with or without the User: prefix, or groups from OAuth access tokens, as Group:NAME
     #[arg(required = true, value_name = "USER", value_parser = parse_principal)]
     users: Vec<Principal>,
 
@@ -56,7 +56,7 @@ struct MembersArgs {
     #[arg(long)]
     dry_run: bool,
 
-    /// Print a JSON object a user
+    /// Print one JSON object per user
     #[arg(long)]
     json: bool,
 
@@ -83,9 +83,9 @@ impl GrantRoleArgs {
         members.print(
             outcomes,
             [
-                "is a member already",
-                "would be a member",
-                "is a member now",
+                "is already a member",
+                "would become a member",
+                "is now a member",
             ],
         )
     }
@@ -116,9 +116,9 @@ impl RevokeRoleArgs {
         members.print(
             deleted.chain(missing),
             [
-                "is no member",
-                "would not be a member any more",
-                "is not a member any more",
+                "is not a member",
+                "would no longer be a member",
+                "is no longer a member",
             ],
         )
     }

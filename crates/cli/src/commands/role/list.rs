@@ -16,10 +16,10 @@ use crate::table;
 #[command(after_help = "\
 Examples:
   ottla role list
-  ottla acl list --principal Role:analyst          what its members may do
+  ottla acl list --principal Role:analyst          show the role's permissions
   ottla role list --json | jq -r 'select(.acls == 0).role'")]
 pub(crate) struct ListRolesArgs {
-    /// Print a JSON object a role
+    /// Print one JSON object per role
     #[arg(long)]
     json: bool,
 

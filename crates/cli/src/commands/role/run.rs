@@ -6,10 +6,11 @@ use super::change::{GrantRoleArgs, RevokeRoleArgs};
 use super::list::ListRolesArgs;
 use crate::failure::CommandError;
 
-/// Manage roles: principals such as Role:analyst, whose members share its ACLs
+/// Manage roles: principals such as Role:analyst, whose ACLs apply to all members of the role
 ///
-/// A role needs no creation. `ottla acl create --allow Role:analyst` gives it rights, `ottla role grant` members. Only Ottla
-/// has roles: Apache Kafka stores the same ACLs, and they allow nothing there.
+/// You do not need to create a role. Give it permissions with `ottla acl create --allow Role:analyst`, and add
+/// members with `ottla role grant`. Only Ottla supports roles: Apache Kafka stores the same ACLs, but they have
+/// no effect there.
 #[derive(Debug, Subcommand)]
 pub(crate) enum RoleCommand {
     List(ListRolesArgs),

@@ -6,7 +6,8 @@ use super::registry::RegistryArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
 
-/// Print all versions of all subjects with their ids, soft-deleted ones too, and all settings
+/// Print every version of every subject with its schema ID, including soft-deleted versions, and all registry
+/// settings
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

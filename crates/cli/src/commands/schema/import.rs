@@ -17,10 +17,10 @@ use crate::output::Output;
 /// Each part is one batch of the metadata log, which other changes of the cluster wait for.
 const PART_BYTES: usize = 512 << 10;
 
-/// Take over the schemas, ids and settings of another registry
+/// Import the schemas, IDs and settings of another schema registry
 ///
-/// An id or a version that is taken by another schema stops the import before anything is changed. What is there already
-/// stays, so an import can be repeated.
+/// If an ID or a version is already used by a different schema, the import fails before it changes anything.
+/// Existing schemas are kept, so it is safe to repeat an import.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -29,11 +29,12 @@ Examples:
   ottla schema import schemas.txt --dry-run
   ottla schema import schemas.txt")]
 pub(crate) struct ImportSchemasArgs {
-    /// The records of _schemas, or what `ottla schema export` has printed; - for standard input
+    /// A file with the records of the _schemas topic or the output of `ottla schema export`; use - for standard
+    /// input
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
-    /// Only check, and print what would be imported
+    /// Validate the file and print what would be imported, without importing it
     #[arg(long)]
     dry_run: bool,
 
@@ -59,12 +60,12 @@ impl ImportSchemasArgs {
             CommandError::Usage(format!("{}: {}", self.file.display(), escaped(&why)))
         })?;
         for what in topic.ignored() {
-            eprintln!("ottla: not supported, so left out: {}", escaped(what));
+            eprintln!("ottla: skipped during import (not supported): {}", escaped(what));
         }
         let parts = parts(topic.lines());
         if parts.is_empty() {
             return Err(CommandError::Usage(format!(
-                "{}: it has no schemas",
+                "{}: the file contains no schemas",
                 self.file.display()
             )));
         }
@@ -73,7 +74,7 @@ impl ImportSchemasArgs {
         if !self.dry_run {
             counts = send(&registry, &parts, false).await.inspect_err(|_| {
                 eprintln!(
-                    "ottla: a part may have been imported: the same command imports the rest"
+                    "ottla: the import may be incomplete: run the same command again to import the rest"
                 );
             })?;
         }
@@ -93,7 +94,7 @@ impl ImportSchemasArgs {
                 "imported"
             };
             output.line(&format!(
-                "{verb} {imported} versions and settings; {unchanged} were there already"
+                "{verb} {imported} versions and settings; {unchanged} already existed"
             ))?;
         }
         Ok(output.finish()?)
@@ -111,7 +112,7 @@ fn read(file: &Path) -> Result<SchemasTopic, String> {
     let decoded = decode(&bytes).map_err(|error| error.to_string())?;
     if decoded.is_guessed {
         // A wrong guess would change schemas.
-        return Err("it is neither in UTF-8 nor in UTF-16: save it as UTF-8".to_owned());
+        return Err("the file is not encoded in UTF-8 or UTF-16: save it as UTF-8".to_owned());
     }
     SchemasTopic::read(&decoded.text)
 }

@@ -15,7 +15,7 @@ const REJECTION_BYTES_MAX: usize = 64 << 10;
 
 #[derive(Args, Debug)]
 pub(super) struct RegistryArgs {
-    /// The HTTP port of any broker [default: port 9680 of the first bootstrap server]
+    /// The URL of any broker's HTTP port [default: port 9680 of the first bootstrap server]
     #[arg(long, value_name = "URL", env = "OTTLA_REGISTRY_URL")]
     registry: Option<String>,
 
@@ -43,7 +43,8 @@ impl RegistryArgs {
             format!("http://{url}")
         };
         if url.contains('@') {
-            let why = "--registry has a user: set sasl.username and sasl.password instead";
+            let why = "the --registry URL must not contain credentials: \
+                       set sasl.username and sasl.password instead";
             return Err(CommandError::Usage(why.to_owned()));
         }
         let parsed =
@@ -89,7 +90,7 @@ impl RegistryConnection {
         let rejection: Value = serde_json::from_slice(&rejection).unwrap_or_default();
         Err(failed(match rejection["message"].as_str() {
             Some(message) if status.as_u16() != 404 => escaped(message),
-            _ => format!("it answered {status}: is it the HTTP port of a running Ottla?"),
+            _ => format!("the server returned {status}: is this the HTTP port of a running Ottla broker?"),
         }))
     }
 }

@@ -6,10 +6,11 @@ use super::export::ExportSchemasArgs;
 use super::import::ImportSchemasArgs;
 use crate::failure::CommandError;
 
-/// Move a whole schema registry in or out, with its ids
+/// Import or export a whole schema registry, preserving schema IDs
 ///
-/// The files have the records of the topic _schemas, in which Confluent's registry and Karapace keep their state: on each
-/// line a key, a tab and a value. For single schemas, use any client of the registry.
+/// The files contain the records of the _schemas topic, in which Confluent Schema Registry and Karapace store
+/// their state. Each line has a key and a value, separated by a tab. To manage individual schemas, use any schema
+/// registry client.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SchemaCommand {
     Import(ImportSchemasArgs),

@@ -16,14 +16,14 @@ use crate::outcomes::report_each;
 use crate::output::Output;
 use crate::timestamps::format_timestamp;
 
-/// Let tokens expire later, but not later than they can be renewed
+/// Renew delegation tokens, up to their maximum lifetime
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla token renew 0Bn2Jg4TS3-fVX8sPz6ntA
   ottla token renew 0Bn2Jg4TS3-fVX8sPz6ntA --period 2h")]
 pub(crate) struct RenewTokenArgs {
-    /// From now [default: the brokers' delegation.token.expiry.time.ms]
+    /// How long from now the tokens remain valid [default: the brokers' delegation.token.expiry.time.ms]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     period: Option<Duration>,
 
@@ -31,16 +31,16 @@ pub(crate) struct RenewTokenArgs {
     tokens: TokensArgs,
 }
 
-/// Let tokens expire at once, or earlier than planned
+/// Expire delegation tokens immediately, or earlier than scheduled
 ///
-/// Clients that are signed in with a token are signed out when it is deleted.
+/// When a token is deleted, clients that authenticated with it are disconnected.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla token expire 0Bn2Jg4TS3-fVX8sPz6ntA
   ottla token expire 0Bn2Jg4TS3-fVX8sPz6ntA --period 1h")]
 pub(crate) struct ExpireTokenArgs {
-    /// From now [default: at once, which deletes the tokens]
+    /// How long from now the tokens expire [default: immediately, which deletes the tokens]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     period: Option<Duration>,
 
@@ -50,7 +50,7 @@ pub(crate) struct ExpireTokenArgs {
 
 #[derive(Args, Debug)]
 struct TokensArgs {
-    /// The tokens' ids, from `ottla token list`
+    /// The token IDs, as shown by `ottla token list`
     #[arg(required = true, value_name = "TOKEN")]
     ids: Vec<String>,
 
@@ -58,7 +58,7 @@ struct TokensArgs {
     #[arg(long)]
     dry_run: bool,
 
-    /// Print a JSON object a token
+    /// Print one JSON object per token
     #[arg(long)]
     json: bool,
 
@@ -103,7 +103,7 @@ impl TokensArgs {
         let mut missing = 0;
         for id in &self.ids {
             let Some(token) = known.iter().find(|token| token.id == *id) else {
-                eprintln!("ottla: you see no token {}", escaped(id));
+                eprintln!("ottla: token {} does not exist, or you do not have permission to describe it", escaped(id));
                 missing += 1;
                 continue;
             };
@@ -129,7 +129,7 @@ impl TokensArgs {
                 Some(time) if self.dry_run => {
                     eprintln!("would {verb} token {id}, which expires at {time}");
                 }
-                Some(time) => eprintln!("token {id} expires at {time} now"),
+                Some(time) => eprintln!("token {id} now expires at {time}"),
                 None => eprintln!("deleted token {id}"),
             }
             Ok(())

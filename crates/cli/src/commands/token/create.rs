@@ -19,9 +19,9 @@ use crate::output::Output;
 use crate::principals::parse_principal;
 use crate::timestamps::format_timestamp;
 
-/// Create a token, and print the settings with which a client signs in
+/// Create a delegation token, and print the client settings for authenticating with it
 ///
-/// Only this command prints the password. The settings are for SCRAM, which the listener has to offer.
+/// No other command prints the token's password. The settings use SCRAM, which must be enabled on the listener.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -30,19 +30,19 @@ Examples:
   ottla token create --renewer User:scheduler --max-lifetime 2d
   ottla token create --owner User:ann              needs CREATE_TOKENS on the user User:ann")]
 pub(crate) struct CreateTokenArgs {
-    /// Whom the token is for [default: you]
+    /// The owner of the token [default: you]
     #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     owner: Option<Principal>,
 
-    /// Who may renew it, besides its owner; may be repeated
+    /// A principal that may renew the token, in addition to its owner; may be repeated
     #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     renewer: Vec<Principal>,
 
-    /// How long it can be renewed, for example 12h or 7d [default: the brokers' limit]
+    /// The maximum lifetime of the token, including renewals, for example 12h or 7d [default: the brokers' limit]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     max_lifetime: Option<Duration>,
 
-    /// Only check whether you may have tokens
+    /// Check that you are allowed to use delegation tokens, without creating one
     #[arg(long)]
     dry_run: bool,
 

@@ -13,18 +13,18 @@ use crate::principals::parse_principal;
 use crate::table;
 use crate::timestamps::format_timestamp;
 
-/// List tokens that you own or may renew, and those that ACLs let you see; never their passwords
+/// List the delegation tokens that you own, may renew or have permission to describe; passwords are never shown
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla token list
   ottla token list --owner User:ann --json | jq -r .id")]
 pub(crate) struct ListTokensArgs {
-    /// Only tokens of this owner, such as User:ann; may be repeated
+    /// List only tokens of this owner, such as User:ann; may be repeated
     #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     owner: Vec<Principal>,
 
-    /// Print a JSON object a token
+    /// Print one JSON object per token
     #[arg(long)]
     json: bool,
 

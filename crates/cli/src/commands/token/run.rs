@@ -7,9 +7,10 @@ use super::create::CreateTokenArgs;
 use super::list::ListTokensArgs;
 use crate::failure::CommandError;
 
-/// Manage delegation tokens: passwords with which others are you for a while
+/// Manage delegation tokens: temporary credentials that act as your user
 ///
-/// The brokers need delegation.token.secret.key. You have to sign in yourself: a token gives no further tokens.
+/// The brokers must have delegation.token.secret.key set. You must authenticate with your own credentials,
+/// because a token cannot be used to create other tokens.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
     List(ListTokensArgs),

@@ -28,18 +28,19 @@ pub(super) fn advise(found: &TopicAnalysis, offsets: &[u64]) -> Vec<CheckFinding
             .filter(|it| it.records as f64 * partitions as f64 >= records);
         let next = match hot {
             _ if found.without_key == 0 && found.distinct_keys < partitions => {
-                "there are fewer keys than partitions: choose a finer key"
+                "there are fewer keys than partitions: choose a key with more distinct values"
             }
             Some(_) => {
-                "one key has more than a partition's share, so more partitions do not help: choose a finer key"
+                "one key has at least as many records as an average partition, so more partitions do not help: \
+                 choose a key with more distinct values"
             }
             None => {
-                "look at the producers' partitioner; partitions that were added later also have fewer records"
+                "check the producers' partitioner; partitions that were added later also have fewer records"
             }
         };
         advice.push(Note.finding(
             "skew",
-            format!("the fullest partition has {skew:.1} times the average"),
+            format!("the largest partition has {skew:.1} times the average number of records"),
             next,
         ));
     }
@@ -47,15 +48,15 @@ pub(super) fn advise(found: &TopicAnalysis, offsets: &[u64]) -> Vec<CheckFinding
     if records / (found.batches as f64) < 2.0 && stored_per_batch < 4096 {
         advice.push(Note.finding(
             "small-batches",
-            "most batches have a single record, which costs brokers more than the record's size",
-            "let producers wait for more: linger.ms=5 or higher",
+            "most batches have a single record, which adds overhead on the brokers",
+            "set linger.ms=5 or higher in the producers, so that they send larger batches",
         ));
     }
     if let Some(share @ ..0.7) = found.zstd_share {
         advice.push(Note.finding(
             "compression",
             format!(
-                "zstd would save {:.0} % of disk and network",
+                "zstd would save {:.0} % of disk space and network traffic",
                 (1.0 - share) * 100.0
             ),
             "set compression.type=zstd in the producers",
@@ -93,7 +94,7 @@ mod tests {
         let advice = advise(&found, &[100, 900]);
         assert!(advice[0].next_step.contains("one key"));
         assert_eq!(advice[1].check, "small-batches");
-        assert_eq!(advice[2].reason, "zstd would save 75 % of disk and network");
+        assert_eq!(advice[2].reason, "zstd would save 75 % of disk space and network traffic");
         assert_eq!((skew(&[0, 0]), skew(&[100, 900])), (None, Some(1.8)));
     }
 }

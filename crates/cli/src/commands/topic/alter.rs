@@ -11,25 +11,25 @@ use crate::output::Output;
 
 /// Add partitions to topics
 ///
-/// Records with a key may go to another partition afterwards than earlier ones with the same key.
+/// After you add partitions, new records may go to a different partition than earlier records with the same key.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla topic alter orders --partitions 12")]
 pub(crate) struct AlterTopicArgs {
-    /// The topics' names
+    /// The topic names
     #[arg(required = true, value_name = "TOPIC")]
     names: Vec<String>,
 
-    /// The new number of partitions; never less than now
+    /// The new total number of partitions; the number cannot be reduced
     #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..))]
     partitions: i32,
 
-    /// Only check whether it could be done
+    /// Validate the request without adding partitions
     #[arg(long)]
     validate_only: bool,
 
-    /// Print a JSON object a topic
+    /// Print one JSON object per topic
     #[arg(long)]
     json: bool,
 
@@ -61,9 +61,9 @@ impl AlterTopicArgs {
                 let object = json!({"name": name, "partitions": self.partitions, "validate_only": self.validate_only});
                 output.json(&object)?;
             } else if self.validate_only {
-                eprintln!("topic {name} could have {} partitions", self.partitions);
+                eprintln!("topic {name} would have {} partitions", self.partitions);
             } else {
-                eprintln!("topic {name} has {} partitions now", self.partitions);
+                eprintln!("topic {name} now has {} partitions", self.partitions);
             }
             Ok(())
         })?;

@@ -17,8 +17,8 @@ use crate::{findings, table};
 
 /// Read a topic's newest records, and show their sizes, keys, skew and compression
 ///
-/// Each partition gives its share of the records, in whole batches. Only committed records are read, and no group is
-/// joined.
+/// Partitions are sampled in proportion to their number of records, in whole batches. The command reads only
+/// committed records and does not join a consumer group.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -29,7 +29,7 @@ pub(crate) struct AnalyzeTopicArgs {
     #[arg(value_name = "TOPIC")]
     topic: String,
 
-    /// About how many records are read
+    /// The approximate number of records to read
     #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..))]
     records: u64,
 
@@ -121,7 +121,8 @@ fn lines(topic: &str, found: &TopicAnalysis, offsets: &[u64]) -> Vec<String> {
             offsets.iter().sum::<u64>()
         ),
         format!(
-            "  partitions   {}; the fullest is {fullest} with {most} offsets, {skew:.1} times the average",
+            "  partitions   {}; the largest is partition {fullest} with {most} offsets, \
+             {skew:.1} times the average",
             offsets.len()
         ),
         format!(

@@ -16,36 +16,37 @@ use crate::output::Output;
 use crate::properties::{Property, parse_property};
 use crate::table;
 
-/// Create a topic that begins with the records of another one, without copying them
+/// Create a topic that starts with the records of an existing topic, without copying the data
 ///
-/// The clone has the same offsets, configs and brokers as its source, and goes its own way from then on. It ends between
-/// two batches, and before transactions that are open.
+/// The clone starts with the same offsets, configs and replica assignment as its source topic, and is independent
+/// afterwards. The cloned records end at a batch boundary, before any open transaction.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla topic clone orders orders-test
   ottla topic clone orders before-the-bug --time 2026-03-01T12:00:00Z --config retention.ms=-1
-  ottla topic clone orders replay --offset 1200,980,1411      one for each partition")]
+  ottla topic clone orders replay --offset 1200,980,1411      one offset per partition")]
 pub(crate) struct CloneTopicArgs {
-    /// The topic that has the records
+    /// The topic to clone
     source: String,
 
     /// The new topic's name
     name: String,
 
-    /// Take only the records below this offset: one for all partitions, or one for each
+    /// Clone only the records below this offset; give one offset for all partitions, or one per partition
     #[arg(long, value_name = "OFFSET,…", value_delimiter = ',', value_parser = clap::value_parser!(i64).range(0..), conflicts_with = "time")]
     offset: Vec<i64>,
 
-    /// Take only the records before the first one of this time or later
+    /// Clone only the records that precede the first record with this timestamp or a later one
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = |text: &str| parse_timestamp(text, clock::system().now_ms()))]
     time: Option<i64>,
 
-    /// A config that differs from the source's; may be repeated
+    /// Override a config of the source topic; may be repeated
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_property)]
     config: Vec<Property>,
 
-    /// Only check whether the clone could be made, and print where it would end at the latest
+    /// Validate the request without creating the clone, and print the highest end offsets that the clone could
+    /// have
     #[arg(long)]
     dry_run: bool,
 
@@ -78,7 +79,10 @@ impl CloneTopicArgs {
         }
         if !self.dry_run {
             ends = offsets(&client, name, ends.len(), OffsetSpec::Latest).await.map_err(|error| {
-                CommandError::failed(format!("{name} is created, but not ready yet; keep {source} until it is, and see the brokers' logs: {error}"))
+                CommandError::failed(format!(
+                    "the clone {name} was created but is not ready yet; keep {source} until \
+                     the clone is ready, and check the broker logs: {error}"
+                ))
             })?;
         }
         let mut output = Output::new();
@@ -88,7 +92,7 @@ impl CloneTopicArgs {
             eprintln!(
                 "{} topic {source} as {name}",
                 if self.dry_run {
-                    "could clone"
+                    "would clone"
                 } else {
                     "cloned"
                 }
@@ -135,7 +139,8 @@ impl CloneTopicArgs {
                 && it.value.as_ref().is_some_and(|it| it.contains("compact"))
         }) {
             return Err(CommandError::failed(format!(
-                "{source} is compacted, so its earlier states are gone: clone it without --offset and --time"
+                "{source} is compacted, so it cannot be cloned as of an earlier point: \
+                 clone it without --offset and --time"
             )));
         }
         // −1: no record is as late.

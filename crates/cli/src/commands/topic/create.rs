@@ -21,27 +21,28 @@ Examples:
   ottla topic create audit --config cleanup.policy=compact --config retention.ms=-1
   ottla topic create placed --replica-assignment 1:2,2:3    two partitions on brokers 1,2 and 2,3")]
 pub(crate) struct CreateTopicArgs {
-    /// The topics' names
+    /// The topic names
     #[arg(required = true, value_name = "TOPIC")]
     names: Vec<String>,
 
-    /// Number of partitions of each topic [default: the broker's]
+    /// The number of partitions of each topic [default: the broker's num.partitions]
     #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
 
-    /// Number of replicas of each partition [default: the broker's]
+    /// The number of replicas of each partition [default: chosen by the broker]
     #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
 
-    /// The replicas of each partition, preferred leader first: broker ids joined by ':', partitions by ','
+    /// The replicas of each partition, preferred leader first; separate broker IDs with ':' and partitions with
+    /// ','
     #[arg(long, value_name = "ID:ID,…", value_parser = parse_assignment, conflicts_with_all = ["partitions", "replication_factor"])]
     replica_assignment: Option<ReplicaAssignmentArg>,
 
-    /// A config that differs from the broker's default; may be repeated
+    /// A topic config that overrides the broker's default; may be repeated
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_property)]
     config: Vec<Property>,
 
-    /// Leave topics that exist as they are
+    /// Skip topics that already exist
     #[arg(long)]
     if_not_exists: bool,
 
@@ -49,7 +50,7 @@ pub(crate) struct CreateTopicArgs {
     #[arg(long)]
     validate_only: bool,
 
-    /// Print a JSON object a topic
+    /// Print one JSON object per topic
     #[arg(long)]
     json: bool,
 
@@ -65,7 +66,7 @@ fn parse_assignment(text: &str) -> Result<ReplicaAssignmentArg, String> {
     let broker = |id: &str| {
         let id = id.trim().parse::<i32>().ok().filter(|&id| id >= 0);
         id.map(NodeId)
-            .ok_or_else(|| format!("\"{text}\" is not broker ids joined by ':' and ','"))
+            .ok_or_else(|| format!("\"{text}\" is not a valid replica assignment, such as 1:2,2:3"))
     };
     let partition = |ids: &str| ids.split(':').map(broker).collect();
     text.split(',')
@@ -92,7 +93,7 @@ impl CreateTopicArgs {
                         if self.if_not_exists
                             && error.code() == Some(ErrorCode::TopicAlreadyExists) =>
                     {
-                        eprintln!("topic {name} exists already");
+                        eprintln!("topic {name} already exists");
                         None
                     }
                     outcome => Some(outcome),
@@ -130,12 +131,12 @@ impl CreateTopicArgs {
             return Ok(());
         }
         let count = |count: Option<i32>| {
-            count.map_or("an unknown number".to_owned(), |count| count.to_string())
+            count.map_or("unknown".to_owned(), |count| count.to_string())
         };
         eprintln!(
             "{} topic {} (partitions: {}, replication factor: {})",
             if self.validate_only {
-                "could create"
+                "would create"
             } else {
                 "created"
             },

@@ -16,10 +16,10 @@ use crate::output::Output;
 #[command(after_help = "\
 Examples:
   ottla topic delete orders
-  ottla topic delete orders --dry-run            what would go
+  ottla topic delete orders --dry-run            show what would be deleted
   ottla topic delete orders payments --if-exists --yes")]
 pub(crate) struct DeleteTopicArgs {
-    /// The topics' names
+    /// The topic names
     #[arg(required = true, value_name = "TOPIC")]
     names: Vec<String>,
 
@@ -31,7 +31,7 @@ pub(crate) struct DeleteTopicArgs {
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
 
-    /// Print a JSON object a topic
+    /// Print one JSON object per topic
     #[arg(long)]
     json: bool,
 
@@ -45,7 +45,7 @@ pub(crate) struct DeleteTopicArgs {
 impl DeleteTopicArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         if !self.dry_run {
-            let what = format!("delete {} with all records", self.names.join(", "));
+            let what = format!("delete {} and all associated records", self.names.join(", "));
             self.confirm.ask(&what)?;
         }
         let client = self.connect.client_without_settings().await?;
@@ -64,7 +64,7 @@ impl DeleteTopicArgs {
                     if self.if_exists
                         && error.code() == Some(ErrorCode::UnknownTopicOrPartition) =>
                 {
-                    eprintln!("there is no topic {name}");
+                    eprintln!("topic {name} does not exist");
                     None
                 }
                 outcome => Some(outcome.map(|()| name)),

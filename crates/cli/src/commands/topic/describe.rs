@@ -22,18 +22,18 @@ use crate::table;
 #[command(after_help = "\
 Examples:
   ottla topic describe orders
-  ottla topic describe                                  all but Kafka's own
+  ottla topic describe                                  all topics except internal ones
   ottla topic describe orders --json | jq '.partitions[].leader'")]
 pub(crate) struct DescribeTopicArgs {
-    /// The topics' names; none means all
+    /// The topic names; if omitted, all topics are described
     #[arg(value_name = "TOPIC")]
     names: Vec<String>,
 
-    /// Without names, include Kafka's own topics
+    /// Include internal topics when no topic names are given
     #[arg(short, long)]
     internal: bool,
 
-    /// Print a JSON object a topic
+    /// Print one JSON object per topic
     #[arg(long)]
     json: bool,
 

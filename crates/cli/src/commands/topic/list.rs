@@ -7,18 +7,18 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
 
-/// List topics, a name a line
+/// List topic names, one per line
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla topic list
   ottla topic list --json | jq -r 'select(.partitions > 10).name'")]
 pub(crate) struct ListTopicsArgs {
-    /// Include Kafka's own topics
+    /// Include internal topics
     #[arg(short, long)]
     internal: bool,
 
-    /// Print a JSON object a topic, with more than its name
+    /// Print one JSON object per topic, including its ID, partition count and replication factor
     #[arg(long)]
     json: bool,
 

@@ -3,7 +3,7 @@
 /// With two voters a majority needs both.
 pub(super) fn warn(topic: &str) {
     eprintln!(
-        "warning: {topic} has two replicas and no witness: while a broker of them is down it has no leader, and takes no \
-         records. With a third broker it gets a witness, and goes on without one broker"
+        "warning: {topic} has two replicas and no witness (a third broker that votes in leader elections), \
+         so it is unavailable while either replica is down. Add a third broker to tolerate one failure"
     );
 }

@@ -20,21 +20,22 @@ use crate::output::Output;
 
 /// Create a user, with a given or a random password
 ///
-/// A new user may do nothing before an ACL allows it: see `ottla acl create`. Brokers get the password salted, and nobody
-/// can read it there.
+/// A new user has no permissions until an ACL grants them; see `ottla acl create`. Brokers receive only a salted
+/// hash, so the password cannot be read from them.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla user create ann                            prints a random password
-  ottla user create ann --password-file -          asks for one
+  ottla user create ann --password-file -          prompts for a password
   ottla user create ann --password-file ann.txt
   ottla user create ann > ann.txt                  only the password goes to the file")]
 pub(crate) struct CreateUserArgs {
-    /// The user's name, without User:
+    /// The user name, without the User: prefix
     #[arg(value_name = "NAME", value_parser = parse_name)]
     name: String,
 
-    /// The file with the password; `-` is standard input, and asks on a terminal [default: a random password]
+    /// Read the password from this file; `-` reads standard input, or prompts on a terminal [default: a random
+    /// password]
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
 
@@ -49,7 +50,7 @@ pub(crate) struct CreateUserArgs {
     #[arg(long)]
     dry_run: bool,
 
-    /// Print a JSON object, with the password if it is random
+    /// Print a JSON object, which includes the password if it was generated
     #[arg(long)]
     json: bool,
 
@@ -60,7 +61,7 @@ pub(crate) struct CreateUserArgs {
 /// How much work it is to try a password.
 #[derive(Args, Debug)]
 pub(super) struct IterationsArg {
-    /// Rounds of hashing: more make it slower to guess the password, and to sign in
+    /// The number of SCRAM hash iterations; higher values slow down both password guessing and authentication
     #[arg(long, value_name = "COUNT", default_value_t = ITERATIONS_DEFAULT, value_parser = parse_iterations)]
     iterations: u32,
 }
@@ -74,21 +75,21 @@ impl IterationsArg {
 fn parse_iterations(text: &str) -> Result<u32, String> {
     let number = text.parse().ok();
     let number = number.filter(|number| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(number));
-    number.ok_or_else(|| format!("it has to be {ITERATIONS_MIN} to {ITERATIONS_MAX}"))
+    number.ok_or_else(|| format!("the iteration count must be from {ITERATIONS_MIN} to {ITERATIONS_MAX}"))
 }
 
 fn parse_mechanism(text: &str) -> Result<ScramMechanism, String> {
     match Mechanism::from_name(&text.to_ascii_uppercase()) {
         Some(Mechanism::Scram(mechanism)) => Ok(mechanism),
-        _ => Err(ScramMechanism::ALL.map(ScramMechanism::name).join(" or ")),
+        _ => Err(format!("the mechanism must be {}", ScramMechanism::ALL.map(ScramMechanism::name).join(" or "))),
     }
 }
 
 /// ACLs name users with their type, passwords without.
 pub(super) fn parse_name(text: &str) -> Result<String, String> {
     match text.strip_prefix("User:") {
-        Some(name) => Err(format!("without User: it is {name}")),
-        None if text.is_empty() => Err("a name cannot be empty".to_owned()),
+        Some(name) => Err(format!("omit the User: prefix, and use {name}")),
+        None if text.is_empty() => Err("a user name cannot be empty".to_owned()),
         None => Ok(text.to_owned()),
     }
 }
@@ -103,7 +104,7 @@ impl CreateUserArgs {
         let shown = escaped(&self.name);
         if users.iter().any(|user| user.name == self.name) {
             return Err(CommandError::Failed(format!(
-                "user {shown} exists already: `ottla user password` changes the password"
+                "user {shown} already exists: use `ottla user password` to change the password"
             )));
         }
         let mut mechanisms = self.mechanism.clone();

@@ -14,9 +14,10 @@ use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
 
-/// Delete users: they cannot sign in any more
+/// Delete users, so that they can no longer authenticate
 ///
-/// Their ACLs stay, and would be those of a new user with the same name: see `ottla acl delete --principal`.
+/// A deleted user's ACLs are kept, and would apply to a new user with the same name. To remove them, use `ottla
+/// acl delete --principal`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -24,7 +25,7 @@ Examples:
   ottla user delete ann bob --dry-run
   ottla user delete ann --yes && ottla acl delete --principal User:ann --yes")]
 pub(crate) struct DeleteUserArgs {
-    /// The users' names, without User:
+    /// The user names, without the User: prefix
     #[arg(required = true, value_name = "NAME", value_parser = parse_name)]
     names: Vec<String>,
 
@@ -36,7 +37,7 @@ pub(crate) struct DeleteUserArgs {
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
 
-    /// Print a JSON object a user
+    /// Print one JSON object per user
     #[arg(long)]
     json: bool,
 
@@ -60,7 +61,7 @@ impl DeleteUserArgs {
         let is_missing = |name: &&String| !users.iter().any(|user| user.name == **name);
         let missing: Vec<&String> = self.names.iter().filter(is_missing).collect();
         for name in &missing {
-            eprintln!("ottla: there is no user {}", escaped(name));
+            eprintln!("ottla: user {} does not exist", escaped(name));
         }
         let has_failed = !missing.is_empty() && !self.if_exists;
         let outcomes = if self.dry_run {

@@ -10,16 +10,16 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::table;
 
-/// List users with their mechanisms and iterations
+/// List users with their SCRAM mechanisms and iteration counts
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Users of certificates, access tokens and sasl.jaas.config are not in the cluster's metadata, so they are not listed.
+Users defined by certificates, access tokens or sasl.jaas.config are not in the cluster metadata and are not listed.
 
 Examples:
   ottla user list
   ottla user list --json | jq -r .name")]
 pub(crate) struct ListUsersArgs {
-    /// Print a JSON object a user
+    /// Print one JSON object per user
     #[arg(long)]
     json: bool,
 

@@ -15,26 +15,26 @@ use crate::output::Output;
 
 /// Change a user's password, for all mechanisms that the user has
 ///
-/// Who is signed in stays so.
+/// Connections that have already authenticated stay open.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  ottla user password ann                          asks for the new password
+  ottla user password ann                          prompts for the new password
   ottla user password ann --password-file ann.txt
   pwgen 30 1 | ottla user password ann")]
 pub(crate) struct ChangePasswordArgs {
-    /// The user's name, without User:
+    /// The user name, without the User: prefix
     #[arg(value_name = "NAME", value_parser = parse_name)]
     name: String,
 
-    /// The file with the password; `-` is standard input, and asks on a terminal
+    /// Read the password from this file; `-` reads standard input, or prompts on a terminal
     #[arg(long, value_name = "FILE", default_value = "-")]
     password_file: PathBuf,
 
     #[command(flatten)]
     iterations: IterationsArg,
 
-    /// Only check whether the user has a password
+    /// Check that the user exists, without changing the password
     #[arg(long)]
     dry_run: bool,
 
@@ -55,7 +55,7 @@ impl ChangePasswordArgs {
         let user = users.into_iter().find(|user| user.name == self.name);
         let user = user.ok_or_else(|| {
             CommandError::Failed(format!(
-                "there is no user {shown}: `ottla user create` makes one"
+                "user {shown} does not exist: create the user with `ottla user create`"
             ))
         })?;
         if !self.dry_run {

@@ -43,13 +43,13 @@ fn read_from(from: impl Read, name: &str) -> Result<Secret, CommandError> {
 fn decode(bytes: &[u8]) -> Result<Secret, String> {
     let decoded = text::decode(bytes).map_err(|error| error.to_string())?;
     if decoded.is_guessed {
-        return Err("it is not UTF-8: save it as UTF-8".to_owned());
+        return Err("the password is not valid UTF-8: save it as UTF-8".to_owned());
     }
     let text = &*decoded.text;
     let line = text.strip_suffix('\n').unwrap_or(text);
     let password = line.strip_suffix('\r').filter(|_| line != text);
     match password.unwrap_or(line) {
-        "" => Err("there is no password in it".to_owned()),
+        "" => Err("the password is empty".to_owned()),
         long if long.len() as u64 > PASSWORD_BYTES_MAX => Err(format!(
             "the password is longer than {PASSWORD_BYTES_MAX} bytes"
         )),
@@ -62,17 +62,17 @@ fn ask(user: &str) -> Result<Secret, CommandError> {
         let line = read_hidden_line(prompt);
         line.map_err(|error| CommandError::Failed(format!("cannot read the password: {error}")))
     };
-    let password = read(&format!("New password of {user}: "))?;
+    let password = read(&format!("New password for {user}: "))?;
     if password.is_empty() {
         return Err(CommandError::Failed(
             "a password cannot be empty".to_owned(),
         ));
     }
-    if read("The same again: ")? == password {
+    if read("Retype the password: ")? == password {
         Ok(Secret::new(password))
     } else {
         Err(CommandError::Failed(
-            "these are two different passwords: nothing is changed".to_owned(),
+            "the passwords do not match: nothing was changed".to_owned(),
         ))
     }
 }

@@ -5,7 +5,7 @@ use clap::Subcommand;
 use super::{create, delete, list, password};
 use crate::failure::CommandError;
 
-/// Manage users that sign in with a password (SCRAM)
+/// Manage users that authenticate with a password (SCRAM)
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
     List(list::ListUsersArgs),

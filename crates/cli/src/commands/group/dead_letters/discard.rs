@@ -8,23 +8,24 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
 
-/// Mark dead letters as not to be redriven; without --execute only count them
+/// Mark dead letters as discarded, so that they are not redriven; without --execute, only count them
 ///
-/// The letters stay in their topic until its retention ends, and `list --all` shows them.
+/// Discarded dead letters stay in the dead-letter queue until retention deletes them, and `list --all` still
+/// shows them.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla group dead-letters discard mailers --until -7d
   ottla group dead-letters discard mailers --letter 0:17 --execute")]
 pub(crate) struct DiscardArgs {
-    /// The share group's id
+    /// The share group ID
     #[arg(value_name = "GROUP")]
     group: String,
 
     #[command(flatten)]
     selection: SelectionArgs,
 
-    /// Discard the letters
+    /// Discard the dead letters instead of only counting them
     #[arg(long)]
     execute: bool,
 
@@ -47,15 +48,15 @@ impl DiscardArgs {
             (true, _) => output
                 .json(&json!({"group": self.group, "discarded": count, "execute": self.execute}))?,
             (false, true) => {
-                output.line(&format!("group {}: {count} letters discarded", self.group))?
+                output.line(&format!("group {}: {count} dead letters discarded", self.group))?
             }
             (false, false) => {
-                output.line(&format!("group {}: {count} letters to discard", self.group))?
+                output.line(&format!("group {}: {count} dead letters to discard", self.group))?
             }
         }
         output.finish()?;
         if !self.execute {
-            eprintln!("nothing is changed: use --execute to discard the letters");
+            eprintln!("nothing was changed: use --execute to discard the dead letters");
         }
         Ok(())
     }

@@ -33,8 +33,8 @@ const TEXT_BYTES_MAX: usize = 280;
 
 /// List the dead letters of a group that are neither redriven nor discarded
 ///
-/// A letter is pending while a redrive is at it, or after one was stopped there. Keys are listed if the group copies
-/// records into its letters.
+/// A dead letter is pending while it is being redriven, or if its redrive was interrupted. Keys are shown only if
+/// the group is configured to copy records into its dead letters.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -42,18 +42,18 @@ Examples:
   ottla group dead-letters list mailers --cause expired --since -2h
   ottla group dead-letters list mailers --json | jq -r .cause | sort | uniq -c")]
 pub(crate) struct ListLettersArgs {
-    /// The share group's id
+    /// The share group ID
     #[arg(value_name = "GROUP")]
     group: String,
 
     #[command(flatten)]
     selection: SelectionArgs,
 
-    /// Also letters that are redriven or discarded, and repetitions
+    /// Include redriven, discarded and duplicate dead letters
     #[arg(long)]
     all: bool,
 
-    /// Print a JSON object a letter
+    /// Print one JSON object per dead letter
     #[arg(long)]
     json: bool,
 

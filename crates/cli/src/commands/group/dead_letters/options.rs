@@ -28,31 +28,31 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 /// A letter is selected if all options agree.
 #[derive(Args, Debug)]
 pub(super) struct SelectionArgs {
-    /// Only letters whose last delivery ended like this; may be repeated
+    /// Select only dead letters whose last delivery failed with this cause; may be repeated
     #[arg(long, value_name = "CAUSE", value_parser = CAUSES)]
     cause: Vec<String>,
 
-    /// Only letters whose reason contains this text, in upper or lower case
+    /// Select only dead letters whose reason contains this text (case-insensitive)
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
 
-    /// Only letters written at this time or later: 2026-11-23T10:00:00Z, 2026-11-23, -2h
+    /// Select only dead letters written at or after this time, such as 2026-11-23T10:00:00Z, 2026-11-23 or -2h
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
     since: Option<i64>,
 
-    /// Only letters written before this time
+    /// Select only dead letters written before this time
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
     until: Option<i64>,
 
-    /// Only records with this key
+    /// Select only dead letters whose record has this key
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
 
-    /// Only this letter, as `list` prints it; may be repeated
+    /// Select only the dead letter at this position, as shown by `list`; may be repeated
     #[arg(long, value_name = "PARTITION:OFFSET", value_parser = parse_place)]
     letter: Vec<LetterPlace>,
 
-    /// At most this many letters
+    /// Select at most this many dead letters
     #[arg(short = 'n', long, value_name = "COUNT")]
     limit: Option<u64>,
 }

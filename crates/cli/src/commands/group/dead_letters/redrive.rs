@@ -13,11 +13,13 @@ use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
 
-/// Write the records of dead letters to their topic again, each at most once; without --execute only count them
+/// Write dead-lettered records back to their original topic, each at most once; without --execute, only count
+/// them
 ///
-/// It can be stopped at any time and run again, also twice at once; a run first finishes the letters that another has
-/// left pending, whatever it selects. A record keeps its key, value, headers and partition, and gets the header
-/// ottla-redriven-from. All groups that read the topic get it again.
+/// It is safe to interrupt the command, to run it again, and to run it twice at the same time. Each run first
+/// completes the dead letters that another run left pending, regardless of the filters. A record keeps its key,
+/// value, headers and partition, and gains the header ottla-redriven-from. Every group that reads the topic
+/// receives the record again.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -26,22 +28,22 @@ Examples:
   ottla group dead-letters redrive mailers --cause expired --since -2h --rate 100 --execute
   ottla group dead-letters redrive mailers --to mails-retry --execute")]
 pub(crate) struct RedriveArgs {
-    /// The share group's id
+    /// The share group ID
     #[arg(value_name = "GROUP")]
     group: String,
 
     #[command(flatten)]
     selection: SelectionArgs,
 
-    /// Write to this topic instead, to the partition of each key
+    /// Write the records to this topic instead of the original one, partitioned by key
     #[arg(long, value_name = "TOPIC")]
     to: Option<String>,
 
-    /// At most this many records a second
+    /// Write at most this many records per second
     #[arg(long, value_name = "COUNT", value_parser = parse_rate)]
     rate: Option<f64>,
 
-    /// Write the records
+    /// Write the records instead of only counting them
     #[arg(long)]
     execute: bool,
 
@@ -105,7 +107,7 @@ impl RedriveArgs {
         }
         output.finish()?;
         if !self.execute {
-            eprintln!("nothing is changed: use --execute to write the records");
+            eprintln!("nothing was changed: use --execute to write the records");
         }
         Ok(())
     }

@@ -5,10 +5,10 @@ use clap::Subcommand;
 use super::{discard, list, redrive, show};
 use crate::failure::CommandError;
 
-/// List, show, redrive and discard the records that a share group has given up
+/// List, show, redrive and discard dead letters: records that a share group failed to process
 ///
-/// The letters are in the topic that the group's errors.deadletterqueue.topic.name names. Which of them are redriven
-/// or discarded is kept in a second topic, with .handled after that name.
+/// Dead letters are stored in the topic given by the group config errors.deadletterqueue.topic.name. A second
+/// topic, with the same name and the suffix .handled, tracks which of them have been redriven or discarded.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeadLettersCommand {
     List(list::ListLettersArgs),

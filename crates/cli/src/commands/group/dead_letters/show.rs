@@ -17,20 +17,21 @@ use crate::timestamps::format_timestamp;
 const FIELD_BYTES_MAX: usize = 4096;
 const HEADERS_MAX: usize = 100;
 
-/// Show one dead letter: why the record was given up, and its key, value and headers
+/// Show one dead letter: why the record failed, and its key, value and headers
 ///
-/// A record that was not copied into the letter is read from its topic. Long fields are cut, except with --json.
+/// If the dead letter has no copy of the record, the record is read from its original topic. Long fields are
+/// truncated unless you use --json.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
   ottla group dead-letters show mailers 0:17
   ottla group dead-letters show mailers 0:17 --json | jq -r .value")]
 pub(crate) struct ShowLetterArgs {
-    /// The share group's id
+    /// The share group ID
     #[arg(value_name = "GROUP")]
     group: String,
 
-    /// The letter, as `list` prints it
+    /// The position of the dead letter, as shown by `list`
     #[arg(value_name = "PARTITION:OFFSET", value_parser = parse_place)]
     letter: LetterPlace,
 
@@ -47,14 +48,14 @@ impl ShowLetterArgs {
         let mut queue = open_queue(&self.connect, &self.group).await?;
         let letter = queue.letter_at(self.letter).await?.ok_or_else(|| {
             CommandError::Failed(format!(
-                "{} has no letter of group {} at {}",
+                "{} has no dead letter for group {} at {}",
                 queue.topic, self.group, self.letter
             ))
         })?;
         let state = queue.state(&letter);
         let record = queue.record_of(&letter).await?;
         if record.is_none() {
-            eprintln!("warning: the record was not copied, and is no longer in its topic");
+            eprintln!("warning: the record was not copied into the dead letter, and is no longer in its topic");
         }
         let mut output = Output::new();
         if self.json {
