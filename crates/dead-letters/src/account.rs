@@ -172,7 +172,8 @@ impl RecordSet {
         self.blocks += usize::from(*bits == 0);
         if self.blocks > self.blocks_max {
             return Err(format!(
-                "there are more than {} scattered letters: give the group a new dead-letter topic",
+                "too many dead letters to track (more than {} offset ranges): configure a new \
+                 dead-letter topic for the group",
                 self.blocks_max
             ));
         }

@@ -104,14 +104,16 @@ pub(crate) async fn finish_pending(
             Ok(Some(entry)) => {
                 queue.ledger.append(&[entry]).await?;
                 queue.notify(LetterNotice::Failure(format!(
-                    "{count} letters of an earlier run are uncertain and are not sent again: \
-                     records that it needs or may have written to {target} are deleted"
+                    "{count} dead letters from an earlier redrive are marked as uncertain and \
+                     will not be sent again, because their source records, or records that the \
+                     redrive may have written to {target}, have been deleted"
                 )));
                 failed += count;
             }
             Err(error) => {
                 queue.notify(LetterNotice::Failure(format!(
-                    "{count} letters of an earlier run for {target} stay pending: {error}"
+                    "cannot finish an earlier redrive to {target}, so {count} dead letters \
+                     remain pending: {error}"
                 )));
                 failed += count;
             }

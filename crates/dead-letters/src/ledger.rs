@@ -66,7 +66,8 @@ impl Ledger {
             if ledger.entries_read < end.0 {
                 let topic = &ledger.reader.partition.topic;
                 notify(LetterNotice::Warning(format!(
-                    "records of {topic} were deleted: their letters count as open again"
+                    "records were deleted from topic {topic}, so dead letters that were already \
+                     redriven or discarded may be listed as open again"
                 )));
             }
         }
@@ -102,7 +103,7 @@ impl Ledger {
         match self.read_to(end, &ids).await? {
             (taken, read_end) if read_end == end => Ok(taken),
             _ => Err(LetterError::Failed(format!(
-                "{} does not have the entries that were just written",
+                "cannot read back the dead-letter status records that were just written to {}",
                 self.reader.partition
             ))),
         }
@@ -124,7 +125,8 @@ impl Ledger {
             let entry =
                 serde_json::from_slice(&record.value.unwrap_or_default()).map_err(|_| {
                     LetterError::Failed(format!(
-                        "{} has no entry that this version of ottla knows at offset {}",
+                        "the dead-letter status record in {} at offset {} is invalid or was \
+                         written by a newer version of ottla",
                         self.reader.partition, record.offset
                     ))
                 })?;

@@ -28,7 +28,7 @@ pub fn parse_place(text: &str) -> Result<LetterPlace, String> {
     match numbers {
         Some((partition @ 0.., offset @ 0..)) => Ok(LetterPlace(partition, Offset(offset))),
         _ => Err(format!(
-            "\"{text}\" is not a letter as `list` prints it, such as 0:17"
+            "invalid dead letter \"{text}\": expected PARTITION:OFFSET, such as 0:17"
         )),
     }
 }

@@ -79,7 +79,8 @@ impl<'a> Redrive<'a> {
         if let Some(topic) = &self.options.to {
             if self.queue.is_own_topic(topic) {
                 return Err(LetterError::Usage(format!(
-                    "{topic} is for the letters themselves: name another topic with --to"
+                    "cannot redrive to {topic}, because that topic stores the group's dead \
+                     letters or their status: choose another topic with --to"
                 )));
             }
             self.queue.client.admin().describe_topic(topic).await?;
@@ -97,7 +98,7 @@ impl<'a> Redrive<'a> {
                 Err(reason) => {
                     self.skipped += 1;
                     if self.skipped <= SKIPPED_NAMED_MAX {
-                        let text = format!("letter {} is skipped: {reason}", letter.place);
+                        let text = format!("dead letter {} is skipped: {reason}", letter.place);
                         self.queue.notify(LetterNotice::Warning(text));
                     }
                 }
@@ -114,7 +115,7 @@ impl<'a> Redrive<'a> {
     ) -> Result<Result<(TopicPartition, Record), &'static str>, LetterError> {
         let Some(record) = self.queue.record_of(letter).await? else {
             return Ok(Err(
-                "its record was not copied, and is no longer in its topic",
+                "the original record no longer exists, and the dead letter has no copy of it",
             ));
         };
         let name = self
@@ -124,12 +125,13 @@ impl<'a> Redrive<'a> {
             .unwrap_or(&letter.partition.topic);
         if self.queue.is_own_topic(name) {
             return Ok(Err(
-                "its topic is for the letters themselves; --to names another",
+                "the target topic stores the group's dead letters or their status; choose \
+                 another topic with --to",
             ));
         }
         if !self.targets.contains_key(name) {
             let Some(topic) = self.queue.topic_named(name).await? else {
-                return Ok(Err("its topic does not exist; --to names another"));
+                return Ok(Err("the target topic does not exist; choose another topic with --to"));
             };
             let target = TargetTopic {
                 id: topic.id,
@@ -142,7 +144,7 @@ impl<'a> Redrive<'a> {
         }
         let target = &self.targets[name];
         if claims::size_bytes(letter, &record) > target.bytes_max {
-            return Ok(Err("its record exceeds the topic's max.message.bytes"));
+            return Ok(Err("the record exceeds the target topic's max.message.bytes"));
         }
         let before = usize::try_from(letter.partition.partition).unwrap_or(0);
         let number = match &record.key {
@@ -297,7 +299,8 @@ impl<'a> Redrive<'a> {
             .list_groups(&[])
             .await
             .unwrap_or_else(|error| {
-                warn(format!("other groups may get the records too: {error}"));
+                warn(format!("cannot check whether other groups will also receive the redriven \
+                     records: {error}"));
                 Vec::new()
             });
         groups.retain(|it| it.id != queue.group);
@@ -313,7 +316,8 @@ impl<'a> Redrive<'a> {
                 .filter(|it| targets.contains_key(*it))
             {
                 warn(format!(
-                    "group {group} also reads {topic} and gets these records too; --to names another topic"
+                    "group {group} also reads {topic} and will receive the redriven records; to \
+                     avoid this, choose another topic with --to"
                 ));
             }
         }

@@ -10,18 +10,18 @@ pub(crate) const BODY_BYTES_MAX: usize = 1 << 20;
 /// Why there is no response. No text has anything of the request's body or credentials.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
-    #[error("it must begin with http:// or https:// and a host")]
+    #[error("the URL must begin with http:// or https:// and a host")]
     Url,
     #[error("the server cannot be reached: {0}")]
     Connect(#[from] std::io::Error),
     #[error("the TLS handshake failed: {0}")]
     Tls(String),
-    #[error("the server did not answer as a web server: {0}")]
+    #[error("the server did not send a valid HTTP response: {0}")]
     Http(String),
-    #[error("the server answered {0}")]
+    #[error("the server returned HTTP status {0}")]
     Status(StatusCode),
-    #[error("the answer is longer than {BODY_BYTES_MAX} bytes, or was cut off")]
+    #[error("the response is incomplete or exceeds {BODY_BYTES_MAX} bytes")]
     Body,
-    #[error("the server did not answer within {} s", .0.as_secs())]
+    #[error("the server did not respond within {} s", .0.as_secs())]
     TimedOut(Duration),
 }

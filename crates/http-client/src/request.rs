@@ -133,7 +133,7 @@ async fn send(
     tls: Option<&Arc<ClientConfig>>,
 ) -> Result<Response<BoxBody<Bytes, HttpError>>, HttpError> {
     if is_encrypted(request.uri()) && tls.is_none() {
-        return Err(HttpError::Tls("it is not set up".to_owned()));
+        return Err(HttpError::Tls("TLS is not configured".to_owned()));
     }
     #[cfg(ottla_sim)]
     return Err(HttpError::Connect(std::io::ErrorKind::Unsupported.into()));

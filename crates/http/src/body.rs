@@ -38,7 +38,7 @@ impl BodyMemory {
         let read = timeout(BODY_TIME_MAX, self.collect(body)).await;
         read.unwrap_or_else(|_| {
             let message = format!(
-                "The body did not arrive within {} s.",
+                "The request body was not received within {} s.",
                 BODY_TIME_MAX.as_secs()
             );
             Err(RegistryError::new(
@@ -53,12 +53,12 @@ impl BodyMemory {
         check_size(usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX))?;
         while let Some(frame) = body.frame().await {
             let cut_off =
-                |_| RegistryError::new(RegistryErrorCode::BadRequest, "The body is cut off.");
+                |_| RegistryError::new(RegistryErrorCode::BadRequest, "The request body is incomplete.");
             let data = frame.map_err(cut_off)?.into_data().unwrap_or_default();
             check_size(read.bytes.len() + data.len())?;
             let taken = Arc::clone(&self.0).try_acquire_many_owned(data.len() as u32);
             let taken = taken.map_err(|_| {
-                let message = "Too many large requests are under way: try again.";
+                let message = "Too many large requests are in progress. Try again later.";
                 RegistryError::new(RegistryErrorCode::Busy, message)
             })?;
             match &mut read.memory {
@@ -73,7 +73,7 @@ impl BodyMemory {
 
 fn check_size(size_bytes: usize) -> Result<(), RegistryError> {
     if size_bytes > BODY_BYTES_MAX {
-        let message = format!("The body is larger than {BODY_BYTES_MAX} bytes.");
+        let message = format!("The request body exceeds the limit of {BODY_BYTES_MAX} bytes.");
         return Err(RegistryError::new(RegistryErrorCode::BodyTooLarge, message));
     }
     Ok(())

@@ -35,7 +35,7 @@ impl SiteGuard {
             headers.contains_key(ACCEPT_LANGUAGE) || is_chromium || site.or(origin).is_some();
         if is_browser && !host_of(host).is_some_and(|host| self.is_known(&host)) {
             let message =
-                "Browsers may not call this port by this name: add it to ottla.http.hosts.";
+                "This host name is not allowed for browser requests. Add it to ottla.http.hosts.";
             return Err(RegistryError::new(RegistryErrorCode::UnknownHost, message));
         }
         let is_own = match (site, origin) {
@@ -46,7 +46,7 @@ impl SiteGuard {
             (None, None) => true,
         };
         if !is_own && !matches!(*method, Method::GET | Method::HEAD) {
-            let message = "Pages of other sites may not change anything here.";
+            let message = "Cross-origin requests are not allowed to make changes.";
             return Err(RegistryError::new(RegistryErrorCode::Denied, message));
         }
         Ok(())

@@ -74,15 +74,15 @@ async fn a_document_is_fetched_and_a_form_posted() {
 async fn other_answers_are_errors() {
     let failure = |response| async move { exchange(response, None).await.1.unwrap_err() };
     let missing = "HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n";
-    assert_eq!(failure(missing).await, "the server answered 404 Not Found");
+    assert_eq!(failure(missing).await, "the server returned HTTP status 404 Not Found");
     let moved = "HTTP/1.1 302 Found\r\nlocation: /other\r\ncontent-length: 0\r\n\r\n";
-    assert_eq!(failure(moved).await, "the server answered 302 Found");
+    assert_eq!(failure(moved).await, "the server returned HTTP status 302 Found");
     let long = "HTTP/1.1 200 OK\r\ncontent-length: 9999999\r\n\r\n{}";
-    assert!(failure(long).await.contains("longer than"));
+    assert!(failure(long).await.contains("exceeds"));
     assert!(
         failure("SSH-2.0-OpenSSH\r\n")
             .await
-            .contains("as a web server")
+            .contains("a valid HTTP response")
     );
     for text in ["ftp://a/", "file:///a", "https:///a", "a"] {
         assert!(parse_url(text).is_err(), "{text}");
@@ -98,7 +98,7 @@ async fn a_redirect_is_not_followed() {
         let status = StatusCode::from_u16(status).unwrap();
         assert_eq!(
             exchange(&moved, None).await.1,
-            Err(format!("the server answered {status}"))
+            Err(format!("the server returned HTTP status {status}"))
         );
     }
 }
@@ -135,7 +135,7 @@ async fn a_body_may_have_one_mebibyte_and_no_more() {
     let (_, too_long) = exchange(&response((1 << 20) + 1), None).await;
     assert_eq!(
         too_long.unwrap_err(),
-        "the answer is longer than 1048576 bytes, or was cut off"
+        "the response is incomplete or exceeds 1048576 bytes"
     );
 }
 
@@ -167,7 +167,7 @@ async fn a_server_that_stalls_before_or_within_its_response_times_out() {
         let (_socket, fetched) = tokio::join!(stalling, fetch(&url, None, None));
         assert_eq!(
             fetched.unwrap_err().to_string(),
-            "the server did not answer within 10 s"
+            "the server did not respond within 10 s"
         );
         assert_eq!(started.elapsed().as_secs(), 10);
         tokio::time::resume();
@@ -204,7 +204,7 @@ async fn a_failed_handshake_is_reported_as_a_tls_error() {
     let error = fetch(&url, None, None).await.unwrap_err();
     assert_eq!(
         error.to_string(),
-        "the TLS handshake failed: it is not set up"
+        "the TLS handshake failed: TLS is not configured"
     );
 
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());

@@ -41,7 +41,7 @@ pub(super) fn url(name: &str) -> String {
 
 pub(super) fn respond(hashed_name: &str) -> Response<Body> {
     let Some(at) = HASHED_NAMES.iter().position(|it| it == hashed_name) else {
-        let mut missing = response("text/plain", "There is no such file.\n");
+        let mut missing = response("text/plain", "File not found.\n");
         *missing.status_mut() = StatusCode::NOT_FOUND;
         return missing;
     };

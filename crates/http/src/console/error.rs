@@ -33,22 +33,22 @@ impl PageError {
     /// The same for what does not exist and what is hidden, so that names do not leak.
     pub(super) fn not_found(kind: &str, name: &str) -> PageError {
         let message = format!(
-            "There is no {kind} \"{}\", or you may not see it.",
+            "The {kind} \"{}\" does not exist, or you do not have permission to view it.",
             shown(name)
         );
         PageError::new(StatusCode::NOT_FOUND, message)
     }
 
     pub(super) fn no_such_page() -> PageError {
-        PageError::new(StatusCode::NOT_FOUND, "There is no such page.")
+        PageError::new(StatusCode::NOT_FOUND, "This page does not exist.")
     }
 
     pub(super) fn page(&self, visit: &PageRequest) -> Response<Body> {
         let title = match self.status {
             StatusCode::NOT_FOUND => "Not found",
-            StatusCode::FORBIDDEN => "Not allowed",
-            status if status.is_client_error() => "That did not work",
-            _ => "No answer",
+            StatusCode::FORBIDDEN => "Permission denied",
+            status if status.is_client_error() => "Invalid request",
+            _ => "Request failed",
         };
         let may_help = self.status.is_client_error() && !visit.is_signed_in();
         let body = html! {
@@ -58,7 +58,7 @@ impl PageError {
                     @if may_help && visit.admission.services.sign_in.has_users() {
                         a.button.primary href=(session::sign_in_link(&visit.head.uri)) { "Sign in" }
                     }
-                    a.button href=(paths::CLUSTER) { "Go to the cluster" }
+                    a.button href=(paths::CLUSTER) { "Go to the cluster overview" }
                 }
             }
         };

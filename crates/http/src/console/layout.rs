@@ -93,7 +93,7 @@ impl ConsolePage {
                     .buttons { (self.buttons) }
                 }
                 @if !self.tabs.is_empty() {
-                    nav.tabs aria-label="Parts of this page" {
+                    nav.tabs aria-label="Page tabs" {
                         @for (name, link) in &self.tabs {
                             a href=(link) aria-current=[(link == visit.head.uri.path()).then_some("page")] { (name) }
                         }

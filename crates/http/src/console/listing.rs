@@ -133,7 +133,7 @@ impl<'a, T> Listing<'a, T> {
                 }
                 @if self.rows.is_empty() {
                     p.empty.muted {
-                        @if is_filtered { "No " (noun) " fits the filter." } @else { "No " (noun) "s to show." }
+                        @if is_filtered { "No " (noun) " matches the filter." } @else { "No " (noun) "s to show." }
                     }
                 } @else {
                     .scrolls tabindex="0" role="region" aria-label={ (noun) "s" } {

@@ -122,7 +122,7 @@ async fn serve(request: Request, handler: PageHandler) -> Response<Body> {
     let answering = async {
         if visit.is_change() {
             if !visit.is_signed_in() {
-                let message = "Visitors who have not signed in only read.";
+                let message = "You must sign in to make changes.";
                 return Err(PageError::new(StatusCode::FORBIDDEN, message));
             }
             visit.read_form(body).await?;
@@ -132,9 +132,9 @@ async fn serve(request: Request, handler: PageHandler) -> Response<Body> {
     let response = timeout(RESPONSE_TIME_MAX, answering).await;
     let response = response.unwrap_or_else(|_| {
         let message = if visit.is_change() {
-            "The cluster did not answer in time. The change may or may not have been made."
+            "The request timed out. The change may or may not have been applied."
         } else {
-            "The cluster did not answer in time. The cluster's page shows which brokers are down."
+            "The request timed out. Check the Cluster page for brokers that are down."
         };
         Err(PageError::new(StatusCode::GATEWAY_TIMEOUT, message))
     });
@@ -146,12 +146,12 @@ async fn no_such_page(_: &PageRequest) -> PageResult {
 }
 
 async fn too_long(_: &PageRequest) -> PageResult {
-    let message = "This name or value is too long for a link. The ottla command takes it.";
+    let message = "This name or value is too long for a link. Use the ottla command line instead.";
     Err(PageError::new(StatusCode::URI_TOO_LONG, message))
 }
 
 async fn wrong_method(_: &PageRequest) -> PageResult {
-    let message = "This page does not take such requests.";
+    let message = "This page does not support this HTTP method.";
     Err(PageError::new(StatusCode::METHOD_NOT_ALLOWED, message))
 }
 

@@ -141,8 +141,8 @@ pub(super) async fn sign_in(
                     (password_form(form.get("user"), next))
                 }
             }
-            @if may_have_session { a href=(next) { "Signed in already? Continue" } }
-            @else if is_open { a href=(next) { "Read without signing in" } }
+            @if may_have_session { a href=(next) { "Already signed in? Continue" } }
+            @else if is_open { a href=(next) { "Browse without signing in" } }
         }
     };
     let mut response = html_response(document("Sign in", &[], body));
@@ -164,10 +164,11 @@ async fn begin(
     form: &FormFields,
 ) -> Result<String, PageError> {
     let login = PlainLogin::new(form.get("user"), form.get("password"));
-    let login = login.map_err(|_| PageError::invalid("Enter a user and a password."))?;
+    let login = login.map_err(|_| PageError::invalid("Enter a user name and a password."))?;
     let image = services.broker.metadata_cache.current();
     let secret = image.cluster_secret().ok_or_else(|| {
-        let message = "The cluster has no secret yet to seal sessions with. Try again.";
+        let message = "You cannot sign in yet, because the cluster is still initializing. Try \
+             again later.";
         PageError::new(StatusCode::SERVICE_UNAVAILABLE, message)
     })?;
     let now_ms = services.broker.clock.now_ms();
@@ -211,10 +212,11 @@ fn password_form(user: &str, next: &str) -> Markup {
 
 pub(super) fn no_users(services: &HttpServices) -> Markup {
     html! {
-        p { "This cluster has no users yet, and only users change things here. This makes one and prints the password:" }
+        p { "You must sign in to make changes, but this cluster has no users yet. This command \
+             creates a user and prints the password:" }
         (widgets::command(&ShellCommand::new("ottla user create admin")))
         @if services.broker.authorizer.is_enabled() {
-            p { "And this allows the user everything:" }
+            p { "This command grants the user all permissions on the cluster, its topics and its groups:" }
             (widgets::command(&ShellCommand::new(
                 "ottla acl create --allow User:admin --operation all --cluster --topic '*' --group '*'",
             )))

@@ -88,7 +88,7 @@ impl PageStream {
                 .await
                 .is_err()
             {
-                let message = "The browser has stopped reading.";
+                let message = "Timed out sending the page to the browser.";
                 return Err(PageError::new(StatusCode::REQUEST_TIMEOUT, message));
             }
         }
@@ -112,7 +112,8 @@ where
     let places = Arc::clone(&visit.admission.services.streamed_pages.places);
     let place = places.try_acquire_owned().map_err(|_| {
         let message =
-            format!("This broker is at {PAGES_MAX} searches already: try again in a moment.");
+            format!("This broker has reached its limit of {PAGES_MAX} concurrent searches and \
+                 dead-letter pages. Try again later.");
         PageError::new(StatusCode::SERVICE_UNAVAILABLE, message)
     })?;
     let body = html! {
@@ -142,7 +143,8 @@ where
             Ok(Ok(())) => Markup::default(),
             Ok(Err(error)) => problem(&error.message),
             Err(_) => {
-                problem("This takes too long for a page. The command line has no such limit.")
+                problem("The operation exceeded the console's time limit. Use the ottla command \
+                     line instead.")
             }
         };
         // Nobody may be there any more.

@@ -118,7 +118,7 @@ impl FormFields {
         let body = Body::new(Limited::new(body, FORM_BYTES_MAX));
         let read = services.body_memory.read(body).await.map_err(|_| {
             let message =
-                format!("The form did not arrive whole, or is larger than {FORM_BYTES_MAX} bytes.");
+                format!("The form data was not fully received, or exceeds {FORM_BYTES_MAX} bytes.");
             PageError::new(StatusCode::BAD_REQUEST, message)
         })?;
         Ok(FormFields::parse(&read.bytes))

@@ -47,7 +47,8 @@ pub(super) fn command(command: &ShellCommand) -> Markup {
         @if let Some(line) = command.line() {
             .command { pre { code { (line) } } button.small type="button" data-copy { "Copy" } }
         } @else {
-            p.muted { "No command can do this: an argument cannot have a NUL character." }
+            p.muted { "There is no equivalent command, because shell arguments cannot contain \
+                 NUL characters." }
         }
     }
 }

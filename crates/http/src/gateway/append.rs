@@ -124,7 +124,7 @@ async fn append_batch(
         }
         let mut error = GatewayError::from(error);
         if may_be_written {
-            error.message += "; it may have been written";
+            error.message += "; the record may have been written";
         }
         error
     })

@@ -52,7 +52,7 @@ impl EventMode {
         } else if media_type == EmbeddedFormat::CloudEvents.media_type() {
             Ok(Some(EventMode::Batched))
         } else if media_type.starts_with(ANY_EVENT_FORMAT) {
-            let message = "Structured events have to be in JSON.";
+            let message = "Structured CloudEvents must use the JSON format.";
             Err(GatewayErrorCode::UnsupportedMediaType.because(message))
         } else {
             let is_event = headers.keys().any(|it| it.as_str().starts_with("ce-"));
@@ -66,7 +66,7 @@ pub(super) fn records(call: &GatewayCall, mode: EventMode) -> Result<Vec<NewReco
         EventMode::Binary => Ok(vec![binary(&call.headers, &call.body.bytes)?]),
         EventMode::Structured => Ok(vec![structured(JsonSlice::parse(call.text()?)?)?]),
         EventMode::Batched => {
-            let events = JsonSlice::parse(call.text()?)?.items("The body")?;
+            let events = JsonSlice::parse(call.text()?)?.items("The request body")?;
             let events = events.into_iter().enumerate();
             let records = events.map(|(at, it)| structured(it).map_err(|why| why.in_record(at)));
             records.collect()
@@ -87,11 +87,11 @@ pub(super) fn event_json(record: &Record) -> Result<String, String> {
             let (name, value) = text(name)
                 .ok()
                 .zip(text(value).ok())
-                .ok_or("a header is not in UTF-8")?;
+                .ok_or("a record header is not valid UTF-8")?;
             attributes.insert(name, value);
         }
         if attributes.len() > MEMBERS_MAX {
-            return Err(format!("it has more than {MEMBERS_MAX} attributes"));
+            return Err(format!("the event has more than {MEMBERS_MAX} attributes"));
         }
     }
     let media_type = attributes.get(DATA_TYPE).map(|it| essence(it));
@@ -143,10 +143,10 @@ fn attributes_of(event: JsonSlice<'_>) -> Result<EventAttributes, GatewayError> 
     for (name, value) in event.members("The event")? {
         if name == "data" || name == "data_base64" {
             if std::mem::replace(&mut has_data, true) {
-                return Err(invalid("it has both data and data_base64"));
+                return Err(invalid("data and data_base64 cannot both be set"));
             }
             if name == "data_base64" && from_base64(value.text()).is_none() {
-                return Err(invalid("data_base64 is not a string in base64"));
+                return Err(invalid("data_base64 must be a base64-encoded string"));
             }
             continue;
         }
@@ -155,7 +155,7 @@ fn attributes_of(event: JsonSlice<'_>) -> Result<EventAttributes, GatewayError> 
         let other = (is_extension && is_scalar).then(|| value.text().to_owned());
         let wrong = || {
             invalid(&format!(
-                "'{}' cannot have a value of this type",
+                "the attribute '{}' has the wrong JSON type",
                 shown(&name)
             ))
         };
@@ -170,7 +170,7 @@ fn binary(headers: &HeaderMap, data: &[u8]) -> Result<NewRecord, GatewayError> {
     let mut attributes = EventAttributes::new();
     for (header, value) in headers {
         let (name, text) = match header.as_str().strip_prefix("ce-") {
-            Some(DATA_TYPE) => return Err(invalid("the type of its data belongs in Content-Type")),
+            Some(DATA_TYPE) => return Err(invalid("use the Content-Type header instead of ce-datacontenttype")),
             Some(name) => (name, header_text(value.as_bytes())),
             None if header == CONTENT_TYPE => (DATA_TYPE, value.to_str().ok().map(str::to_owned)),
             None => continue,
@@ -178,7 +178,7 @@ fn binary(headers: &HeaderMap, data: &[u8]) -> Result<NewRecord, GatewayError> {
         let wrong = |what| invalid(&format!("the header {} {what}", shown(header.as_str())));
         let text = text.ok_or_else(|| wrong("is not percent-encoded UTF-8"))?;
         if attributes.insert(name.to_owned(), text).is_some() {
-            return Err(wrong("is there twice"));
+            return Err(wrong("appears more than once"));
         }
     }
     check(&attributes)?;
@@ -223,15 +223,15 @@ fn header_text(value: &[u8]) -> Option<String> {
 fn check(attributes: &EventAttributes) -> Result<(), GatewayError> {
     let is_missing = |name: &&&str| attributes.get(**name).is_none_or(String::is_empty);
     if let Some(name) = REQUIRED.iter().find(is_missing) {
-        return Err(invalid(&format!("it has no {name}")));
+        return Err(invalid(&format!("the required attribute '{name}' is missing")));
     }
     for (name, text) in attributes {
         let is_letter = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit();
         let why = match &**name {
-            "specversion" if text != "1.0" => "is not 1.0",
-            "time" if !is_timestamp(text) => "is not a time as in RFC 3339",
-            "" | "data" => "cannot be the name of an attribute",
-            _ if !name.bytes().all(is_letter) => "is not a name of a-z and 0-9",
+            "specversion" if text != "1.0" => "must be 1.0",
+            "time" if !is_timestamp(text) => "must be an RFC 3339 timestamp",
+            "" | "data" => "is not a valid attribute name",
+            _ if !name.bytes().all(is_letter) => "is not a valid attribute name (use only a-z and 0-9)",
             _ => continue,
         };
         return Err(invalid(&format!("'{}' {why}", shown(name))));
@@ -260,7 +260,7 @@ fn key_of(attributes: &EventAttributes) -> Option<Vec<u8>> {
 }
 
 fn invalid(why: &str) -> GatewayError {
-    unprocessable(format!("This is no CloudEvent: {why}."))
+    unprocessable(format!("Invalid CloudEvent: {why}."))
 }
 
 #[cfg(test)]

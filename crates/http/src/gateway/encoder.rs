@@ -43,7 +43,8 @@ impl PartEncoder {
         let image = call.broker().metadata_cache.current();
         if image.registry().schema(&key).is_none() && !call.broker().catch_up_with_registry().await
         {
-            let message = "The cluster's controller does not answer: try again.";
+            let message = "Cannot look up the schema, because the controller did not respond. \
+                 Try again later.";
             return Err(GatewayErrorCode::KafkaRetriable.because(message));
         }
         let shared = Arc::clone(call);
@@ -66,12 +67,12 @@ impl PartEncoder {
         let invalid = |why| GatewayErrorCode::InvalidSchema.because(format!("Schema {id} {why}"));
         if SchemaType::from_name(&stored.schema_type) != Some(schema_type) {
             let (own, wanted) = (&stored.schema_type, schema_type.name());
-            return Err(invalid(format!("is {own}, but the request is {wanted}.")));
+            return Err(invalid(format!("has type {own}, but the request's format is {wanted}.")));
         }
         let schemas = &call.broker().schemas;
         match schemas.parse_stored(registry, &key.context, stored) {
             Ok(schema) => Ok(PartEncoder::Schema(id, schema)),
-            Err(why) => Err(invalid(format!("cannot be read: {why}"))),
+            Err(why) => Err(invalid(format!("cannot be parsed: {why}"))),
         }
     }
 
@@ -86,7 +87,7 @@ impl PartEncoder {
     pub(super) fn encode(&self, part: RecordPart, json: &str) -> Result<Vec<u8>, GatewayError> {
         let encoded = match self {
             PartEncoder::Base64 => {
-                from_base64(json).ok_or_else(|| Mismatch("it is not a string in base64".to_owned()))
+                from_base64(json).ok_or_else(|| Mismatch("expected a base64-encoded string".to_owned()))
             }
             PartEncoder::Json => compact_json(json.as_bytes()).map(String::into_bytes),
             PartEncoder::Schema(id, schema) => schema

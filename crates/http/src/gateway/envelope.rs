@@ -39,7 +39,7 @@ const SCHEMA_MEMBERS: [&str; 4] = [
 
 impl ProduceEnvelope {
     pub(super) fn parse(text: &str, format: EmbeddedFormat) -> Result<Self, GatewayError> {
-        let members = JsonSlice::parse(text)?.members("The body")?;
+        let members = JsonSlice::parse(text)?.members("The request body")?;
         let has_schemas = matches!(format, EmbeddedFormat::Schema(_));
         let mut records = Vec::new();
         for (name, value) in &members {
@@ -50,7 +50,7 @@ impl ProduceEnvelope {
             }
         }
         if records.is_empty() {
-            return Err(unprocessable("The body has no records."));
+            return Err(unprocessable("The request body contains no records."));
         }
         let records = records.into_iter().enumerate();
         let records = records.map(|(at, it)| record(text, it).map_err(|why| why.in_record(at)));
@@ -68,7 +68,7 @@ impl ProduceEnvelope {
 
 fn record(text: &str, json: JsonSlice<'_>) -> Result<EnvelopedRecord, GatewayError> {
     let mut record = EnvelopedRecord::default();
-    for (name, value) in json.members("It")? {
+    for (name, value) in json.members("The record")? {
         let start = value.text().as_ptr().addr() - text.as_ptr().addr();
         let range = start..start + value.text().len();
         match &*name {
@@ -93,7 +93,7 @@ fn named_schema(
         (Some(id), _) => number(&id_name, id).map(NamedSchema::Id),
         (None, Some(text)) => text.scalar().map(NamedSchema::Text).ok_or_else(|| {
             unprocessable(format!(
-                "{text_name} is not a string with the schema's text."
+                "{text_name} must be a string that contains the schema."
             ))
         }),
         (None, None) => {
@@ -102,7 +102,8 @@ fn named_schema(
                 RecordPart::Value => GatewayErrorCode::ValueSchemaMissing,
             };
             Err(code.because(format!(
-                "Records with a {name} need {text_name} or {id_name} in this format."
+                "The request must include {text_name} or {id_name}, because a record has a \
+                 {name} and this format requires a schema."
             )))
         }
     }
@@ -111,11 +112,11 @@ fn named_schema(
 /// Confluent's REST Proxy also takes it in quotes.
 fn number(name: &str, json: JsonSlice<'_>) -> Result<i32, GatewayError> {
     let number = json.text().trim_matches('"').parse();
-    number.map_err(|_| unprocessable(format!("{name} is not a whole number.")))
+    number.map_err(|_| unprocessable(format!("{name} must be a 32-bit integer.")))
 }
 
 fn unknown_member(name: &str) -> GatewayError {
-    unprocessable(format!("This format has no member '{}'.", shown(name)))
+    unprocessable(format!("The field '{}' is not supported in this request format.", shown(name)))
 }
 
 #[cfg(test)]
@@ -157,12 +158,12 @@ mod tests {
         #[rustfmt::skip]
         let cases = [
             (JSON, r#"{"records":[]}"#, Unprocessable, "no records"),
-            (JSON, r#"{"value_schema_id":1,"records":[{}]}"#, Unprocessable, "no member 'value_schema_id'"),
+            (JSON, r#"{"value_schema_id":1,"records":[{}]}"#, Unprocessable, "field 'value_schema_id'"),
             (JSON, r#"{"records":[{},{"topic":"t"}]}"#, Unprocessable, "Record 1: "),
-            (JSON, r#"{"records":[{"partition":1.5}]}"#, Unprocessable, "partition is not a whole number"),
+            (JSON, r#"{"records":[{"partition":1.5}]}"#, Unprocessable, "partition must be a 32-bit integer"),
             (AVRO, r#"{"records":[{"key":1}]}"#, KeySchemaMissing, "key_schema_id"),
             (AVRO, r#"{"records":[{"value":1}]}"#, ValueSchemaMissing, "value_schema_id"),
-            (AVRO, r#"{"value_schema":{},"records":[{"value":1}]}"#, Unprocessable, "not a string"),
+            (AVRO, r#"{"value_schema":{},"records":[{"value":1}]}"#, Unprocessable, "must be a string"),
         ];
         for (format, body, code, reason) in cases {
             let error = ProduceEnvelope::parse(body, format).err().expect(body);

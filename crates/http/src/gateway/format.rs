@@ -78,7 +78,7 @@ impl EmbeddedFormat {
         let found = named.find(|it| only.is_none_or(|only| only == *it));
         found.or(takes_any.then_some(default)).ok_or_else(|| {
             GatewayErrorCode::FormatMismatch.because(format!(
-                "Accept names no format in which these records can be had, such as {}.",
+                "The Accept header must include a format that is supported for these records, such as {}.",
                 default.media_type()
             ))
         })

@@ -14,7 +14,7 @@ pub(super) struct JsonSlice<'a>(&'a str);
 impl<'a> JsonSlice<'a> {
     pub(super) fn parse(text: &'a str) -> Result<JsonSlice<'a>, GatewayError> {
         serde_json::from_str::<IgnoredAny>(text).map_err(|why| {
-            GatewayErrorCode::BadRequest.because(format!("The body is not JSON: {why}"))
+            GatewayErrorCode::BadRequest.because(format!("The request body is not valid JSON: {why}"))
         })?;
         Ok(JsonSlice(text.trim_ascii()))
     }
@@ -35,9 +35,9 @@ impl<'a> JsonSlice<'a> {
     /// The records of a request. `what` begins a message.
     pub(super) fn items(self, what: &str) -> Result<Vec<JsonSlice<'a>>, GatewayError> {
         let items = self.parts('[', PRODUCED_RECORDS_MAX + 1);
-        let items = items.ok_or_else(|| unprocessable(format!("{what} is not an array.")))?;
+        let items = items.ok_or_else(|| unprocessable(format!("{what} must be a JSON array.")))?;
         if items.len() > PRODUCED_RECORDS_MAX {
-            let message = format!("A request may have {PRODUCED_RECORDS_MAX} records at most.");
+            let message = format!("A request can contain at most {PRODUCED_RECORDS_MAX} records.");
             return Err(GatewayErrorCode::TooLarge.because(message));
         }
         Ok(items)
@@ -46,9 +46,9 @@ impl<'a> JsonSlice<'a> {
     /// Without those that are null. `what` begins a message.
     pub(super) fn members(self, what: &str) -> Result<Vec<(String, JsonSlice<'a>)>, GatewayError> {
         let parts = self.parts('{', 2 * (MEMBERS_MAX + 1));
-        let parts = parts.ok_or_else(|| unprocessable(format!("{what} is not an object.")))?;
+        let parts = parts.ok_or_else(|| unprocessable(format!("{what} must be a JSON object.")))?;
         if parts.len() > 2 * MEMBERS_MAX {
-            let message = format!("{what} has more than {MEMBERS_MAX} members.");
+            let message = format!("{what} has more than {MEMBERS_MAX} fields.");
             return Err(unprocessable(message));
         }
         let mut members: Vec<(String, JsonSlice<'a>)> = Vec::new();
@@ -56,7 +56,7 @@ impl<'a> JsonSlice<'a> {
             let name: String = name.scalar().unwrap_or_default();
             if members.iter().any(|it| it.0 == name) {
                 return Err(unprocessable(format!(
-                    "{what} has '{}' twice.",
+                    "{what} contains the field '{}' twice.",
                     shown(&name)
                 )));
             }

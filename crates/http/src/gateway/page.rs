@@ -231,7 +231,8 @@ fn record_json(
     json.map_err(|error| GatewayError {
         code: error.code,
         message: format!(
-            "The record at offset {offset} of {topic}-{partition} cannot be read in this format: {}",
+            "The record at offset {offset} of {topic}-{partition} cannot be read in the \
+             requested format: {}",
             error.message
         ),
         details: json!({"topic": &**topic, "partition": partition, "offset": offset}),
@@ -252,7 +253,7 @@ fn part_json(
     let Some(bytes) = bytes else {
         return Ok("null".to_owned());
     };
-    let about = |why: &dyn std::fmt::Display| format!("its {}: {why}", part.name());
+    let about = |why: &dyn std::fmt::Display| format!("record {}: {why}", part.name());
     // Many topics have values in a format, and plain strings as keys.
     let as_plain_key = |why: &dyn std::fmt::Display| match (part, str::from_utf8(bytes)) {
         (RecordPart::Key, Ok(text)) => Ok(to_json(&text)),
@@ -269,7 +270,7 @@ fn part_json(
     match render_record_part(rights, topic, part, headers, bytes, RENDERED_BYTES_MAX) {
         Ok(rendered) if rendered.schema_type == schema_type => Ok(rendered.json),
         Ok(rendered) => {
-            let why = format!("it has a schema in {}", rendered.schema_type.name());
+            let why = format!("the schema type is {}", rendered.schema_type.name());
             Err(mismatch(about(&why)))
         }
         Err(why @ RenderError::NoSchema) => as_plain_key(&why),

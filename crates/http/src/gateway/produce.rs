@@ -58,8 +58,9 @@ pub(super) async fn produce(call: Arc<GatewayCall>) -> GatewayResult {
         (None, Some(format)) => from_envelope(&call, format).await?,
         (None, None) => {
             return Err(GatewayErrorCode::UnsupportedMediaType.because(
-                "Content-Type has to be application/vnd.kafka.FORMAT.v2+json, with json, binary, avro, jsonschema or \
-                 protobuf, unless the request is a CloudEvent.",
+                "Unless the request is a CloudEvent, Content-Type must be \
+                 application/vnd.kafka.FORMAT.v2+json, where FORMAT is json, binary, avro, \
+                 jsonschema or protobuf.",
             ));
         }
     };
@@ -182,7 +183,8 @@ fn encode(
         // Defaults of a schema can make records larger than their JSON.
         size_bytes += record.size_bytes();
         if size_bytes > PRODUCED_BYTES_MAX {
-            let message = format!("The records are larger than {PRODUCED_BYTES_MAX} bytes.");
+            let message = format!("The total size of the serialized records exceeds \
+                 {PRODUCED_BYTES_MAX} bytes.");
             return Err(GatewayErrorCode::TooLarge.because(message));
         }
         records.push(record);
@@ -207,7 +209,7 @@ fn partitions(
     let any = led.get(chance % led.len().max(1)).copied().unwrap_or(0);
     let partition = |record: &NewRecord| match (of_path, record.partition) {
         (Some(one), Some(other)) if one != other => {
-            Err(unprocessable("It names another partition than the path."))
+            Err(unprocessable("The record's partition does not match the partition in the URL."))
         }
         (Some(number), _) | (None, Some(number)) => partition_of(topic, number),
         (None, None) => {

@@ -68,7 +68,8 @@ async fn fetch(
             FetchOutcome::Failed(error) => return Err(error.clone().into()),
             FetchOutcome::Retry if Instant::now() < give_up_at => {}
             FetchOutcome::Retry => {
-                let message = format!("{partition} has no leader that answers: try again.");
+                let message = format!("The leader of partition {partition} is not available. Try \
+                     again later.");
                 return Err(GatewayErrorCode::KafkaRetriable.because(message));
             }
             FetchOutcome::Records(_) | FetchOutcome::Empty => {

@@ -50,7 +50,8 @@ impl GatewayService {
 
     pub(super) fn begin_read(&self) -> Result<SemaphorePermit<'_>, GatewayError> {
         self.reads.try_acquire().map_err(|_| {
-            let message = format!("{READS_MAX} requests are reading records already: try again.");
+            let message = format!("The gateway has reached its limit of {READS_MAX} concurrent \
+                 read requests. Try again later.");
             GatewayErrorCode::Busy.because(message)
         })
     }
@@ -88,7 +89,7 @@ impl GatewayBuffer {
         let size_bytes = u32::try_from(size_bytes).unwrap_or(u32::MAX);
         let taken = Arc::clone(&self.0).try_acquire_many_owned(size_bytes);
         taken.map_err(|_| {
-            GatewayErrorCode::Busy.because("The gateway's memory for records is full: try again.")
+            GatewayErrorCode::Busy.because("The gateway's record buffer is full. Try again later.")
         })
     }
 }

@@ -48,7 +48,7 @@ impl RegistryCall {
         let (mut head, body) = request.into_parts();
         let admission: Admission = head.extensions.remove().expect("all requests were let in");
         let not_text =
-            || RegistryError::new(RegistryErrorCode::BadRequest, "The URL is not in UTF-8.");
+            || RegistryError::new(RegistryErrorCode::BadRequest, "The URL is not valid UTF-8.");
         let path = RawPathParams::from_request_parts(&mut head, &()).await;
         let path = path.map_err(|_| not_text())?;
         let path: Vec<_> = path
@@ -130,7 +130,7 @@ impl RegistryCall {
             Some(Ok(number)) => Ok(usize::try_from(number).ok()),
             Some(Err(_)) => Err(RegistryError::new(
                 RegistryErrorCode::BadRequest,
-                format!("{name} is not a number."),
+                format!("The parameter '{name}' must be an integer."),
             )),
         };
         let items = items.skip(number("offset")?.unwrap_or(0));
@@ -161,7 +161,7 @@ impl RegistryCall {
             let why = shown(&error.to_string());
             RegistryError::new(
                 code,
-                format!("The body is not the JSON that this path takes: {why}"),
+                format!("Invalid JSON request body: {why}"),
             )
         })
     }
@@ -268,7 +268,7 @@ impl RegistryCall {
         };
         let (principal, operation) = (&caller.peer.principal, operation.name());
         let message =
-            format!("{principal} may not do this: it needs an ACL for {operation} on {resource}.");
+            format!("Permission denied: {principal} needs an ACL for {operation} on {resource}.");
         RegistryError::new(code, message)
     }
 
@@ -365,7 +365,8 @@ impl RegistryCall {
 }
 
 pub(super) fn no_controller() -> RegistryError {
-    let message = "The cluster's controller does not answer; a change may or may not have been made. Try again.";
+    let message = "The controller did not respond. Any requested change may or may not have been \
+         applied. Try again.";
     RegistryError::new(RegistryErrorCode::Timeout, message)
 }
 
@@ -378,7 +379,7 @@ pub(crate) fn shown(text: &str) -> String {
 fn context_name(text: &str) -> Result<String, RegistryError> {
     let name = text.trim_matches(':');
     if name.contains(':') {
-        let message = "The name of a context cannot have a colon.";
+        let message = "A context name cannot contain a colon.";
         return Err(RegistryError::new(
             RegistryErrorCode::InvalidSubject,
             message,

@@ -67,7 +67,8 @@ pub(super) fn incompatibilities(
         .map(|it| (it.version, registry.schema_of(subject, *it)));
     for (version, stored) in earlier.filter(|(_, it)| group_of(it) == group).take(depth) {
         call.check_time(|| {
-            let message = "Comparing the schema with all versions takes too long: delete old ones.";
+            let message = "The compatibility check timed out. Delete old versions of the subject \
+                 and try again.";
             RegistryError::new(RegistryErrorCode::Timeout, message)
         })?;
         let mut messages = Vec::new();
@@ -76,7 +77,7 @@ pub(super) fn incompatibilities(
             .schemas
             .parse_stored(registry, subject.context(), stored)
         {
-            Err(why) => messages.push(format!("The old schema cannot be read: {why}")),
+            Err(why) => messages.push(format!("The old schema cannot be parsed: {why}")),
             Ok(old) => {
                 if direction != "FORWARD" {
                     messages.extend(submitted.parsed.incompatibilities(&old));

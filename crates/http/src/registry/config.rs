@@ -58,7 +58,7 @@ impl ConfigFields {
                 (NORMALIZE, Value::Bool(value)) => value.to_string(),
                 (ALIAS | GROUP, Value::String(text)) => text,
                 (NORMALIZE | ALIAS | GROUP, _) => {
-                    return Err(wrong("it has the wrong type".into()));
+                    return Err(wrong("the value has the wrong JSON type".into()));
                 }
                 (name, value) if METADATA.contains(&name) => {
                     let metadata = serde_json::from_value::<ContractMetadata>(value);
@@ -78,7 +78,7 @@ impl ConfigFields {
             };
             if text.len() > SETTING_BYTES_MAX {
                 return Err(wrong(format!(
-                    "it is larger than {SETTING_BYTES_MAX} bytes"
+                    "the value exceeds {SETTING_BYTES_MAX} bytes"
                 )));
             }
             fields

@@ -140,11 +140,12 @@ impl ContractRules {
                 .as_deref()
                 .is_some_and(|it| MIGRATION_MODES.contains(&it));
             let why = if rule.name.is_empty() || rule.rule_type.is_empty() {
-                "needs a name and a type"
+                "must have a name and a type"
             } else if !names.insert(&rule.name) {
-                "has the name of another one"
+                "has the same name as another rule"
             } else if migrates != (at < self.migration_rules.len()) {
-                "has the wrong mode: UPGRADE, DOWNGRADE and UPDOWN are for migration rules, and only they"
+                "has an invalid mode: migration rules must use UPGRADE, DOWNGRADE or UPDOWN, and \
+                 other rules must not"
             } else {
                 continue;
             };

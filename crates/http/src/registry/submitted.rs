@@ -51,7 +51,7 @@ impl SubmittedSchema {
         {
             let latest = latest.filter(|_| has_contract != (false, false));
             let latest =
-                latest.ok_or_else(|| RegistryError::invalid_schema("the field schema is empty"))?;
+                latest.ok_or_else(|| RegistryError::invalid_schema("the 'schema' field is missing or empty"))?;
             fields.schema = Some(latest.text.clone());
             fields.schema_type = Some(latest.schema_type.clone());
             fields.references.clone_from(&latest.references);
@@ -142,7 +142,7 @@ fn check_type(schema: &StoredSchema) -> Result<(), RegistryError> {
     match SchemaType::from_name(&schema.schema_type) {
         Some(_) => Ok(()),
         None => Err(RegistryError::invalid_schema(format!(
-            "schemaType is {}, not AVRO, JSON or PROTOBUF",
+            "schemaType must be AVRO, JSON or PROTOBUF, not {}",
             shown(&schema.schema_type)
         ))),
     }
@@ -155,7 +155,7 @@ pub(super) fn check_size(call: &RegistryCall, schema: &StoredSchema) -> Result<(
     );
     if size_bytes > limit {
         let message =
-            format!("The schema has {size_bytes} bytes, more than ottla.schema.bytes.max={limit}.");
+            format!("The schema size ({size_bytes} bytes) exceeds ottla.schema.bytes.max={limit}.");
         return Err(RegistryError::new(
             RegistryErrorCode::SchemaTooLarge,
             message,

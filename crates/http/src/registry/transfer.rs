@@ -25,7 +25,7 @@ pub(super) fn export(call: &RegistryCall, registry: &RegistryState) -> Answer {
         .chain(scopes)
         .all(|it| call.rights().shows(it))
     {
-        let message = "An export needs the right to read all subjects.";
+        let message = "Exporting the registry requires permission to read all subjects.";
         return Err(RegistryError::new(RegistryErrorCode::Denied, message));
     }
     let lines = streamed(schemas_topic::export(registry));
@@ -39,7 +39,7 @@ pub(super) async fn import(call: Arc<RegistryCall>) -> Answer {
             let unreadable =
                 |why: String| RegistryError::new(RegistryErrorCode::Unprocessable, why);
             let text = std::str::from_utf8(call.body())
-                .map_err(|_| unreadable("The body is not in UTF-8.".into()))?;
+                .map_err(|_| unreadable("The request body is not valid UTF-8.".into()))?;
             let topic = SchemasTopic::read(text).map_err(unreadable)?;
             let ignored = topic.ignored().clone();
             let mut import = topic.into_import();

@@ -87,15 +87,15 @@ impl SchemasTopic {
         let mut keys = Deserializer::from_str(line).into_iter::<SchemasKey>();
         let key = keys.next().and_then(Result::ok);
         let key = key.ok_or(
-            "it does not begin with a key of _schemas: print keys too, with a tab after each",
+            "expected a _schemas record key: dump the topic with a key, a tab and a value on each line",
         )?;
         let value = line[keys.byte_offset()..].trim();
         if value.is_empty() && key.keytype != "NOOP" {
-            return Err("it has no value: a removal has null there".into());
+            return Err("the record value is missing (use null for a tombstone)".into());
         }
         let value = serde_json::from_str(Some(value).filter(|it| !it.is_empty()).unwrap_or("null"));
         let value: Option<Map<String, Value>> =
-            value.map_err(|error| format!("its value is no JSON object: {error}"))?;
+            value.map_err(|error| format!("the record value is not a JSON object: {error}"))?;
         let subject = key.subject.clone().unwrap_or_default();
         match (&*key.keytype, value) {
             ("SCHEMA", value) => self.apply_schema(subject, key.version, value)?,
@@ -106,7 +106,7 @@ impl SchemasTopic {
                     .get(MODE)
                     .and_then(Value::as_str)
                     .and_then(RegistryMode::from_name);
-                let mode = mode.ok_or("its mode is unknown")?.name();
+                let mode = mode.ok_or("the MODE record has a missing or unknown mode")?.name();
                 self.settings
                     .entry(subject)
                     .or_default()
@@ -116,7 +116,7 @@ impl SchemasTopic {
                 let last = value
                     .get("version")
                     .and_then(Value::as_i64)
-                    .ok_or("it has no version")?;
+                    .ok_or("the DELETE_SUBJECT record has no version")?;
                 let versions = self.versions.entry(subject).or_default().values_mut();
                 for imported in versions.filter(|it| i64::from(it.version.version) <= last) {
                     imported.version.is_deleted = true;
@@ -143,7 +143,7 @@ impl SchemasTopic {
         version: Option<i32>,
         value: Option<Map<String, Value>>,
     ) -> Result<(), String> {
-        let number = version.ok_or("its key has no version")?;
+        let number = version.ok_or("the key of the SCHEMA record has no version")?;
         let versions = self.versions.entry(subject.clone()).or_default();
         let Some(value) = value else {
             versions.remove(&number);
@@ -155,7 +155,7 @@ impl SchemasTopic {
         let id = fields
             .id
             .filter(|_| fields.schema.is_some())
-            .ok_or("its value needs an id and a schema")?;
+            .ok_or("the SCHEMA record must have the fields 'id' and 'schema'")?;
         let imported = ImportedVersion {
             subject,
             version: SubjectVersion {
@@ -207,7 +207,7 @@ impl SchemasTopic {
                 let [one, other] = [first, imported]
                     .map(|it| format!("version {} of {}", it.version.version, it.subject));
                 return Err(format!(
-                    "{one} and {other} have different schemas with the id {}",
+                    "{one} and {other} have different schemas with the same ID {}",
                     first.version.id
                 ));
             }

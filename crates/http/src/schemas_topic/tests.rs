@@ -46,15 +46,15 @@ fn bad_lines_are_named_with_their_cause() {
     let good = schema("a", 1, 1, "x", false);
     let (key, value) = good.split_once('\t').unwrap();
     for (line, why) in [
-        (value, "line 2: it does not begin with a key"),
-        (key, "line 2: it has no value"),
+        (value, "line 2: expected a _schemas record key"),
+        (key, "line 2: the record value is missing"),
         (
             &good[..good.len() - 9],
-            "line 2: its value is no JSON object",
+            "line 2: the record value is not a JSON object",
         ),
         (
             &schema("b", 1, 1, "y", false),
-            "version 1 of a and version 1 of b have different schemas with the id 1",
+            "version 1 of a and version 1 of b have different schemas with the same ID 1",
         ),
     ] {
         let error = replayed(&[&good, line]).unwrap_err();

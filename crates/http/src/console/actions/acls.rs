@@ -51,17 +51,19 @@ impl ConsoleAction for AddAclAction {
             choice_field(name, label, &all, chosen.unwrap_or(default))
         };
         Ok(html! {
-            (text_field(visit, "principal", "Principal", "User:ann, Role:analyst, or User:* for everybody."))
+            (text_field(visit, "principal", "Principal", "For example, User:ann or Role:analyst. User:* matches all users."))
             .pair {
                 (choice("permission", "Permission", Permission::ALL.iter().map(|it| it.name()).collect(), "ALLOW"))
                 (choice("operation", "Operation", Operation::ALL.iter().map(|it| it.name()).collect(), "READ"))
             }
             .pair {
-                (choice("type", "Type of resource", ResourceType::ALL.iter().map(|it| it.name()).collect(), "TOPIC"))
+                (choice("type", "Resource type", ResourceType::ALL.iter().map(|it| it.name()).collect(), "TOPIC"))
                 (choice("pattern", "Pattern", PatternType::ALL.iter().map(|it| it.name()).collect(), "LITERAL"))
             }
-            (text_field(visit, "resource", "Resource", "Its name, or its beginning if the pattern is prefixed. * is all. Empty for the cluster."))
-            (text_field(visit, "host", "From", "An address or a network such as 10.0.0.0/8. Empty for anywhere."))
+            (text_field(visit, "resource", "Resource", "The resource name, or a prefix if the \
+                 pattern is prefixed. * matches all names. Leave empty for the cluster."))
+            (text_field(visit, "host", "Host", "The client's IP address, or a network such as \
+                 10.0.0.0/8. Leave empty to match any host."))
         })
     }
 
@@ -74,7 +76,7 @@ impl ConsoleAction for AddAclAction {
                     (CLUSTER_NAME.to_owned(), PatternType::Literal)
             }
             _ if acl.resource_name.is_empty() => {
-                return Err(PageError::invalid("Enter a resource."));
+                return Err(PageError::invalid("Enter a resource name."));
             }
             ResourceType::User if acl.resource_name != ANY_NAME => {
                 acl.resource_name = with_type(&acl.resource_name)
@@ -90,12 +92,12 @@ impl ConsoleAction for AddAclAction {
         } else if acl.resource_name.ends_with(ANY_NAME)
             && (acl.resource_name != ANY_NAME || acl.pattern_type == PatternType::Prefixed)
         {
-            "For all names with a beginning, choose the pattern prefixed and leave out the *."
+            "To match names by prefix, choose the pattern \"prefixed\" and omit the *."
                 .to_owned()
         } else if acl.operation != Operation::All && !operations.contains(&acl.operation) {
             let words: Vec<String> = operations.iter().map(|it| acl_word(it.name())).collect();
             format!(
-                "This type of resource has the operations all, {}.",
+                "This resource type supports only these operations: all, {}.",
                 words.join(", ")
             )
         } else {
@@ -173,7 +175,7 @@ impl ConsoleAction for RemoveAclAction {
         let deleted = visit.client().admin().delete_acls(&[filter]).await?;
         match deleted.into_iter().next().transpose()? {
             Some(_) => Ok(paths::ACLS.to_owned()),
-            None => Err(PageError::invalid("There is no such ACL.")),
+            None => Err(PageError::invalid("The ACL does not exist.")),
         }
     }
 
@@ -207,7 +209,8 @@ fn entry(visit: &PageRequest, tidy: fn(&str) -> &str) -> Result<AclEntry, PageEr
             ),
         })
     };
-    read().ok_or_else(|| PageError::invalid("This is not a complete ACL."))
+    read().ok_or_else(|| PageError::invalid("The ACL's resource type, pattern, operation or \
+         permission is missing or invalid."))
 }
 
 fn with_type(principal: &str) -> String {
@@ -222,7 +225,7 @@ fn summary(text: &str, acl: &AclEntry) -> Markup {
     html! {
         p { (text) }
         .card.scrolls tabindex="0" role="region" aria-label="ACL" { table {
-            thead { tr { @for label in ["Principal", "Permission", "Operation", "Resource", "From"] { th scope="col" { (label) } } } }
+            thead { tr { @for label in ["Principal", "Permission", "Operation", "Resource", "Host"] { th scope="col" { (label) } } } }
             tbody { tr { (acl_cells(acl)) } }
         } }
     }

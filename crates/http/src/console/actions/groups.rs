@@ -43,7 +43,7 @@ impl ResetOffsetsAction {
             None => reset.committed_partitions(),
         };
         if partitions.is_empty() {
-            return Err(PageError::invalid("The group has no offsets."));
+            return Err(PageError::invalid("The group has no committed offsets."));
         }
         let plan = reset
             .plan(partitions, &self.target, visit.broker().clock.now_ms())
@@ -65,10 +65,11 @@ impl ConsoleAction for ResetOffsetsAction {
             .chain(topics.iter().map(|it| (*it, *it)))
             .collect();
         Ok(html! {
-            p { "Where the group " (named(&group.id)) " is to go on." }
-            @if !group.members.is_empty() { (warning("The group has members. Stop them first.")) }
+            p { "Choose where the group " (named(&group.id)) " resumes consuming." }
+            @if !group.members.is_empty() { (warning("The group has active members. Stop its consumers first.")) }
             (choice_field("topic", "Topic", &topics, visit.query.get("topic")))
-            (text_field(visit, "to", "Position", "earliest, latest, an offset, or @ and a time: @2026-11-23T10:00:00Z, @-2h."))
+            (text_field(visit, "to", "Position", "Enter earliest, latest, an offset, or a time \
+                 such as @2026-11-23T10:00:00Z or @-2h."))
         })
     }
 
@@ -85,11 +86,11 @@ impl ConsoleAction for ResetOffsetsAction {
     async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
         let (_, plan) = self.plan(visit).await?;
         Ok(html! {
-            p { "The group " (named(&self.group)) " will get new offsets in " (counted(plan.len(), "partition")) ". As of now, they are:" }
+            p { "The group " (named(&self.group)) " will get new offsets in " (counted(plan.len(), "partition")) ". This preview is recalculated when you confirm:" }
             .card.scrolls tabindex="0" role="region" aria-label="new offsets" { table {
                 thead { tr {
                     th scope="col" { "Topic" }
-                    @for label in ["Partition", "Now", "New"] { th.number scope="col" { (label) } }
+                    @for label in ["Partition", "Current", "New"] { th.number scope="col" { (label) } }
                 } }
                 tbody { @for step in plan.iter().take(PLANNED_ROWS_MAX) { tr {
                     td { (shown(&step.partition.topic)) @if let Some(why) = &step.warning { div { small.muted { (why) } } } }
@@ -151,8 +152,9 @@ impl ConsoleAction for DeleteGroupAction {
     async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
         let group = visible_group(visit, &self.0).await?;
         Ok(html! {
-            p { "The group " (named(&self.0)) " will be deleted, with its offsets. This cannot be undone." }
-            @if !group.members.is_empty() { (warning("The group has members. Stop them first.")) }
+            p { "The group " (named(&self.0)) " and its committed offsets will be deleted. This \
+                 cannot be undone." }
+            @if !group.members.is_empty() { (warning("The group has active members. Stop its consumers first.")) }
         })
     }
 

@@ -50,7 +50,7 @@ impl ConsoleAction for SetCompatibilityAction {
         let now = level(visit.image.registry(), &subject);
         let chosen = Some(visit.query.get("level")).filter(|it| !it.is_empty());
         Ok(html! {
-            p { "The subject " (named(subject.as_str())) " has the level " (now) "." }
+            p { "The subject " (named(subject.as_str())) " has the compatibility level " (now) "." }
             (choice_field("level", "Level", &LEVELS.map(|it| (it, it)), chosen.unwrap_or(&now)))
         })
     }
@@ -61,14 +61,14 @@ impl ConsoleAction for SetCompatibilityAction {
             .find(|it| *it == visit.query.get("level"));
         Ok(SetCompatibilityAction {
             subject: visit.segment("name")?.to_owned(),
-            level: level.ok_or_else(|| PageError::invalid("Choose a level."))?,
+            level: level.ok_or_else(|| PageError::invalid("Choose a compatibility level."))?,
         })
     }
 
     async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
         visible_subject(visit, &self.subject)?;
         Ok(
-            html! { p { "New versions of " (named(&self.subject)) " will be checked at the level " (self.level) "." } },
+            html! { p { "New versions of " (named(&self.subject)) " will be checked with the compatibility level " (self.level) "." } },
         )
     }
 
@@ -106,7 +106,7 @@ impl ConsoleAction for DeleteSubjectAction {
         // The registry would delete the other subject, whose name nobody has confirmed.
         if visit.image.registry().resolve_alias(subject.clone()) != subject {
             return Err(PageError::invalid(
-                "This subject is an alias of another one. Remove the alias first.",
+                "This subject is an alias of another subject. Remove the alias first.",
             ));
         }
         Ok(DeleteSubjectAction(visit.segment("name")?.to_owned()))
@@ -119,7 +119,7 @@ impl ConsoleAction for DeleteSubjectAction {
             "version",
         );
         Ok(html! {
-            p { "The subject " (named(&self.0)) " will be deleted, with its " (versions) ". Consumers can still read their schemas by id." }
+            p { "The subject " (named(&self.0)) " will be soft-deleted, including its " (versions) ". Consumers can still fetch the schemas by ID." }
         })
     }
 
@@ -189,7 +189,7 @@ impl RegistryRequest {
             status,
             rejection["message"]
                 .as_str()
-                .unwrap_or("The registry has refused."),
+                .unwrap_or("The schema registry rejected the request."),
         ))
     }
 }

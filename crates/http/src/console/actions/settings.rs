@@ -34,7 +34,7 @@ pub(super) fn check_not_secret(setting: &str) -> Result<(), PageError> {
         .any(|ending| setting.trim().ends_with(ending))
     {
         Err(PageError::invalid(
-            "The console does not change secret settings: use ottla config alter.",
+            "Sensitive settings cannot be changed in the console. Use `ottla config alter`.",
         ))
     } else {
         Ok(())
@@ -60,7 +60,7 @@ impl ConsoleAction for ChangeSettingAction {
             @if let "broker" | "brokers" = kind {
                 (choice_field("kind", "Applies to", &[("broker", &*format!("Broker {name}")), ("brokers", "All brokers")], kind))
             } @else {
-                p { "A setting of the " (if kind == "group" { "group " } else { "topic " }) (named(name)) "." }
+                p { "Change a setting of the " (if kind == "group" { "group " } else { "topic " }) (named(name)) "." }
                 input type="hidden" name="kind" value=(kind);
             }
             (text_field(visit, "setting", "Setting", ""))
@@ -100,7 +100,7 @@ impl ConsoleAction for ChangeSettingAction {
             "For " (named(&self.resource.to_string())) ", " code { (shown_message(&self.change.name)) }
             @if let ConfigOperation::Set(value) = &self.change.operation {
                 " will be " @if value.is_empty() { "empty" } @else { code { (shown_message(value)) } } "."
-            } @else { " will have its default again." }
+            } @else { " will be reset to its default." }
         } })
     }
 

@@ -92,7 +92,7 @@ async fn confirmed(action: &impl ConsoleAction, visit: &PageRequest) -> Result<S
         .is_some_and(|name| shown(name).trim() != typed)
     {
         return Err(PageError::invalid(
-            "That is not the name. Nothing was changed.",
+            "The name that you typed does not match. Nothing was changed.",
         ));
     }
     action.run(visit).await
@@ -125,10 +125,10 @@ fn review<A: ConsoleAction>(action: &A, visit: &PageRequest, effects: Markup) ->
     };
     html! {
         (effects)
-        h2 { "The same from a shell" }
+        h2 { "Equivalent command" }
         (widgets::command(&action.command(visit)))
         @if visit.is_signed_in() {
-            p.footnote { "Add how you sign in, if the cluster asks for it." }
+            p.footnote { "Add credentials to the command if the cluster requires them." }
             form.fields method="post" action=(visit.link_with(&[])) {
                 (action.secret_fields())
                 @if let Some(name) = action.destroys() {
@@ -143,10 +143,10 @@ fn review<A: ConsoleAction>(action: &A, visit: &PageRequest, effects: Markup) ->
                 }
             }
         } @else if visit.admission.services.sign_in.has_users() {
-            p { "Visitors who have not signed in only read." }
+            p { "You must sign in to make changes." }
             .buttons { a.button.primary href=(session::sign_in_link(&visit.head.uri)) { "Sign in" } (ways_back) }
         } @else {
-            h2 { "To do it here" }
+            h2 { "To make this change in the console" }
             (session::no_users(&visit.admission.services))
             .buttons { (ways_back) }
         }
@@ -238,7 +238,7 @@ pub(in crate::console) fn count_in<T: TryFrom<u32>>(
         Ok(count)
     } else {
         Err(PageError::invalid(format!(
-            "\"{}\" is not a number of {name}.",
+            "\"{}\" is not a valid number of {name}.",
             shown(text)
         )))
     }

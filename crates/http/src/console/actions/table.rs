@@ -22,7 +22,7 @@ const ACTIONS: &[(&str, &str, ActionHandler)] = &[
     ("delete-user", "The user was deleted.", step::<users::DeleteUserAction>),
     ("add-acl", "The ACL was added.", step::<acls::AddAclAction>),
     ("remove-acl", "The ACL was removed.", step::<acls::RemoveAclAction>),
-    ("set-compatibility", "The compatibility was set.", step::<schemas::SetCompatibilityAction>),
+    ("set-compatibility", "The compatibility level was set.", step::<schemas::SetCompatibilityAction>),
     ("delete-subject", "The subject was deleted.", step::<schemas::DeleteSubjectAction>),
 ];
 

@@ -28,15 +28,15 @@ impl ConsoleAction for CreateTopicAction {
 
     async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
         Ok(html! {
-            (text_field(visit, "name", "Name", "Letters, digits, dots, dashes and underscores."))
+            (text_field(visit, "name", "Name", "Use only letters, digits, dots, dashes and underscores."))
             .pair {
-                (text_field(visit, "partitions", "Partitions", "Empty for the broker's default."))
-                (text_field(visit, "replicas", "Replicas", "Empty for the broker's default."))
+                (text_field(visit, "partitions", "Partitions", "Leave empty to use the broker's default."))
+                (text_field(visit, "replicas", "Replicas", "Leave empty to use the broker's default."))
             }
             .field {
                 label for="settings" { span { "Settings" } }
                 textarea #settings name="settings" rows="3" spellcheck="false" { (visit.query.get("settings")) }
-                small.muted { "One a line, such as retention.ms=86400000." }
+                small.muted { "One setting per line, such as retention.ms=86400000." }
             }
         })
     }
@@ -48,7 +48,7 @@ impl ConsoleAction for CreateTopicAction {
                 check_not_secret(name).map(|()| (name.trim().to_owned(), value.trim().to_owned()))
             }
             None => Err(PageError::invalid(format!(
-                "\"{}\" is not NAME=VALUE.",
+                "Invalid setting \"{}\": expected NAME=VALUE.",
                 shown(line)
             ))),
         };
@@ -76,7 +76,7 @@ impl ConsoleAction for CreateTopicAction {
             "The topic " (named(&self.0.name)) " will be created"
             @if let Some((partitions, replicas)) = shape {
                 ", with " (counted(partitions.unsigned_abs() as usize, "partition"))
-                " and " (counted(replicas.unsigned_abs().into(), "replica")) " of each"
+                " and " (counted(replicas.unsigned_abs().into(), "replica")) " per partition"
             }
             "."
         } })
@@ -132,7 +132,7 @@ impl ConsoleAction for AddPartitionsAction {
         let topic = visible_topic(visit, visit.segment("name")?)?;
         Ok(html! {
             p { "The topic " (named(&topic.name)) " has " (counted(topic.partitions.len(), "partition")) "." }
-            (text_field(visit, "partitions", "Partitions", "How many it is to have in all."))
+            (text_field(visit, "partitions", "Partitions", "The new total number of partitions."))
         })
     }
 
@@ -149,7 +149,8 @@ impl ConsoleAction for AddPartitionsAction {
         self.send(visit, true).await?;
         Ok(html! {
             p { "The topic " (named(&self.0.topic)) " will have " (self.0.total) " partitions." }
-            (warning("Partitions cannot be removed again, and new records of a key may go to another partition than its old ones."))
+            (warning("Partitions cannot be removed later. New records may go to a different \
+                 partition than earlier records with the same key."))
         })
     }
 
@@ -180,7 +181,7 @@ impl ConsoleAction for DeleteTopicAction {
     async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
         let partitions = counted(visible_topic(visit, &self.0)?.partitions.len(), "partition");
         Ok(html! {
-            p { "The topic " (named(&self.0)) " will be deleted, with all records in its " (partitions) ". This cannot be undone." }
+            p { "The topic " (named(&self.0)) " will be deleted, including all records in its " (partitions) ". This cannot be undone." }
         })
     }
 

@@ -25,7 +25,7 @@ impl CreateUserAction {
     async fn check_is_new(&self, visit: &PageRequest) -> Result<(), PageError> {
         match find(visit, &self.0).await? {
             Some(_) => Err(PageError::invalid(format!(
-                "The user {} exists already.",
+                "The user {} already exists.",
                 shown(&self.0)
             ))),
             None => Ok(()),
@@ -42,14 +42,14 @@ impl ConsoleAction for CreateUserAction {
             visit,
             "name",
             "Name",
-            "The password is asked for next.",
+            "You will enter the password in the next step.",
         ))
     }
 
     fn read(visit: &PageRequest) -> Result<Self, PageError> {
         match visit.query.get("name").trim() {
             name if name.is_empty() || name.starts_with("User:") => {
-                Err(PageError::invalid("Enter a name, without User: before it."))
+                Err(PageError::invalid("Enter a user name without the \"User:\" prefix."))
             }
             name => Ok(CreateUserAction(name.to_owned())),
         }
@@ -58,7 +58,8 @@ impl ConsoleAction for CreateUserAction {
     async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
         self.check_is_new(visit).await?;
         Ok(
-            html! { p { "The user " (named(&self.0)) " will be created, with the rights that ACLs give to this name." } },
+            html! { p { "The user " (named(&self.0)) " will be created. Any existing ACLs for \
+                 this user name will apply." } },
         )
     }
 
@@ -112,8 +113,9 @@ impl ConsoleAction for DeleteUserAction {
     async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
         self.user(visit).await?;
         Ok(html! {
-            p { "The user " (named(&self.0)) " will not be able to sign in any more. The ACLs stay, and would be those of a new user with this name." }
-            @if visit.admission.caller.peer.principal.name == self.0 { (warning("This is you.")) }
+            p { "The user " (named(&self.0)) " will no longer be able to authenticate. The \
+                 user's ACLs are kept, and will apply to any new user with the same name." }
+            @if visit.admission.caller.peer.principal.name == self.0 { (warning("You are signed in as this user.")) }
         })
     }
 

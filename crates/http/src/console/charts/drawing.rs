@@ -74,7 +74,7 @@ pub(super) fn chart(
             h2 { (title) }
             .plot {
                 .scale aria-hidden="true" { span { (unit.text(top)) } span { (unit.text(top / 2.0)) } span { "0" } }
-                svg viewBox={ "0 0 " (width) " " (HEIGHT) } preserveAspectRatio="none" role="img" aria-label={ (title) ": the table below has the figures" } {
+                svg viewBox={ "0 0 " (width) " " (HEIGHT) } preserveAspectRatio="none" role="img" aria-label={ (title) ": see the table below for values" } {
                     path.grid d={ "M0 0H" (width) "M0 50H" (width) "M0 100H" (width) } {}
                     @for (at, (_, points)) in lines.iter().enumerate() {
                         path class={ "line colour-" (at % COLOURS) } d=(path(points, top)) {}

@@ -32,7 +32,7 @@ const OF_TOPICS: [ChartDefinition; 3] = [
 #[rustfmt::skip]
 const OF_GROUPS: [ChartDefinition; 2] = [
     ("Lag in records", ChartUnit::Count, &["ottla_group_lag_records"]),
-    ("Largest lag in time", ChartUnit::Seconds, &["ottla_group_lag_seconds"]),
+    ("Maximum time lag", ChartUnit::Seconds, &["ottla_group_lag_seconds"]),
 ];
 
 #[rustfmt::skip]
@@ -41,11 +41,11 @@ const OF_BROKERS: [ChartDefinition; 10] = [
     ("Errors in responses", ChartUnit::PerSecond, &["ottla_request_errors_total"]),
     ("Received from clients", ChartUnit::BytesPerSecond, &["ottla_request_bytes_total"]),
     ("Sent to clients", ChartUnit::BytesPerSecond, &["ottla_response_bytes_total"]),
-    ("Time of a flush", ChartUnit::Seconds, &["ottla_log_flush_seconds_sum", "ottla_log_flush_seconds_count"]),
+    ("Average flush time", ChartUnit::Seconds, &["ottla_log_flush_seconds_sum", "ottla_log_flush_seconds_count"]),
     ("Under-replicated partitions", ChartUnit::Count, &["ottla_under_replicated_partitions"]),
-    ("CPU, of one core", ChartUnit::Cores, &["process_cpu_seconds_total"]),
+    ("CPU (% of one core)", ChartUnit::Cores, &["process_cpu_seconds_total"]),
     ("Memory", ChartUnit::Bytes, &["process_resident_memory_bytes"]),
-    ("Logs on disk", ChartUnit::Bytes, &["ottla_log_bytes"]),
+    ("Log size on disk", ChartUnit::Bytes, &["ottla_log_bytes"]),
     ("Connections", ChartUnit::Count, &["ottla_connections"]),
 ];
 
@@ -58,7 +58,8 @@ const SPANS: [(HistorySpan, &str, &str, &str); 3] = [
 
 pub(in crate::console) async fn of_cluster(visit: &PageRequest) -> PageResult {
     if !visit.may(Operation::Describe, AclResource::Cluster) {
-        let message = "These charts need the right to describe the cluster. Topics and groups have their own.";
+        let message = "Cluster charts require DESCRIBE permission on the cluster. Charts for a \
+             topic or group are on that topic's or group's page.";
         return Err(PageError::new(StatusCode::FORBIDDEN, message));
     }
     let body = charts(
@@ -130,19 +131,22 @@ async fn charts(
         .map(|it| it.0.to_string())
         .collect();
     html! {
-        nav.versions aria-label="Span of time" {
+        nav.versions aria-label="Time range" {
             @for (each, parameter, label, _) in SPANS {
                 a href=(visit.link_with(&[("span", parameter)])) aria-current=[(each == span).then_some("page")] { (label) }
             }
         }
-        @if !silent.is_empty() { (warning(&format!("No answer from these brokers, so their lines are missing: {}.", silent.join(", ")))) }
+        @if !silent.is_empty() { (warning(&format!("These brokers did not respond and are \
+             missing from the charts: {}.", silent.join(", ")))) }
         .charts {
             @for (title, unit, metrics) in definitions {
                 @let lines: Vec<_> = responses.iter_mut().map(|(node, response)| (*node, next_line(response, metrics.len() > 1))).collect();
                 (chart(title, *unit, ago, &lines))
             }
         }
-        p.footnote { "Each broker measures every 10 seconds and remembers it until it stops. Topics and groups have lines once they have had traffic or lag." }
+        p.footnote { "Each broker samples its metrics every 10 seconds. The history is lost when \
+             the broker stops. Charts for a topic or group are empty until it has had traffic or \
+             lag." }
     }
 }
 

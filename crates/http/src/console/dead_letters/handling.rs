@@ -46,8 +46,8 @@ struct PendingNotices {
 
 pub(in crate::console) async fn redrive(visit: &PageRequest) -> PageResult {
     let more = html! {
-        (field(&visit.query, "to", "To topic", "its own"))
-        (field(&visit.query, "rate", "Records a second", "no limit"))
+        (field(&visit.query, "to", "Target topic", "original topic"))
+        (field(&visit.query, "rate", "Records per second", "no limit"))
     };
     serve(
         visit,
@@ -63,7 +63,7 @@ pub(in crate::console) async fn redrive(visit: &PageRequest) -> PageResult {
 pub(in crate::console) async fn discard(visit: &PageRequest) -> PageResult {
     if visit.is_change() && visit.form.get("confirm") != &*visible_group(visit)? {
         return Err(PageError::invalid(
-            "That is not the name of the group, so nothing was discarded.",
+            "The name that you typed does not match the group, so nothing was discarded.",
         ));
     }
     serve(
@@ -90,7 +90,7 @@ where
     if !visit.is_signed_in() {
         return Err(PageError::new(
             StatusCode::FORBIDDEN,
-            "Visitors who have not signed in only read.",
+            "You must sign in to make changes.",
         ));
     }
     let (executes, path) = (visit.is_change(), visit.head.uri.path().to_owned());
@@ -100,9 +100,9 @@ where
         @if !executes {
             form.card.search action=(path) {
                 (selection::form_fields(fields))
-                (field(fields, "limit", "At most", "all"))
+                (field(fields, "limit", "Limit", "all"))
                 (more_fields)
-                .buttons { button { "Count again" } }
+                .buttons { button { "Update preview" } }
             }
         }
     };
@@ -144,7 +144,7 @@ fn options(fields: &FormFields, now_ms: i64) -> Result<RedriveOptions, PageError
             .ok()
             .filter(|it| it.is_finite() && *it >= 0.1);
         rate.ok_or_else(|| {
-            PageError::invalid("The rate has to be a number of records a second, 0.1 or more.")
+            PageError::invalid("The rate must be at least 0.1 records per second.")
         })
     };
     let field = |name| Some(fields.get(name)).filter(|it| !it.is_empty());
@@ -163,7 +163,7 @@ impl PendingNotices {
             LetterNotice::Failure(text) => problem(&text),
             LetterNotice::Progress { redriven, total } => {
                 self.progress = Some(progress(&format!(
-                    "Redriven {} of {}",
+                    "{} of {} records redriven",
                     number(redriven),
                     number(total)
                 )));
@@ -175,7 +175,8 @@ impl PendingNotices {
             ..=NOTICES_MAX => self.pieces.push(piece),
             count if count == NOTICES_MAX + 1 => self
                 .pieces
-                .push(warning("There are more warnings. The command prints all.")),
+                .push(warning("Further warnings are not shown. Use `ottla group dead-letters` to \
+                     see them.")),
             _ => {}
         }
     }
@@ -199,7 +200,7 @@ impl LetterHandling {
         work: impl Future<Output = Result<Markup, PageError>>,
         page: &PageStream,
     ) -> Result<(), PageError> {
-        page.progress("Counting the letters").await?;
+        page.progress("Counting dead letters").await?;
         let mut work = std::pin::pin!(work);
         loop {
             let ended = tokio::time::timeout(PROGRESS_INTERVAL, &mut work).await;
@@ -217,7 +218,7 @@ impl LetterHandling {
         if !self.executes {
             redrive.warn_of_other_readers(&counts).await;
             return Ok(html! {
-                p role="status" { (counted(redrive.total, "record")) " to redrive, " (number(redrive.skipped)) " to skip. Nothing is changed yet." }
+                p role="status" { (counted(redrive.total, "record")) " to redrive, " (number(redrive.skipped)) " to skip. Nothing has been changed yet." }
                 @if !counts.is_empty() { ul { @for (topic, count) in counts.iter().take(NOTICES_MAX) { li { (number(*count)) " to " (shown(topic)) } } } }
                 @if redrive.total > 0 { (command(&self.command)) (self.button(&self.fields, html! { button.primary { "Redrive" } })) }
             });
@@ -240,8 +241,10 @@ impl LetterHandling {
         Ok(html! {
             (self.done(&format!("{} redriven, {} skipped.", counted(redrive.redriven, "record"), number(redrive.skipped))))
             @if !is_complete {
-                (warning("A page redrives for 40 seconds at a time, and more letters are waiting. The command has no such limit."))
-                (self.button(&rest, html! { button.primary { "Go on" } }))
+                (warning("More dead letters remain, because the console redrives for only 40 \
+                     seconds at a time. Continue here, or use `ottla group dead-letters \
+                     redrive`, which has no time limit."))
+                (self.button(&rest, html! { button.primary { "Continue" } }))
             }
         })
     }
@@ -251,14 +254,14 @@ impl LetterHandling {
             .discard(&self.options.selection, self.executes)
             .await?;
         if self.executes {
-            return Ok(self.done(&format!("{} discarded.", counted(count, "letter"))));
+            return Ok(self.done(&format!("{} discarded.", counted(count, "dead letter"))));
         }
         let confirmation = html! {
             label { span { "Type the name of the group to confirm" } input name="confirm" required autocomplete="off" spellcheck="false"; }
             .buttons { button.primary.danger { "Discard" } }
         };
         Ok(html! {
-            p role="status" { (counted(count, "letter")) " to discard. Nothing is changed yet." }
+            p role="status" { (counted(count, "dead letter")) " to discard. Nothing has been changed yet." }
             @if count > 0 {
                 (command(&self.command))
                 (self.button(&self.fields, html! { .fields.narrow { (confirmation) } }))
@@ -276,6 +279,6 @@ impl LetterHandling {
     }
 
     fn done(&self, message: &str) -> Markup {
-        html! { p.notice.good role="status" { (message) " " a href=(paths::dead_letters(&self.group)) { "Back to the letters" } } }
+        html! { p.notice.good role="status" { (message) " " a href=(paths::dead_letters(&self.group)) { "Back to dead letters" } } }
     }
 }

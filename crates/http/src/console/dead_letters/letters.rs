@@ -63,7 +63,8 @@ pub(in crate::console) async fn of_all_groups(visit: &PageRequest) -> PageResult
             td { (link(&paths::dead_letters(group), group)) }
             td { a href=(paths::topic(topic)) { (shown(topic)) } }
         }))
-        p.footnote { "A share group keeps the records that it gives up once it has a topic for them:" }
+        p.footnote { "To keep the records that a share group fails to process, configure a \
+             dead-letter topic:" }
         (command(&example))
     };
     Ok(ConsolePage::new(ConsoleSection::DeadLetters, "Dead letters", body).respond(visit))
@@ -75,7 +76,7 @@ pub(in crate::console) async fn of_group(visit: &PageRequest) -> PageResult {
     let form = html! {
         form.card.search role="search" action=(visit.head.uri.path()) {
             (selection::form_fields(query))
-            (switch("all", "Handled ones too", query.has("all")))
+            (switch("all", "Include handled", query.has("all")))
             .buttons {
                 button.primary { "Filter" }
                 @if let Some(path) = &handling {
@@ -135,7 +136,7 @@ impl LetterListing {
             count += 1;
             if Instant::now() >= next_progress {
                 next_progress = Instant::now() + PROGRESS_INTERVAL;
-                page.progress(&format!("Counting: {}", counted(count, "letter")))
+                page.progress(&format!("Counting: {}", counted(count, "dead letter")))
                     .await?;
                 if begun.elapsed() > WORK_TIME_MAX {
                     is_complete = false;
@@ -145,10 +146,10 @@ impl LetterListing {
         }
         page.send(html! {
             dl.facts {
-                (fact(if is_complete { "Letters" } else { "Letters so far" }, number(count)))
+                (fact(if is_complete { "Dead letters" } else { "Dead letters so far" }, number(count)))
                 @for (cause, count) in causes { (fact(cause, number(count))) }
             }
-            @if count == 0 { p.card.empty.muted { "No letter in " (shown(&queue.topic)) " fits." } }
+            @if count == 0 { p.card.empty.muted { "No matching dead letters in " (shown(&queue.topic)) "." } }
             @if count > self.skipped.saturating_add(PAGE_LETTERS) { p.buttons { a.button href=(self.next_page) { "Next" } } }
         })
         .await
@@ -191,19 +192,20 @@ impl LetterListing {
                         span { (shown(&letter.cause)) ": " (shown(&letter.reason)) }
                     }
                     dl {
-                        dt { "Letter" } dd { (place) }
+                        dt { "Dead letter" } dd { (place) }
                         dt { "Source" } dd { a href=(paths::with_query(&(paths::topic(topic) + "/messages"), &original)) { (shown(&letter.origin())) } }
                         dt { "Deliveries" } dd { (number_or_dash(letter.deliveries)) }
                         dt { "Reason" } dd { (shown_message(&letter.reason)) }
                         @match &decoded {
                             Ok(Some(decoded)) => (decoded.fields(SHOWN_BYTES_MAX)),
-                            Ok(None) => { dt { "Record" } dd { "It was not copied, and is no longer in its topic." } },
+                            Ok(None) => { dt { "Record" } dd { "The original record no longer \
+                                 exists, and the dead letter has no copy of it." } },
                             Err(why) => { dt { "Record" } dd { (shown_message(why)) } },
                         }
                     }
                     @if let Some(path) = handling.filter(|_| state == Open) {
                         .buttons {
-                            @for (step, label) in [("redrive", "Redrive it…"), ("discard", "Discard it…")] {
+                            @for (step, label) in [("redrive", "Redrive record…"), ("discard", "Discard record…")] {
                                 a.button.small href=(paths::with_query(&format!("{path}/{step}"), &[("letter", &place)])) { (label) }
                             }
                         }

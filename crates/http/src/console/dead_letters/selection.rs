@@ -66,7 +66,7 @@ pub(super) fn parse(fields: &FormFields, now_ms: i64) -> Result<LetterSelection,
     };
     if field("cause").is_some_and(|it| !CAUSES.contains(&it)) {
         return Err(PageError::invalid(format!(
-            "The cause has to be one of {}.",
+            "The cause must be one of: {}.",
             CAUSES.join(", ")
         )));
     }
@@ -82,7 +82,7 @@ pub(super) fn parse(fields: &FormFields, now_ms: i64) -> Result<LetterSelection,
             .into_iter()
             .collect::<Result<_, _>>()
             .map_err(PageError::invalid)?,
-        limit: limit.map_err(|_| PageError::invalid("The limit has to be a number of letters."))?,
+        limit: limit.map_err(|_| PageError::invalid("The limit must be a non-negative integer."))?,
     })
 }
 
@@ -108,11 +108,11 @@ pub(super) fn form_fields(fields: &FormFields) -> Markup {
         .collect();
     html! {
         label { "Cause" select name="cause" aria-label="Cause" { (options(&causes, fields.get("cause"))) } }
-        (field(fields, "reason", "Reason", "a part of it"))
+        (field(fields, "reason", "Reason", "contains text"))
         (field(fields, "key", "Key", "the whole key"))
         (field(fields, "since", "Since", "-2h or a date"))
         (field(fields, "until", "Until", "now"))
-        @if fields.has("letter") { (field(fields, "letter", "Letter", "any")) }
+        @if fields.has("letter") { (field(fields, "letter", "Dead letter", "any")) }
     }
 }
 

@@ -25,7 +25,7 @@ impl JsonCondition {
     pub(super) fn parse(text: &str) -> Result<JsonCondition, String> {
         let wrong = |rest: &str| {
             format!(
-                "The JSON path cannot be read at \"{rest}\". One that works: $.items[*].price > 10"
+                "The JSON path is invalid at \"{rest}\". A valid example: $.items[*].price > 10"
             )
         };
         let text = text.trim();
@@ -187,7 +187,7 @@ mod tests {
             assert!(
                 JsonCondition::parse(text)
                     .unwrap_err()
-                    .contains("cannot be read at"),
+                    .contains("is invalid at"),
                 "{text}"
             );
         }

@@ -35,7 +35,7 @@ enum SearchStart {
 pub(in crate::console) async fn show(visit: &PageRequest) -> PageResult {
     let topic = visible_topic(visit, visit.segment("topic")?)?;
     if !visit.may(Operation::Read, AclResource::Topic(&topic.name)) {
-        let message = "You may not read the records of this topic.";
+        let message = "You do not have READ permission on this topic.";
         return Err(PageError::new(hyper::StatusCode::FORBIDDEN, message));
     }
     let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
@@ -102,7 +102,7 @@ fn partitions(visit: &PageRequest, count: i32) -> Result<Vec<i32>, PageError> {
             let number = text.parse().ok().filter(|it| (0..count).contains(it));
             let wrong = || {
                 PageError::invalid(format!(
-                    "The partition has to be a number from 0 to {}.",
+                    "The partition must be a number from 0 to {}.",
                     count - 1
                 ))
             };
@@ -125,14 +125,15 @@ fn start(visit: &PageRequest) -> Result<SearchStart, PageError> {
         let ranges: Option<_> = visit.query.get(UNREAD).split('_').map(range).collect();
         return ranges
             .map(SearchStart::Unread)
-            .ok_or_else(|| PageError::invalid("This link is damaged: search again."));
+            .ok_or_else(|| PageError::invalid("This search link is invalid. Start a new search."));
     }
     match visit.query.get("at").trim() {
         "" => Ok(SearchStart::Edge),
         text => match text.parse() {
             Ok(offset @ 0..) => Ok(SearchStart::Offset(Offset(offset))),
             _ => parse_timestamp(text, visit.broker().clock.now_ms()).map(SearchStart::Time).map_err(|_| {
-                PageError::invalid("A search begins at an offset such as 1500, or at a time such as -2h, 2026-11-23 or 2026-11-23T10:00:00Z.")
+                PageError::invalid("The start position must be an offset such as 1500, or a time \
+                     such as -2h, 2026-11-23 or 2026-11-23T10:00:00Z.")
             }),
         },
     }
@@ -222,7 +223,7 @@ fn ending(search: &RecordSearch, outcome: &SearchOutcome, link: &str) -> Markup 
         .map(|(partition, range)| format!("{partition}.{}.{}", range.start, range.end));
     let link = link.trim_end_matches('-').to_owned() + &ranges.collect::<Vec<_>>().join("_");
     let label = match (outcome.is_page_full, search.is_backward) {
-        (false, _) => "Search on",
+        (false, _) => "Continue search",
         (true, true) => "Older",
         (true, false) => "Newer",
     };
@@ -230,10 +231,12 @@ fn ending(search: &RecordSearch, outcome: &SearchOutcome, link: &str) -> Markup 
         p.summary role="status" {
             @if search.filter.is_empty() { (counted(outcome.shown, "record")) "." }
             @else { (number(outcome.shown)) " found in " (outcome.read.text()) "." }
-            @if outcome.unread.is_empty() { " That is all." }
-            @else if !outcome.is_page_full { " The search has paused at its limit: ottla.http.search.bytes.max, or 40 seconds." }
+            @if outcome.unread.is_empty() { " End of results." }
+            @else if !outcome.is_page_full { " The search paused after reaching its size limit \
+                 (ottla.http.search.bytes.max) or time limit (40 seconds)." }
         }
-        @if link.len() > LINK_BYTES_MAX { (warning("There are too many partitions to go on in all of them: choose one, or begin at a time.")) }
+        @if link.len() > LINK_BYTES_MAX { (warning("The search cannot continue across this many \
+             partitions. Choose one partition, or enter a start time.")) }
         @else if !outcome.unread.is_empty() { p.buttons { a.button href=(link) { (label) } } }
     }
 }

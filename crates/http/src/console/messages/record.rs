@@ -95,7 +95,7 @@ impl<'a> DecodedRecord<'a> {
                     (line(self.value()))
                 }
                 dl {
-                    dt { "Place" } dd { "Partition " (partition) ", offset " (number(self.record.offset.0)) }
+                    dt { "Position" } dd { "Partition " (partition) ", offset " (number(self.record.offset.0)) }
                     (self.fields(bytes_max))
                 }
             }

@@ -304,7 +304,7 @@ impl RecordSearch {
             if let Err(why) = self.sift_batch(number, batch, &range, quota, &mut sifted) {
                 let offset = batch.header.base_offset.max(range.start);
                 let markup = problem(&format!(
-                    "The batch at {number}:{offset} cannot be shown: {why}"
+                    "The batch at offset {offset} of partition {number} cannot be shown: {why}"
                 ));
                 sifted.found.push_back(FoundRecord {
                     offset,

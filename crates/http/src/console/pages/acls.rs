@@ -48,7 +48,7 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
         ListColumn::text("Resource").sorted(|a, b| {
             (a.resource_type, &a.resource_name).cmp(&(b.resource_type, &b.resource_name))
         }),
-        ListColumn::text("From"),
+        ListColumn::text("Host"),
         ListColumn::text(""),
     ];
     let listing = Listing::new(visit, columns, acls, |it, fits| {
@@ -93,7 +93,7 @@ pub(in crate::console) async fn roles(visit: &PageRequest) -> PageResult {
     let columns: Vec<ListColumn<(&str, Role)>> = vec![
         ListColumn::text("Role").sorted(|a, b| a.0.cmp(b.0)),
         ListColumn::text("Members"),
-        ListColumn::text("Rights"),
+        ListColumn::text("Permissions"),
     ];
     let listing = Listing::new(visit, columns, acl::roles(&acls), |(name, role), fits| {
         fits(name) || role.members.iter().any(|it| fits(it))
@@ -103,14 +103,14 @@ pub(in crate::console) async fn roles(visit: &PageRequest) -> PageResult {
         td {
             @for member in role.members.iter().take(MEMBERS_NAMED_MAX) { (badge(Tone::Plain, member)) " " }
             @if role.members.len() > MEMBERS_NAMED_MAX { span.muted { "and " (role.members.len() - MEMBERS_NAMED_MAX) " more " } }
-            @for member in role.excluded.iter().take(MEMBERS_NAMED_MAX) { (badge(Tone::Bad, &format!("not {member}"))) " " }
+            @for member in role.excluded.iter().take(MEMBERS_NAMED_MAX) { (badge(Tone::Bad, &format!("{member} (excluded)"))) " " }
         }
         td.whole { a href=(paths::acls_of(name)) { (counted(role.acls, "ACL")) } }
     });
     let body = html! {
         (table)
         p.footnote {
-            "A member of a role is allowed " code { "all" } " on the user resource " code { "Role:NAME" } ". "
+            "A user is a member of a role if an ACL allows the user the operation " code { "all" } " on the user resource " code { "Role:NAME" } ". "
             code { "ottla role grant" } " adds that ACL."
         }
     };
@@ -120,8 +120,10 @@ pub(in crate::console) async fn roles(visit: &PageRequest) -> PageResult {
 fn page(visit: &PageRequest, body: Markup) -> hyper::Response<axum::body::Body> {
     let authorizer = &visit.broker().authorizer;
     let body = html! {
-        @if !authorizer.is_enabled() { (warning("This broker does not check ACLs: every client may do everything.")) }
-        @else if authorizer.is_trial() { (warning("ACLs are only tried out: refusals are logged, and not enforced.")) }
+        @if !authorizer.is_enabled() { (warning("Authorization is disabled on this broker, so \
+             every client has full access.")) }
+        @else if authorizer.is_trial() { (warning("ACLs are not enforced: operations that they \
+             would deny are logged but still allowed.")) }
         (body)
     };
     let may_change = authorizer.is_enabled() && visit.may(Operation::Alter, AclResource::Cluster);

@@ -44,7 +44,8 @@ pub(in crate::console) async fn overview(visit: &PageRequest) -> PageResult {
     let unhealthy = paths::with_query(paths::TOPICS, &[("unhealthy", "on"), ("internal", "on")]);
     let body = html! {
         @if controller.is_none() {
-            p.notice.bad { "There is no controller, so topics and settings cannot change. A majority of its voters has to run." }
+            p.notice.bad { "The cluster has no active controller, so topics and settings cannot \
+                 be changed. A majority of the metadata voters must be running." }
         }
         @if down > 0 { p.notice.warning { (counted(down, "broker")) " out of service." } }
         @if tally.offline > 0 {
@@ -75,12 +76,12 @@ pub(in crate::console) async fn overview(visit: &PageRequest) -> PageResult {
             } }
         } } }
         p.footnote {
-            "Cluster " code { (shown(visit.image.cluster_id().unwrap_or(DASH))) } ", as broker " (visit.broker().node_id.0)
-            " sees it. Ottla " (env!("CARGO_PKG_VERSION")) ". " code { "ottla cluster health" } " checks more."
+            "Cluster " code { (shown(visit.image.cluster_id().unwrap_or(DASH))) } ", as seen by broker " (visit.broker().node_id.0)
+            ". Ottla " (env!("CARGO_PKG_VERSION")) ". " code { "ottla cluster health" } " runs more detailed checks."
         }
     };
     let badges = match () {
-        () if controller.is_none() || tally.offline > 0 => badge(Tone::Bad, "Unavailable in part"),
+        () if controller.is_none() || tally.offline > 0 => badge(Tone::Bad, "Partially unavailable"),
         () if down + tally.under_replicated > 0 => badge(Tone::Warning, "Degraded"),
         () => badge(Tone::Good, "Healthy"),
     };
@@ -177,7 +178,7 @@ fn disk(directories: Option<&[LogDirDescription]>) -> Markup {
     html! {
         @for directory in directories { .disk title=(shown(&directory.path)) {
             @if let (None, Some(total), Some(free)) = (directory.error, directory.total_bytes, directory.usable_bytes) {
-                meter aria-label="Used part of the disk" max=(total) high=(total / 10 * 9) value=(total.saturating_sub(free)) {}
+                meter aria-label="Disk usage" max=(total) high=(total / 10 * 9) value=(total.saturating_sub(free)) {}
                 small { (bytes_or_dash(Some(free))) " free" }
             } @else { (badge(Tone::Bad, "Failed")) }
         } }

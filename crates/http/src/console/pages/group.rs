@@ -91,7 +91,7 @@ pub(in crate::console) async fn offsets(visit: &PageRequest) -> PageResult {
         }),
         ListColumn::number("End"),
         ListColumn::number("Lag").sorted(|a, b| a.lag().cmp(&b.lag())),
-        ListColumn::text("Read by"),
+        ListColumn::text("Consumer"),
     ];
     let listing = Listing::new(visit, columns, positions, |it, fits| {
         fits(&it.partition.topic)

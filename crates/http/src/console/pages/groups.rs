@@ -56,9 +56,11 @@ pub(in crate::console) async fn of_topic(visit: &PageRequest) -> PageResult {
     let listing = listing(visit, groups);
     let table = table(visit, &listing, positions).await;
     let body = html! {
-        @if unknown > 0 { (warning(&format!("The offsets of {} of the groups were not read.", number(unknown)))) }
+        @if unknown > 0 { (warning(&format!("This list may be incomplete: the offsets of {} of \
+             the groups could not be fetched.", number(unknown)))) }
         (table)
-        p.footnote { "Groups that have offsets in this topic, with their lag in it." }
+        p.footnote { "These groups have committed offsets for this topic. The lag shown is for \
+             this topic only." }
     };
     Ok(topic_page(visit, topic, body).respond(visit))
 }

@@ -27,7 +27,7 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
         ListColumn::text("Type"),
         ListColumn::text("Compatibility"),
         ListColumn::number("Version").sorted(|a, b| a.1.version.cmp(&b.1.version)),
-        ListColumn::number("Id").sorted(|a, b| a.1.id.cmp(&b.1.id)),
+        ListColumn::number("ID").sorted(|a, b| a.1.id.cmp(&b.1.id)),
     ];
     let listing = Listing::new(visit, columns, rows, |it, fits| fits(it.0.as_str()));
     let body = listing.render("subject", html! {}, |(subject, latest)| {
@@ -87,7 +87,7 @@ pub(in crate::console) async fn subject(visit: &PageRequest) -> PageResult {
     let body = html! {
         dl.facts {
             (fact("Version", versions[at].version))
-            (fact("Id", versions[at].id))
+            (fact("ID", versions[at].id))
             (fact("Compatibility", level(registry, &subject)))
             (fact("Mode", registry.mode(&subject).name()))
         }

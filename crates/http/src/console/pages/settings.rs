@@ -92,7 +92,7 @@ async fn table(
     Ok(html! {
         (table)
         @if may_change {
-            p.footnote { a href=(paths::with_query(&action, &[("kind", kind)])) { "Change a setting by its name" } }
+            p.footnote { a href=(paths::with_query(&action, &[("kind", kind)])) { "Change a setting by name" } }
         }
     })
 }
@@ -122,7 +122,7 @@ fn source(source: ConfigSource) -> Markup {
         ConfigSource::Group => badge(Tone::Good, "this group"),
         ConfigSource::DynamicBroker => badge(Tone::Good, "this broker"),
         ConfigSource::DynamicBrokerDefault => badge(Tone::Good, "all brokers"),
-        ConfigSource::StaticBroker => badge(Tone::Plain, "broker's start"),
+        ConfigSource::StaticBroker => badge(Tone::Plain, "static config"),
         ConfigSource::BrokerLogger | ConfigSource::ClientMetrics | ConfigSource::Other(_) => {
             badge(Tone::Plain, "other")
         }

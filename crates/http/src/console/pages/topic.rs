@@ -75,8 +75,8 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
     let mut tiers = Vec::new();
     if topic.is_tiered() {
         for (head, spec) in [
-            ("On disk from", OffsetSpec::EarliestLocal),
-            ("In object store below", OffsetSpec::EarliestPendingUpload),
+            ("Local start offset", OffsetSpec::EarliestLocal),
+            ("Remote end offset", OffsetSpec::EarliestPendingUpload),
         ] {
             columns.push(ListColumn::number(head));
             tiers.push(led.offsets(visit, spec).await);

@@ -31,7 +31,7 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
         ListColumn::text("Name").sorted(|a, b| a.name.cmp(&b.name)),
         ListColumn::text("Mechanisms"),
         ListColumn::text("Roles"),
-        ListColumn::text("Rights"),
+        ListColumn::text("Permissions"),
         ListColumn::text(""),
     ];
     let may_change = visit.may(Operation::Alter, AclResource::Cluster);

@@ -49,7 +49,7 @@ impl ConsumerOptions {
     fn set(&mut self, name: &str, text: &str) -> Result<(), String> {
         match name {
             "name" if (1..=NAME_BYTES_MAX).contains(&text.len()) => self.name = Some(text.into()),
-            "name" => return Err(format!("must have 1 to {NAME_BYTES_MAX} bytes")),
+            "name" => return Err(format!("must be 1 to {NAME_BYTES_MAX} bytes long")),
             "format" => {
                 self.format = EmbeddedFormat::from_name(text)
                     .ok_or("must be binary, json, avro, jsonschema, protobuf or cloudevents")?;
@@ -59,7 +59,7 @@ impl ConsumerOptions {
                 self.commits_automatically = parsed.map_err(|_| "must be true or false")?;
             }
             "consumer.request.timeout.ms" => {
-                let wait_ms = text.parse().map_err(|_| "must be a number from 0 on")?;
+                let wait_ms = text.parse().map_err(|_| "must be a non-negative integer")?;
                 self.wait = Duration::from_millis(wait_ms);
             }
             // The default of Confluent's REST Proxy.
@@ -67,7 +67,7 @@ impl ConsumerOptions {
             "auto.offset.reset" | "isolation.level" | "fetch.min.bytes" => {
                 self.kafka.set(name, text).map_err(|it| it.reason)?;
             }
-            _ => return Err("there is no such setting".to_owned()),
+            _ => return Err("unknown setting".to_owned()),
         }
         Ok(())
     }

@@ -61,7 +61,7 @@ struct OffsetInBody {
 pub(in crate::gateway) async fn create(call: Arc<GatewayCall>) -> GatewayResult {
     let (group, options) = (call.segment("group"), ConsumerOptions::new(body(&call)?)?);
     if group.len() > NAME_BYTES_MAX {
-        let message = format!("The name of the group has more than {NAME_BYTES_MAX} bytes.");
+        let message = format!("The group name exceeds the limit of {NAME_BYTES_MAX} bytes.");
         return Err(GatewayErrorCode::InvalidConsumerConfig.because(message));
     }
     // Who has no right to the group shall not take one of the places.
@@ -102,7 +102,7 @@ pub(in crate::gateway) async fn subscribe(call: Arc<GatewayCall>) -> GatewayResu
         (Some(topics), None) => GroupSubscription::Topics(topics),
         (None, Some(pattern)) => GroupSubscription::Pattern(pattern),
         _ => {
-            let message = "A subscription has either topics or a topic_pattern.";
+            let message = "A subscription must specify exactly one of 'topics' and 'topic_pattern'.";
             return Err(GatewayErrorCode::IllegalState.because(message));
         }
     };
@@ -136,7 +136,7 @@ pub(in crate::gateway) async fn assign(call: Arc<GatewayCall>) -> GatewayResult 
 
 pub(in crate::gateway) async fn seek(call: Arc<GatewayCall>) -> GatewayResult {
     let instance = InstanceInUse::of(&call)?;
-    let offsets = offsets(&call, 0)?.ok_or_else(|| unprocessable("The body has no offsets."))?;
+    let offsets = offsets(&call, 0)?.ok_or_else(|| unprocessable("The request body contains no offsets."))?;
     let mut state = instance.lock().await?;
     check_assigned(&state, offsets.keys())?;
     for (partition, to) in offsets {
@@ -208,7 +208,7 @@ fn body<T: DeserializeOwned>(call: &GatewayCall) -> Result<T, GatewayError> {
     let text = Some(call.text()?.trim_ascii()).filter(|it| !it.is_empty());
     let text = text.unwrap_or("{}");
     if text.len() > CONSUMER_BODY_BYTES_MAX {
-        let message = format!("The body is larger than {CONSUMER_BODY_BYTES_MAX} bytes.");
+        let message = format!("The request body exceeds the limit of {CONSUMER_BODY_BYTES_MAX} bytes.");
         return Err(GatewayErrorCode::TooLarge.because(message));
     }
     serde_json::from_str(text).map_err(|error| {
@@ -219,7 +219,7 @@ fn body<T: DeserializeOwned>(call: &GatewayCall) -> Result<T, GatewayError> {
         };
         let why = shown(&error.to_string());
         code.because(format!(
-            "The body is not the JSON that this path takes: {why}"
+            "Invalid JSON request body: {why}"
         ))
     })
 }

@@ -218,7 +218,8 @@ impl ConsumerState {
             (OffsetResetPolicy::Latest, _) => OffsetSpec::Latest,
             (OffsetResetPolicy::Fail, Some(partition)) => {
                 return Err(GatewayErrorCode::IllegalState.because(format!(
-                    "The consumer has no valid offset in {partition}, and auto.offset.reset is none: set a position."
+                    "The consumer has no valid offset for {partition}, and auto.offset.reset is \
+                     none. Seek to an offset first."
                 )));
             }
         };
@@ -295,6 +296,7 @@ impl Drop for ConsumerState {
 }
 
 fn mutually_exclusive() -> GatewayError {
-    let message = "A consumer has either a subscription or assigned partitions: delete its subscription first.";
+    let message = "A consumer cannot have both a subscription and manually assigned partitions. \
+         Unsubscribe first.";
     GatewayErrorCode::IllegalState.because(message)
 }

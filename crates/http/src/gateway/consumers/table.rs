@@ -74,7 +74,9 @@ impl ConsumerTable {
         }
         if instances.len() >= self.count_max {
             return Err(GatewayErrorCode::Busy.because(format!(
-                "This broker holds ottla.gateway.consumers.max={} consumers: delete some, or ask another broker.",
+                "This broker has reached its limit of consumer instances \
+                 (ottla.gateway.consumers.max={}). Delete unused instances, or use another \
+                 broker.",
                 self.count_max
             )));
         }
