@@ -29,20 +29,20 @@ pub enum FieldError {
     #[error("the record is truncated")]
     Truncated,
     /// A varint does not fit 32 bits.
-    #[error("a variable-length number is too long")]
+    #[error("a variable-length integer in the record is too long")]
     Varint,
     /// A length or count is below −1.
-    #[error("a length is negative")]
+    #[error("a field of the record has a negative length")]
     Negative,
     /// A required value is null.
     #[error("a required field is null")]
     Null,
-    #[error("a string is not UTF-8")]
+    #[error("a string is not valid UTF-8")]
     Text,
     /// Tags are not in ascending order.
     #[error("tagged fields are out of order")]
     TagOrder,
-    #[error("{size_bytes} bytes follow the record")]
+    #[error("there are {size_bytes} unexpected bytes after the end of the record")]
     Trailing { size_bytes: usize },
 }
 

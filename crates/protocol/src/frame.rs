@@ -59,13 +59,13 @@ impl FrameDecoder {
 /// Why there is no next frame.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum FrameError {
-    #[error("a frame has the invalid size {claimed}")]
+    #[error("a request or response has an invalid size ({claimed})")]
     NegativeSize {
         /// The value of the size field.
         claimed: i32,
     },
     /// The frame exceeds the configured limit.
-    #[error("a frame of {size_bytes} bytes exceeds the limit of {limit_bytes} bytes")]
+    #[error("a request or response of {size_bytes} bytes exceeds the limit of {limit_bytes} bytes")]
     TooLarge {
         size_bytes: usize,
         limit_bytes: usize,

@@ -89,7 +89,7 @@ impl FrameWriter {
 
 /// The frame's size does not fit the 4-byte size field.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("a frame of {size_bytes} bytes is too large")]
+#[error("a request or response of {size_bytes} bytes is too large to send")]
 pub struct FrameTooLarge {
     pub size_bytes: usize,
 }

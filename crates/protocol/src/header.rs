@@ -146,10 +146,10 @@ pub enum HeaderError {
         correlation_id: i32,
     },
     /// More than [`HEADER_TAGGED_FIELDS_MAX`].
-    #[error("{count} tagged fields in a header are too many")]
+    #[error("the header has too many tagged fields ({count})")]
     TooManyTaggedFields { count: u32 },
     /// A client id that does not fit a 16-bit length.
-    #[error("the client id is longer than 32,767 bytes")]
+    #[error("the client ID is longer than 32,767 bytes")]
     ClientIdTooLong,
 }
 

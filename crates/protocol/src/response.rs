@@ -194,13 +194,13 @@ impl EncodeBody for FetchResponse {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum EncodeError {
     /// The response belongs to another API than the request.
-    #[error("a response of {answered:?} to a request of {asked:?}")]
+    #[error("cannot send a response of type {answered:?} for a request of type {asked:?}")]
     WrongApi { asked: ApiKey, answered: ApiKey },
     /// The frame's size does not fit the 4-byte size field.
     #[error(transparent)]
     TooLarge(#[from] FrameTooLarge),
     /// An array or string is too long for its length field.
-    #[error("{count} elements or bytes do not fit a length field")]
+    #[error("an array or string of length {count} is too long to encode")]
     TooLong { count: usize },
     /// An error of kafka-protocol: mostly a value that this version cannot express.
     #[error("{0}")]

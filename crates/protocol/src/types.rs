@@ -265,7 +265,7 @@ impl std::str::FromStr for TopicId {
 
 /// The text is not a topic id in the format of [`TopicId`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("a topic id is 22 characters of URL-safe base64")]
+#[error("a topic ID must be 22 characters of URL-safe base64")]
 pub struct InvalidTopicId;
 
 const BASE64_DIGITS: usize = 22;

@@ -103,14 +103,14 @@ impl<'a> WireReader<'a> {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum WireError {
     /// The value needs more bytes than are left.
-    #[error("{wanted} bytes needed at {at}, {left} left")]
+    #[error("the data is truncated: expected {wanted} bytes at position {at}, but only {left} remain")]
     Truncated {
         at: usize,
         wanted: usize,
         left: usize,
     },
     /// A varint of more than five bytes or 32 bits.
-    #[error("a varint at {at} is too long")]
+    #[error("the varint at position {at} is too long")]
     VarintTooLong {
         /// Position of its first byte.
         at: usize,

@@ -15,8 +15,8 @@ pub(crate) const TREE_LEAF_BYTES: usize = 64;
 
 /// The JSON without white space. Numbers and the order of keys stay as they are written.
 pub fn compact_json(bytes: &[u8]) -> Result<String, Mismatch> {
-    let text = str::from_utf8(bytes).map_err(|_| Mismatch("not JSON: not UTF-8".to_owned()))?;
-    serde_json::from_str::<IgnoredAny>(text).map_err(|why| Mismatch(format!("not JSON: {why}")))?;
+    let text = str::from_utf8(bytes).map_err(|_| Mismatch("invalid JSON: the text is not valid UTF-8".to_owned()))?;
+    serde_json::from_str::<IgnoredAny>(text).map_err(|why| Mismatch(format!("invalid JSON: {why}")))?;
     let (mut compact, mut start, mut depth) = (String::with_capacity(text.len()), 0, 0);
     for (at, byte) in outside_strings(text) {
         depth = depth_after(depth, byte).map_err(Mismatch)?;
@@ -49,7 +49,8 @@ pub(crate) fn check_tree(tree_bytes: usize) -> Result<(), String> {
         Ok(())
     } else {
         Err(format!(
-            "the value has too many parts: they would take more than {TREE_BYTES_MAX} bytes of memory"
+            "the value has too many elements: converting it would take more than \
+             {TREE_BYTES_MAX} bytes of memory"
         ))
     }
 }
@@ -58,7 +59,7 @@ pub(crate) fn check_size(size_bytes: usize, bytes_max: usize) -> Result<(), Stri
     if size_bytes <= bytes_max {
         Ok(())
     } else {
-        Err(format!("the result is larger than {bytes_max} bytes"))
+        Err(format!("the converted value is larger than {bytes_max} bytes"))
     }
 }
 
@@ -67,7 +68,7 @@ pub(crate) fn check_depth(depth: usize) -> Result<(), String> {
         Ok(())
     } else {
         Err(format!(
-            "the value is deeper than {CONVERTED_DEPTH_MAX} levels"
+            "the value is nested deeper than {CONVERTED_DEPTH_MAX} levels"
         ))
     }
 }

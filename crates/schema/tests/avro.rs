@@ -129,11 +129,11 @@ fn a_refusal_names_the_cause_and_the_place() {
     );
     assert_eq!(
         of_field("['int','int']"),
-        "in field 'a' of 'n.R': the union has 'int' twice"
+        "in field 'a' of 'n.R': the union contains 'int' twice"
     );
     assert_eq!(
         of_field("'string','default':null"),
-        "in field 'a' of 'n.R': the default null does not fit the string"
+        "in field 'a' of 'n.R': the default null is not valid for the field's type (string)"
     );
     assert_eq!(
         of_field("{'type':'enum','name':'E'}"),
@@ -215,8 +215,8 @@ fn an_incompatibility_has_the_form_of_the_registry() {
     assert_eq!(
         reader.incompatibilities(&valid(&record("R", ""))),
         [
-            "{errorType:'READER_FIELD_MISSING_DEFAULT_VALUE', description:'The reader needs a default for a field \
-          that the writer lacks at path '/fields/0'', additionalInfo:'a'}"
+            "{errorType:'READER_FIELD_MISSING_DEFAULT_VALUE', description:'A field in the reader schema \
+             has no default value and is missing from the writer schema at path '/fields/0'', additionalInfo:'a'}"
         ]
     );
 }
@@ -235,11 +235,11 @@ fn a_mismatch_names_the_field_and_no_value() {
     assert_eq!(schema.check(b"\x01\x02\x06key\x02x\x00"), Ok(()));
     assert_eq!(
         mismatch(&schema, b"\x01\x02\x06key\x02\xff\x00"),
-        "at lines[].note: the string is not UTF-8"
+        "at lines[].note: the string is not valid UTF-8"
     );
     assert_eq!(
         mismatch(&schema, b"\x01\x02\x02\xff"),
-        "at lines[]: the string is not UTF-8"
+        "at lines[]: the string is not valid UTF-8"
     );
     assert_eq!(
         mismatch(&schema, b"\x02\x00"),
@@ -247,7 +247,7 @@ fn a_mismatch_names_the_field_and_no_value() {
     );
     assert_eq!(
         mismatch(&schema, b"\x01\x00\x00"),
-        "bytes are left after the Avro value"
+        "there are extra bytes after the Avro value"
     );
 }
 
@@ -262,12 +262,12 @@ fn numbers_and_indexes_must_be_in_their_range() {
     assert!(mismatch(&long_schema, &[&[0xff; 9][..], &[2]].concat()).contains("64 bits"));
     assert!(mismatch(&long_schema, &[0x80; 11]).contains("64 bits"));
     for index in [-1, 1] {
-        assert!(mismatch(&valid("['null']"), &long(index)).contains("no such branch"));
+        assert!(mismatch(&valid("['null']"), &long(index)).contains("union index is out of range"));
         let enumeration = valid("{'type':'enum','name':'E','symbols':['A']}");
-        assert!(mismatch(&enumeration, &long(index)).contains("no such symbol"));
+        assert!(mismatch(&enumeration, &long(index)).contains("enum index is out of range"));
     }
     assert!(mismatch(&valid("'string'"), &long(-1)).contains("negative"));
-    assert!(mismatch(&valid("'string'"), &long(i64::MAX)).contains("end too early"));
+    assert!(mismatch(&valid("'string'"), &long(i64::MAX)).contains("truncated"));
 }
 
 #[test]
@@ -373,7 +373,7 @@ fn a_chain_of_thousands_of_types_is_read_printed_and_checked() {
     );
     assert_eq!(
         mismatch(&deep, &[2]),
-        "at [].a.a.a.a….a.a.a.a.a: the bytes end too early"
+        "at [].a.a.a.a….a.a.a.a.a: the data is truncated"
     );
 
     links.reverse();
@@ -430,7 +430,7 @@ fn a_comparison_of_each_type_with_each_ends_at_a_limit() {
     ));
     assert_eq!(
         reader.incompatibilities(&writer),
-        ["The schemas cannot be compared: it takes more than 1000000 steps"]
+        ["The schemas cannot be compared: the comparison takes more than 1000000 steps"]
     );
 }
 

@@ -158,7 +158,7 @@ fn changed_bytes_fit_if_java_reads_them_and_the_specification_allows_them() {
         "UTF-8",
         "neither 0 nor 1",
         " bits",
-        "the size that it states",
+        "its declared size",
     ];
     let (mut read, mut rejected, mut stricter) = (0, 0, 0);
     for (case, schema) in valid_cases() {

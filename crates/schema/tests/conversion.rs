@@ -61,8 +61,8 @@ fn avro_bytes_alone_have_no_length_and_blocks_may_have_a_size() {
 fn json_that_is_no_avro_value_is_refused_with_its_place() {
     let schema = schema(SchemaType::Avro, AVRO);
     for (members, part) in [
-        (r#""id":1.5"#, "at id: expected a value of the type long"),
-        (r#""note":"a""#, "at note: a union's value is null or"),
+        (r#""id":1.5"#, "at id: expected a value of type long"),
+        (r#""note":"a""#, "at note: a union value must be null or"),
         (r#""note":{"int":1}"#, "no type 'int'"),
         (r#""tags":{"a":[true,1]}"#, "at tags[a][1]:"),
         (r#""state":"LOST""#, "no symbol 'LOST'"),
@@ -102,7 +102,7 @@ fn defaults_that_multiply_are_given_up() {
         );
     }
     let schema = Schema::parse_stored(SchemaType::Avro, &text, &[]).unwrap();
-    assert_rejected(schema.encode("{}", BYTES_MAX), "too many steps");
+    assert_rejected(schema.encode("{}", BYTES_MAX), "too complex");
     assert_rejected(schema.render(b"", BYTES_MAX), "larger than");
 }
 
@@ -126,7 +126,7 @@ fn protobuf_has_its_canonical_json_and_message_indexes() {
 fn protobuf_messages_that_are_huge_or_deep_are_refused() {
     let schema = schema(SchemaType::Protobuf, PROTOBUF);
     let render = |bytes: &[u8]| schema.render(&[&[0], bytes].concat(), usize::MAX);
-    assert_rejected(render(&b"\x12\x00".repeat(500_000)), "too many parts");
+    assert_rejected(render(&b"\x12\x00".repeat(500_000)), "too many elements");
     let in_any = |inner: Vec<u8>, _| [field(1, b"/google.protobuf.Any"), field(2, &inner)].concat();
     let leaf = field(1, b"/shop.Other");
     assert!(render(&field(3, &(0..90).fold(leaf.clone(), in_any))).is_ok());
@@ -141,7 +141,7 @@ fn protobuf_messages_that_are_huge_or_deep_are_refused() {
         assert_rejected(schema.encode(&json, BYTES_MAX), "recursion limit");
     }
     let many = format!(r#"{{"parts":[{}{{}}]}}"#, "{},".repeat(100_000));
-    assert_rejected(schema.encode(&many, BYTES_MAX), "too many parts");
+    assert_rejected(schema.encode(&many, BYTES_MAX), "too many elements");
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn json_keeps_its_numbers_and_order_and_has_to_fit_when_it_is_written() {
     assert_eq!(schema.encode(json, 99).unwrap(), compact.as_bytes());
     assert_eq!(schema.render(json.as_bytes(), 99).unwrap(), compact);
     assert_rejected(schema.encode("{}", 99), "is missing");
-    assert_rejected(schema.render(b"{} 1", 99), "not JSON");
+    assert_rejected(schema.render(b"{} 1", 99), "invalid JSON");
     let deep = "[".repeat(100_000) + &"]".repeat(100_000);
     assert_rejected(compact_json(deep.as_bytes()), "deeper than");
 }

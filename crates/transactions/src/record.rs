@@ -64,9 +64,9 @@ pub enum TransactionRecordDecodeError {
     #[error(transparent)]
     Field(#[from] FieldError),
     /// A schema version that is not supported.
-    #[error("unknown version {0} of the value of a transaction")]
+    #[error("a transaction log record has an unknown value version ({0})")]
     Version(i16),
-    #[error("unknown state {0} of a transaction")]
+    #[error("a transaction log record has an unknown transaction state ({0})")]
     Phase(i8),
 }
 

@@ -104,7 +104,7 @@ fn spread_over_racks(model: &ClusterModel<'_>) -> Option<ExplainedMove> {
             .filter(|step| is_elsewhere(step.to));
         steps.min_by_key(|step| model.brokers[&step.to].replicas)
     })?;
-    Some((step, "two replicas were in one rack".to_owned()))
+    Some((step, "two replicas were in the same rack".to_owned()))
 }
 
 /// The brokers by a figure, the highest first.
@@ -149,7 +149,7 @@ fn cool_hot_broker(model: &ClusterModel<'_>) -> Option<ExplainedMove> {
         Some((
             step,
             format!(
-                "their loads are {from} and {to}, the mean is {}, and this is {moved}",
+                "the brokers' loads are {from} and {to}, the mean is {}, and the move shifts {moved}",
                 rate(mean)
             ),
         ))
@@ -196,7 +196,7 @@ fn even_out(
         Some((
             step,
             format!(
-                "they have {many} and {} {what}",
+                "the brokers have {many} and {} {what}",
                 count(&model.brokers[&step.to])
             ),
         ))

@@ -88,7 +88,7 @@ pub(crate) fn read_throttled_rate(name: &str, text: &str) -> Result<u64, Invalid
     };
     match ConfigValue::parse(ConfigType::Long, text).map_err(|error| invalid(error.to_string()))? {
         ConfigValue::Long(rate) => {
-            u64::try_from(rate).map_err(|_| invalid("it must be at least 0".into()))
+            u64::try_from(rate).map_err(|_| invalid("the value must be at least 0".into()))
         }
         _ => unreachable!("a number was parsed"),
     }
@@ -118,7 +118,7 @@ pub enum BrokerSettingStatus {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidBrokerConfig {
     /// Settings that are read only at startup.
-    #[error("these configs cannot be changed while brokers run: {}", keys.join(", "))]
+    #[error("these configs cannot be changed while the broker is running: {}", keys.join(", "))]
     NotDynamic { keys: Vec<String> },
     #[error(transparent)]
     Value(#[from] InvalidDefault),

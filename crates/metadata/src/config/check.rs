@@ -36,7 +36,7 @@ impl ConfigValidator {
             (ConfigValidator::GzipLevel, ConfigValue::Int(level))
                 if !matches!(level, -1 | 1..=9) =>
             {
-                Err("it must be -1 or from 1 to 9".to_owned())
+                Err("the value must be -1 or between 1 and 9".to_owned())
             }
             (ConfigValidator::ThrottledReplicas, ConfigValue::List(items)) => {
                 throttled_replicas(items)
@@ -76,14 +76,14 @@ fn number(value: &ConfigValue) -> f64 {
 
 fn at_least(value: f64, least: i64) -> Result<(), String> {
     if value < least as f64 {
-        return Err(format!("it must be at least {least}"));
+        return Err(format!("the value must be at least {least}"));
     }
     Ok(())
 }
 
 fn at_most(value: f64, most: i64) -> Result<(), String> {
     if value > most as f64 {
-        return Err(format!("it must be at most {most}"));
+        return Err(format!("the value must be at most {most}"));
     }
     Ok(())
 }
@@ -92,16 +92,16 @@ fn one_of(text: &str, allowed: &[&str]) -> Result<(), String> {
     if allowed.contains(&text) {
         return Ok(());
     }
-    Err(format!("it must be one of: {}", allowed.join(", ")))
+    Err(format!("the value must be one of: {}", allowed.join(", ")))
 }
 
 fn each_of(items: &mut Vec<String>, allowed: &[&str]) -> Result<(), String> {
     let mut kept: Vec<String> = Vec::with_capacity(items.len());
     for item in items.drain(..) {
         if item.is_empty() {
-            return Err("an item of the list is empty".to_owned());
+            return Err("the list must not contain empty items".to_owned());
         }
-        one_of(&item, allowed).map_err(|reason| format!("'{item}' is not allowed, {reason}"))?;
+        one_of(&item, allowed).map_err(|reason| format!("'{item}' is not allowed: {reason}"))?;
         if !kept.contains(&item) {
             kept.push(item);
         }
@@ -121,5 +121,5 @@ fn throttled_replicas(items: &[String]) -> Result<(), String> {
     if items.concat() == "*" || items.iter().all(is_replica) {
         return Ok(());
     }
-    Err("it must be '*' or a list of partition:broker".to_owned())
+    Err("the value must be '*' or a list of partition:broker pairs".to_owned())
 }

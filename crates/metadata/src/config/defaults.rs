@@ -131,7 +131,7 @@ impl TopicConfigDefaults {
             key: "log.cleaner.min.compaction.lag.ms".to_owned(),
             value: config.min_compaction_lag_ms.to_string(),
             reason: format!(
-                "it must not be above log.cleaner.max.compaction.lag.ms, which is {}",
+                "the value must not exceed log.cleaner.max.compaction.lag.ms ({})",
                 config.max_compaction_lag_ms
             ),
         })
@@ -199,7 +199,7 @@ pub(super) fn parse(
 fn broker_retention(value: ConfigValue) -> Result<ConfigValue, String> {
     match value {
         ConfigValue::Long(..=-1) => Ok(ConfigValue::Long(-1)),
-        ConfigValue::Long(0) => Err("it must be -1 (unlimited) or at least 1".to_owned()),
+        ConfigValue::Long(0) => Err("the value must be -1 (unlimited) or at least 1".to_owned()),
         other => Ok(other),
     }
 }
@@ -260,15 +260,15 @@ mod tests {
     #[test]
     fn every_setting_must_be_valid_even_if_it_is_overridden() {
         for (setting, value, reason) in [
-            ("log.retention.hours", "x", "it is not a number of type INT"),
+            ("log.retention.hours", "x", "the value is not a number of type INT"),
             (
                 "log.segment.bytes",
                 "1048575",
-                "it must be at least 1048576",
+                "the value must be at least 1048576",
             ),
-            ("log.roll.hours", "0", "it must be at least 1"),
+            ("log.roll.hours", "0", "the value must be at least 1"),
             ("log.cleanup.policy", "shred", "'shred' is not allowed"),
-            ("ottla.flush", "never", "it must be one of: fsync, async"),
+            ("ottla.flush", "never", "the value must be one of: fsync, async"),
         ] {
             let error = defaults(&[("log.retention.ms", "5"), (setting, value)]).unwrap_err();
             assert_eq!((error.key.as_str(), error.value.as_str()), (setting, value));

@@ -43,7 +43,7 @@ pub enum InvalidGroupConfig {
     #[error("unknown group config name: {key}")]
     UnknownKey { key: String },
     /// A Kafka key without effect in this broker; rejected instead of silently ignored.
-    #[error("group config {key} is not available in this broker")]
+    #[error("group config {key} is not supported by this broker")]
     Unsupported { key: String },
     /// The value is invalid for the key.
     #[error("invalid value {value} for group configuration {key}: {reason}")]
@@ -248,7 +248,7 @@ impl GroupConfigDefaults {
                 {
                     Ok(())
                 } else {
-                    Err("an item is empty or there twice".to_owned())
+                    Err("the list must not contain empty or duplicate items".to_owned())
                 }
             }
             mut value => {
@@ -264,7 +264,7 @@ impl GroupConfigDefaults {
                         if settings.is_empty() {
                             reason
                         } else {
-                            format!("{reason}, by the brokers' {settings}")
+                            format!("{reason} (limited by the broker's {settings})")
                         }
                     })
             }
@@ -275,10 +275,10 @@ impl GroupConfigDefaults {
 fn check_text(rule: &GroupValueRule, text: &str) -> Result<(), String> {
     match rule {
         GroupValueRule::OneOf(known) if !known.contains(&text) => {
-            Err(format!("there is only {}", known.join(" or ")))
+            Err(format!("the value must be {}", known.join(" or ")))
         }
         GroupValueRule::OffsetReset if ShareOffsetReset::parse(text).is_none() => Err(
-            "it has to be latest, earliest, or by_duration: and a duration such as PT1H".to_owned(),
+            "the value must be latest, earliest, or a duration such as by_duration:PT1H".to_owned(),
         ),
         GroupValueRule::DeadLetterTopic if text.starts_with("__") => {
             Err("the name of a dead-letter topic must not start with __".to_owned())
@@ -357,26 +357,26 @@ mod tests {
         assert_rejected(
             SESSION,
             "44999",
-            "at least 45000, by the brokers' group.consumer.min.",
+            "at least 45000 (limited by the broker's group.consumer.min.",
         );
         assert_rejected(SESSION, "60001", "at most 60000");
         assert_rejected(HEARTBEAT, "soon", "not a number");
         assert_rejected("streams.num.standby.replicas", "3", "at most 2");
         assert_rejected("streams.initial.rebalance.delay.ms", "-1", "at least 0");
-        assert_rejected("streams.assignor.name", "mine", "only sticky");
+        assert_rejected("streams.assignor.name", "mine", "must be sticky");
         assert_rejected("share.delivery.count.limit", "11", "at most 10");
         assert_rejected("share.auto.offset.reset", "none", "latest, earliest");
         assert_rejected("errors.deadletterqueue.topic.name", "__t", "must not start");
         assert_rejected("errors.deadletterqueue.topic.name", "a b", "is invalid");
-        assert_rejected("ottla.share.order", "offset", "only none or key");
+        assert_rejected("ottla.share.order", "offset", "must be none or key");
         assert_rejected("ottla.share.breaker.percent", "101", "at most 100");
-        assert_rejected("streams.rack.aware.assignment.tags", "a, a", "twice");
+        assert_rejected("streams.rack.aware.assignment.tags", "a, a", "duplicate");
     }
 
     #[test]
     fn unsupported_keys_are_rejected_by_name() {
-        assert_rejected("share.assignor.offload.enable", "true", "not available");
-        assert_rejected("streams.num.warmup.replicas", "1", "not available");
+        assert_rejected("share.assignor.offload.enable", "true", "not supported");
+        assert_rejected("streams.num.warmup.replicas", "1", "not supported");
         assert_rejected("session.timeout.ms", "45000", "unknown group config name");
     }
 

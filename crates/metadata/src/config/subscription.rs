@@ -62,7 +62,8 @@ impl MetricsSubscription {
             .find(|key| KEYS.iter().all(|it| it.0 != *key))
         {
             let message =
-                format!("a subscription has {INTERVAL}, {MATCH} and {METRICS}, but no {key:.100}");
+                format!("unknown client metrics config {key:.100}: the valid configs are {INTERVAL}, \
+                 {MATCH} and {METRICS}");
             return Err(MetadataError::new(ErrorCode::InvalidRequest, message));
         }
         let interval_ms = match configs
@@ -84,7 +85,7 @@ impl MetricsSubscription {
             let (selector, pattern) = parse_match(&item).map_err(|why| {
                 MetadataError::new(
                     ErrorCode::InvalidConfig,
-                    format!("{item:.100} in {MATCH}: {why}"),
+                    format!("invalid item {item:.100} in {MATCH}: {why}"),
                 )
             })?;
             patterns[selector] = Some(pattern);
@@ -142,7 +143,7 @@ fn list(configs: &Configs, key: &str) -> Result<Vec<String>, MetadataError> {
         Ok(ConfigValue::List(items)) if items.iter().all(|it| !it.is_empty()) => Ok(items),
         _ => Err(MetadataError::new(
             ErrorCode::InvalidConfig,
-            format!("{key} has an empty item"),
+            format!("{key} must not contain empty items"),
         )),
     }
 }
@@ -151,10 +152,10 @@ fn parse_match(item: &str) -> Result<(usize, Regex), String> {
     let parts = item
         .split_once('=')
         .filter(|(_, pattern)| !pattern.is_empty() && !pattern.contains('='));
-    let (name, pattern) = parts.ok_or("write SELECTOR=PATTERN, with one equals sign")?;
+    let (name, pattern) = parts.ok_or("expected SELECTOR=PATTERN, with exactly one equals sign")?;
     let selector = CLIENT_SELECTORS.iter().position(|it| *it == name.trim());
     let selector =
-        selector.ok_or_else(|| format!("the selectors are {}", CLIENT_SELECTORS.join(", ")))?;
+        selector.ok_or_else(|| format!("the selector must be one of: {}", CLIENT_SELECTORS.join(", ")))?;
     let compile = |text: &str| {
         RegexBuilder::new(text)
             .size_limit(PATTERN_BYTES_MAX)
@@ -162,7 +163,8 @@ fn parse_match(item: &str) -> Result<(usize, Regex), String> {
     };
     // Alone first: `a)|(b` would be valid in the brackets.
     let whole = compile(pattern.trim()).and_then(|_| compile(&format!("^(?:{})$", pattern.trim())));
-    let why = "the pattern is malformed or too large, or has look-around or back references";
+    let why = "the regular expression is invalid, is too large, or uses look-around or backreferences, \
+     which are not supported";
     Ok((selector, whole.map_err(|_| why)?))
 }
 

@@ -10,7 +10,7 @@ use super::{ConfigValue, TopicConfig, TopicConfigDefaults, TopicConfigKey, topic
 pub enum InvalidConfig {
     #[error("unknown topic config name: {key}")]
     UnknownKey { key: String },
-    #[error("topic configs without a value: {}", keys.join(","))]
+    #[error("these topic configs must have a value: {}", keys.join(","))]
     Null { keys: Vec<String> },
     /// The value is invalid for the key.
     #[error("invalid value {value} for configuration {key}: {reason}")]
@@ -20,7 +20,7 @@ pub enum InvalidConfig {
         reason: String,
     },
     /// The minimum lag is above the maximum.
-    #[error("min.compaction.lag.ms ({min_ms}) is above max.compaction.lag.ms ({max_ms})")]
+    #[error("min.compaction.lag.ms ({min_ms}) must not exceed max.compaction.lag.ms ({max_ms})")]
     CompactionLags { min_ms: i64, max_ms: i64 },
     /// The settings of tiered storage contradict each other.
     #[error("{0}")]
@@ -101,9 +101,9 @@ fn check_tiering(config: &TopicConfig, has_store: bool) -> Result<(), InvalidCon
     if !config.remote_storage_enable {
         return Ok(());
     } else if !has_store {
-        return unsupported("the brokers have no object store: start them with ottla.remote.url");
+        return unsupported("no object store is configured: start the brokers with ottla.remote.url");
     } else if config.cleanup.compact {
-        return unsupported("compacted topics are not tiered");
+        return unsupported("tiered storage is not supported for compacted topics");
     }
     let limits = [
         (
@@ -123,7 +123,8 @@ fn check_tiering(config: &TopicConfig, has_store: bool) -> Result<(), InvalidCon
         let local = if local == -2 { total } else { local };
         let problem = if total >= 0 && !(0..=total).contains(&local) {
             format!(
-                "local.retention.{unit} ({local}) must be limited to retention.{unit} ({total})"
+                "local.retention.{unit} ({local}) must not be unlimited or exceed \
+                 retention.{unit} ({total})"
             )
         } else if config.remote_log_copy_disable && local != total {
             format!(
@@ -131,7 +132,7 @@ fn check_tiering(config: &TopicConfig, has_store: bool) -> Result<(), InvalidCon
             )
         } else if local >= 0 && lag > local {
             format!(
-                "remote.copy.lag.{unit} ({lag}) must not be above local.retention.{unit} ({local})"
+                "remote.copy.lag.{unit} ({lag}) must not exceed local.retention.{unit} ({local})"
             )
         } else {
             continue;

@@ -21,10 +21,10 @@ pub enum ConfigValue {
 /// Why text is not a valid value of its type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
-    #[error("only true and false are allowed")]
+    #[error("the value must be true or false")]
     Boolean,
     /// Not a number, or out of range for its type.
-    #[error("it is not a number of type {}", .0.name())]
+    #[error("the value is not a number of type {}", .0.name())]
     Number(ConfigType),
 }
 

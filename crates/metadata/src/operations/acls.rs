@@ -82,7 +82,7 @@ impl DeleteAcls {
         } else {
             (
                 Vec::new(),
-                Err(too_large("too many ACLs at once: use narrower filters")),
+                Err(too_large("the filters match too many ACLs to delete in one request: use narrower filters")),
             )
         }
     }
@@ -101,7 +101,7 @@ fn check(acl: &AclEntry) -> Result<(), MetadataError> {
         ));
     }
     if acl.host.is_bad_network() {
-        return invalid(format!("Invalid host {}: it is not a network", acl.host));
+        return invalid(format!("Invalid host {}: not a valid network in CIDR notation", acl.host));
     }
     Ok(())
 }

@@ -117,7 +117,7 @@ impl AlterConfigs {
     ) -> Result<(), MetadataError> {
         if name.is_empty() {
             return Err(invalid(
-                "topic configurations have no cluster-wide default, a topic name is required",
+                "a topic name is required, because topic configs have no cluster-wide default",
             ));
         }
         TopicName::parse(name)?;
@@ -166,7 +166,7 @@ impl AlterConfigs {
         };
         if next.iter().filter(is_foreign).count() > UNKNOWN_SETTINGS_MAX {
             return Err(invalid(format!(
-                "more than {UNKNOWN_SETTINGS_MAX} settings are unknown to this broker"
+                "cannot store more than {UNKNOWN_SETTINGS_MAX} settings that this broker does not recognize"
             )));
         }
         Ok(())
@@ -177,7 +177,7 @@ impl AlterConfigs {
 fn registered(image: &MetadataImage, name: &str) -> Result<NodeId, MetadataError> {
     let id = match name.parse() {
         Ok(id @ 0..) => NodeId(id),
-        _ => return Err(invalid(format!("a broker's id is a number, not '{name}'"))),
+        _ => return Err(invalid(format!("the broker ID must be a number, not '{name}'"))),
     };
     if image.broker(id).is_none() {
         return Err(MetadataError::new(
@@ -195,7 +195,7 @@ fn check_group(
 ) -> Result<(), MetadataError> {
     if name.is_empty() {
         return Err(invalid(
-            "group configurations have no cluster-wide default, a group id is required",
+            "a group ID is required, because group configs have no cluster-wide default",
         ));
     }
     defaults
@@ -212,13 +212,14 @@ fn check_subscription(
     next: &Configs,
 ) -> Result<(), MetadataError> {
     if resource.name.is_empty() {
-        return Err(invalid("a subscription needs a name"));
+        return Err(invalid("a client metrics subscription must have a name"));
     }
     if image.config(resource).is_none()
         && image.configs_of(resource.kind).count() >= SUBSCRIPTIONS_MAX
     {
         return Err(invalid(format!(
-            "there are {SUBSCRIPTIONS_MAX} subscriptions already: delete one"
+            "the limit of {SUBSCRIPTIONS_MAX} client metrics subscriptions has been reached: \
+             delete one first"
         )));
     }
     MetricsSubscription::parse(next).map(drop)
@@ -286,7 +287,7 @@ fn list_of<'a>(
     let default = default.ok_or_else(|| {
         MetadataError::new(
             ErrorCode::InvalidConfig,
-            format!("items cannot be added to or taken from {key}: it is not a list"),
+            format!("cannot append to or subtract from {key}, because it is not a list"),
         )
     })?;
     let text = current.get(key).map_or(default, String::as_str);

@@ -103,7 +103,7 @@ impl RegisterBroker {
             Some(known) if known == self.cluster_id => Ok(()),
             Some(known) => Err(MetadataError::new(
                 ErrorCode::InconsistentClusterId,
-                format!("this cluster is {known}, not {}", self.cluster_id),
+                format!("cluster ID mismatch: the cluster has ID {known}, but the broker has cluster ID {}", self.cluster_id),
             )),
             None => Err(MetadataError::new(
                 ErrorCode::InconsistentClusterId,
@@ -126,7 +126,7 @@ impl RegisterBroker {
             Some(known) => Err(MetadataError::new(
                 ErrorCode::DuplicateBrokerRegistration,
                 format!(
-                    "broker id {} is in use by a broker with another log directory",
+                    "broker ID {} is already in use by a broker with a different log directory",
                     known.id
                 ),
             )),
@@ -141,7 +141,8 @@ impl RegisterBroker {
                 return Err(MetadataError::new(
                     ErrorCode::UnsupportedVersion,
                     format!(
-                        "broker {} supports {name} {min} to {max}, the cluster is at {level}",
+                        "broker {} supports only versions {min} to {max} of feature {name}, but \
+                         the cluster uses version {level}",
                         self.broker
                     ),
                 ));
@@ -171,17 +172,17 @@ impl RegisterBroker {
         let mut seen = BTreeSet::new();
         for id in &self.directories {
             if id.as_u128() < RESERVED_DIRECTORY_IDS {
-                return invalid(format!("the directory id {id} is reserved"));
+                return invalid(format!("the log directory ID {id} is reserved"));
             }
             if !seen.insert(*id) {
-                return invalid(format!("the directory id {id} occurs more than once"));
+                return invalid(format!("the log directory ID {id} occurs more than once"));
             }
             let others = image.brokers().filter(|other| other.id != self.broker);
             if let Some(other) = others
                 .into_iter()
                 .find(|other| other.directories.contains(id))
             {
-                return invalid(format!("the directory {id} belongs to broker {}", other.id));
+                return invalid(format!("the log directory with ID {id} already belongs to broker {}", other.id));
             }
         }
         Ok(())
@@ -232,7 +233,7 @@ pub(super) fn check_epoch(
     if broker.epoch != epoch {
         return Err(MetadataError::new(
             ErrorCode::StaleBrokerEpoch,
-            format!("broker {id} is at epoch {}, not {epoch}", broker.epoch),
+            format!("the current epoch of broker {id} is {}, but the request has epoch {epoch}", broker.epoch),
         ));
     }
     Ok(broker)

@@ -32,7 +32,12 @@ impl CloneSource {
         let offsets = offsets
             .split(',')
             .map(|it| it.trim().parse().ok().filter(|it| *it >= 0).map(Offset));
-        let end_offsets = offsets.collect::<Option<_>>().ok_or_else(|| invalid("it must be a topic and an end offset for each of its partitions, such as orders:120,98"))?;
+        let end_offsets = offsets.collect::<Option<_>>().ok_or_else(|| {
+            invalid(
+                "the value must be a topic name followed by an end offset for each partition, \
+                 such as orders:120,98",
+            )
+        })?;
         Ok(CloneSource {
             topic: TopicName::parse(topic.trim())?.as_str().to_owned(),
             end_offsets,
@@ -53,10 +58,10 @@ impl CloneSource {
         let earlier = source.origin.iter().flat_map(|it| &it.sources).copied();
         let sources: Vec<_> = std::iter::once(source.id).chain(earlier).collect();
         if is_internal(name) || is_internal(&clone.name) {
-            return Err(invalid("internal topics are not cloned"));
+            return Err(invalid("internal topics cannot be the source or the target of a clone"));
         } else if source.partitions.len() != self.end_offsets.len() {
             return Err(invalid(format!(
-                "'{name}' has {} partitions, and each needs an offset",
+                "topic '{name}' has {} partitions: specify exactly one end offset for each",
                 source.partitions.len()
             )));
         } else if (
@@ -66,11 +71,13 @@ impl CloneSource {
         ) != (-1, -1, 0)
         {
             return Err(invalid(
-                "a clone has the partitions and replicas of its source",
+                "the number of partitions and the replicas cannot be set for a clone, because \
+                 it inherits them from its source topic",
             ));
         } else if sources.len() > GENERATIONS_MAX {
             return Err(invalid(format!(
-                "'{name}' is the last of {GENERATIONS_MAX} clones of clones"
+                "topic '{name}' cannot be cloned, because a chain of clones is limited to \
+                 {GENERATIONS_MAX} generations"
             )));
         }
         let assignments = source
@@ -80,7 +87,7 @@ impl CloneSource {
             .map(|(registration, partition)| {
                 let replicas = replicas_of_clone(image, registration).ok_or_else(|| {
                     invalid(format!(
-                        "{name}-{partition} is offline or being moved: try again later"
+                        "partition {name}-{partition} is offline or being reassigned: try again later"
                     ))
                 })?;
                 Ok::<_, MetadataError>(ManualAssignment {

@@ -106,7 +106,7 @@ fn grow(
             let assigned = assignments.len();
             return Err(MetadataError::new(
                 ErrorCode::InvalidReplicaAssignment,
-                format!("{additional} partition(s) are to be added, but {assigned} are assigned"),
+                format!("the request adds {additional} partition(s), but has replica assignments for {assigned}"),
             ));
         }
     };

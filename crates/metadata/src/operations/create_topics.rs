@@ -88,7 +88,7 @@ impl CreateTopics {
                 Some(_) if too_many => Err(too_large("too many partitions in one request")),
                 Some(_) if image.store_state() == StoreState::Restoring => Err(MetadataError::new(
                     ErrorCode::NotController,
-                    "the cluster is being restored",
+                    "topics cannot be created while the cluster is being restored",
                 )),
                 Some(Occurrence::Repeated) => Err(duplicates::duplicate_topic_name()),
                 Some(Occurrence::Single) => plan.create(topic),

@@ -50,7 +50,7 @@ impl CreateDelegationToken {
         let CreateDelegationToken { id, token, secret } = self;
         let token = MetadataRecord::DelegationToken(DelegationTokenRecord { id, token });
         in_one_batch(vec![token], image, secret, fits)
-            .map_err(|_| too_large("the token has too many renewers"))
+            .map_err(|_| too_large("the delegation token has too many renewers"))
     }
 }
 

@@ -118,7 +118,7 @@ impl<'a> TopicDeletion<'a> {
                 (TopicId::ZERO, Err(rejected))
             }
             (Occurrence::Single, Some(topic)) if self.ids.contains(&topic.id) => {
-                let message = "the topic is given by its name and by its id";
+                let message = "the request lists the same topic both by name and by ID";
                 (
                     topic.id,
                     Err(MetadataError::new(ErrorCode::InvalidRequest, message)),
@@ -136,7 +136,7 @@ impl<'a> TopicDeletion<'a> {
     fn by_id(&self, id: TopicId, occurrence: Occurrence) -> Option<DeleteTopicOutcome> {
         let (name, result) = match (occurrence, self.image.topic_by_id(id)) {
             (Occurrence::Repeated, _) => {
-                let message = "duplicate topic id in one request";
+                let message = "duplicate topic ID in one request";
                 (
                     None,
                     Err(MetadataError::new(ErrorCode::InvalidRequest, message)),
@@ -177,8 +177,8 @@ impl TopicReference {
 
 fn ambiguous(topic: &TopicReference) -> MetadataError {
     let message = match topic.name {
-        Some(_) => "a topic must be given by its name or by its id, not by both",
-        None => "neither a topic name nor a topic id is given",
+        Some(_) => "specify either a topic name or a topic ID, not both",
+        None => "a topic name or a topic ID is required",
     };
     MetadataError::new(ErrorCode::InvalidRequest, message)
 }

@@ -160,7 +160,7 @@ impl<'a> PartitionPlan<'a> {
         if replicas.len() != expected {
             let count = replicas.len();
             return Err(format!(
-                "{count} replica(s), but the others have {expected}"
+                "{count} replica(s), but the other partitions have {expected}"
             ));
         }
         if !any_active {

@@ -37,7 +37,7 @@ impl AllocateProducerIds {
         let next = first.checked_add(PRODUCER_ID_BLOCK_SIZE).ok_or_else(|| {
             MetadataError::new(
                 ErrorCode::UnknownServerError,
-                "there are no producer ids left",
+                "the cluster has run out of producer IDs",
             )
         })?;
         let record = MetadataRecord::ProducerIds(ProducerIdsRecord {

@@ -171,7 +171,7 @@ fn assign(
         return Err(MetadataError::new(
             ErrorCode::InvalidReplicationFactor,
             format!(
-                "{} replica(s) are assigned, the partition has {factor}",
+                "the assignment has {} replica(s), but the partition's replication factor is {factor}",
                 replicas.len()
             ),
         ));
@@ -187,7 +187,7 @@ fn assign(
     for node in replicas {
         let known = partition.directory(*node);
         if known.is_none() && image.is_cordoned(*node) {
-            let message = format!("broker {node} is assigned, whose log directory is cordoned");
+            let message = format!("cannot assign a replica to broker {node}, because its log directory is cordoned");
             return Err(MetadataError::new(
                 ErrorCode::InvalidReplicaAssignment,
                 message,
@@ -227,17 +227,17 @@ fn check(image: &MetadataImage, replicas: &[NodeId]) -> Result<(), MetadataError
         ))
     };
     if replicas.is_empty() {
-        return invalid("no replicas are assigned".to_owned());
+        return invalid("the assignment must have at least one replica".to_owned());
     }
     let mut seen = BTreeSet::new();
     for node in replicas {
         if image.broker(*node).is_none() {
             return invalid(format!(
-                "broker {node} is assigned, which is not registered"
+                "cannot assign a replica to broker {node}, which is not registered"
             ));
         }
         if !seen.insert(node) {
-            return invalid(format!("broker {node} is assigned more than once"));
+            return invalid(format!("the assignment lists broker {node} more than once"));
         }
     }
     Ok(())
@@ -255,7 +255,7 @@ fn cancel(partition: &PartitionRegistration) -> Result<PartitionRegistration, Me
     if old.is_empty() {
         return Err(MetadataError::new(
             ErrorCode::InvalidReplicaAssignment,
-            "none of the previous replicas is left",
+            "the reassignment cannot be cancelled, because none of the original replicas remain",
         ));
     }
     let removing: Vec<_> = new.iter().map(|(node, _)| *node).collect();

@@ -77,7 +77,7 @@ impl AlterStore {
         if fits(&records) {
             Ok(records)
         } else {
-            Err(too_large("the records do not fit in a batch"))
+            Err(too_large("the metadata to restore is too large for one record batch"))
         }
     }
 }

@@ -128,7 +128,7 @@ impl<'a> TopicPlan<'a> {
         if id.is_zero() || self.ids.contains(&id) || self.image.topic_by_id(id).is_some() {
             return Err(MetadataError::new(
                 ErrorCode::UnknownServerError,
-                format!("the topic id {id} is already in use"),
+                format!("the topic ID {id} is already in use"),
             ));
         }
         Ok(())
@@ -176,7 +176,7 @@ impl<'a> TopicPlan<'a> {
             if given != -1 {
                 return Err(MetadataError::new(
                     ErrorCode::InvalidRequest,
-                    format!("with assigned partitions the {what} must be -1"),
+                    format!("the {what} must be -1 when a manual replica assignment is given"),
                 ));
             }
         }
@@ -192,7 +192,7 @@ impl<'a> TopicPlan<'a> {
         if !without_gaps {
             return Err(MetadataError::new(
                 ErrorCode::InvalidReplicaAssignment,
-                "the assigned partitions must be numbered from 0, each once, without gaps",
+                "the partitions in a replica assignment must be numbered from 0, without gaps or duplicates",
             ));
         }
         self.partitions

@@ -79,7 +79,7 @@ fn check(
         return Err("The upgrade type is unknown.".to_owned());
     };
     if level < 0 {
-        return Err("A level cannot be less than 0.".to_owned());
+        return Err("A feature level cannot be less than 0.".to_owned());
     }
     for broker in image.brokers() {
         let range = broker.features.iter().find(|range| range.name == name);
@@ -98,15 +98,16 @@ fn check(
     }
     if !CHANGEABLE.contains(&name) {
         return Err(format!(
-            "It cannot be changed from {current}: this broker does not use it."
+            "The feature level cannot be changed from {current}, because this broker does not \
+             use the feature."
         ));
     }
     if name == SHARE_VERSION && level < current {
-        return Err(format!("It cannot be lowered from {current}."));
+        return Err(format!("The feature cannot be downgraded from level {current}."));
     }
     match (level > current, downgrades) {
-        (true, true) => Err("A downgrade cannot go to a newer version.".to_owned()),
-        (false, false) => Err("A lower version takes a safe or unsafe downgrade.".to_owned()),
+        (true, true) => Err("Cannot downgrade to a newer version.".to_owned()),
+        (false, false) => Err("To lower the version, set the upgrade type to safe or unsafe downgrade.".to_owned()),
         _ => Ok(()),
     }
 }

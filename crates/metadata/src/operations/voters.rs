@@ -30,7 +30,7 @@ impl SetRaftVoter {
         let broker = registered(image, self.broker)?;
         if !broker.directories.contains(&self.directory) {
             let message = format!(
-                "broker {} has no log directory {}",
+                "broker {} has no log directory with ID {}",
                 broker.id, self.directory
             );
             return Err(MetadataError::new(ErrorCode::InvalidVoterKey, message));
@@ -48,7 +48,7 @@ impl SetRaftVoter {
             .brokers()
             .any(|other| may_vote(other.id, other.voter_policy));
         if !self.is_voter && is_last {
-            let message = format!("broker {} is the last one that can be a voter", broker.id);
+            let message = format!("cannot remove broker {} from the metadata quorum, because no other broker can be a voter", broker.id);
             return Err(MetadataError::new(ErrorCode::InvalidRequest, message));
         }
         Ok(Some(MetadataRecord::BrokerRegistrationChange(

@@ -35,29 +35,29 @@ pub enum MetadataDecodeError {
     #[error(transparent)]
     Field(#[from] FieldError),
     /// A required tagged field is missing.
-    #[error("the record lacks the tagged field {tag}")]
+    #[error("the metadata record is missing the required tagged field {tag}")]
     MissingTag { tag: u32 },
     /// Unknown frame version.
-    #[error("unknown frame version {version}")]
+    #[error("the metadata record has an unknown format version ({version})")]
     FrameVersion { version: u32 },
     /// Unknown record type, for example of a newer version.
-    #[error("unknown record type {key}")]
+    #[error("unknown metadata record type {key}")]
     Type {
         /// Kafka's api key of the record.
         key: u32,
     },
     /// Unknown schema version.
-    #[error("unknown version {version} of record type {key}")]
+    #[error("unknown version {version} of metadata record type {key}")]
     Version {
         /// Kafka's api key of the record.
         key: u32,
         version: u32,
     },
     /// An ACL of a newer version.
-    #[error("unknown code {code} in an ACL")]
+    #[error("an ACL record contains the unknown code {code}")]
     AclCode { code: i8 },
     /// A quota of a newer version.
-    #[error("unknown kind of quota")]
+    #[error("a quota record has an unknown quota type")]
     Quota,
 }
 

@@ -66,11 +66,11 @@ impl SubjectName {
         let why = if self.0.len() > NAME_BYTES_MAX {
             format!("is longer than {NAME_BYTES_MAX} bytes")
         } else if self.0.contains(char::is_control) {
-            "has a control character".to_owned()
+            "contains a control character".to_owned()
         } else if RESERVED_NAMES.contains(&self.name()) || self.context() == GLOBAL_CONTEXT {
             "is reserved".to_owned()
         } else if self.0.starts_with(":*:") || split(self.name()).is_some() {
-            "does not name one context".to_owned()
+            "must specify exactly one context".to_owned()
         } else {
             return Ok(());
         };
@@ -80,7 +80,7 @@ impl SubjectName {
     /// Whether it may have schemas.
     pub fn check(&self) -> Result<(), RegistryError> {
         if self.name().is_empty() {
-            Err(self.invalid("has no name after its context"))
+            Err(self.invalid("has no name after the context prefix"))
         } else {
             self.check_as_scope()
         }
@@ -139,7 +139,7 @@ mod tests {
     fn names_that_would_confuse_are_refused_with_the_reason() {
         let long = "x".repeat(1001);
         for (text, why) in [
-            ("a\nb", "'a\\nb' is not valid: it has a control character"),
+            ("a\nb", "'a\\nb' is not valid: it contains a control character"),
             ("__GLOBAL", "reserved"),
             (":.x:", "no name"),
             (":*:a", "one context"),

@@ -173,9 +173,9 @@ fn unsigned_varint<B: Buf>(buffer: &mut B) -> anyhow::Result<u32> {
             return Ok(value);
         }
     }
-    bail!("a varint has more than five bytes")
+    bail!("a varint is longer than five bytes")
 }
 
 fn length(count: usize) -> anyhow::Result<u32> {
-    u32::try_from(count).context("a length has more than 32 bits")
+    u32::try_from(count).context("a length field does not fit in 32 bits")
 }

@@ -19,12 +19,12 @@ pub struct Batch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
     /// Fewer bytes than the header, or than the length field claims.
-    #[error("the batch is truncated: {have} of {need} bytes")]
+    #[error("the record batch is truncated: only {have} of {need} bytes are present")]
     Truncated { have: usize, need: usize },
     /// A length field below the size of a header.
     #[error("batch length {0} is smaller than a batch header")]
     BadLength(i32),
-    #[error("record format {0} is not supported, only 2 is")]
+    #[error("record format version {0} is not supported: only version 2 is accepted")]
     BadMagic(i8),
     #[error("checksum mismatch: stored {stored:#010x}, computed {computed:#010x}")]
     BadCrc { stored: u32, computed: u32 },

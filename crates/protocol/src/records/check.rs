@@ -148,7 +148,7 @@ fn sole_batch(records: Bytes) -> Result<Batch, CheckError> {
         Some(Ok(batch)) => batch,
         None | Some(Err(BatchError::Truncated { .. })) => {
             return Err(CheckError::NotOneBatch(
-                "a produce request must have one whole record batch per partition",
+                "a produce request must have one complete record batch per partition",
             ));
         }
         // Kafka reports unknown formats as corrupt.
@@ -183,10 +183,10 @@ fn check_header(batch: &Batch) -> Result<(), CheckError> {
         return invalid("clients may not write control records");
     }
     if header.has_producer() && header.base_sequence < 0 {
-        return invalid("a producer id needs a base sequence of at least 0");
+        return invalid("a batch with a producer ID must have a base sequence of at least 0");
     }
     if header.attributes.is_transactional() && !header.has_producer() {
-        return invalid("a transactional batch needs a producer id");
+        return invalid("a transactional batch must have a producer ID");
     }
     Ok(())
 }
@@ -207,7 +207,7 @@ fn check_records(
         return scan(&mut &batch.payload[..], usize::MAX, batch, rules);
     }
     if !codec.is_read_by_java(&batch.payload) {
-        let text = format!("a variant of {} that not all clients support", codec.name());
+        let text = format!("the batch uses a variant of {} compression that not all clients support", codec.name());
         return Err(CheckError::CorruptRecords(text));
     }
     let reader = codec
@@ -247,7 +247,7 @@ fn scan(
         summary.max_timestamp = summary.max_timestamp.max(timestamp);
         if rules.compacted && !record.has_key {
             add_error(&mut rejected, index, || {
-                "a compacted topic cannot accept a record without key".to_owned()
+                "a compacted topic cannot accept a record without a key".to_owned()
             });
             continue;
         }

@@ -29,7 +29,7 @@ pub enum Compression {
 /// Why data cannot be decompressed.
 #[derive(Debug, thiserror::Error)]
 pub enum CompressionError {
-    #[error("compression type id {0} is not assigned")]
+    #[error("unknown compression type {0}")]
     UnknownCodec(i16),
     /// The decompressed size exceeds the limit.
     #[error("decompressed size exceeds the limit of {limit_bytes} bytes")]

@@ -70,7 +70,7 @@ impl RecordIter {
         let length = read_from(&mut self.rest, |source| read_varint(source))?;
         let length = usize::try_from(length).map_err(|_| invalid("negative record length"))?;
         if length > self.rest.len() {
-            return Err(invalid("record longer than its batch"));
+            return Err(invalid("a record extends past the end of its batch"));
         }
         let mut body = self.rest.split_to(length);
         let (timestamp_delta, offset_delta) = read_from(&mut body, |source| {
@@ -162,7 +162,7 @@ fn read_bytes(body: &mut Bytes) -> std::io::Result<Option<Bytes>> {
     }
     match usize::try_from(length) {
         Ok(length) if length <= body.len() => Ok(Some(body.split_to(length))),
-        _ => Err(invalid("field longer than its record")),
+        _ => Err(invalid("a field extends past the end of its record")),
     }
 }
 
@@ -170,10 +170,10 @@ fn read_headers(body: &mut Bytes, count_max: usize) -> std::io::Result<Vec<Recor
     let count = read_from(body, |source| read_varint(source))?;
     let count = usize::try_from(count).map_err(|_| invalid("negative header count"))?;
     if count > body.len() / 2 {
-        return Err(invalid("more headers than bytes for them"));
+        return Err(invalid("the header count is too large for the size of the record"));
     }
     if count > count_max {
-        return Err(invalid("too many headers to read them"));
+        return Err(invalid("the record has too many headers"));
     }
     let mut headers = Vec::with_capacity(count);
     for _ in 0..count {
@@ -215,7 +215,7 @@ pub(super) fn scan_record(from: &mut impl BufRead, length: i32) -> std::io::Resu
     Ok(record)
 }
 
-const LONGER_THAN_FIELDS: &str = "record longer than its fields";
+const LONGER_THAN_FIELDS: &str = "a record has extra bytes after its last field";
 
 fn scan_fields(body: &mut impl BufRead) -> std::io::Result<ScannedRecord> {
     read_u8(body)?;

@@ -186,7 +186,7 @@ fn length(len: i32) -> io::Result<usize> {
 }
 
 fn too_long() -> io::Error {
-    invalid("a record or a field of it is longer than its batch")
+    invalid("a record or one of its fields extends past the end of the batch")
 }
 
 #[cfg(test)]

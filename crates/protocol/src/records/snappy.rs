@@ -92,7 +92,7 @@ impl<'a> SnappyReader<'a> {
             };
             let length = u32::from_be_bytes(*length) as usize;
             if length > rest.len() {
-                return Err(invalid("snappy block longer than its data"));
+                return Err(invalid("a snappy block is truncated"));
             }
             let (block, rest) = rest.split_at(length);
             self.rest = rest;
@@ -102,7 +102,7 @@ impl<'a> SnappyReader<'a> {
         };
         let uncompressed_len = snap::raw::decompress_len(compressed)?;
         if uncompressed_len > compressed.len().saturating_mul(SNAPPY_MAX_RATIO) {
-            return Err(invalid("snappy block claims an impossible size"));
+            return Err(invalid("a snappy block declares an invalid decompressed size"));
         }
         self.block.resize(uncompressed_len, 0);
         self.at = 0;

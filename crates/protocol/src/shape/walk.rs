@@ -294,21 +294,21 @@ pub enum Violation {
     #[error("a string of {size_bytes} bytes is too long")]
     StringTooLong { size_bytes: usize },
     /// A count that exceeds the remaining bytes.
-    #[error("{count} elements do not fit the remaining {left} bytes")]
+    #[error("an array declares {count} elements, but only {left} bytes remain")]
     CountBeyondEnd { count: usize, left: usize },
-    #[error("more than {ELEMENTS_MAX} elements")]
+    #[error("the message has more than {ELEMENTS_MAX} elements")]
     TooManyElements,
     /// More than [`DECODED_BYTES_MAX`].
-    #[error("more than {DECODED_BYTES_MAX} bytes once decoded")]
+    #[error("the decoded message would exceed {DECODED_BYTES_MAX} bytes")]
     TooLargeDecoded,
     /// An invalid presence byte before a nullable struct.
-    #[error("the presence byte of a struct is {byte}, not 1 or -1")]
+    #[error("the null marker of a struct must be 1 or -1, but is {byte}")]
     NeitherNullNorPresent { byte: i8 },
     /// A known tagged field in a version without it.
-    #[error("tag {tag} is not in this version")]
+    #[error("tagged field {tag} is not valid in this API version")]
     TagNotInVersion { tag: u32 },
     /// A known tagged field whose size does not match its value.
-    #[error("a tagged field of {size_bytes} bytes holds a value of {taken_bytes}")]
+    #[error("a tagged field declares {size_bytes} bytes, but its value takes {taken_bytes} bytes")]
     TagSizeMismatch {
         size_bytes: usize,
         taken_bytes: usize,

@@ -38,7 +38,7 @@ pub(super) fn check(
     let mut walker = AvroWalker::new(layout, payload);
     match walker.value(root, 0) {
         Ok(()) if walker.rest.is_empty() => Ok(()),
-        Ok(()) => Err(Mismatch("bytes are left after the Avro value".to_owned())),
+        Ok(()) => Err(Mismatch("there are extra bytes after the Avro value".to_owned())),
         Err(flaw) => Err(Mismatch(match path(types, layout, &walker.trail) {
             path if path.is_empty() => flaw.to_string(),
             path => format!("at {path}: {flaw}"),
@@ -261,23 +261,23 @@ fn path(types: &AvroTypes, layout: &AvroLayout, trail: &[AvroTrace]) -> String {
 impl fmt::Display for AvroFlaw {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
-            AvroFlaw::End => "the bytes end too early",
+            AvroFlaw::End => "the data is truncated",
             AvroFlaw::Boolean => "the boolean is neither 0 nor 1",
-            AvroFlaw::Int => "the number has more than 32 bits",
-            AvroFlaw::Long => "the number has more than 64 bits",
+            AvroFlaw::Int => "the number does not fit in 32 bits",
+            AvroFlaw::Long => "the number does not fit in 64 bits",
             AvroFlaw::Length => "the length is negative",
-            AvroFlaw::Utf8 => "the string is not UTF-8",
-            AvroFlaw::Symbol => "the enum has no such symbol",
-            AvroFlaw::Branch => "the union has no such branch",
-            AvroFlaw::BlockSize => "the block does not have the size that it states",
-            AvroFlaw::Endless => "no value fits, because a record always contains itself",
+            AvroFlaw::Utf8 => "the string is not valid UTF-8",
+            AvroFlaw::Symbol => "the enum index is out of range",
+            AvroFlaw::Branch => "the union index is out of range",
+            AvroFlaw::BlockSize => "the size of an array or map block does not match its declared size",
+            AvroFlaw::Endless => "no value can match the schema, because a record type contains itself unconditionally",
             AvroFlaw::Count => {
                 return write!(formatter, "there are more than {JAVA_LENGTH_MAX} items");
             }
             AvroFlaw::Depth => {
                 return write!(
                     formatter,
-                    "the value is deeper than {VALUE_DEPTH_MAX} levels"
+                    "the value is nested deeper than {VALUE_DEPTH_MAX} levels"
                 );
             }
         })

@@ -60,11 +60,11 @@ impl<'a> AvroComparison<'a> {
     fn spend(&mut self, steps: usize) -> Result<(), String> {
         self.steps += steps;
         if self.steps > COMPARISON_STEPS_MAX {
-            return Err(format!("it takes more than {COMPARISON_STEPS_MAX} steps"));
+            return Err(format!("the comparison takes more than {COMPARISON_STEPS_MAX} steps"));
         }
         if self.depth > COMPARISON_DEPTH_MAX {
             return Err(format!(
-                "their types nest deeper than {COMPARISON_DEPTH_MAX} levels"
+                "the types are nested deeper than {COMPARISON_DEPTH_MAX} levels"
             ));
         }
         Ok(())
@@ -311,7 +311,7 @@ fn written_type(field: &AvroField, writer: &AvroRecord) -> Result<Option<AvroTyp
     match (positions.next(), positions.next()) {
         (first, None) => Ok(first.map(|position| writer.fields[position].type_id)),
         _ => Err(format!(
-            "more than one of the name and the aliases of the reader's field '{}' is a field of the writer",
+            "the reader's field '{}' matches more than one of the writer's fields by name or alias",
             shortened(&field.name)
         )),
     }

@@ -28,7 +28,7 @@ impl AvroDefaults {
         push_json(&mut shown, default);
         let keyword = types[field.type_id].kind.keyword();
         Err(format!(
-            "the default {} does not fit the {keyword}",
+            "the default {} is not valid for the field's type ({keyword})",
             shortened(&shown)
         ))
     }
@@ -37,12 +37,14 @@ impl AvroDefaults {
         self.steps += steps;
         if self.steps > DEFAULT_STEPS_MAX {
             return Err(format!(
-                "checking the defaults takes more than {DEFAULT_STEPS_MAX} steps"
+                "the default values are too complex: checking them takes more than \
+                 {DEFAULT_STEPS_MAX} steps"
             ));
         }
         if depth > DEFAULT_DEPTH_MAX {
             return Err(format!(
-                "the default, with those of the fields that it omits, is deeper than {DEFAULT_DEPTH_MAX} levels"
+                "the default value, including the defaults of omitted fields, is nested deeper \
+                 than {DEFAULT_DEPTH_MAX} levels"
             ));
         }
         Ok(())
@@ -81,7 +83,7 @@ impl AvroDefaults {
             // Java takes what it does not know yet for a record, and looks again later
             (AvroKind::Forward { is_enclosing }, AvroJson::Object(_)) => {
                 if *is_enclosing {
-                    Err("a default cannot contain a record that encloses its field".to_owned())
+                    Err("a field's default value cannot contain a record of a type that encloses the field".to_owned())
                 } else {
                     Ok(true)
                 }

@@ -126,7 +126,7 @@ impl AvroEncoder<'_> {
                 (&*members[0].0, &members[0].1, depth + 1)
             }
             _ => {
-                let why = r#"a union's value is null or names its type, as in {"string":"a"}"#;
+                let why = r#"a union value must be null or name its type, as in {"string":"a"}"#;
                 return Err(why.to_owned());
             }
         };
@@ -156,7 +156,7 @@ impl AvroEncoder<'_> {
             self.bytes.truncate(start);
             self.path.clear();
         }
-        Err("the default fits no type of the union".to_owned())
+        Err("the default value does not match any type in the union".to_owned())
     }
 
     fn record(
@@ -179,7 +179,7 @@ impl AvroEncoder<'_> {
             self.is_in_default = was_in_default || value.is_none();
             let written = match value.or(field.default.as_ref()) {
                 Some(value) => self.value(field.type_id, value, depth),
-                None => Err("the field is missing, and has no default".to_owned()),
+                None => Err("the field is missing and has no default".to_owned()),
             };
             self.is_in_default = was_in_default;
             written.inspect_err(|_| self.path.push(format!(".{}", shortened(&field.name))))?;
@@ -213,7 +213,7 @@ impl AvroEncoder<'_> {
     fn spend(&mut self, steps: usize) -> Result<(), String> {
         self.steps_left = self.steps_left.saturating_sub(steps);
         match self.steps_left {
-            0 => Err("the schema's defaults and unions take too many steps".to_owned()),
+            0 => Err("the schema's defaults and unions are too complex to encode this value".to_owned()),
             _ => Ok(()),
         }
     }
@@ -238,7 +238,7 @@ impl AvroEncoder<'_> {
 }
 
 fn expected(keyword: &str) -> String {
-    format!("expected a value of the type {keyword}")
+    format!("expected a value of type {keyword}")
 }
 
 /// JSON has no numbers for NaN and the infinities, so they are strings.
@@ -254,5 +254,5 @@ fn double_of(value: &AvroJson) -> Option<f64> {
 
 fn bytes_of(text: &str) -> Result<Vec<u8>, String> {
     let bytes: Result<_, _> = text.chars().map(u8::try_from).collect();
-    bytes.map_err(|_| "bytes are written as the characters U+0000 to U+00FF".to_owned())
+    bytes.map_err(|_| "a bytes value must contain only the characters U+0000 to U+00FF".to_owned())
 }

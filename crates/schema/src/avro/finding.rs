@@ -132,30 +132,32 @@ impl AvroFinding<'_> {
         let (error_type, description, information) = match self {
             AvroFinding::Name { writer } => (
                 "NAME_MISMATCH",
-                "The reader has neither the name of the writer nor an alias for it",
+                "The type name in the writer schema matches neither the name nor an alias in \
+                 the reader schema",
                 format!("expected: {}", writer.shortened()),
             ),
             AvroFinding::Size { reader, writer } => (
                 "FIXED_SIZE_MISMATCH",
-                "Reader and writer give a fixed different sizes",
+                "The size of a fixed type differs between the reader and writer schemas",
                 format!("expected: {writer}, found: {reader}"),
             ),
             AvroFinding::Symbols { reader, writer } => {
                 let missing = writer.symbols_not_in(reader).take(SYMBOLS_SHOWN_MAX);
                 (
                     "MISSING_ENUM_SYMBOLS",
-                    "The reader lacks symbols of the writer, and has no default for them",
+                    "The enum in the reader schema has no default and is missing symbols from \
+                     the writer schema",
                     format!("[{}]", shortened(&missing.collect::<Vec<_>>().join(", "))),
                 )
             }
             AvroFinding::NoDefault { field } => (
                 "READER_FIELD_MISSING_DEFAULT_VALUE",
-                "The reader needs a default for a field that the writer lacks",
+                "A field in the reader schema has no default value and is missing from the writer schema",
                 shortened(field),
             ),
             AvroFinding::Type { reader, writer } => (
                 "TYPE_MISMATCH",
-                "The type of the reader cannot read that of the writer",
+                "The type in the reader schema is incompatible with the type in the writer schema",
                 format!(
                     "reader type: {} not compatible with writer type: {}",
                     upper(reader),
@@ -164,7 +166,7 @@ impl AvroFinding<'_> {
             ),
             AvroFinding::Branch { writer } => (
                 "MISSING_UNION_BRANCH",
-                "No branch of the union of the reader can read a type of the writer",
+                "The union in the reader schema is missing a type from the writer schema",
                 format!("reader union lacking writer type: {}", upper(writer)),
             ),
         };

@@ -36,7 +36,7 @@ impl AvroJson {
             None => Ok(json),
             Some(offset) => {
                 reader.at += offset;
-                Err(reader.error("text follows the end of the schema"))
+                Err(reader.error("unexpected text after the end of the schema"))
             }
         }
     }
@@ -102,14 +102,14 @@ impl<'a> AvroJsonReader<'a> {
     fn peek(&mut self) -> Result<u8, String> {
         loop {
             match self.text.as_bytes().get(self.at) {
-                None => return Err(self.error("the text ends too early")),
+                None => return Err(self.error("unexpected end of input")),
                 Some(b' ' | b'\t' | b'\n' | b'\r') => self.at += 1,
                 Some(b'/') if self.take("//") => {
                     self.take_while(|byte| byte != b'\n' && byte != b'\r');
                 }
                 Some(b'/') if self.take("/*") => match self.rest().find("*/") {
                     Some(length) => self.at += length + 2,
-                    None => return Err(self.error("the comment has no end")),
+                    None => return Err(self.error("unterminated comment")),
                 },
                 Some(&byte) => return Ok(byte),
             }
@@ -186,14 +186,14 @@ impl<'a> AvroJsonReader<'a> {
         let mut end = 1;
         loop {
             match rest.as_bytes().get(end) {
-                None => return Err(self.error("the string has no end")),
+                None => return Err(self.error("unterminated string")),
                 Some(b'"') => break,
                 Some(b'\\') => end += 2,
                 Some(_) => end += 1,
             }
         }
         let string = serde_json::from_str(&rest[..=end])
-            .map_err(|_| self.error("the string has a control character or a wrong escape"))?;
+            .map_err(|_| self.error("the string contains a control character or an invalid escape sequence"))?;
         self.at += end + 1;
         Ok(string)
     }

@@ -57,7 +57,7 @@ impl fmt::Display for AvroName {
     }
 }
 
-const RULE: &str = "must begin with A-Z, a-z or _, and go on with those or 0-9";
+const RULE: &str = "must begin with A-Z, a-z or _, and contain only A-Z, a-z, 0-9 and _";
 
 /// `what` says what the name is for.
 pub(super) fn validate_name(what: &str, name: &str, rules: SchemaRules) -> Result<(), String> {

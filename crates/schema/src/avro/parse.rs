@@ -123,7 +123,7 @@ impl AvroParser {
         let mut ids = Vec::new();
         for branch in branches {
             if matches!(branch, AvroJson::Array(_)) {
-                return Err("a union cannot be a branch of a union".to_owned());
+                return Err("a union cannot directly contain another union".to_owned());
             }
             ids.push(self.any_type(branch)?);
         }
@@ -178,7 +178,7 @@ impl AvroParser {
         if first == id || is_repetition(&self.types, first, id) {
             Ok(id)
         } else {
-            Err("the name already has another definition".to_owned())
+            Err("a different type with this name is already defined".to_owned())
         }
     }
 
@@ -317,7 +317,7 @@ fn validate_branches(types: &AvroTypes, union: AvroTypeId) -> Result<(), String>
         let (name, keyword) = (types[branch].name(), types[branch].kind.keyword());
         if !seen.insert(name.map_or((keyword, ""), |it| (&it.simple, &it.namespace))) {
             let name = name.map_or(keyword.to_owned(), AvroName::shortened);
-            return Err(format!("the union has '{name}' twice"));
+            return Err(format!("the union contains '{name}' twice"));
         }
     }
     Ok(())
@@ -332,7 +332,7 @@ fn defined_name(
     let name = AvroName::new(required_text(members, "name")?, &namespace);
     name.validate(rules)?;
     if name.namespace.is_empty() && AvroPrimitive::from_keyword(&name.simple).is_some() {
-        return Err(format!("the name '{name}' is that of a primitive type"));
+        return Err(format!("the name '{name}' is reserved for a primitive type"));
     }
     Ok(name)
 }
@@ -348,7 +348,7 @@ fn enumeration(members: &AvroMembers, rules: SchemaRules) -> Result<AvroKind, St
     let default = text(members, "default").map(str::to_owned);
     if let Some(default) = default.as_ref().filter(|it| !symbols.contains(it)) {
         return Err(format!(
-            "the default '{}' is none of the symbols",
+            "the default '{}' is not one of the enum's symbols",
             shortened(default)
         ));
     }
@@ -416,7 +416,7 @@ fn type_properties(kind: &AvroKind, members: &AvroMembers) -> Result<AvroMembers
             if let Some((key, _)) = properties.iter().find(|(_, it)| it.has_huge_integer()) {
                 let key = shortened(key);
                 return Err(format!(
-                    "the property '{key}' has an integer beyond 64 bits"
+                    "the property '{key}' contains an integer that does not fit in 64 bits"
                 ));
             }
         }
@@ -450,7 +450,7 @@ fn sorted_indexes<'a>(
         .find(|pair| name(pair[0]) == name(pair[1]))
     {
         Some(pair) => Err(format!(
-            "the {what} '{}' is there twice",
+            "the {what} '{}' is defined twice",
             shortened(name(pair[0]))
         )),
         None => Ok(sorted),

@@ -14,7 +14,7 @@ use super::schema::JsonSchema;
 
 pub(super) fn check(schema: &JsonSchema, payload: &[u8]) -> Result<(), String> {
     let record: Value =
-        serde_json::from_slice(payload).map_err(|why| format!("not JSON: {why}"))?;
+        serde_json::from_slice(payload).map_err(|why| format!("invalid JSON: {why}"))?;
     if schema.record_depth_max < RECORD_DEPTH_MAX {
         at_most(
             depth_of(&record),
@@ -28,17 +28,17 @@ pub(super) fn check(schema: &JsonSchema, payload: &[u8]) -> Result<(), String> {
     let mut steps = EXPLANATION_STEPS_MAX;
     let can_explain = rehearse(&schema.graph, schema.graph.root, &record, 0, &mut steps).is_some();
     let Some(Err(error)) = can_explain.then(|| schema.validator.validate(&record)) else {
-        return Err("the schema does not allow it".to_owned());
+        return Err("the value does not match the schema".to_owned());
     };
     let place = long_excerpt(error.schema_path().as_str());
     Err(match error.kind() {
         ValidationErrorKind::Required { property } => {
             format!(
-                "the property {} is missing, which '#{place}' of the schema asks for",
+                "the property {} is missing, but the schema requires it at '#{place}'",
                 excerpt(&property.to_string())
             )
         }
-        _ => format!("a value does not meet '#{place}' of the schema"),
+        _ => format!("a value violates the schema rule at '#{place}'"),
     })
 }
 

@@ -283,8 +283,8 @@ impl<'a> JsonComparison<'a> {
         {
             self.terms(new, *only_own, types);
         } else if !old_parts.is_empty() {
-            let why = "has no subschema in the writer's that is as narrow as the reader's";
-            self.report("COMBINED_TYPE_SUBSCHEMAS_CHANGED", "The combination", why);
+            let why = "has no subschema in the writer's schema that is at least as strict as the reader's schema";
+            self.report("COMBINED_TYPE_SUBSCHEMAS_CHANGED", "The combined schema", why);
         } else {
             self.keywords(new.node(self.reader()), old.node(self.writer()), types);
         }
@@ -315,10 +315,10 @@ impl<'a> JsonComparison<'a> {
                 (None, _) => self.report(
                     "SUM_TYPE_NARROWED",
                     "A type",
-                    "is not among the reader's alternatives",
+                    "is not among the alternatives in the reader's schema",
                 ),
                 (Some(first), second) => {
-                    let why = "fits none of the reader's alternatives";
+                    let why = "matches none of the alternatives in the reader's schema";
                     self.report(
                         "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
                         "The writer's subschema",

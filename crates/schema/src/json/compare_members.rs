@@ -131,7 +131,7 @@ impl<'a> JsonComparison<'a> {
         } else {
             (
                 "ADDED_NOT_COVERED_BY_PARTIALLY_OPEN",
-                "lacks values that the writer's partially open content model allows",
+                "rejects values that the writer's partially open content model allows",
             )
         };
         self.report(
@@ -153,7 +153,7 @@ impl<'a> JsonComparison<'a> {
             ),
             _ => (
                 "REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN",
-                "has values that the reader's partially open content model lacks",
+                "allows values that the reader's partially open content model rejects",
             ),
         };
         self.report(
@@ -175,7 +175,7 @@ impl<'a> JsonComparison<'a> {
             self.report(
                 &format!("{name}_{change}"),
                 "The content model",
-                "allows less in the reader's schema",
+                "is stricter in the reader's schema",
             );
         }
     }
@@ -214,7 +214,7 @@ impl<'a> JsonComparison<'a> {
                 Some(_) => "DEPENDENCY_ARRAY_CHANGED",
                 None => "DEPENDENCY_ARRAY_ADDED",
             };
-            let why = "asks for properties that the writer need not write";
+            let why = "requires properties that are optional in the writer's schema";
             self.at("dependencies", Some(name), |it| {
                 it.report(error_type, "The dependency", why)
             });

@@ -24,7 +24,8 @@ pub(super) fn vet(graph: &JsonGraph) -> Result<usize, String> {
     });
     let (order, is_circular) = leaves_first(&same_value, graph.root);
     if is_circular {
-        return Err("the schema is circular: a $ref leads back to itself without a property or an item between".into());
+        return Err("the schema is circular: a $ref refers back to itself without passing through a \
+         property or an array item".into());
     }
     let members = edges(graph, |it| {
         it.for_one_member().chain(it.for_each_member()).collect()
@@ -39,7 +40,7 @@ pub(super) fn vet(graph: &JsonGraph) -> Result<usize, String> {
     at_most(
         chain,
         CHAIN_MAX,
-        "levels of $ref, allOf and their like for one value",
+        "levels of $ref, allOf and similar keywords for one value",
     )?;
     at_most(
         applications(graph),
@@ -49,7 +50,7 @@ pub(super) fn vet(graph: &JsonGraph) -> Result<usize, String> {
     at_most(
         compile_levels(graph),
         COMPILE_LEVELS_MAX,
-        "levels of subschemas along a way of $refs",
+        "levels of subschemas along a chain of $refs",
     )?;
 
     for depth in 0..RECORD_DEPTH_MAX {

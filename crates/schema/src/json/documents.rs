@@ -30,7 +30,7 @@ pub(super) fn parse_document(text: &str) -> Result<(Value, Draft), String> {
     let keywords = match &mut value {
         Value::Bool(_) => return Ok((value, Draft::Draft7)),
         Value::Object(keywords) => keywords,
-        _ => return Err("a schema is an object, true or false".to_owned()),
+        _ => return Err("a JSON schema must be an object, true or false".to_owned()),
     };
     let named = keywords.entry("$schema").or_insert_with(|| DRAFT_7.into());
     // This one names no draft, so the default applies.
@@ -44,7 +44,7 @@ pub(super) fn parse_document(text: &str) -> Result<(Value, Draft), String> {
     if draft == Draft::Unknown {
         let named = excerpt(&named.to_string());
         return Err(format!(
-            "$schema {named} is none of the drafts 4, 6, 7, 2019-09 and 2020-12"
+            "$schema {named} is not supported: use draft 4, 6, 7, 2019-09 or 2020-12"
         ));
     }
     jsonschema::meta::validate(&value).map_err(|error| invalid_at(&error))?;
@@ -70,7 +70,7 @@ fn vet_uris(value: &Value) -> Result<(), String> {
 }
 
 pub(super) fn not_json(why: serde_json::Error) -> String {
-    format!("the schema is not JSON: {why}")
+    format!("the schema is not valid JSON: {why}")
 }
 
 pub(super) fn invalid_at(error: &ValidationError<'_>) -> String {
@@ -87,7 +87,7 @@ pub(super) fn unresolved(error: &ReferencingError) -> String {
         ReferencingError::Unretrievable { uri, source } => {
             let uri = excerpt(uri.strip_prefix(BASE_URI).unwrap_or(uri));
             format!(
-                "$ref to '{uri}': {}",
+                "cannot resolve the $ref to '{uri}': {}",
                 source.to_string().chars().take(800).collect::<String>()
             )
         }
@@ -125,7 +125,7 @@ impl JsonReferences {
         };
         let named = self.references.iter().filter(|(name, _)| ends_it(name));
         let (_, text) = named.max_by_key(|(name, _)| name.len()).ok_or(
-            "it is neither in the schema nor among its references, and nothing is fetched",
+            "the target is not in the schema or its references, and external schemas are never fetched",
         )?;
         at_most(
             self.loads.fetch_add(1, Relaxed) + 1,

@@ -64,7 +64,7 @@ impl JsonGraph {
                     let (target, resolver, draft) =
                         resolver.lookup(reference).map_err(failed)?.into_inner();
                     if !target.is_object() && !target.is_boolean() {
-                        return Err("a $ref leads to something that is no schema".to_owned());
+                        return Err("the target of a $ref is not a schema".to_owned());
                     }
                     let target = places.of(target, (resolver, draft, true));
                     node.targets.extend(is_target.then_some(target));

@@ -42,7 +42,7 @@ pub(super) fn at_most(count: usize, limit: usize, what: &str) -> Result<(), Stri
     if count <= limit {
         Ok(())
     } else {
-        Err(format!("more than the limit of {limit} {what}"))
+        Err(format!("exceeded the limit of {limit} {what}"))
     }
 }
 

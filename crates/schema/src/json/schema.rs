@@ -128,8 +128,8 @@ fn compile(
     options.build(document).map_err(|error| {
         match patterns.iter().find(|it| pattern_validator(it, bytes_max).is_none()) {
             Some(pattern) => format!(
-                "the pattern '{}' is invalid, has a look-around or a back-reference, which are not supported, or needs \
-                 more than the limit of {bytes_max} bytes",
+                "the pattern '{}' is invalid, uses look-around or backreferences (which are not \
+                 supported), or exceeds the limit of {bytes_max} bytes when compiled",
                 excerpt(pattern)
             ),
             None => invalid_at(&error),

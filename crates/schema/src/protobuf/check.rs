@@ -42,12 +42,12 @@ pub(super) fn indexed_message<'a>(
         Ok(zigzag) if zigzag.is_multiple_of(2) => {
             Ok(usize::try_from(zigzag / 2).unwrap_or(usize::MAX))
         }
-        Ok(_) => Err("the message indexes have a negative number"),
-        Err(_) => Err("the message indexes are incomplete"),
+        Ok(_) => Err("the Protobuf message indexes contain a negative number"),
+        Err(_) => Err("the Protobuf message indexes are incomplete"),
     };
     let select = |among: &[usize], index: usize| match among.get(index) {
         Some(place) => Ok(&model.messages[*place]),
-        None => Err("the message indexes name no message of the schema"),
+        None => Err("the Protobuf message indexes do not refer to a message type in the schema"),
     };
     let count = next()?;
     let mut message = select(&model.top_level, if count == 0 { 0 } else { next()? })?;
@@ -118,7 +118,7 @@ fn walk_fields<'a>(
     }
     match present.iter().position(|it| !it) {
         Some(place) => Err(here(
-            "it is required, and missing",
+            "the required field is missing",
             message.and_then(|it| it.field(required[place])),
         )),
         None => Ok(()),
@@ -145,7 +145,7 @@ fn walk_value<'a>(
             || field.label != Cardinality::Repeated
             || expected == GROUP_START
         {
-            return Err("the wire type is not that of its type".into());
+            return Err("the wire type does not match the field's type".into());
         }
         let mut packed = with_length(bytes)?;
         while !packed.is_empty() {
@@ -167,7 +167,7 @@ fn walk_value<'a>(
         }
         ProtobufKind::Utf8 => match std::str::from_utf8(with_length(bytes)?) {
             Ok(_) => Ok(()),
-            Err(_) => Err("the string is not UTF-8".into()),
+            Err(_) => Err("the string is not valid UTF-8".into()),
         },
         _ => Ok(skip(wire_type, bytes)?),
     }
@@ -187,7 +187,7 @@ pub(super) fn skip(wire_type: u32, bytes: &mut &[u8]) -> Result<(), &'static str
         EIGHT_BYTES => take(bytes, 8).map(drop),
         WITH_LENGTH => with_length(bytes).map(drop),
         FOUR_BYTES => take(bytes, 4).map(drop),
-        GROUP_END => Err("a group ends that has not begun"),
+        GROUP_END => Err("an end-group tag has no matching start-group tag"),
         _ => Err("a field has an invalid wire type"),
     }
 }
@@ -198,7 +198,7 @@ pub(super) fn with_length<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], &'static
 }
 
 fn take<'a>(bytes: &mut &'a [u8], count: usize) -> Result<&'a [u8], &'static str> {
-    bytes.split_off(..count).ok_or("the bytes end too early")
+    bytes.split_off(..count).ok_or("the data is truncated")
 }
 
 fn varint(bytes: &mut &[u8]) -> Result<u64, &'static str> {
@@ -210,5 +210,5 @@ fn varint(bytes: &mut &[u8]) -> Result<u64, &'static str> {
             return Ok(value);
         }
     }
-    Err("a varint has more than 10 bytes")
+    Err("a varint is longer than 10 bytes")
 }

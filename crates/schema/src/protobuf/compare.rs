@@ -99,7 +99,7 @@ impl ProtobufComparison<'_> {
                 Some(&new) => self.compare_later(new, old),
                 None => {
                     let name = excerpt(&writer.messages[old].name);
-                    let why = format!("The reader's schema lacks the writer's message '{name}'");
+                    let why = format!("The reader's schema is missing the writer's message '{name}'");
                     self.report("MESSAGE_REMOVED", &why);
                 }
             }
@@ -110,7 +110,7 @@ impl ProtobufComparison<'_> {
         for field in old.fields.iter().filter(|it| it.label == Required) {
             if own_field(new, field.number).is_none() {
                 let why = format!(
-                    "The reader's schema lacks the required {}",
+                    "The reader's schema is missing the required {}",
                     place_of(old, field)
                 );
                 self.report("REQUIRED_FIELD_REMOVED", &why);
@@ -138,7 +138,7 @@ impl ProtobufComparison<'_> {
     ) -> Option<(&'static str, &'static str)> {
         let kind_changed = (
             "FIELD_KIND_CHANGED",
-            "changes between scalar, message, group and map",
+            "is of a different kind (scalar, message, group or map) in the writer's schema",
         );
         match (map_entry(self.reader, new), map_entry(self.writer, old)) {
             (None, None) => {}
@@ -160,7 +160,7 @@ impl ProtobufComparison<'_> {
                 if !is_same {
                     return Some((
                         "FIELD_NAMED_TYPE_CHANGED",
-                        "has another message type than the writer's",
+                        "has a different message type in the writer's schema",
                     ));
                 }
                 // An imported message may be of another version.
@@ -171,11 +171,12 @@ impl ProtobufComparison<'_> {
             (Bytes | Utf8, Bytes | Utf8) => None,
             _ if new.kind != old.kind => Some((
                 "FIELD_SCALAR_KIND_CHANGED",
-                "has a scalar type that cannot read the writer's",
+                "has an incompatible scalar type in the writer's schema",
             )),
             _ if new.label != old.label => Some((
                 "FIELD_NUMERIC_LABEL_CHANGED",
-                "is numeric and has another label than the writer's",
+                "is numeric and has a different label (optional, required or repeated) in the \
+                 writer's schema",
             )),
             _ => None,
         }
@@ -190,7 +191,7 @@ impl ProtobufComparison<'_> {
             if same_oneof.is_some() && new.field(field.number).and_then(|it| it.oneof) != same_oneof
             {
                 let why = format!(
-                    "The reader's oneof lacks the writer's {}",
+                    "The reader's oneof is missing the writer's {}",
                     place_of(old, field)
                 );
                 self.report("ONEOF_FIELD_REMOVED", &why);

@@ -59,7 +59,7 @@ fn descriptor(
     message: &ProtobufMessage,
 ) -> Result<MessageDescriptor, &'static str> {
     let found = pool.get_message_by_name(&message.name);
-    found.ok_or("the schema lacks the message")
+    found.ok_or("the message type is not defined in the schema")
 }
 
 struct BoundedJson {

@@ -52,7 +52,7 @@ pub(super) fn at_most(count: usize, limit: usize, what: &str) -> Result<(), Stri
     if count <= limit {
         Ok(())
     } else {
-        Err(format!("more than the limit of {limit} {what}"))
+        Err(format!("exceeded the limit of {limit} {what}"))
     }
 }
 
@@ -87,7 +87,7 @@ pub(super) fn vet(file: &FileDescriptorProto) -> Result<(), String> {
     let imports = 0..file.dependency.len() as i32;
     let mut marked = file.public_dependency.iter().chain(&file.weak_dependency);
     if marked.any(|index| !imports.contains(index)) {
-        return Err("a public or weak import is not among the imports".to_owned());
+        return Err("the index of a public or weak import is out of range".to_owned());
     }
     for message in &file.message_type {
         vet_message(package, message, 1)?;
@@ -145,11 +145,12 @@ fn vet_shape(name: &str, message: &DescriptorProto, depth: usize) -> Result<(), 
         .strip_prefix("google.protobuf.")
         .and_then(|it| it.strip_suffix("Options"));
     if holder.is_some_and(|it| OPTION_HOLDERS.contains(&it)) {
-        return Err("it is built in: import google/protobuf/descriptor.proto".to_owned());
+        return Err("this message type is built in: import google/protobuf/descriptor.proto instead of defining it".to_owned());
     }
     if claims_map_entry(message) && !has_key_and_value(message) {
         return Err(
-            "a map entry has a key 1 of an integer type, bool or string, and a value 2".into(),
+            "a map entry must have exactly two fields: a key (number 1) of an integer, bool or \
+             string type, and a value (number 2)".into(),
         );
     }
     let reserved = message
@@ -195,11 +196,11 @@ fn vet_field(scope: &str, field: &FieldDescriptorProto, oneofs: usize) -> Result
     let has_type = field.r#type.is_some_and(|it| Type::try_from(it).is_ok());
     let in_range = |index| usize::try_from(index).is_ok_and(|it| it < oneofs);
     let why = if !has_type && field.type_name().is_empty() {
-        "it has no type"
+        "the field has no type"
     } else if !field.oneof_index.is_none_or(in_range) {
-        "its oneof does not exist"
+        "the field refers to a oneof that does not exist"
     } else if field.oneof_index.is_some() && field.label() != Label::Optional {
-        "a field of a oneof is neither repeated nor required"
+        "a field in a oneof cannot be repeated or required"
     } else {
         return Ok(());
     };
@@ -228,7 +229,7 @@ fn vet_ranges(mut ranges: Vec<(i32, i32)>) -> Result<(), String> {
     }
     ranges.sort_unstable();
     match ranges.windows(2).find(|pair| pair[1].0 <= pair[0].1) {
-        Some(pair) => Err(format!("the number {} is in two ranges", pair[1].0)),
+        Some(pair) => Err(format!("two reserved or extension ranges overlap at number {}", pair[1].0)),
         None => Ok(()),
     }
 }

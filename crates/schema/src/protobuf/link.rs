@@ -136,7 +136,7 @@ impl ProtobufLoader<'_> {
         let parsed = match self.references.get(name) {
             Some(text) => parse_file(text),
             None => parse_file(&built_in_text(name).ok_or_else(|| {
-                format!("the import '{shown}' is neither among the references nor built in")
+                format!("the import '{shown}' was not found in the schema's references or the built-in files")
             })?),
         };
         let mut file = parsed.map_err(|why| in_file(name, why))?;

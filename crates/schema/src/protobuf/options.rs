@@ -183,7 +183,7 @@ impl ProtobufOptionWriter {
                     "name" | "package" | "type_name" | "extendee" | "input_type" | "output_type",
                     Value::String(name),
                 ) if !name.chars().all(is_in_word) => {
-                    return Err(format!("{:?} is not a name", excerpt(name)));
+                    return Err(format!("{:?} is not a valid name", excerpt(name)));
                 }
                 (_, Value::List(items)) => {
                     for item in items.iter_mut().filter_map(Value::as_message_mut) {
@@ -289,7 +289,7 @@ impl ProtobufOptionWriter {
                 }
             }
             Value::List(_) | Value::Map(_) => {
-                return Err("an option has a list in a list".to_owned());
+                return Err("an option value cannot contain nested lists".to_owned());
             }
         };
         self.count(&text)?;

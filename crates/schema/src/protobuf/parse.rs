@@ -75,7 +75,7 @@ fn plain_text(tokens: &mut ProtobufTokens<'_>) -> Result<String, String> {
         plain.push(' ');
     }
     match guard.awaited.last() {
-        Some(sign) => Err(format!("expected '{sign}', but the text ends")),
+        Some(sign) => Err(format!("expected '{sign}', but reached the end of input")),
         None => Ok(plain),
     }
 }
@@ -104,7 +104,7 @@ impl ProtobufGuard {
             '}' | ']' | ')' | '>' => match self.awaited.pop() {
                 Some(awaited) if awaited == sign => {}
                 Some(awaited) => return Err(format!("expected '{awaited}', but found '{sign}'")),
-                None => return Err(format!("'{sign}' closes nothing")),
+                None => return Err(format!("unmatched '{sign}'")),
             },
             _ => {}
         }

@@ -51,7 +51,7 @@ impl<'a> ProtobufTokens<'a> {
             let bytes = match rest.as_bytes() {
                 [b' ' | b'\t'..=b'\r', ..] => 1,
                 [b'/', b'/', ..] | [b'#', ..] => rest.find('\n').unwrap_or(rest.len()),
-                [b'/', b'*', ..] => rest[2..].find("*/").ok_or("a comment does not end")? + 4,
+                [b'/', b'*', ..] => rest[2..].find("*/").ok_or("unterminated comment")? + 4,
                 _ => return Ok(()),
             };
             self.line += self.take(bytes).bytes().filter(|it| *it == b'\n').count();
@@ -76,7 +76,7 @@ impl<'a> ProtobufTokens<'a> {
         let mut end = 1;
         loop {
             match bytes.get(end) {
-                None | Some(b'\n') => return Err("a string does not end".to_owned()),
+                None | Some(b'\n') => return Err("unterminated string".to_owned()),
                 Some(b'\\') => end += 2,
                 Some(byte) if *byte == bytes[0] => break,
                 Some(_) => end += 1,

@@ -176,7 +176,7 @@ fn records_of_recursive_schemas_are_as_deep_as_the_stack_allows() {
         let deepest = (1..).take_while(fits).count();
         assert!(deepest >= 8);
         assert!(
-            mismatch(&long_way, &nested("[@]", deepest + 1, "")).contains("more than the limit")
+            mismatch(&long_way, &nested("[@]", deepest + 1, "")).contains("exceeded the limit")
         );
         assert_ne!(mismatch(&long_way, &nested("[@]", deepest, "1")), "");
         assert_ne!(mismatch(&long_way, "[1]"), "");

@@ -82,15 +82,15 @@ fn mistakes_are_named_with_their_place() {
         ("{'minLength':-1}", "at '#/minLength'"),
         (
             "{'$schema':'https://example.invalid/mine'}",
-            "none of the drafts",
+            "is not supported: use draft",
         ),
         ("{'$ref':'#/definitions/missing'}", "/definitions/missing"),
-        ("{'title':'t','not':{'$ref':'#/title'}}", "no schema"),
+        ("{'title':'t','not':{'$ref':'#/title'}}", "not a schema"),
         ("{'pattern':'('}", "("),
         ("{'pattern':'^(?!a)b+$'}", "look-around"),
         (
             "{'patternProperties':{'(a)\\\\1':{'type':'null'}}}",
-            "back-reference",
+            "backreference",
         ),
         (
             &format!("{{'type':'{}'}}", "é".repeat(100_000)),
@@ -111,7 +111,7 @@ fn a_reference_that_was_not_given_is_refused() {
         assert_rejected(
             &format!("{{'$ref':'{target}'}}"),
             &[("customer.json", "{}")],
-            "nothing is fetched",
+            "never fetched",
         );
     }
     assert_rejected(
@@ -203,9 +203,9 @@ fn a_mismatch_names_the_rule_and_shows_nothing_of_the_record() {
         ("{}", "\"age\" is missing"),
         (
             "{'age':1} secret",
-            "not JSON: trailing characters at line 1",
+            "invalid JSON: trailing characters at line 1",
         ),
-        ("", "not JSON"),
+        ("", "invalid JSON"),
     ] {
         let why = mismatch(&person, record);
         assert!(why.contains(expected) && !why.contains("secret"), "{why}");

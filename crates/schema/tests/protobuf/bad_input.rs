@@ -44,20 +44,20 @@ fn mistakes_are_named_with_their_line() {
             "message M {\n optional int32 a = 1;",
             "line 2: expected '}'",
         ),
-        ("option a = 'b\n';", "a string does not end"),
+        ("option a = 'b\n';", "unterminated string"),
         ("option a = '\\u12';", "invalid escape"),
-        ("message M {} /*", "a comment does not end"),
+        ("message M {} /*", "unterminated comment"),
         ("// c\nedition = \"2023\";", "editions are not supported"),
         (
             "import 'Cargo.toml';",
-            "neither among the references nor built in",
+            "not found in the schema's references or the built-in files",
         ),
         (
             "import 'google/type/date.proto'; import 'google/type/date.proto';",
             "twice",
         ),
-        ("message M { reserved 1 to 5, 5; }", "in two ranges"),
-        ("message M { option map_entry = true; }", "a map entry has"),
+        ("message M { reserved 1 to 5, 5; }", "ranges overlap"),
+        ("message M { option map_entry = true; }", "a map entry must"),
         (
             "package google.protobuf; message FileOptions {}",
             "built in",
@@ -219,14 +219,14 @@ fn descriptors_that_no_compiler_makes_are_refused() {
                 public_dependency: vec![3],
                 ..file(message.clone())
             },
-            "not among the imports",
+            "import is out of range",
         ),
         (
             file(DescriptorProto {
                 name: Some("A {} message B".to_owned()),
                 ..message.clone()
             }),
-            "not a name",
+            "not a valid name",
         ),
         (file((0..95).fold(message.clone(), wrap)), "31 levels"),
         (file((0..120).fold(message.clone(), wrap)), "neither"),
@@ -235,7 +235,7 @@ fn descriptors_that_no_compiler_makes_are_refused() {
                 oneof_index: Some(-1),
                 ..field.clone()
             }),
-            "oneof does not exist",
+            "oneof that does not exist",
         ),
         (
             with_field(FieldDescriptorProto {
@@ -249,14 +249,14 @@ fn descriptors_that_no_compiler_makes_are_refused() {
                 r#type: Some(10),
                 ..field.clone()
             }),
-            "in the descriptor",
+            "when converted to .proto text",
         ),
         (
             with_field(FieldDescriptorProto {
                 default_value: Some("\\xaé\\777".to_owned()),
                 ..field.clone()
             }),
-            "in the descriptor",
+            "when converted to .proto text",
         ),
     ] {
         assert_rejected(&STANDARD.encode(file.encode_to_vec()), &[], expected);

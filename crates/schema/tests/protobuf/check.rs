@@ -33,10 +33,10 @@ fn the_indexes_select_the_message() {
             (b"", "incomplete"),
             (b"\x04\x02", "incomplete"),
             (b"\x01", "negative"),
-            (b"\x02\x04", "no message"),
+            (b"\x02\x04", "do not refer to a message"),
             (
                 b"\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01\x00\x00",
-                "no message",
+                "do not refer to a message",
             ),
         ],
     );
@@ -49,16 +49,16 @@ fn values_must_have_the_form_of_their_type() {
         (b"\x00\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01\x12\x02\xc3\xa9\x1a\x01\xff\x3112345678", ""),
         (b"\x00\x251234\x22\x0812345678", ""),
         (b"\x00\x78\x01\x7a\x01x\x7b\x08\x01\x7c", ""),
-        (b"\x00\x22\x03123", "end too early"),
+        (b"\x00\x22\x03123", "truncated"),
         (b"\x00\x0a\x01\x01", "wire type"),
-        (b"\x00\x2a\x03\x12\x01\xff", "field 2 ('s') of 'M': the string is not UTF-8"),
-        (b"\x00\x2a\x01\x08\x01", "end too early"),
-        (b"\x00\x12\x05abc", "end too early"),
+        (b"\x00\x2a\x03\x12\x01\xff", "field 2 ('s') of 'M': the string is not valid UTF-8"),
+        (b"\x00\x2a\x01\x08\x01", "truncated"),
+        (b"\x00\x12\x05abc", "truncated"),
         (b"\x00\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "10 bytes"),
         (b"\x00\x00\x00", "invalid number"),
         (b"\x00\x7f", "invalid wire type"),
-        (b"\x00\x7c", "has not begun"),
-        (b"\x00\x7b", "end too early"),
+        (b"\x00\x7c", "no matching start-group"),
+        (b"\x00\x7b", "truncated"),
     ]);
 }
 
@@ -70,9 +70,9 @@ fn proto2_has_required_fields_groups_and_extensions() {
         text,
         &[
             (b"\x00\x0a\x01\xff\x13\x08\x01\x14\x48\x01", ""),
-            (b"\x00", "field 1 ('s') of 'M': it is required"),
-            (b"\x00\x0a\x00\x13\x14", "of 'M.G': it is required"),
-            (b"\x00\x0a\x00\x13\x08\x01\x1c", "has not begun"),
+            (b"\x00", "field 1 ('s') of 'M': the required field is missing"),
+            (b"\x00\x0a\x00\x13\x14", "of 'M.G': the required field is missing"),
+            (b"\x00\x0a\x00\x13\x08\x01\x1c", "no matching start-group"),
             (b"\x00\x0a\x00\x4a\x00", "field 9 ('e')"),
         ],
     );

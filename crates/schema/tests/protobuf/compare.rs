@@ -112,8 +112,8 @@ fn imported_messages_are_compared_where_they_are_used() {
         )],
     );
     let reader = parse_with(sent, &[("i", "message Used { optional string a = 1; }")]);
-    let expected = "{errorType:\"FIELD_SCALAR_KIND_CHANGED\", description:\"The field 1 ('Used.a') has a scalar type \
-        that cannot read the writer's\"}";
+    let expected = "{errorType:\"FIELD_SCALAR_KIND_CHANGED\", description:\"The field 1 ('Used.a') has an \
+             incompatible scalar type in the writer's schema\"}";
     assert_eq!(
         reader.unwrap().incompatibilities(&writer.unwrap()),
         [expected]

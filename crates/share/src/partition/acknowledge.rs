@@ -29,13 +29,16 @@ pub struct Acknowledgements(Vec<(Range<Offset>, AcknowledgeType)>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AcknowledgeError {
     #[error(
-        "Acknowledgements must ascend, and have one known type or one for each offset; renewals need IsRenewAck."
+        "Invalid acknowledgement batches. Offsets must be in ascending order, each batch must \
+         have either one valid acknowledge type or one per offset, and renewals require \
+         IsRenewAck."
     )]
     Malformed,
-    #[error("The acknowledged offsets go beyond those that were delivered.")]
+    #[error("The request acknowledges offsets that have not been delivered.")]
     BeyondDelivered,
     #[error(
-        "The member does not hold the lock of a record: it has expired, or the record was acknowledged before."
+        "The member does not hold the lock on a record: the lock has expired, or the record was \
+         already acknowledged."
     )]
     NotHeld,
     #[error("Renewing acquisition locks is not enabled for the group.")]

@@ -38,7 +38,7 @@ impl LockHolder {
     }
 }
 
-/// For people: "Delivery 1, 4.0 s before this letter: released by "worker". Delivery 2, …".
+/// For people: "Delivery 1, 4.0 s before dead-lettering: released by "worker". Delivery 2, …".
 pub(super) fn reason(last: Option<&FailedDelivery>, delivery_count: i16, now: Timestamp) -> String {
     let known = std::iter::successors(last, |it| it.earlier.as_deref());
     let known: Vec<_> = (1..=delivery_count).rev().zip(known).collect();
@@ -47,8 +47,8 @@ pub(super) fn reason(last: Option<&FailedDelivery>, delivery_count: i16, now: Ti
         .map_or(delivery_count, |(number, _)| number - 1)
     {
         0 => String::new(),
-        1 => "Delivery 1 failed under another leader. ".to_owned(),
-        unknown => format!("Deliveries 1 to {unknown} failed under another leader. "),
+        1 => "Delivery 1 failed under a previous leader. ".to_owned(),
+        unknown => format!("Deliveries 1 to {unknown} failed under a previous leader. "),
     };
     for (number, failure) in known.into_iter().rev() {
         let seconds = now.since_ms(Timestamp(failure.last.at_ms)).max(0) as f64 / 1000.0;
@@ -59,13 +59,13 @@ pub(super) fn reason(last: Option<&FailedDelivery>, delivery_count: i16, now: Ti
         let how = match failure.last.kind {
             FailureKind::Released => format!("released by {who}"),
             FailureKind::Rejected => format!("rejected by {who}"),
-            FailureKind::LockExpired => format!("the lock of {who} expired"),
+            FailureKind::LockExpired => format!("the lock held by {who} expired"),
             FailureKind::Disconnected => format!("{who} disconnected"),
             FailureKind::Closed => format!("{who} closed its session"),
         };
         write!(
             text,
-            "Delivery {number}, {seconds:.1} s before this letter: {how}. "
+            "Delivery {number}, {seconds:.1} s before dead-lettering: {how}. "
         )
         .expect("a string can be written to");
     }

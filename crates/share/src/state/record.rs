@@ -74,7 +74,7 @@ pub struct ShareProgress {
 pub enum ShareRecordDecodeError {
     #[error(transparent)]
     Field(#[from] FieldError),
-    #[error("unknown version {0} of a record of share state")]
+    #[error("a share state record has an unknown version ({0})")]
     Version(i16),
 }
 

@@ -78,7 +78,7 @@ impl ConsumerContext<'_> {
             return Ok(());
         }
         let reason = if pattern.len() > OLD_STRING_BYTES_MAX {
-            Some("it is too long".to_owned())
+            Some("the expression is too long".to_owned())
         } else {
             TopicPattern::new(pattern).err().map(|it| it.to_string())
         };

@@ -119,7 +119,7 @@ impl<'a, P: ModernProtocol> ModernContext<'a, P> {
     pub(crate) fn finish(&mut self) -> Result<(), GroupRejection> {
         let (group_id, step) = (self.group_id, &mut self.step);
         if !step.out.fits(&self.records) {
-            let message = "The change of the group is too large for the log.";
+            let message = "The group update is too large to be written to the coordinator's log.";
             return Err(GroupRejection::new(ErrorCode::UnknownServerError, message));
         }
         step.out.extend(self.records.drain(..));

@@ -78,7 +78,7 @@ impl ShareTopicsDeleted {
         let mut context = ShareContext::open(step, &self.group_id)?;
         context.require_group("Group")?;
         if context.group.epoch() != self.state_epoch {
-            let message = "The group has changed while its offsets were deleted.";
+            let message = "The group changed while its offsets were being deleted.";
             return Err(GroupRejection::new(ErrorCode::NonEmptyGroup, message));
         }
         let mut states = (*context.group.state_partitions()).clone();

@@ -70,7 +70,7 @@ impl ShareInitialized {
             None => Some(context.group.epoch()),
         };
         if latest != Some(self.state_epoch) {
-            let message = "The group has changed while its start offsets were set.";
+            let message = "The group changed while its start offsets were being set.";
             return Err(GroupRejection::new(ErrorCode::NonEmptyGroup, message));
         }
         let mut states = (*context.group.state_partitions()).clone();

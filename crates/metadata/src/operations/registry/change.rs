@@ -105,7 +105,7 @@ impl RegistryDraft {
         let mode = self.state.mode(scope);
         if mode.is_read_only() {
             Err(RegistryError::not_permitted(format!(
-                "Subject {scope} is in read-only mode ({}): PUT /mode changes that.",
+                "Subject {scope} is in read-only mode ({}): use PUT /mode to change the mode.",
                 mode.name()
             )))
         } else {
@@ -136,7 +136,7 @@ fn delete_context(
     let scope = SubjectName::of_context(&context);
     draft.check_writable(&scope)?;
     if draft.state.subjects().any(|it| it.context() == context) {
-        let message = format!("The context {scope} has subjects: delete them permanently first.");
+        let message = format!("The context {scope} still has subjects: delete them permanently first.");
         return Err(RegistryError::new(
             RegistryErrorCode::ContextNotEmpty,
             message,

@@ -56,14 +56,14 @@ impl RegisterSchema {
             (Some(id), true) => id,
             (None, false) => match state.id_of(subject.context(), &self.schema) {
                 Some(id) => id,
-                None => following(state.last_id(subject.context()), "ids")?,
+                None => following(state.last_id(subject.context()), "IDs")?,
             },
             (Some(_), false) => {
-                let message = format!("Subject {subject} is not in import mode: send no id.");
+                let message = format!("Subject {subject} is not in import mode, so the request must not specify a schema ID.");
                 return Err(RegistryError::not_permitted(message));
             }
             (None, true) => {
-                let message = format!("Subject {subject} is in import mode: send an id.");
+                let message = format!("Subject {subject} is in import mode, so the request must specify a schema ID.");
                 return Err(RegistryError::not_permitted(message));
             }
         };
@@ -95,7 +95,7 @@ pub(super) fn add_version(
         ..
     } = version;
     if number < 1 || id < 0 {
-        let message = format!("Version {number} with id {id} of {subject} is not valid.");
+        let message = format!("Invalid version {number} or schema ID {id} for subject {subject}.");
         return Err(RegistryError::new(
             RegistryErrorCode::InvalidVersion,
             message,
@@ -104,7 +104,7 @@ pub(super) fn add_version(
     let before = draft.state.version(subject, number);
     if let Some(other) = before.filter(|it| it.id != id) {
         let message = format!(
-            "Version {number} of {subject} has id {}, not {id}.",
+            "Version {number} of subject {subject} already has schema ID {}, not {id}.",
             other.id
         );
         return Err(RegistryError::new(
@@ -117,7 +117,8 @@ pub(super) fn add_version(
         Some(known) if **known == schema => {}
         Some(_) => {
             return Err(RegistryError::not_permitted(format!(
-                "Overwrite new schema with id {id} is not permitted: it is not that of version {number} of {subject}."
+                "Overwrite new schema with id {id} is not permitted: the schema with that ID \
+                 differs from the one given for version {number} of {subject}."
             )));
         }
         None => {
@@ -132,6 +133,6 @@ pub(super) fn add_version(
 }
 
 fn following(last: i32, what: &str) -> Result<i32, RegistryError> {
-    let used_up = || RegistryError::not_permitted(format!("All {what} are used up."));
+    let used_up = || RegistryError::not_permitted(format!("The registry has run out of schema {what}."));
     last.checked_add(1).ok_or_else(used_up)
 }

@@ -31,9 +31,9 @@ fn a_dead_letter_is_due_when_its_cause_is_saved_and_tells_each_delivery() {
         offsets: Offset(0)..Offset(1),
         delivery_count: 3,
         cause: FailureKind::Disconnected,
-        reason: "Delivery 1, 1.5 s before this letter: released by \"a\". \
-            Delivery 2, 0.0 s before this letter: the lock of \"b\\n\" expired. \
-            Delivery 3, 0.0 s before this letter: \"c\" disconnected."
+        reason: "Delivery 1, 1.5 s before dead-lettering: released by \"a\". \
+            Delivery 2, 0.0 s before dead-lettering: the lock held by \"b\\n\" expired. \
+            Delivery 3, 0.0 s before dead-lettering: \"c\" disconnected."
             .to_owned(),
     };
     assert_eq!(queue.partition.dead_records(9, queue.now), [expected]);
@@ -56,7 +56,7 @@ fn a_new_leader_writes_the_dead_letters_that_are_left() {
     assert_eq!((dead.len(), &dead[0].offsets), (1, &(Offset(1)..Offset(2))));
     assert_eq!(
         dead[0].reason,
-        "Delivery 1 failed under another leader. Delivery 2, 0.0 s before this letter: rejected by a consumer."
+        "Delivery 1 failed under a previous leader. Delivery 2, 0.0 s before dead-lettering: rejected by a consumer."
     );
 }
 
