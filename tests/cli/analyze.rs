@@ -69,7 +69,7 @@ fn hot_key(broker: &BrokerProcess) {
     let text = run("topic analyze analyzed").succeed();
     text.expect_text("hot\\u{1b}[2J")
         .expect_text("75.0 %")
-        .expect_text("choose a finer key");
+        .expect_text("choose a key with more distinct values");
     let some = json_of(broker, "topic analyze analyzed --records 400")[0]["records"].as_u64();
     assert!(
         some.is_some_and(|count| (400..800).contains(&count)),

@@ -86,7 +86,7 @@ fn applied(shared: &BrokerProcess) {
     wait_until_applied(broker, directory.path(), &[]);
     if !founded.is_empty() {
         let rejected = apply(broker, directory.path(), &all).arg("--yes").fail();
-        rejected.expect_error_text("only super.users could change ACLs");
+        rejected.expect_error_text("only super.users could then change ACLs");
     }
     std::fs::write(directory.path().join("founder.toml"), founded)
         .expect("there is room for a file");
@@ -124,7 +124,7 @@ fn rejected(shared: &BrokerProcess) {
     for (more, expected) in [
         (
             "[[topic]]\nname = 'wide'\npartitions = 2",
-            "cannot have fewer",
+            "cannot be reduced",
         ),
         (
             "[[topic]]\nname = 'z'\nreplication-factor = 3",
@@ -142,7 +142,7 @@ fn rejected(shared: &BrokerProcess) {
         with(more)
             .fail()
             .expect_error_text(expected)
-            .expect_error_text("nothing is changed");
+            .expect_error_text("nothing was changed");
     }
     expect_usage_error(
         with("[[topic]]\nname = 'orders'"),

@@ -240,7 +240,9 @@ fn gaps(shared: &BrokerProcess) {
     assert_eq!(dumped.stdout.matches("    offset ").count(), 3, "{dumped}");
 
     let restored = ottla_line(target, "restore").arg(&file).succeed();
-    restored.expect_error_text("numbered from 0, and groups' offsets changed to fit, in: gaps-0");
+    restored.expect_error_text(
+        "numbered from 0, and group offsets are adjusted to match, in these partitions: gaps-0",
+    );
     ottla_line(target, "consume gaps --from earliest --exit-at-end")
         .succeed()
         .expect_lines(&["c", "d", "e"]);
@@ -273,7 +275,7 @@ fn users(shared: &BrokerProcess) {
         .user("bob", &passwords[1], &["backup", "--force"])
         .arg(&file)
         .fail();
-    rejected.expect_error_text("--skip acls leaves them out");
+    rejected.expect_error_text("--skip acls to omit this part");
     source.admin(&["backup", "--force"]).arg(&file).succeed();
 
     let open = own_broker(BrokerKind::Ottla);
@@ -293,13 +295,16 @@ fn users(shared: &BrokerProcess) {
             .arg(passwords)
             .arg(&file)
     };
-    expect_usage_error(restore("ann=a\ncarl=b"), "entry 2 is not USER=PASSWORD");
+    expect_usage_error(
+        restore("ann=a\ncarl=b"),
+        "entry 2 must have the form USER=PASSWORD",
+    );
     let restored = restore("\u{feff}ann = her new one\r\n").succeed();
     assert_eq!(
         json_lines(&restored)[0]["users_without_password"],
         json!(["bob"])
     );
-    restored.expect_error_text("are not created; `ottla user create` does that: bob");
+    restored.expect_error_text("no password for them (add them with `ottla user create`): bob");
     target.wait_for("ann", "her new one");
     target
         .admin(&["role", "list"])

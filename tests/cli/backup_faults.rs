@@ -77,10 +77,10 @@ fn damaged(_: &BrokerProcess) {
     let whole = std::fs::read(&backup.file).expect("it is there");
     let with = |at: usize, byte: u8| [&whole[..at], &[byte], &whole[at + 1..]].concat();
     for (bytes, expected) in [
-        (whole[..whole.len() - 9].to_vec(), "it is cut short"),
-        (with(whole.len() - 16, b'!'), "a checksum is wrong"),
-        (with(11, 2), "it has format 2"),
-        ([&whole[..], b"\n"].concat(), "something follows its end"),
+        (whole[..whole.len() - 9].to_vec(), "the backup is truncated"),
+        (with(whole.len() - 16, b'!'), "checksum mismatch"),
+        (with(11, 2), "has format version 2"),
+        ([&whole[..], b"\n"].concat(), "data after the end"),
     ] {
         std::fs::write(&backup.file, bytes).expect("there is room for a file");
         backup
@@ -97,7 +97,7 @@ fn damaged(_: &BrokerProcess) {
     backup
         .restore(&target, "")
         .fail()
-        .expect_error_text("not a file of `ottla backup`");
+        .expect_error_text("not an Ottla backup");
     ottla_line(&target, "topic list")
         .succeed()
         .expect_lines(&[]);
@@ -112,7 +112,7 @@ fn unfit(_: &BrokerProcess) {
         let failed = backup.restore(target, options).fail();
         failed
             .expect_error_text(expected)
-            .expect_error_text("nothing is changed");
+            .expect_error_text("nothing was changed");
     };
     rejected("-r 3", "INVALID_REPLICATION_FACTOR");
     backup
@@ -125,8 +125,8 @@ fn unfit(_: &BrokerProcess) {
         .succeed()
         .expect_lines(&["other"]);
     for (partitions, lines, expected) in [
-        (2, "one\n", "has 2 partitions, not 1"),
-        (1, "one\n", "has another record at offset 0"),
+        (2, "one\n", "has 2 partitions, but the backup has 1"),
+        (1, "one\n", "differs from the backup at offset 0"),
         (1, "1\n2\n3\n", "ends at offset 3"),
     ] {
         create_topic_with(target, "orders", partitions, lines);
@@ -137,7 +137,7 @@ fn unfit(_: &BrokerProcess) {
     backup
         .restore(target, "--topic odrers")
         .fail()
-        .expect_error_text("the backup has no topic odrers");
+        .expect_error_text("the backup does not contain topic odrers");
     backup
         .restore(target, "--topic orders --skip-config retention.ms")
         .succeed();
@@ -206,7 +206,7 @@ fn resumed(_: &BrokerProcess) {
     backup
         .restore(&target, "")
         .fail()
-        .expect_error_text("--resume continues");
+        .expect_error_text("--resume to continue");
     let resumed = json_lines(&backup.restore(&target, "--resume --json").succeed()).remove(0);
     assert!(
         (1..20_000).contains(&resumed["records_already_there"].as_i64().expect("a number")),

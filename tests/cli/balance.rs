@@ -74,7 +74,7 @@ fn wait_for_skipped_rounds(cluster: &mut ClusterProcesses, at: &str) {
     }
     eventually("the balancer has skipped three rounds", || {
         let logs = cluster.brokers().iter().map(BrokerProcess::log);
-        let rounds = logs.map(|log| log.matches("Skipped a round of balancing").count());
+        let rounds = logs.map(|log| log.matches("Skipped a balancing round").count());
         rounds.sum::<usize>() >= 3
     });
 }
@@ -85,10 +85,10 @@ fn fills_and_empties(_: &BrokerProcess) {
     produce_numbers(&at, "t", 0..2_000);
     ottla_at(&at, "cluster balance --leave 3")
         .fail()
-        .expect_error_text("too few for the replicas of t");
+        .expect_error_text("too few brokers would remain (2) for the replicas of topic t");
     ottla_at(&at, "cluster balance --leave 9")
         .fail()
-        .expect_error_text("there is no broker 9");
+        .expect_error_text("broker 9 does not exist");
     assert_eq!(balance(&at, "--pause")["paused"], true);
     cluster.add_broker().expect("a fourth broker joins");
     wait_for_skipped_rounds(&mut cluster, &at);
@@ -101,7 +101,7 @@ fn fills_and_empties(_: &BrokerProcess) {
     wait_for_replicas(&at, &[6, 6, 6, 6]);
     ottla_at(&at, "cluster balance")
         .succeed()
-        .expect_text("to 4: they have");
+        .expect_text("to 4: the brokers have");
 
     balance(&at, "--leave 2");
     wait_for_replicas(&at, &[8, 0, 8, 8]);
@@ -146,7 +146,7 @@ fn paced(_: &BrokerProcess) {
     wait_for_replicas(&at, &[2, 2, 2, 0]);
     ottla_at(&at, "cluster balance")
         .succeed()
-        .expect_text("the move to broker 4 is called off");
+        .expect_text("cancelled the replica move to broker 4");
     ottla_at(
         &at,
         "config alter broker --default --unset ottla.balance.bytes.per.second",
@@ -269,7 +269,7 @@ fn hot_broker(_: &BrokerProcess) {
         "{}",
         ottla_at(&at, "cluster balance")
             .succeed()
-            .expect_text("their loads are")
+            .expect_text("the brokers' loads are")
             .stdout
     );
 }

@@ -174,7 +174,7 @@ fn rejections(_: &BrokerProcess) {
         ("topic create c -c ottla.clone.of=t:0", "has 3 partitions"),
         (
             "topic create c -p 3 -c ottla.clone.of=t:0,0,0",
-            "of its source",
+            "from its source topic",
         ),
         (
             "topic create __consumer_offsets -c ottla.clone.of=t:0,0,0",
@@ -226,7 +226,7 @@ fn rights(shared: &BrokerProcess) {
     broker
         .user("ann", &password, &["topic", "clone", "t", "c"])
         .fail()
-        .expect_error_text("needs READ");
+        .expect_error_text("requires the READ");
     allow("read", "t");
     broker
         .user("ann", &password, &["topic", "clone", "t", "c"])

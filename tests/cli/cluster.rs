@@ -64,7 +64,7 @@ fn features(broker: &BrokerProcess) {
         .expect_text("0 to 1");
     set(&["stream.version", "1"])
         .fail()
-        .expect_error_text("only group.version");
+        .expect_error_text("the broker supports group.version");
     set(&["streams.version", "9"])
         .fail()
         .expect_error_text("supports versions 0 to 1");
@@ -88,8 +88,8 @@ fn two_replicas(_: &BrokerProcess) {
     let mut cluster =
         ClusterProcesses::start(2, BrokerSettings::quick()).expect("two brokers form a cluster");
     let at = first_two(&mut cluster);
-    let warning =
-        "pair has two replicas and no witness: while a broker of them is down it has no leader";
+    let warning = "pair has two replicas and no witness (a third broker that votes in leader elections), \
+         so it is unavailable while either replica is down";
     let create = ["topic", "create", "pair", "--replication-factor", "2"];
     for arguments in [&create[..], &["topic", "describe", "pair"]] {
         let output = ottla(&at, arguments).succeed();
@@ -160,7 +160,7 @@ fn decommission(_: &BrokerProcess) {
     assert_eq!(read.lines().len(), produced);
     ottla(&at, &["cluster", "decommission", "3", "--yes"])
         .fail()
-        .expect_error_text("there is no broker 3");
+        .expect_error_text("broker 3 does not exist");
     let rejected = ottla(&at, &["cluster", "decommission", "2", "--yes"]).run();
     assert_eq!(rejected.code, Some(1), "{rejected}");
     assert!(
@@ -206,10 +206,10 @@ fn voters(_: &BrokerProcess) {
     let dry = |command: &[&str]| ottla(&at, &[&["cluster"], command, &["--dry-run"]].concat());
     dry(&["remove-voter", "3"])
         .succeed()
-        .expect_error_text("[1, 2], of which 0 may fail");
+        .expect_error_text("[1, 2], and the quorum would tolerate the failure of 0");
     dry(&["add-voter", "3"])
         .fail()
-        .expect_error_text("broker 3 is a voter already");
+        .expect_error_text("broker 3 is already a metadata voter");
     dry(&["rebalance-leaders"])
         .succeed()
         .expect_error_text("would get a new leader: 0");
@@ -217,7 +217,7 @@ fn voters(_: &BrokerProcess) {
     ottla(&at, &["cluster", "remove-voter", "3"]).succeed();
     dry(&["add-voter", "3"])
         .succeed()
-        .expect_error_text("[1, 2, 3], of which 1 may fail");
+        .expect_error_text("[1, 2, 3], and the quorum would tolerate the failure of 1");
     assert_eq!(of_broker(&described(&at), 3, "metadata"), "observer");
     ottla(&at, &["cluster", "remove-voter", "3"])
         .fail()
@@ -226,7 +226,7 @@ fn voters(_: &BrokerProcess) {
     assert_eq!(of_broker(&described(&at), 3, "metadata"), "voter");
     ottla(&at, &["cluster", "add-voter", "3"])
         .fail()
-        .expect_error_text("broker 3 is a voter already");
+        .expect_error_text("broker 3 is already a metadata voter");
     ottla(&at, &["cluster", "rebalance-leaders"]).succeed();
 }
 

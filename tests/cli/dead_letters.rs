@@ -106,7 +106,7 @@ fn discarded(broker: &BrokerProcess) {
     let queue = FailingQueue::rejected(broker, "dropped", 1, 3);
     let trial = letters(broker, "discard dropped --key k1").succeed();
     trial
-        .expect_text("1 letters to discard")
+        .expect_text("1 dead letters to discard")
         .expect_error_text("--execute");
     ottla_line(broker, "topic describe dlq.dropped.handled")
         .fail()
@@ -172,14 +172,14 @@ fn rejected(broker: &BrokerProcess) {
         ("list misused --since yesterday", "--since"),
         ("list misused --limit many", "--limit"),
         ("show misused 17", "such as 0:17"),
-        ("redrive misused --rate 0", "records a second"),
+        ("redrive misused --rate 0", "records per second"),
         (
             "redrive misused --to dlq.misused --execute",
-            "for the letters themselves",
+            "stores the group's dead letters",
         ),
         (
             "redrive misused --to dlq.misused.handled --execute",
-            "for the letters themselves",
+            "stores the group's dead letters",
         ),
     ] {
         expect_usage_error(letters(broker, line), text);
@@ -192,9 +192,9 @@ fn rejected(broker: &BrokerProcess) {
     for (line, text) in [
         ("list never-was", "has no dead-letter topic"),
         ("list homeless", "dlq.gone"),
-        ("show misused 0:1", "no letter"),
-        ("show misused 0:99", "no letter"),
-        ("show misused 7:0", "no letter"),
+        ("show misused 0:1", "no dead letter"),
+        ("show misused 0:99", "no dead letter"),
+        ("show misused 7:0", "no dead letter"),
         ("redrive misused --to never-was --execute", "never-was"),
     ] {
         letters(broker, line).fail().expect_error_text(text);

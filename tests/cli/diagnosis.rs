@@ -94,7 +94,7 @@ fn without_rights(shared: &BrokerProcess) {
     assert!(names.is_empty(), "{report}");
     assert_eq!(report["findings"][0]["check"], "unchecked");
     let failure = broker.user("guest", &password, &["plan", "failure"]).fail();
-    failure.expect_text("it is unknown whether");
+    failure.expect_text("cannot determine whether");
 }
 
 fn doctor(shared: &BrokerProcess) {
@@ -154,11 +154,11 @@ fn doctor(shared: &BrokerProcess) {
         .arg(program);
     limited
         .fail()
-        .expect_text("the limit of open files is 500")
+        .expect_text("the open file limit (500)")
         .expect_text("LimitNOFILE");
     doctor("--pid 4000000000")
         .fail()
-        .expect_error_text("there is no process");
+        .expect_error_text("process 4000000000 does not exist");
     ottla_line(&broker, "doctor --data /no/such/folder")
         .fail()
         .expect_error_text("/no/such/folder");

@@ -128,7 +128,7 @@ fn corruption(broker: &BrokerProcess) {
     std::fs::write(&copy, &bytes[..bytes.len() - 3]).expect("the copy can be written");
     let rejected = dump(&copy, &[]).fail();
     assert!(
-        rejected.stderr.contains("no frame at position"),
+        rejected.stderr.contains("invalid log entry at position"),
         "{rejected}"
     );
     dump(&directory.path().join("nothing"), &[])

@@ -58,7 +58,7 @@ fn settings(_: &BrokerProcess) {
         ),
         (
             b"node.id=1\nbroker.rack='r'\n",
-            ":2: the quotes around broker.rack belong to its value",
+            ":2: the quotes are treated as part of the value of broker.rack",
         ),
         (
             b"node.id=1\nnode.id=2\n",
@@ -72,10 +72,13 @@ fn settings(_: &BrokerProcess) {
         );
     }
     for (bytes, cause) in [
-        (&b"n\0o\0d\0e\0"[..], "it has zero bytes: save it as UTF-8"),
+        (
+            &b"n\0o\0d\0e\0"[..],
+            "the file contains NUL bytes: save it as UTF-8",
+        ),
         (
             b"log.retention.ms=\"5\"",
-            "the quotes belong to the value: leave them out",
+            "the quotes are treated as part of the value, so remove them",
         ),
     ] {
         let output = print(bytes).run();

@@ -264,7 +264,7 @@ fn targets(broker: &BrokerProcess) {
     ];
     ottla(broker, &beyond)
         .fail()
-        .expect_error_text("there is no 7");
+        .expect_error_text("partition 7 does not exist");
 }
 
 fn busy(broker: &BrokerProcess) {

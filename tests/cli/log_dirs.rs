@@ -87,7 +87,7 @@ fn spread(_: &BrokerProcess) {
     );
     cordon(&["d"])
         .fail()
-        .expect_error_text("directories of log.dirs");
+        .expect_error_text("directories from log.dirs");
     cordon(&names).succeed();
     ottla_at(&at, "topic create refused")
         .fail()
@@ -112,10 +112,10 @@ fn rejected(_: &BrokerProcess) {
     for (names, message) in [
         (&["a"][..], "were in a log directory that is missing"),
         (&["a", "unmounted"], "mount its disk"),
-        (&["b", "a"], "restore the order"),
+        (&["b", "a"], "restore the original order"),
         (
             &["empty", "b"],
-            "has logs, but not of the directories that this broker last ran with",
+            "contains logs, but is not one of the log directories that this broker last used",
         ),
     ] {
         let log = rejection(&mut broker, &list(directory, names));
@@ -169,7 +169,8 @@ fn lost(_: &BrokerProcess) {
 
     first.terminate().expect("it stops");
     assert!(
-        rejection(first, &list(directory, &["1a", "1b", "old"])).contains("has logs, but not of")
+        rejection(first, &list(directory, &["1a", "1b", "old"]))
+            .contains("contains logs, but is not one of")
     );
     first.set_config("log.dirs", &list(directory, &["1a", "1b"]));
     first.start_again().expect("it starts");

@@ -45,7 +45,7 @@ fn failure(_: &BrokerProcess) {
     );
     run("plan failure --rack north")
         .fail()
-        .expect_error_text("there is no rack north");
+        .expect_error_text("rack north does not exist");
 
     cluster.brokers()[2].kill();
     until("the plan comes true", Duration::from_secs(60), || {
@@ -113,10 +113,12 @@ fn capacity(shared: &BrokerProcess) {
     assert!(plan["brokers"][0]["full_in_seconds"].is_f64(), "{plan}");
     text.expect_text("no limit")
         .expect_text("set their retention.ms");
-    partitions.expect_text("bounded has 1: `ottla topic alter bounded --partitions");
+    partitions.expect_text(
+        "bounded has too few partitions (1): run `ottla topic alter bounded --partitions",
+    );
     run("plan partitions idle --sample 0 --per-consumer 1")
         .succeed()
-        .expect_text("which is enough");
+        .expect_text("has enough partitions (1).");
     assert_eq!(
         json_of(
             broker,

@@ -165,7 +165,7 @@ fn killed_before_write(broker: &BrokerProcess) {
     assert_eq!(queue.redriven_count(), 0);
     letters(broker, "discard cut-early --execute")
         .succeed()
-        .expect_text("0 letters");
+        .expect_text("0 dead letters");
     letters(broker, "redrive cut-early --execute")
         .succeed()
         .expect_text("5 records redriven");
@@ -199,13 +199,13 @@ fn untraceable(broker: &BrokerProcess) {
     ottla_line(broker, "topic delete lost-retry --yes").succeed();
     letters(broker, "redrive lost --execute")
         .fail()
-        .expect_error_text("2 letters of an earlier run are uncertain");
+        .expect_error_text("2 dead letters from an earlier redrive are marked as uncertain");
     letters(broker, "redrive lost --execute").succeed();
     assert_eq!(queue.redriven_count(), 0);
     assert_eq!(listed(broker, "lost", "state"), ["uncertain"; 2]);
     letters(broker, "discard lost --execute")
         .succeed()
-        .expect_text("2 letters");
+        .expect_text("2 dead letters");
 }
 
 fn skipped(broker: &BrokerProcess) {
@@ -236,13 +236,13 @@ fn skipped(broker: &BrokerProcess) {
     let failed = letters(broker, redrive).fail();
     failed.expect_text("0 records redriven, 3 skipped");
     failed
-        .expect_error_text("no longer in its topic")
+        .expect_error_text("original record no longer exists")
         .expect_error_text("max.message.bytes");
 
     write_letter(broker, "sparse", "dlq.sparse.handled", &[], "sparse:junk\n");
     letters(broker, "redrive sparse --letter 0:4 --execute")
         .fail()
-        .expect_error_text("for the letters themselves");
+        .expect_error_text("stores the group's dead letters");
     assert_eq!(listed(broker, "sparse", "state"), ["open"; 4]);
 }
 

@@ -28,7 +28,7 @@ fn users(shared: &BrokerProcess) {
     broker
         .admin(&["user", "create", "ann"])
         .fail()
-        .expect_error_text("user ann exists already");
+        .expect_error_text("user ann already exists");
 
     let changed = broker.admin(&["user", "password", "ann"]);
     changed.stdin("another\n").succeed();
@@ -48,7 +48,7 @@ fn users(shared: &BrokerProcess) {
         .admin(&deletion)
         .arg("--yes")
         .fail()
-        .expect_error_text("there is no user ann");
+        .expect_error_text("user ann does not exist");
     let again = broker.admin(&deletion);
     again.args(["--yes", "--if-exists"]).succeed();
 }
@@ -64,7 +64,7 @@ fn passwords(shared: &BrokerProcess) {
     assert_eq!(created.stdout, "");
     broker.wait_for("ann", "two words");
     let empty = broker.file("empty", b"\n");
-    expect_usage_error(create("bob", &empty), "empty: there is no password");
+    expect_usage_error(create("bob", &empty), "empty: the password is empty");
 }
 
 fn acls(shared: &BrokerProcess) {
@@ -117,7 +117,10 @@ fn acls(shared: &BrokerProcess) {
         "{deleted}"
     );
     broker.expect_json(&list, &[]);
-    expect_usage_error(broker.admin(&["acl", "delete", "--yes"]), "say which ACLs");
+    expect_usage_error(
+        broker.admin(&["acl", "delete", "--yes"]),
+        "specify which ACLs",
+    );
 }
 
 fn roles(shared: &BrokerProcess) {
@@ -195,7 +198,7 @@ fn tokens(shared: &BrokerProcess) {
     left.expect_lines(&[]);
     ann(&["token", "expire", id])
         .fail()
-        .expect_error_text("you see no token");
+        .expect_error_text("does not exist, or you do not have permission");
 }
 
 fn quotas(shared: &BrokerProcess) {
@@ -229,7 +232,7 @@ fn quotas(shared: &BrokerProcess) {
     broker
         .admin(&delete)
         .fail()
-        .expect_error_text("there is no such quota");
+        .expect_error_text("no matching quota is set");
     // Only addresses have it.
     let wrong = [
         "quota",

@@ -77,7 +77,7 @@ fn reset(broker: &BrokerProcess) {
     member.answer(9, |_| ShareAnswer::Accept);
     member.leave();
 
-    expect_usage_error(run(&format!("{forget}:0")), "by topic");
+    expect_usage_error(run(&format!("{forget}:0")), "for a whole topic");
     assert_eq!(position(broker, "rewound"), json!([10, 0]));
     run(forget).succeed();
     assert_eq!(position(broker, "rewound"), json!([null, null]));

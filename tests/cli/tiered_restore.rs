@@ -193,7 +193,7 @@ fn rejections(_: &BrokerProcess) {
     assert!(
         new.restart()
             .expect_err("it is not empty")
-            .contains("this cluster has topics")
+            .contains("a cluster that already has topics")
     );
     new.kill();
     std::fs::remove_dir_all(new.data_directory()).expect("it goes");

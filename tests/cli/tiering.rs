@@ -80,7 +80,7 @@ fn reading(_: &BrokerProcess) {
     assert!(metric(&broker, "ottla_remote_fetched_bytes_total").is_ok_and(|it| it > 1e6));
     let page = http_get(&http_address(&broker).expect("a port"), "/ui/topics/t").expect("a page");
     assert!(
-        page.contains("On disk from") && page.contains("1,100"),
+        page.contains("Local start offset") && page.contains("1,100"),
         "{page}"
     );
     store.expect_exactly(1, 11);
@@ -198,7 +198,7 @@ fn rejections(_: &BrokerProcess) {
         (store.url(), "belongs to cluster"),
         (store.url() + "/missing", "create or mount"),
         ("bucket/prefix".into(), "s3://BUCKET/PREFIX"),
-        ("s3://key:hidden@bucket".into(), "from the environment"),
+        ("s3://key:hidden@bucket".into(), "use environment variables"),
     ] {
         let rejected =
             BrokerProcess::start(BrokerKind::Ottla, BrokerSettings::quick().with_store(&url));
@@ -286,7 +286,7 @@ fn damage(_: &BrokerProcess) {
         scope.spawn(|| topic.expect(0..1_050));
         eventually("the log names the object", || {
             broker.log().contains(&format!(
-                "{name} came from the object store with a wrong checksum"
+                "{name} was read from the object store with a wrong checksum"
             ))
         });
         std::fs::write(&first, intact).expect("there is room");
@@ -307,7 +307,7 @@ fn lost_list(_: &BrokerProcess) {
     std::fs::remove_file(path).expect("it goes");
     broker.start_again().expect("it starts");
     eventually("the loss is noticed", || {
-        broker.log().contains("has lost its file remote.list")
+        broker.log().contains("has lost its remote.list file")
     });
     store.expect_exactly(1, 10);
 }

@@ -190,7 +190,7 @@ fn only_what_the_broker_has_taken_is_acknowledged() {
 
     kafka.create("checked", 1, &[("ottla.value.schema.validation", "id")]);
     let why = json.fail("POST /topics/checked", &with_values([1]), 40002);
-    assert!(why.contains("the value names no schema"), "{why}");
+    assert!(why.contains("the value has no schema ID"), "{why}");
     json.fail("POST /topics/no%20name", &with_values([1]), 40401);
 }
 

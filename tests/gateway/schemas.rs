@@ -106,9 +106,9 @@ fn schemas_that_are_missing_invalid_or_incompatible_are_rejected() {
     let line = |offset| format!("GET /topics/t/partitions/0/records?offset={offset}");
     protobuf.fail(&line(0), NO_BODY, 40601);
     for (offset, (value, code, why)) in (1..).zip([
-        (&b"text"[..], 40601, "names no schema"),
+        (&b"text"[..], 40601, "has no schema ID"),
         (b"\0\0\0\0\x63", 40801, "schema 99"),
-        (b"\0\0\0\0\x01\xff", 40601, "end too early"),
+        (b"\0\0\0\0\x01\xff", 40601, "data is truncated"),
         (b"\0\0\0\0\x02\x80\xa8\xd6\xb9\x07\0", 40601, "larger than"),
     ]) {
         kafka.write_value("t", value);

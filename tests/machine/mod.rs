@@ -213,7 +213,7 @@ fn missing_permission() {
         panic!("it cannot have entered {}", unreadable.path().display())
     };
     let expected = format!(
-        "user {UNPRIVILEGED_USER} may not enter or write to {}",
+        "user {UNPRIVILEGED_USER} cannot access or write to {}",
         unreadable.path().display()
     );
     assert!(error.contains(&expected), "no {expected:?} in {error}");

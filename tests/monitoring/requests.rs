@@ -114,5 +114,8 @@ fn traces(_: &BrokerProcess) {
             .ok()
             .filter(|count| *count > 20.0)
     });
-    assert_eq!(broker.log().matches("Spans are dropped").count(), 1);
+    assert_eq!(
+        broker.log().matches("Could not export trace spans").count(),
+        1
+    );
 }

@@ -82,7 +82,7 @@ fn bodies_are_read_as_people_save_them_or_rejected_with_the_cause() {
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
     assert!(
-        response.contains("larger than 16777216 bytes"),
+        response.contains("exceeds the limit of 16777216 bytes"),
         "{response}"
     );
 }

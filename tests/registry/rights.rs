@@ -150,7 +150,7 @@ fn each_change_needs_its_right_and_is_audited() {
         registry.fail(line, body, 401);
         let message = ann.fail(line, body, 40301);
         assert!(
-            message.starts_with("User:ann may not do this: it needs an ACL"),
+            message.starts_with("Permission denied: User:ann needs an ACL"),
             "{message}"
         );
         administer(&broker, &format!("acl create --allow ann -o {acl}"));
@@ -233,7 +233,7 @@ fn an_address_with_tls_takes_passwords_and_certificates() {
     assert!(export.contains("https://"), "{export}");
     ottla(&export)
         .fail()
-        .expect_error_text("User:ANONYMOUS may not");
+        .expect_error_text("Permission denied: User:ANONYMOUS");
     ottla(&format!("{export} {AS_ADMIN}"))
         .succeed()
         .expect_text("secret-value");

@@ -157,8 +157,8 @@ async fn records_need_an_id_of_their_subject_and_with_full_also_its_form() {
     assert_eq!(
         messages,
         [
-            "the value names schema 1, which is not registered under the subject full-value",
-            "the value does not fit schema 2: at a: the bytes end too early",
+            "the value uses schema 1, which is not registered under the subject full-value",
+            "the value does not match schema 2: at a: the data is truncated",
         ]
     );
     registry.succeed("DELETE /subjects/id-value", NO_BODY);

@@ -120,7 +120,7 @@ fn rejected(kind: BrokerKind) {
     let bad = [
         (
             stranger.issue("client", 2, 2099),
-            "not from an authority in this broker's trust store",
+            "not signed by a CA in this broker's trust store",
         ),
         (authority.issue("client", 3, 2021), "has expired"),
         (authority.issue("client", REVOKED, 2099), "is revoked"),
@@ -152,7 +152,7 @@ fn vouching(kind: BrokerKind) {
         .fail()
         .expect_error_text("Failed to acquire metadata");
     if kind == BrokerKind::Ottla {
-        secured.wait_for_log("not from an authority in this broker's trust store");
+        secured.wait_for_log("not signed by a CA in this broker's trust store");
     }
 }
 
@@ -200,13 +200,13 @@ fn replaced() {
         ],
     ));
     secured.write("broker.pem", "damaged");
-    secured.wait_for_log("The changed key files cannot be used; the present ones stay in use");
+    secured.wait_for_log("Could not reload the changed TLS key files; the listener keeps");
     produce(&old_key, &old_ca, "meanwhile").succeed();
     secured.write("broker.pem", &new.issue("other", 3, 2099));
     secured.wait_for_log("ssl.allow.dn.changes");
     secured.write("broker.pem", &new.issue("broker", 3, 2099));
     secured.write("trusted.pem", &new.certificate());
-    secured.wait_for_log("New connections use the new key files");
+    secured.wait_for_log("Reloaded the TLS key files for new connections");
 
     let accepted = wait::poll(RELOAD_MAX, || {
         let output = produce(&new_key, &new_ca, "after").run();

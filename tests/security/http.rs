@@ -50,7 +50,7 @@ fn first_user() {
         )
         .with("super.users", "User:ANONYMOUS");
     let broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("the broker starts");
-    let announced = "/metrics asks for a user and a password";
+    let announced = "/metrics requires a user name and password";
     let ann = ["--alter", "--entity-type", "users", "--entity-name", "ann"];
     let alter = |option, value| {
         administer(
@@ -70,7 +70,10 @@ fn first_user() {
     );
     assert!(broker.log().contains(announced), "{}", broker.log_tail());
     let rejected = check(&broker, ANN, 403);
-    assert!(rejected.contains("User:ann may not"), "{rejected}");
+    assert!(
+        rejected.contains("User:ann is not authorized"),
+        "{rejected}"
+    );
     let acl = ["--add", "--allow-principal", "User:ann", "--cluster"];
     let acl = [&acl[..], &["--operation", "Describe"]].concat();
     administer(&broker, "AclCommand", &acl);

@@ -142,16 +142,16 @@ fn by_certificate() {
     let rejected = [
         (
             authority.issue("client", 4, 2099),
-            "its certificate is for User:CN=client, which is neither the principal of this broker's certificate nor in \
-             super.users",
+            "the other broker's certificate is for User:CN=client, which is neither the principal of this \
+             broker's certificate nor in super.users",
         ),
         (
             authority.issue("broker", 5, 2021),
-            "its certificate has expired",
+            "the other broker's certificate has expired",
         ),
         (
             stranger.issue("broker", 6, 2099),
-            "its certificate is not from an authority in this broker's trust store",
+            "the other broker's certificate is not signed by a CA in this broker's trust store",
         ),
     ];
     for (certificate, reason) in rejected {

@@ -70,7 +70,8 @@ impl ConnectArgs {
         let security = ConnectionSecurity::open(&config.security).await;
         let security = security.map_err(|error| CommandError::Usage(error.to_string()))?;
         let first = config.bootstrap.into_iter().next();
-        let first = first.ok_or_else(|| CommandError::Usage("no bootstrap server is specified".to_owned()))?;
+        let first = first
+            .ok_or_else(|| CommandError::Usage("no bootstrap server is specified".to_owned()))?;
         Ok((first, security))
     }
 

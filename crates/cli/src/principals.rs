@@ -6,7 +6,9 @@ use ottla_security::principal::Principal;
 pub(crate) fn parse_principal(text: &str) -> Result<Principal, String> {
     let (kind, name) = text.split_once(':').unwrap_or(("User", text));
     if kind.is_empty() || name.is_empty() {
-        Err(format!("\"{text}\" is not a valid principal: use TYPE:NAME, such as User:ann"))
+        Err(format!(
+            "\"{text}\" is not a valid principal: use TYPE:NAME, such as User:ann"
+        ))
     } else {
         Ok(Principal {
             kind: kind.to_owned(),

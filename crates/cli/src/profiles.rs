@@ -303,7 +303,10 @@ properties = { \"request.timeout.ms\" = \"5\" }
         let Err(CommandError::Usage(text)) = profiles.get("c") else {
             panic!("there is no c");
         };
-        assert_eq!(text, "profile c does not exist in config.toml (available profiles: a, b)");
+        assert_eq!(
+            text,
+            "profile c does not exist in config.toml (available profiles: a, b)"
+        );
     }
 
     #[test]

@@ -66,7 +66,11 @@ impl FromStr for Address {
             match rest.strip_prefix(':') {
                 Some(port) => (host, Some(port)),
                 None if rest.is_empty() => (host, None),
-                None => return Err(invalid("expected a colon and a port after the closing bracket")),
+                None => {
+                    return Err(invalid(
+                        "expected a colon and a port after the closing bracket",
+                    ));
+                }
             }
         } else {
             match text.split_once(':') {

@@ -163,18 +163,22 @@ mod tests {
 
     #[test]
     fn errors_name_what_is_wrong_with_an_address() {
-        check("localhost", Err("`localhost` has no port: use the format host:port"));
+        check(
+            "localhost",
+            Err("`localhost` has no port: use the format host:port"),
+        );
         check(
             "localhost:",
             Err("`localhost:` has no port: use the format host:port"),
         );
-        check("[::1]", Err("`[::1]` has no port: use the format host:port"));
+        check(
+            "[::1]",
+            Err("`[::1]` has no port: use the format host:port"),
+        );
         for port in ["65536", "-1", "+1", "http", "9092/"] {
             check(
                 &format!("a:{port}"),
-                Err(&format!(
-                    "`{port}` is not a port number from 0 to 65535"
-                )),
+                Err(&format!("`{port}` is not a port number from 0 to 65535")),
             );
         }
         for (text, host) in [

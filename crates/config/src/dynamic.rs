@@ -55,7 +55,9 @@ fn check(key: &SettingDefinition, text: &str) -> Result<(), String> {
     let value = key.parse(text).map_err(|fault| fault.to_string())?;
     match key.name {
         // As in Kafka: the cleaner can only be disabled by the static configuration.
-        CLEANER_THREADS if value.to_string() == "0" => Err("the value must be at least 1".to_owned()),
+        CLEANER_THREADS if value.to_string() == "0" => {
+            Err("the value must be at least 1".to_owned())
+        }
         LEAVING_BROKERS if balance::broker_ids(text).is_none() => {
             Err(format!("the value must be {}", balance::BROKER_IDS_RULE))
         }

@@ -143,7 +143,9 @@ pub enum InvalidValueReason {
     #[error("{0} must also be set")]
     Needs(&'static str),
     /// Not `TYPE:NAME`.
-    #[error("`{0}` is not a principal such as User:admin; separate multiple principals with semicolons")]
+    #[error(
+        "`{0}` is not a principal such as User:admin; separate multiple principals with semicolons"
+    )]
     Principal(String),
     /// The secret of brokers could be guessed.
     #[error(
@@ -175,7 +177,9 @@ pub enum ListenerProblem {
     #[error("all listeners are controller listeners: add a listener for clients")]
     NoneForClients,
     /// An entry of the protocol map is not `NAME:PROTOCOL`.
-    #[error("`{0}` must have the format NAME:PROTOCOL, where PROTOCOL is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")]
+    #[error(
+        "`{0}` must have the format NAME:PROTOCOL, where PROTOCOL is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"
+    )]
     BadProtocol(String),
     /// A listener is missing in the protocol map.
     #[error("listener {0} is not in listener.security.protocol.map")]
@@ -197,8 +201,10 @@ pub enum ListenerProblem {
     #[error("clients cannot connect to {0}: advertise a host name or address of this machine")]
     AdvertisedWildcard(String),
     /// The host name, which would be advertised, is unknown.
-    #[error("listener {0} binds to all interfaces, and this machine's host name is unknown: set \
-         advertised.listeners")]
+    #[error(
+        "listener {0} binds to all interfaces, and this machine's host name is unknown: set \
+         advertised.listeners"
+    )]
     NoHostName(String),
 }
 

@@ -500,7 +500,12 @@ mod tests {
                 "from 1 to 9, or -1",
             ),
         ] {
-            check(kind, range, text, Err(&format!("the value must be {words}")));
+            check(
+                kind,
+                range,
+                text,
+                Err(&format!("the value must be {words}")),
+            );
         }
     }
 

@@ -55,7 +55,10 @@ impl MergedSettings {
             ignored,
         } = without_effect;
         if !not_needed.is_empty() {
-            report.note(format!("ignoring settings that Ottla does not need: {}", list(not_needed)));
+            report.note(format!(
+                "ignoring settings that Ottla does not need: {}",
+                list(not_needed)
+            ));
         }
         if !ignored.is_empty() {
             report.warn(format!("ignoring unsupported settings: {}", list(ignored)));

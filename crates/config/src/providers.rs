@@ -65,7 +65,9 @@ pub enum PlaceholderError {
     NoVariable(String),
     #[error("{variable} does not match config.providers.{provider}.param.allowlist.pattern")]
     VariableNotAllowed { provider: String, variable: String },
-    #[error("config.providers.{provider}.param.allowlist.pattern is not a valid regular expression")]
+    #[error(
+        "config.providers.{provider}.param.allowlist.pattern is not a valid regular expression"
+    )]
     BadPattern { provider: String },
     #[error("a placeholder for {provider} needs a path: ${{{provider}:path:key}}")]
     NoPath { provider: String },

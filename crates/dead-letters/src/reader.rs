@@ -107,7 +107,10 @@ impl PartitionReader {
     }
 
     fn corrupt(&self, at: Offset, error: &dyn std::error::Error) -> LetterError {
-        LetterError::Failed(format!("cannot read {} at offset {at}: {error}", self.partition))
+        LetterError::Failed(format!(
+            "cannot read {} at offset {at}: {error}",
+            self.partition
+        ))
     }
 
     /// Returns whether it has come further.

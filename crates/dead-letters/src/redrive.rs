@@ -131,7 +131,9 @@ impl<'a> Redrive<'a> {
         }
         if !self.targets.contains_key(name) {
             let Some(topic) = self.queue.topic_named(name).await? else {
-                return Ok(Err("the target topic does not exist; choose another topic with --to"));
+                return Ok(Err(
+                    "the target topic does not exist; choose another topic with --to",
+                ));
             };
             let target = TargetTopic {
                 id: topic.id,
@@ -144,7 +146,9 @@ impl<'a> Redrive<'a> {
         }
         let target = &self.targets[name];
         if claims::size_bytes(letter, &record) > target.bytes_max {
-            return Ok(Err("the record exceeds the target topic's max.message.bytes"));
+            return Ok(Err(
+                "the record exceeds the target topic's max.message.bytes",
+            ));
         }
         let before = usize::try_from(letter.partition.partition).unwrap_or(0);
         let number = match &record.key {
@@ -299,8 +303,10 @@ impl<'a> Redrive<'a> {
             .list_groups(&[])
             .await
             .unwrap_or_else(|error| {
-                warn(format!("cannot check whether other groups will also receive the redriven \
-                     records: {error}"));
+                warn(format!(
+                    "cannot check whether other groups will also receive the redriven \
+                     records: {error}"
+                ));
                 Vec::new()
             });
         groups.retain(|it| it.id != queue.group);

@@ -52,8 +52,12 @@ impl BodyMemory {
         let mut read = RequestBody::default();
         check_size(usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX))?;
         while let Some(frame) = body.frame().await {
-            let cut_off =
-                |_| RegistryError::new(RegistryErrorCode::BadRequest, "The request body is incomplete.");
+            let cut_off = |_| {
+                RegistryError::new(
+                    RegistryErrorCode::BadRequest,
+                    "The request body is incomplete.",
+                )
+            };
             let data = frame.map_err(cut_off)?.into_data().unwrap_or_default();
             check_size(read.bytes.len() + data.len())?;
             let taken = Arc::clone(&self.0).try_acquire_many_owned(data.len() as u32);

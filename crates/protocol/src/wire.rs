@@ -103,7 +103,9 @@ impl<'a> WireReader<'a> {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum WireError {
     /// The value needs more bytes than are left.
-    #[error("the data is truncated: expected {wanted} bytes at position {at}, but only {left} remain")]
+    #[error(
+        "the data is truncated: expected {wanted} bytes at position {at}, but only {left} remain"
+    )]
     Truncated {
         at: usize,
         wanted: usize,

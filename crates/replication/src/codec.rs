@@ -136,7 +136,10 @@ fn get_version(from: &mut &[u8], known: &[u8]) -> io::Result<u8> {
 }
 
 fn corrupt(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("invalid Raft state: {what}"))
+    io::Error::new(
+        io::ErrorKind::InvalidData,
+        format!("invalid Raft state: {what}"),
+    )
 }
 
 #[cfg(test)]

@@ -93,7 +93,9 @@ pub enum OpenPartitionError {
     #[error("{0}, and no other reachable replica has the data")]
     Corrupt(Corruption),
     /// Several replicas are assigned, but this broker has no peers.
-    #[error("the partition has {0} replicas, but this broker is running without inter-broker connections")]
+    #[error(
+        "the partition has {0} replicas, but this broker is running without inter-broker connections"
+    )]
     NoPeers(usize),
     /// An I/O error while opening.
     #[error(transparent)]

@@ -15,8 +15,10 @@ pub(crate) const TREE_LEAF_BYTES: usize = 64;
 
 /// The JSON without white space. Numbers and the order of keys stay as they are written.
 pub fn compact_json(bytes: &[u8]) -> Result<String, Mismatch> {
-    let text = str::from_utf8(bytes).map_err(|_| Mismatch("invalid JSON: the text is not valid UTF-8".to_owned()))?;
-    serde_json::from_str::<IgnoredAny>(text).map_err(|why| Mismatch(format!("invalid JSON: {why}")))?;
+    let text = str::from_utf8(bytes)
+        .map_err(|_| Mismatch("invalid JSON: the text is not valid UTF-8".to_owned()))?;
+    serde_json::from_str::<IgnoredAny>(text)
+        .map_err(|why| Mismatch(format!("invalid JSON: {why}")))?;
     let (mut compact, mut start, mut depth) = (String::with_capacity(text.len()), 0, 0);
     for (at, byte) in outside_strings(text) {
         depth = depth_after(depth, byte).map_err(Mismatch)?;
@@ -59,7 +61,9 @@ pub(crate) fn check_size(size_bytes: usize, bytes_max: usize) -> Result<(), Stri
     if size_bytes <= bytes_max {
         Ok(())
     } else {
-        Err(format!("the converted value is larger than {bytes_max} bytes"))
+        Err(format!(
+            "the converted value is larger than {bytes_max} bytes"
+        ))
     }
 }
 

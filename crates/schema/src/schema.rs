@@ -124,7 +124,9 @@ impl Schema {
             #[cfg(not(feature = "schemas"))]
             SchemaType::Json | SchemaType::Protobuf => {
                 let name = schema_type.name();
-                let why = format!("{name} schemas are not supported, because Ottla was built without the 'schemas' feature");
+                let why = format!(
+                    "{name} schemas are not supported, because Ottla was built without the 'schemas' feature"
+                );
                 return Err(InvalidSchema(why));
             }
         };

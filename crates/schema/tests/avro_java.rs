@@ -154,12 +154,7 @@ fn what_java_writes_fits_but_not_shorter_or_longer() {
 
 #[test]
 fn changed_bytes_fit_if_java_reads_them_and_the_specification_allows_them() {
-    let overlooked_by_java = [
-        "UTF-8",
-        "neither 0 nor 1",
-        " bits",
-        "its declared size",
-    ];
+    let overlooked_by_java = ["UTF-8", "neither 0 nor 1", " bits", "its declared size"];
     let (mut read, mut rejected, mut stricter) = (0, 0, 0);
     for (case, schema) in valid_cases() {
         for hex in strings(&case["refused"]) {

@@ -47,8 +47,10 @@ pub enum Rejection {
         found: i32,
     },
     /// Non-transactional records from a producer with an open transaction.
-    #[error("producer {producer_id} sent non-transactional records during an open transaction that began at \
-         offset {first_offset}")]
+    #[error(
+        "producer {producer_id} sent non-transactional records during an open transaction that began at \
+         offset {first_offset}"
+    )]
     TransactionOpen {
         producer_id: i64,
         first_offset: Offset,

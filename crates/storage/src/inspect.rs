@@ -320,7 +320,10 @@ mod tests {
             Offset(10),
             SegmentFileKind::OffsetIndex,
         );
-        assert_eq!(read.unwrap_err().to_string(), "invalid index entry at position 8");
+        assert_eq!(
+            read.unwrap_err().to_string(),
+            "invalid index entry at position 8"
+        );
         file(&disk, &[0, 0, 0, 1, 0, 0, 0, 2]);
         let read = read_index(
             &disk,

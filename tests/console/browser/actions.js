@@ -103,10 +103,10 @@ const ACTIONS = [
       await visitor.fill("Principal", name);
       await visitor.choose("Permission", "deny");
       await visitor.choose("Operation", "describe-configs");
-      await visitor.choose("Type of resource", "group");
+      await visitor.choose("Resource type", "group");
       await visitor.choose("Pattern", "prefixed");
       await visitor.fill("Resource", "team-");
-      await visitor.fill("From", "10.0.0.0/8");
+      await visitor.fill("Host", "10.0.0.0/8");
     },
     outcome: (name) => acls(name).map((it) => it.split(" ").sort().join(" ")),
     expected: ["10.0.0.0/8 deny describe_configs group prefixed team- user:name"],
@@ -189,7 +189,7 @@ scenario("nothing is destroyed without its name", async (visitor) => {
   await visitor.open("/ui/actions/delete-topic/orders");
   await visitor.fill(/to confirm/, "order");
   await visitor.press("Delete topic");
-  assert.match(await visitor.text("[role=alert]"), /not the name/);
+  assert.match(await visitor.text("[role=alert]"), /does not match/);
   assert.ok(topic("orders"));
 });
 
@@ -199,13 +199,13 @@ scenario("a mistake leads back to the form, with what was entered", async (visit
   for (const [query, problem] of [
     ["create-topic?name=orders", /exists/],
     ["create-topic?name=a+b", /INVALID_TOPIC/],
-    ["create-topic?name=a&partitions=-1", /not a number of partitions/],
-    ["create-topic?name=a&replicas=99999", /not a number of replicas/],
+    ["create-topic?name=a&partitions=-1", /not a valid number of partitions/],
+    ["create-topic?name=a&replicas=99999", /not a valid number of replicas/],
     ["create-topic?name=a&settings=retention.ms%3Dlong", /retention\.ms/],
     ["add-partitions/orders?partitions=1", /INVALID_PARTITIONS/],
-    ["change-setting/1?kind=broker&setting=ssl.key.password&value=x", /secret settings/],
-    ["create-user?name=admin", /exists already/],
-    ["add-acl?principal=a&permission=ALLOW&operation=WRITE&type=GROUP&pattern=LITERAL&resource=g", /has the operations/],
+    ["change-setting/1?kind=broker&setting=ssl.key.password&value=x", /Sensitive settings/],
+    ["create-user?name=admin", /already exists/],
+    ["add-acl?principal=a&permission=ALLOW&operation=WRITE&type=GROUP&pattern=LITERAL&resource=g", /supports only these operations/],
   ]) {
     assert.equal(await visitor.open(`/ui/actions/${query}&review=on`), 400, query);
     assert.match(await visitor.text("[role=alert]"), problem);

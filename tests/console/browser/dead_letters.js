@@ -15,13 +15,13 @@ for (const group of ["by-mouse", "by-keyboard"]) {
     await visitor.open("/ui/");
     await visitor.goTo("Dead letters");
     await visitor.follow(group);
-    assert.deepEqual(await visitor.facts(), { Letters: "120", rejected: "120" });
+    assert.deepEqual(await visitor.facts(), { "Dead letters": "120", rejected: "120" });
     assert.equal(await visitor.page.locator(".record").count(), 100);
 
     await visitor.press("Redrive…");
-    await visitor.fill("At most", "3");
-    await visitor.fill("Records a second", "100");
-    await visitor.press("Count again");
+    await visitor.fill("Limit", "3");
+    await visitor.fill("Records per second", "100");
+    await visitor.press("Update preview");
     assert.match(await visitor.text(), new RegExp(`3 records to redrive[^]*3 to ${group}`));
     assert.equal(records(group), 120);
     commands.push(await visitor.command());
@@ -29,11 +29,11 @@ for (const group of ["by-mouse", "by-keyboard"]) {
     await visitor.press("Redrive");
     assert.match(await visitor.text(".good"), /3 records redriven, 0 skipped/);
 
-    await visitor.follow("Back to the letters");
+    await visitor.follow("Back to dead letters");
     await visitor.activate(visitor.page.locator(".record summary").first());
     assert.match(await visitor.text(".record[open] dl"), new RegExp(`0:3[^]*${group}-0@3[^]*Value`));
     await look("dead-letters");
-    await visitor.follow(visitor.link("Discard it…").first());
+    await visitor.follow(visitor.link("Discard record…").first());
     commands.push(await visitor.command());
     await visitor.fill("Type the name of the group to confirm", group);
     await visitor.press("Discard");
@@ -42,12 +42,12 @@ for (const group of ["by-mouse", "by-keyboard"]) {
 
     for (const command of commands) shell(command.replace(group, "by-command"));
     assert.deepEqual([states("by-command"), records("by-command")], [expected, 123]);
-    await visitor.follow("Back to the letters");
+    await visitor.follow("Back to dead letters");
     await visitor.follow("Next");
     assert.equal(await visitor.page.locator(".record").count(), 16);
     await visitor.choose("Cause", "expired");
     await visitor.press("Filter");
-    assert.match(await visitor.text(), /No letter in dlq\.by-mouse fits/);
+    assert.match(await visitor.text(), /No matching dead letters in dlq\.by-mouse/);
   });
 }
 
@@ -62,19 +62,19 @@ scenario("letters stay as they are without the right, a sign-in or the group's n
   visitor.allow(400, 403, 404);
   await visitor.open("/ui/dead-letters/untouched");
   assert.doesNotMatch(await visitor.text(), /Redrive|Discard/);
-  assert.match(await post(visitor, "redrive"), /only read/);
+  assert.match(await post(visitor, "redrive"), /must sign in/);
   await visitor.signIn("ann");
   await visitor.goTo("Dead letters");
   assert.deepEqual(await visitor.names(), ["untouched"]);
   assert.equal(await visitor.open("/ui/dead-letters/by-mouse"), 404);
   await visitor.open("/ui/dead-letters/untouched");
-  assert.equal((await visitor.facts()).Letters, "120");
+  assert.equal((await visitor.facts())["Dead letters"], "120");
   assert.match(await post(visitor, "redrive"), /AUTHORIZATION_FAILED/);
   assert.match(await post(visitor, "discard", { confirm: "untouched" }), /AUTHORIZATION_FAILED/);
   await visitor.page.context().clearCookies();
   await visitor.signIn();
   assert.match(await post(visitor, "discard", { confirm: "other" }), /nothing was discarded/);
-  assert.match(await post(visitor, "redrive", { rate: "0" }), /The rate has to be/);
+  assert.match(await post(visitor, "redrive", { rate: "0" }), /The rate must be/);
   assert.deepEqual([states("untouched"), records("untouched")], [Array(120).fill("open"), 120]);
 });
 

@@ -30,7 +30,7 @@ for (const usesKeyboard of [false, true]) {
     await visitor.choose("Order", "Oldest first");
     await visitor.press("Search");
     assert.deepEqual(await keys(visitor), ["k248", "k249"]);
-    assert.match(await visitor.text(".summary"), /2 found in 250 records.*That is all/);
+    assert.match(await visitor.text(".summary"), /2 found in 250 records.*End of results/);
     await visitor.activate(visitor.page.locator(".record summary").first());
     assert.match(await visitor.text(".record[open] dl"), /Partition 2, offset 48[^]*shop: north[^]*"total": 248/);
     if (!usesKeyboard) await visitor.look("messages");
@@ -69,7 +69,7 @@ scenario("a search begins at an offset or a time, and filters by text, key and h
     await search(visitor, "orders", query);
     assert.deepEqual(await places(visitor), expected, JSON.stringify(query));
   }
-  for (const [query, message] of [[{ path: "$..a" }, /cannot be read at/], [{ at: "soon" }, /begins at an offset/], [{ partition: 3 }, /from 0 to 2/], [{ unread: "0.x" }, /damaged/]]) {
+  for (const [query, message] of [[{ path: "$..a" }, /is invalid at/], [{ at: "soon" }, /must be an offset/], [{ partition: 3 }, /from 0 to 2/], [{ unread: "0.x" }, /link is invalid/]]) {
     await search(visitor, "orders", query);
     assert.match(await visitor.text("[role=alert]"), message);
   }
@@ -108,7 +108,7 @@ scenario("a search pauses at its limit and goes on", async (visitor) => {
   await visitor.signIn();
   await search(visitor, "large", { key: "needle" });
   assert.match(await visitor.text(".summary"), /0 found.*ottla\.http\.search\.bytes\.max/);
-  await visitor.follow("Search on");
+  await visitor.follow("Continue search");
   assert.deepEqual(await places(visitor), ["0:0"]);
 });
 

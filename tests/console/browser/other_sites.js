@@ -23,7 +23,7 @@ for (const host of ["127.0.0.1", "other.example"]) {
       await page.goto(`http://${host}:${site.address().port}/`);
       await page.setContent(`<form method=post action="${urls[0]}/ui/${path}"><input name=confirmation value=orders><button>Win</button></form>`);
       await visitor.press("Win");
-      assert.match(await visitor.text("body"), /Pages of other sites may not change anything/);
+      assert.match(await visitor.text("body"), /Cross-origin requests are not allowed/);
     }
     assert.equal(ottla("topic", "list"), "orders\n");
   });

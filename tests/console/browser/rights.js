@@ -76,7 +76,7 @@ scenario("a wrong password is refused, and signing out drops the cookie", async 
   const cookies = () => visitor.page.context().cookies();
   await visitor.open("/ui/sign-in");
   await visitor.enterPassword("ann", "wrong");
-  assert.match(await visitor.text("[role=alert]"), /password is wrong/);
+  assert.match(await visitor.text("[role=alert]"), /Invalid username or password/);
   assert.deepEqual(await cookies(), []);
   await visitor.enterPassword("ann");
   const [cookie] = await cookies();

@@ -74,7 +74,8 @@ pub(super) fn parse(
     parser: SchemaParser,
 ) -> Result<(Schema, usize), InvalidSchema> {
     let schema_type = SchemaType::from_name(&stored.schema_type);
-    let schema_type = schema_type.ok_or_else(|| InvalidSchema("the schema type is unknown".into()))?;
+    let schema_type =
+        schema_type.ok_or_else(|| InvalidSchema("the schema type is unknown".into()))?;
     let mut resolver = ReferenceResolver {
         registry,
         schema_type: &stored.schema_type,
@@ -133,7 +134,10 @@ impl<'a> ReferenceResolver<'a> {
         if schema.schema_type == self.schema_type {
             Ok(schema)
         } else {
-            Err(InvalidSchema(format!("{} has a different schema type", which())))
+            Err(InvalidSchema(format!(
+                "{} has a different schema type",
+                which()
+            )))
         }
     }
 }

@@ -26,7 +26,9 @@ pub enum RenderError {
     #[error("the data has no schema ID")]
     NoSchema,
     /// The image may be a moment behind: `catch_up_with_registry` helps then.
-    #[error("the data uses {name}, which is not registered or which you do not have permission to read")]
+    #[error(
+        "the data uses {name}, which is not registered or which you do not have permission to read"
+    )]
     UnknownSchema { name: String },
     #[error("schema {id} cannot be read: {why}")]
     InvalidSchema { id: i32, why: InvalidSchema },

@@ -169,7 +169,10 @@ impl BatchValidation {
         };
         service.rejected_batches.increment();
         ValidationOutcome::Invalid(PartitionProduceError {
-            message: Some(format!("schema validation failed for topic {}: {why}", self.topic)),
+            message: Some(format!(
+                "schema validation failed for topic {}: {why}",
+                self.topic
+            )),
             records: rejected,
             ..ErrorCode::InvalidRecord.into()
         })

@@ -90,9 +90,11 @@ fn decode(bytes: &[u8]) -> Result<Vec<Bytes>, MalformedData> {
 pub async fn read_metadata(store: &Store) -> io::Result<MetadataImage> {
     let records = store.get(CLUSTER, decode).await?;
     let mut image = MetadataImage::default();
-    for bytes in
-        records.ok_or_else(|| io::Error::other(format!("the cluster metadata ({CLUSTER}) is missing from the object store")))?
-    {
+    for bytes in records.ok_or_else(|| {
+        io::Error::other(format!(
+            "the cluster metadata ({CLUSTER}) is missing from the object store"
+        ))
+    })? {
         image.apply(&record::decode(&bytes).map_err(io::Error::other)?);
     }
     Ok(image)

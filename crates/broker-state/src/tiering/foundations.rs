@@ -197,7 +197,9 @@ impl Foundations {
             )));
         }
         if !source.log().close_segments_below(new.end) {
-            return Err(not_yet("the clone's source partition is being synced to disk"));
+            return Err(not_yet(
+                "the clone's source partition is being synced to disk",
+            ));
         }
         Ok(Some(source))
     }

@@ -80,9 +80,11 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
             "cannot restore into a cluster that already has topics: start with empty log directories".into(),
         ));
     }
-    let found = owner::read(store)
-        .await?
-        .ok_or_else(|| rejection("there is nothing to restore, because no cluster has used this object store".into()))?;
+    let found = owner::read(store).await?.ok_or_else(|| {
+        rejection(
+            "there is nothing to restore, because no cluster has used this object store".into(),
+        )
+    })?;
     if found.cluster_id != ours && found.cluster_id != lost {
         return Err(rejection(format!(
             "the object store belongs to cluster {}, not to {lost}",

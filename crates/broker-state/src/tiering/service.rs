@@ -70,7 +70,9 @@ impl TieredStorage {
 
 pub(super) fn required(tiering: Option<&Arc<TieredStorage>>) -> io::Result<&Arc<TieredStorage>> {
     tiering.ok_or_else(|| {
-        io::Error::other("the records are in an object store, but ottla.remote.url is not set on this broker")
+        io::Error::other(
+            "the records are in an object store, but ottla.remote.url is not set on this broker",
+        )
     })
 }
 

@@ -354,9 +354,7 @@ async fn run_metadata(
         reason = partition.wait_until_stopped() => reason,
     };
     tracing::error!(%error, "The metadata log can no longer be read; shutting down the broker");
-    fail(&format!(
-        "the metadata log can no longer be read: {error}"
-    ));
+    fail(&format!("the metadata log can no longer be read: {error}"));
 }
 
 /// Resolves a topic's configuration from its overrides and the broker's defaults.

@@ -251,7 +251,10 @@ mod tests {
         let mut there = of_cluster(1, "ours", &[1, 2, 3], &[1, 2, 3]);
         there.cluster.as_mut().unwrap().brokers[1].directory = Uuid::from_u128(99);
         let reason = waits(2, vec![there]);
-        assert!(reason.contains("with a different log directory"), "{reason}");
+        assert!(
+            reason.contains("with a different log directory"),
+            "{reason}"
+        );
     }
 
     #[test]

@@ -72,8 +72,12 @@ impl HealthArgs {
             }
         };
         let outcome = tokio::time::timeout(self.timeout, asked).await;
-        let result = outcome
-            .unwrap_or_else(|_| Err(format!("no response within {} ms", self.timeout.as_millis())));
+        let result = outcome.unwrap_or_else(|_| {
+            Err(format!(
+                "no response within {} ms",
+                self.timeout.as_millis()
+            ))
+        });
         let ms = begun.elapsed().as_millis();
         let mut output = Output::new();
         let printed = match (&result, self.json) {

@@ -86,7 +86,9 @@ impl ResetTarget {
             ResetTarget::Latest => Ok(plain(known.end)),
             ResetTarget::Offset(offset) => Ok(clamp_to_log(known, *offset)),
             ResetTarget::Listed(_) => {
-                let listed = known.listed.ok_or("the file has no offset for this partition")?;
+                let listed = known
+                    .listed
+                    .ok_or("the file has no offset for this partition")?;
                 Ok(clamp_to_log(known, listed))
             }
             ResetTarget::ShiftBy(by) => {

@@ -11,9 +11,7 @@ use crate::partition::TopicPartition;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ProducerError {
     /// The record is larger than a request may be.
-    #[error(
-        "a record of {size_bytes} bytes exceeds max.request.size ({limit_bytes} bytes)"
-    )]
+    #[error("a record of {size_bytes} bytes exceeds max.request.size ({limit_bytes} bytes)")]
     RecordTooLarge {
         size_bytes: usize,
         limit_bytes: usize,

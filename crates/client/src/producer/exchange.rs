@@ -160,7 +160,9 @@ impl ProduceExchange {
         for taken in sent {
             let answer = match by_partition.get(taken.batch.partition()) {
                 Some(partition) => answer(partition),
-                None => SendResult::Lost("the produce response does not include this partition".to_owned()),
+                None => SendResult::Lost(
+                    "the produce response does not include this partition".to_owned(),
+                ),
             };
             self.results.push((taken, answer));
         }

@@ -23,6 +23,10 @@ pub(crate) async fn init_producer_id(client: &Client) -> Result<ProducerIdentity
             id: response.producer_id.0,
             epoch: ProducerEpoch(response.producer_epoch),
         }),
-        code => Err(ClientError::rejected("cannot obtain a producer ID", code, None)),
+        code => Err(ClientError::rejected(
+            "cannot obtain a producer ID",
+            code,
+            None,
+        )),
     }
 }

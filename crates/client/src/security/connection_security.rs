@@ -32,7 +32,9 @@ impl ConnectionSecurity {
         let unused = settings.unused();
         if !unused.is_empty() {
             let unused = unused.join(", ");
-            tracing::warn!("These settings have no effect with security.protocol={protocol}: {unused}");
+            tracing::warn!(
+                "These settings have no effect with security.protocol={protocol}: {unused}"
+            );
         }
         let login = if protocol.uses_sasl() {
             let settings = settings.clone();

@@ -54,8 +54,8 @@ impl HttpSecurity {
                 format!("Bearer {}", token.expose())
             }
         };
-        let mut header =
-            HeaderValue::try_from(header).map_err(|_| "the access token contains control characters")?;
+        let mut header = HeaderValue::try_from(header)
+            .map_err(|_| "the access token contains control characters")?;
         header.set_sensitive(true);
         Ok(HttpSecurity {
             tls,

@@ -65,7 +65,9 @@ fn the_authorizer_is_kafkas() {
     let built = built(file("super.users=User:ann"));
     assert_eq!(built.config.authorizer, None);
     assert!(
-        built.warnings[0].starts_with("every client has full access: to enforce ACLs, set authorizer.class.name=")
+        built.warnings[0].starts_with(
+            "every client has full access: to enforce ACLs, set authorizer.class.name="
+        )
     );
 }
 

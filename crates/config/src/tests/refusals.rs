@@ -53,7 +53,10 @@ fn a_custom_replica_selector_is_rejected_with_the_supported_ones() {
 
 #[test]
 fn contradictory_flags_are_rejected() {
-    check(&["novalue"], &["--set novalue has no value: use --set key=value"]);
+    check(
+        &["novalue"],
+        &["--set novalue has no value: use --set key=value"],
+    );
     let mut sources = set(&["log.dirs=/a"]);
     sources.flags.data = Some("/b".to_owned());
     assert_eq!(
@@ -171,7 +174,10 @@ fn invalid_listeners_are_rejected() {
             "security.inter.broker.protocol=SSL",
             "there is no listener named SSL",
         ),
-        ("inter.broker.listener.name=IN", "there is no listener named IN"),
+        (
+            "inter.broker.listener.name=IN",
+            "there is no listener named IN",
+        ),
         (
             "advertised.listeners=0.0.0.0:1",
             "clients cannot connect to 0.0.0.0:1: advertise a host name or address of this machine",
@@ -184,7 +190,10 @@ fn invalid_listeners_are_rejected() {
             "advertised.listeners=a:1,b:1",
             "there are more advertised addresses than listeners: b:1 has no matching listener",
         ),
-        ("advertised.listeners=B://b:1", "there is no listener named B"),
+        (
+            "advertised.listeners=B://b:1",
+            "there is no listener named B",
+        ),
         (
             "advertised.listeners=PLAINTEXT://a:1,PLAINTEXT://b:1",
             "two listeners are named PLAINTEXT",

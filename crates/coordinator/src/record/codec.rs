@@ -96,7 +96,9 @@ pub enum GroupRecordDecodeError {
     #[error(transparent)]
     Field(#[from] FieldError),
     /// A schema version that is not supported.
-    #[error("group coordinator record of type {record_type} has an unknown value version ({version})")]
+    #[error(
+        "group coordinator record of type {record_type} has an unknown value version ({version})"
+    )]
     Version {
         /// The type in the record's key.
         record_type: i16,

@@ -74,9 +74,15 @@ async fn a_document_is_fetched_and_a_form_posted() {
 async fn other_answers_are_errors() {
     let failure = |response| async move { exchange(response, None).await.1.unwrap_err() };
     let missing = "HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n";
-    assert_eq!(failure(missing).await, "the server returned HTTP status 404 Not Found");
+    assert_eq!(
+        failure(missing).await,
+        "the server returned HTTP status 404 Not Found"
+    );
     let moved = "HTTP/1.1 302 Found\r\nlocation: /other\r\ncontent-length: 0\r\n\r\n";
-    assert_eq!(failure(moved).await, "the server returned HTTP status 302 Found");
+    assert_eq!(
+        failure(moved).await,
+        "the server returned HTTP status 302 Found"
+    );
     let long = "HTTP/1.1 200 OK\r\ncontent-length: 9999999\r\n\r\n{}";
     assert!(failure(long).await.contains("exceeds"));
     assert!(

@@ -111,9 +111,10 @@ where
 {
     let places = Arc::clone(&visit.admission.services.streamed_pages.places);
     let place = places.try_acquire_owned().map_err(|_| {
-        let message =
-            format!("This broker has reached its limit of {PAGES_MAX} concurrent searches and \
-                 dead-letter pages. Try again later.");
+        let message = format!(
+            "This broker has reached its limit of {PAGES_MAX} concurrent searches and \
+                 dead-letter pages. Try again later."
+        );
         PageError::new(StatusCode::SERVICE_UNAVAILABLE, message)
     })?;
     let body = html! {
@@ -142,10 +143,10 @@ where
         let last = match ended {
             Ok(Ok(())) => Markup::default(),
             Ok(Err(error)) => problem(&error.message),
-            Err(_) => {
-                problem("The operation exceeded the console's time limit. Use the ottla command \
-                     line instead.")
-            }
+            Err(_) => problem(
+                "The operation exceeded the console's time limit. Use the ottla command \
+                     line instead.",
+            ),
         };
         // Nobody may be there any more.
         let _ = stream.send_text(last.into_string() + &tail).await;

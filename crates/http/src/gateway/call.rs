@@ -47,7 +47,10 @@ impl GatewayCall {
             Query::try_from_uri(&head.uri).map_err(|_| not_text())?;
         let body = admission.services.body_memory.read(body).await?;
         if let Some((name, _)) = query.iter().find(|it| !parameters.contains(&&*it.0)) {
-            let message = format!("This endpoint does not support the query parameter '{}'.", shown(name));
+            let message = format!(
+                "This endpoint does not support the query parameter '{}'.",
+                shown(name)
+            );
             return Err(GatewayErrorCode::BadRequest.because(message));
         }
         Ok(GatewayCall {
@@ -91,13 +94,16 @@ impl GatewayCall {
     pub(super) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, GatewayError> {
         let text = self.query(name).filter(|it| *it != "-1");
         text.map(str::parse).transpose().map_err(|_| {
-            GatewayErrorCode::BadRequest.because(format!("The parameter '{name}' must be a non-negative integer."))
+            GatewayErrorCode::BadRequest.because(format!(
+                "The parameter '{name}' must be a non-negative integer."
+            ))
         })
     }
 
     pub(super) fn text(&self) -> Result<&str, GatewayError> {
-        let text = str::from_utf8(&self.body.bytes)
-            .map_err(|_| GatewayErrorCode::BadRequest.because("The request body is not valid UTF-8."))?;
+        let text = str::from_utf8(&self.body.bytes).map_err(|_| {
+            GatewayErrorCode::BadRequest.because("The request body is not valid UTF-8.")
+        })?;
         Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
     }
 

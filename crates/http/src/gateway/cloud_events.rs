@@ -170,7 +170,11 @@ fn binary(headers: &HeaderMap, data: &[u8]) -> Result<NewRecord, GatewayError> {
     let mut attributes = EventAttributes::new();
     for (header, value) in headers {
         let (name, text) = match header.as_str().strip_prefix("ce-") {
-            Some(DATA_TYPE) => return Err(invalid("use the Content-Type header instead of ce-datacontenttype")),
+            Some(DATA_TYPE) => {
+                return Err(invalid(
+                    "use the Content-Type header instead of ce-datacontenttype",
+                ));
+            }
             Some(name) => (name, header_text(value.as_bytes())),
             None if header == CONTENT_TYPE => (DATA_TYPE, value.to_str().ok().map(str::to_owned)),
             None => continue,
@@ -223,7 +227,9 @@ fn header_text(value: &[u8]) -> Option<String> {
 fn check(attributes: &EventAttributes) -> Result<(), GatewayError> {
     let is_missing = |name: &&&str| attributes.get(**name).is_none_or(String::is_empty);
     if let Some(name) = REQUIRED.iter().find(is_missing) {
-        return Err(invalid(&format!("the required attribute '{name}' is missing")));
+        return Err(invalid(&format!(
+            "the required attribute '{name}' is missing"
+        )));
     }
     for (name, text) in attributes {
         let is_letter = |it: u8| it.is_ascii_lowercase() || it.is_ascii_digit();
@@ -231,7 +237,9 @@ fn check(attributes: &EventAttributes) -> Result<(), GatewayError> {
             "specversion" if text != "1.0" => "must be 1.0",
             "time" if !is_timestamp(text) => "must be an RFC 3339 timestamp",
             "" | "data" => "is not a valid attribute name",
-            _ if !name.bytes().all(is_letter) => "is not a valid attribute name (use only a-z and 0-9)",
+            _ if !name.bytes().all(is_letter) => {
+                "is not a valid attribute name (use only a-z and 0-9)"
+            }
             _ => continue,
         };
         return Err(invalid(&format!("'{}' {why}", shown(name))));

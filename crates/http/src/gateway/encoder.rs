@@ -67,7 +67,9 @@ impl PartEncoder {
         let invalid = |why| GatewayErrorCode::InvalidSchema.because(format!("Schema {id} {why}"));
         if SchemaType::from_name(&stored.schema_type) != Some(schema_type) {
             let (own, wanted) = (&stored.schema_type, schema_type.name());
-            return Err(invalid(format!("has type {own}, but the request's format is {wanted}.")));
+            return Err(invalid(format!(
+                "has type {own}, but the request's format is {wanted}."
+            )));
         }
         let schemas = &call.broker().schemas;
         match schemas.parse_stored(registry, &key.context, stored) {
@@ -86,9 +88,8 @@ impl PartEncoder {
     /// May block if it has a schema.
     pub(super) fn encode(&self, part: RecordPart, json: &str) -> Result<Vec<u8>, GatewayError> {
         let encoded = match self {
-            PartEncoder::Base64 => {
-                from_base64(json).ok_or_else(|| Mismatch("expected a base64-encoded string".to_owned()))
-            }
+            PartEncoder::Base64 => from_base64(json)
+                .ok_or_else(|| Mismatch("expected a base64-encoded string".to_owned())),
             PartEncoder::Json => compact_json(json.as_bytes()).map(String::into_bytes),
             PartEncoder::Schema(id, schema) => schema
                 .encode(json, PRODUCED_BYTES_MAX)

@@ -116,7 +116,10 @@ fn number(name: &str, json: JsonSlice<'_>) -> Result<i32, GatewayError> {
 }
 
 fn unknown_member(name: &str) -> GatewayError {
-    unprocessable(format!("The field '{}' is not supported in this request format.", shown(name)))
+    unprocessable(format!(
+        "The field '{}' is not supported in this request format.",
+        shown(name)
+    ))
 }
 
 #[cfg(test)]

@@ -14,7 +14,8 @@ pub(super) struct JsonSlice<'a>(&'a str);
 impl<'a> JsonSlice<'a> {
     pub(super) fn parse(text: &'a str) -> Result<JsonSlice<'a>, GatewayError> {
         serde_json::from_str::<IgnoredAny>(text).map_err(|why| {
-            GatewayErrorCode::BadRequest.because(format!("The request body is not valid JSON: {why}"))
+            GatewayErrorCode::BadRequest
+                .because(format!("The request body is not valid JSON: {why}"))
         })?;
         Ok(JsonSlice(text.trim_ascii()))
     }

@@ -183,8 +183,10 @@ fn encode(
         // Defaults of a schema can make records larger than their JSON.
         size_bytes += record.size_bytes();
         if size_bytes > PRODUCED_BYTES_MAX {
-            let message = format!("The total size of the serialized records exceeds \
-                 {PRODUCED_BYTES_MAX} bytes.");
+            let message = format!(
+                "The total size of the serialized records exceeds \
+                 {PRODUCED_BYTES_MAX} bytes."
+            );
             return Err(GatewayErrorCode::TooLarge.because(message));
         }
         records.push(record);
@@ -208,9 +210,9 @@ fn partitions(
     let chance = call.broker().random_uuid().as_u64_pair().1 as usize;
     let any = led.get(chance % led.len().max(1)).copied().unwrap_or(0);
     let partition = |record: &NewRecord| match (of_path, record.partition) {
-        (Some(one), Some(other)) if one != other => {
-            Err(unprocessable("The record's partition does not match the partition in the URL."))
-        }
+        (Some(one), Some(other)) if one != other => Err(unprocessable(
+            "The record's partition does not match the partition in the URL.",
+        )),
         (Some(number), _) | (None, Some(number)) => partition_of(topic, number),
         (None, None) => {
             let key = record.key.as_ref();

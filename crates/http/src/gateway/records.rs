@@ -68,8 +68,10 @@ async fn fetch(
             FetchOutcome::Failed(error) => return Err(error.clone().into()),
             FetchOutcome::Retry if Instant::now() < give_up_at => {}
             FetchOutcome::Retry => {
-                let message = format!("The leader of partition {partition} is not available. Try \
-                     again later.");
+                let message = format!(
+                    "The leader of partition {partition} is not available. Try \
+                     again later."
+                );
                 return Err(GatewayErrorCode::KafkaRetriable.because(message));
             }
             FetchOutcome::Records(_) | FetchOutcome::Empty => {

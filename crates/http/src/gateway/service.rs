@@ -50,8 +50,10 @@ impl GatewayService {
 
     pub(super) fn begin_read(&self) -> Result<SemaphorePermit<'_>, GatewayError> {
         self.reads.try_acquire().map_err(|_| {
-            let message = format!("The gateway has reached its limit of {READS_MAX} concurrent \
-                 read requests. Try again later.");
+            let message = format!(
+                "The gateway has reached its limit of {READS_MAX} concurrent \
+                 read requests. Try again later."
+            );
             GatewayErrorCode::Busy.because(message)
         })
     }

@@ -159,10 +159,7 @@ impl RegistryCall {
                 RegistryErrorCode::BadRequest
             };
             let why = shown(&error.to_string());
-            RegistryError::new(
-                code,
-                format!("Invalid JSON request body: {why}"),
-            )
+            RegistryError::new(code, format!("Invalid JSON request body: {why}"))
         })
     }
 

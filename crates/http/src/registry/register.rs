@@ -57,8 +57,10 @@ async fn registered(call: Arc<RegistryCall>) -> Result<SchemaView, RegistryError
                 return Ok(view);
             }
             Ok(_) => call.check_time(|| {
-                let message = format!("Registration timed out because of concurrent changes to \
-                     subject '{subject}'. Try again.");
+                let message = format!(
+                    "Registration timed out because of concurrent changes to \
+                     subject '{subject}'. Try again."
+                );
                 RegistryError::new(RegistryErrorCode::Timeout, message)
             })?,
             Err(error) if error == no_controller() => call.pause().await?,

@@ -44,7 +44,9 @@ pub(super) async fn set_config(call: Arc<RegistryCall>) -> Answer {
         return reject(format!("The setting {name} is not supported."));
     }
     if scope.name().is_empty() && fields.known.contains_key(ALIAS) {
-        return reject("An alias can be set only on a subject, not on a context or the whole registry.".into());
+        return reject(
+            "An alias can be set only on a subject, not on a context or the whole registry.".into(),
+        );
     }
     let set = fields
         .known

@@ -50,8 +50,9 @@ impl SubmittedSchema {
             .is_none_or(|text| text.trim().is_empty())
         {
             let latest = latest.filter(|_| has_contract != (false, false));
-            let latest =
-                latest.ok_or_else(|| RegistryError::invalid_schema("the 'schema' field is missing or empty"))?;
+            let latest = latest.ok_or_else(|| {
+                RegistryError::invalid_schema("the 'schema' field is missing or empty")
+            })?;
             fields.schema = Some(latest.text.clone());
             fields.schema_type = Some(latest.schema_type.clone());
             fields.references.clone_from(&latest.references);

@@ -106,7 +106,9 @@ impl SchemasTopic {
                     .get(MODE)
                     .and_then(Value::as_str)
                     .and_then(RegistryMode::from_name);
-                let mode = mode.ok_or("the MODE record has a missing or unknown mode")?.name();
+                let mode = mode
+                    .ok_or("the MODE record has a missing or unknown mode")?
+                    .name();
                 self.settings
                     .entry(subject)
                     .or_default()

@@ -260,7 +260,11 @@ mod tests {
     #[test]
     fn every_setting_must_be_valid_even_if_it_is_overridden() {
         for (setting, value, reason) in [
-            ("log.retention.hours", "x", "the value is not a number of type INT"),
+            (
+                "log.retention.hours",
+                "x",
+                "the value is not a number of type INT",
+            ),
             (
                 "log.segment.bytes",
                 "1048575",
@@ -268,7 +272,11 @@ mod tests {
             ),
             ("log.roll.hours", "0", "the value must be at least 1"),
             ("log.cleanup.policy", "shred", "'shred' is not allowed"),
-            ("ottla.flush", "never", "the value must be one of: fsync, async"),
+            (
+                "ottla.flush",
+                "never",
+                "the value must be one of: fsync, async",
+            ),
         ] {
             let error = defaults(&[("log.retention.ms", "5"), (setting, value)]).unwrap_err();
             assert_eq!((error.key.as_str(), error.value.as_str()), (setting, value));

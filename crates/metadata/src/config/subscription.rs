@@ -61,9 +61,10 @@ impl MetricsSubscription {
             .keys()
             .find(|key| KEYS.iter().all(|it| it.0 != *key))
         {
-            let message =
-                format!("unknown client metrics config {key:.100}: the valid configs are {INTERVAL}, \
-                 {MATCH} and {METRICS}");
+            let message = format!(
+                "unknown client metrics config {key:.100}: the valid configs are {INTERVAL}, \
+                 {MATCH} and {METRICS}"
+            );
             return Err(MetadataError::new(ErrorCode::InvalidRequest, message));
         }
         let interval_ms = match configs
@@ -154,8 +155,12 @@ fn parse_match(item: &str) -> Result<(usize, Regex), String> {
         .filter(|(_, pattern)| !pattern.is_empty() && !pattern.contains('='));
     let (name, pattern) = parts.ok_or("expected SELECTOR=PATTERN, with exactly one equals sign")?;
     let selector = CLIENT_SELECTORS.iter().position(|it| *it == name.trim());
-    let selector =
-        selector.ok_or_else(|| format!("the selector must be one of: {}", CLIENT_SELECTORS.join(", ")))?;
+    let selector = selector.ok_or_else(|| {
+        format!(
+            "the selector must be one of: {}",
+            CLIENT_SELECTORS.join(", ")
+        )
+    })?;
     let compile = |text: &str| {
         RegexBuilder::new(text)
             .size_limit(PATTERN_BYTES_MAX)

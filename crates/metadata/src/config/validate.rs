@@ -101,7 +101,9 @@ fn check_tiering(config: &TopicConfig, has_store: bool) -> Result<(), InvalidCon
     if !config.remote_storage_enable {
         return Ok(());
     } else if !has_store {
-        return unsupported("no object store is configured: start the brokers with ottla.remote.url");
+        return unsupported(
+            "no object store is configured: start the brokers with ottla.remote.url",
+        );
     } else if config.cleanup.compact {
         return unsupported("tiered storage is not supported for compacted topics");
     }

@@ -82,7 +82,9 @@ impl DeleteAcls {
         } else {
             (
                 Vec::new(),
-                Err(too_large("the filters match too many ACLs to delete in one request: use narrower filters")),
+                Err(too_large(
+                    "the filters match too many ACLs to delete in one request: use narrower filters",
+                )),
             )
         }
     }
@@ -101,7 +103,10 @@ fn check(acl: &AclEntry) -> Result<(), MetadataError> {
         ));
     }
     if acl.host.is_bad_network() {
-        return invalid(format!("Invalid host {}: not a valid network in CIDR notation", acl.host));
+        return invalid(format!(
+            "Invalid host {}: not a valid network in CIDR notation",
+            acl.host
+        ));
     }
     Ok(())
 }

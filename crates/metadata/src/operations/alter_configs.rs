@@ -177,7 +177,11 @@ impl AlterConfigs {
 fn registered(image: &MetadataImage, name: &str) -> Result<NodeId, MetadataError> {
     let id = match name.parse() {
         Ok(id @ 0..) => NodeId(id),
-        _ => return Err(invalid(format!("the broker ID must be a number, not '{name}'"))),
+        _ => {
+            return Err(invalid(format!(
+                "the broker ID must be a number, not '{name}'"
+            )));
+        }
     };
     if image.broker(id).is_none() {
         return Err(MetadataError::new(

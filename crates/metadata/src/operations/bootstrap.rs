@@ -43,7 +43,10 @@ impl BootstrapCluster {
             Some(known) if known == self.cluster_id => Ok(Vec::new()),
             Some(known) => Err(MetadataError::new(
                 ErrorCode::InconsistentClusterId,
-                format!("cluster ID mismatch: this cluster has ID {known}, but the request has ID {}", self.cluster_id),
+                format!(
+                    "cluster ID mismatch: this cluster has ID {known}, but the request has ID {}",
+                    self.cluster_id
+                ),
             )),
             None => {
                 let cluster_id = Some(self.cluster_id);

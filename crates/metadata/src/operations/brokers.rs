@@ -103,7 +103,10 @@ impl RegisterBroker {
             Some(known) if known == self.cluster_id => Ok(()),
             Some(known) => Err(MetadataError::new(
                 ErrorCode::InconsistentClusterId,
-                format!("cluster ID mismatch: the cluster has ID {known}, but the broker has cluster ID {}", self.cluster_id),
+                format!(
+                    "cluster ID mismatch: the cluster has ID {known}, but the broker has cluster ID {}",
+                    self.cluster_id
+                ),
             )),
             None => Err(MetadataError::new(
                 ErrorCode::InconsistentClusterId,
@@ -182,7 +185,10 @@ impl RegisterBroker {
                 .into_iter()
                 .find(|other| other.directories.contains(id))
             {
-                return invalid(format!("the log directory with ID {id} already belongs to broker {}", other.id));
+                return invalid(format!(
+                    "the log directory with ID {id} already belongs to broker {}",
+                    other.id
+                ));
             }
         }
         Ok(())
@@ -233,7 +239,10 @@ pub(super) fn check_epoch(
     if broker.epoch != epoch {
         return Err(MetadataError::new(
             ErrorCode::StaleBrokerEpoch,
-            format!("the current epoch of broker {id} is {}, but the request has epoch {epoch}", broker.epoch),
+            format!(
+                "the current epoch of broker {id} is {}, but the request has epoch {epoch}",
+                broker.epoch
+            ),
         ));
     }
     Ok(broker)

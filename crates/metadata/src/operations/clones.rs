@@ -58,7 +58,9 @@ impl CloneSource {
         let earlier = source.origin.iter().flat_map(|it| &it.sources).copied();
         let sources: Vec<_> = std::iter::once(source.id).chain(earlier).collect();
         if is_internal(name) || is_internal(&clone.name) {
-            return Err(invalid("internal topics cannot be the source or the target of a clone"));
+            return Err(invalid(
+                "internal topics cannot be the source or the target of a clone",
+            ));
         } else if source.partitions.len() != self.end_offsets.len() {
             return Err(invalid(format!(
                 "topic '{name}' has {} partitions: specify exactly one end offset for each",

@@ -106,7 +106,9 @@ fn grow(
             let assigned = assignments.len();
             return Err(MetadataError::new(
                 ErrorCode::InvalidReplicaAssignment,
-                format!("the request adds {additional} partition(s), but has replica assignments for {assigned}"),
+                format!(
+                    "the request adds {additional} partition(s), but has replica assignments for {assigned}"
+                ),
             ));
         }
     };

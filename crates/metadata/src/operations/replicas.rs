@@ -187,7 +187,9 @@ fn assign(
     for node in replicas {
         let known = partition.directory(*node);
         if known.is_none() && image.is_cordoned(*node) {
-            let message = format!("cannot assign a replica to broker {node}, because its log directory is cordoned");
+            let message = format!(
+                "cannot assign a replica to broker {node}, because its log directory is cordoned"
+            );
             return Err(MetadataError::new(
                 ErrorCode::InvalidReplicaAssignment,
                 message,

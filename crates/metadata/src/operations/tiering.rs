@@ -77,7 +77,9 @@ impl AlterStore {
         if fits(&records) {
             Ok(records)
         } else {
-            Err(too_large("the metadata to restore is too large for one record batch"))
+            Err(too_large(
+                "the metadata to restore is too large for one record batch",
+            ))
         }
     }
 }

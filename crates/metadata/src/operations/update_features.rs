@@ -103,11 +103,15 @@ fn check(
         ));
     }
     if name == SHARE_VERSION && level < current {
-        return Err(format!("The feature cannot be downgraded from level {current}."));
+        return Err(format!(
+            "The feature cannot be downgraded from level {current}."
+        ));
     }
     match (level > current, downgrades) {
         (true, true) => Err("Cannot downgrade to a newer version.".to_owned()),
-        (false, false) => Err("To lower the version, set the upgrade type to safe or unsafe downgrade.".to_owned()),
+        (false, false) => Err(
+            "To lower the version, set the upgrade type to safe or unsafe downgrade.".to_owned(),
+        ),
         _ => Ok(()),
     }
 }

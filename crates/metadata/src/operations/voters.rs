@@ -48,7 +48,10 @@ impl SetRaftVoter {
             .brokers()
             .any(|other| may_vote(other.id, other.voter_policy));
         if !self.is_voter && is_last {
-            let message = format!("cannot remove broker {} from the metadata quorum, because no other broker can be a voter", broker.id);
+            let message = format!(
+                "cannot remove broker {} from the metadata quorum, because no other broker can be a voter",
+                broker.id
+            );
             return Err(MetadataError::new(ErrorCode::InvalidRequest, message));
         }
         Ok(Some(MetadataRecord::BrokerRegistrationChange(

@@ -139,7 +139,10 @@ mod tests {
     fn names_that_would_confuse_are_refused_with_the_reason() {
         let long = "x".repeat(1001);
         for (text, why) in [
-            ("a\nb", "'a\\nb' is not valid: it contains a control character"),
+            (
+                "a\nb",
+                "'a\\nb' is not valid: it contains a control character",
+            ),
             ("__GLOBAL", "reserved"),
             (":.x:", "no name"),
             (":*:a", "one context"),

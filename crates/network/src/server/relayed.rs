@@ -60,7 +60,9 @@ pub async fn introduce(
 async fn read_introduction(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<ClientPeer> {
     let length = stream.read_u32().await? as usize;
     if length > INTRODUCTION_BYTES_MAX {
-        return Err(io::Error::other("the header that identifies the HTTP user is too long"));
+        return Err(io::Error::other(
+            "the header that identifies the HTTP user is too long",
+        ));
     }
     let mut body = vec![0; length];
     stream.read_exact(&mut body).await?;

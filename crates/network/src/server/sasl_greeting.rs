@@ -35,7 +35,9 @@ pub(super) enum SaslError {
     Disconnected(#[from] io::Error),
     #[error(transparent)]
     Rejected(#[from] Rejected),
-    #[error("the client requested the SASL mechanism {0:?}, which is not in sasl.enabled.mechanisms")]
+    #[error(
+        "the client requested the SASL mechanism {0:?}, which is not in sasl.enabled.mechanisms"
+    )]
     Mechanism(String),
     #[error(
         "the client sent a request (API key {0}) before authenticating: set the client's security.protocol \

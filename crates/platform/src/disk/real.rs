@@ -154,7 +154,10 @@ fn with_path(path: &Path, error: io::Error) -> io::Error {
             let seen = path.ancestors().find(|it| it.try_exists().unwrap_or(false));
             match seen {
                 Some(seen) if seen != path && seen != Path::new("") => {
-                    format!("permission denied: user {user} cannot access or write to {}", seen.display())
+                    format!(
+                        "permission denied: user {user} cannot access or write to {}",
+                        seen.display()
+                    )
                 }
                 _ => format!("permission denied: user {user} cannot read or write this path"),
             }

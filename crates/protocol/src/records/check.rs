@@ -207,7 +207,10 @@ fn check_records(
         return scan(&mut &batch.payload[..], usize::MAX, batch, rules);
     }
     if !codec.is_read_by_java(&batch.payload) {
-        let text = format!("the batch uses a variant of {} compression that not all clients support", codec.name());
+        let text = format!(
+            "the batch uses a variant of {} compression that not all clients support",
+            codec.name()
+        );
         return Err(CheckError::CorruptRecords(text));
     }
     let reader = codec

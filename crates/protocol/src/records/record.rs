@@ -170,7 +170,9 @@ fn read_headers(body: &mut Bytes, count_max: usize) -> std::io::Result<Vec<Recor
     let count = read_from(body, |source| read_varint(source))?;
     let count = usize::try_from(count).map_err(|_| invalid("negative header count"))?;
     if count > body.len() / 2 {
-        return Err(invalid("the header count is too large for the size of the record"));
+        return Err(invalid(
+            "the header count is too large for the size of the record",
+        ));
     }
     if count > count_max {
         return Err(invalid("the record has too many headers"));

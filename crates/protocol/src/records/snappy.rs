@@ -102,7 +102,9 @@ impl<'a> SnappyReader<'a> {
         };
         let uncompressed_len = snap::raw::decompress_len(compressed)?;
         if uncompressed_len > compressed.len().saturating_mul(SNAPPY_MAX_RATIO) {
-            return Err(invalid("a snappy block declares an invalid decompressed size"));
+            return Err(invalid(
+                "a snappy block declares an invalid decompressed size",
+            ));
         }
         self.block.resize(uncompressed_len, 0);
         self.at = 0;

@@ -112,7 +112,8 @@ fn read_slice<'a>(from: &mut &'a [u8]) -> io::Result<Option<&'a [u8]>> {
     let split = usize::try_from(length)
         .ok()
         .and_then(|it| from.split_at_checked(it));
-    let (field, rest) = split.ok_or_else(|| invalid("a field extends past the end of its record"))?;
+    let (field, rest) =
+        split.ok_or_else(|| invalid("a field extends past the end of its record"))?;
     *from = rest;
     Ok(Some(field))
 }

@@ -194,7 +194,9 @@ async fn accept_handshake(
         let (node, cluster) = (hello.from.node, &hello.from.cluster_id);
         let reason = match verdict {
             HandshakeStatus::OtherCluster => "the other broker belongs to a different cluster",
-            HandshakeStatus::OtherNode => "the other broker expected a different node.id at this address",
+            HandshakeStatus::OtherNode => {
+                "the other broker expected a different node.id at this address"
+            }
             HandshakeStatus::SameNode => "the other broker has the same node.id as this broker",
             HandshakeStatus::OtherDirectory => {
                 "the other broker's log directory is not the registered one: its disk was wiped or replaced"

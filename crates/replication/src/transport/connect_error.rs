@@ -43,7 +43,9 @@ pub(super) enum PeerConnectError {
     OwnDirectoryOutdated,
     #[error("the other broker's log directory is out of date: an older copy was restored")]
     PeerDirectoryOutdated,
-    #[error("the other broker has directory ID {found}, not {expected}: its disk was wiped or replaced")]
+    #[error(
+        "the other broker has directory ID {found}, not {expected}: its disk was wiped or replaced"
+    )]
     PeerDirectoryChanged { expected: Uuid, found: Uuid },
 }
 

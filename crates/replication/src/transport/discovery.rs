@@ -236,7 +236,11 @@ mod tests {
         });
         let plain = PeerSecurity::default();
         let found = discover(&plain, "127.0.0.1", port).await;
-        assert!(found.unwrap_err().contains("did not send a valid handshake"));
+        assert!(
+            found
+                .unwrap_err()
+                .contains("did not send a valid handshake")
+        );
         foreign.await.unwrap().unwrap();
         let found = discover(&plain, "127.0.0.1", port).await;
         assert!(found.is_err(), "nobody listens");

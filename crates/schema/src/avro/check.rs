@@ -38,7 +38,9 @@ pub(super) fn check(
     let mut walker = AvroWalker::new(layout, payload);
     match walker.value(root, 0) {
         Ok(()) if walker.rest.is_empty() => Ok(()),
-        Ok(()) => Err(Mismatch("there are extra bytes after the Avro value".to_owned())),
+        Ok(()) => Err(Mismatch(
+            "there are extra bytes after the Avro value".to_owned(),
+        )),
         Err(flaw) => Err(Mismatch(match path(types, layout, &walker.trail) {
             path if path.is_empty() => flaw.to_string(),
             path => format!("at {path}: {flaw}"),

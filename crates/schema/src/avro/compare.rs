@@ -60,7 +60,9 @@ impl<'a> AvroComparison<'a> {
     fn spend(&mut self, steps: usize) -> Result<(), String> {
         self.steps += steps;
         if self.steps > COMPARISON_STEPS_MAX {
-            return Err(format!("the comparison takes more than {COMPARISON_STEPS_MAX} steps"));
+            return Err(format!(
+                "the comparison takes more than {COMPARISON_STEPS_MAX} steps"
+            ));
         }
         if self.depth > COMPARISON_DEPTH_MAX {
             return Err(format!(

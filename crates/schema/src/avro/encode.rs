@@ -213,7 +213,9 @@ impl AvroEncoder<'_> {
     fn spend(&mut self, steps: usize) -> Result<(), String> {
         self.steps_left = self.steps_left.saturating_sub(steps);
         match self.steps_left {
-            0 => Err("the schema's defaults and unions are too complex to encode this value".to_owned()),
+            0 => Err(
+                "the schema's defaults and unions are too complex to encode this value".to_owned(),
+            ),
             _ => Ok(()),
         }
     }

@@ -192,8 +192,9 @@ impl<'a> AvroJsonReader<'a> {
                 Some(_) => end += 1,
             }
         }
-        let string = serde_json::from_str(&rest[..=end])
-            .map_err(|_| self.error("the string contains a control character or an invalid escape sequence"))?;
+        let string = serde_json::from_str(&rest[..=end]).map_err(|_| {
+            self.error("the string contains a control character or an invalid escape sequence")
+        })?;
         self.at += end + 1;
         Ok(string)
     }

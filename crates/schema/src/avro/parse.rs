@@ -332,7 +332,9 @@ fn defined_name(
     let name = AvroName::new(required_text(members, "name")?, &namespace);
     name.validate(rules)?;
     if name.namespace.is_empty() && AvroPrimitive::from_keyword(&name.simple).is_some() {
-        return Err(format!("the name '{name}' is reserved for a primitive type"));
+        return Err(format!(
+            "the name '{name}' is reserved for a primitive type"
+        ));
     }
     Ok(name)
 }

@@ -284,7 +284,11 @@ impl<'a> JsonComparison<'a> {
             self.terms(new, *only_own, types);
         } else if !old_parts.is_empty() {
             let why = "has no subschema in the writer's schema that is at least as strict as the reader's schema";
-            self.report("COMBINED_TYPE_SUBSCHEMAS_CHANGED", "The combined schema", why);
+            self.report(
+                "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
+                "The combined schema",
+                why,
+            );
         } else {
             self.keywords(new.node(self.reader()), old.node(self.writer()), types);
         }

@@ -77,7 +77,11 @@ impl<'a> JsonComparison<'a> {
             Some(written) if !values.is_subset(written) => "ENUM_ARRAY_CHANGED",
             _ => "ENUM_ARRAY_NARROWED",
         };
-        self.keyword("enum", error_type, "is missing values that the writer's schema allows");
+        self.keyword(
+            "enum",
+            error_type,
+            "is missing values that the writer's schema allows",
+        );
         false
     }
 
@@ -119,7 +123,10 @@ impl<'a> JsonComparison<'a> {
             _ if types & NUMBER == INTEGER && divides(factor, &1.into()) => return,
             Some(written) if divides(factor, written) => return,
             Some(written) if divides(written, factor) => ("MULTIPLE_OF_EXPANDED", STRICTER),
-            Some(_) => ("MULTIPLE_OF_CHANGED", "is not a divisor of the value in the writer's schema"),
+            Some(_) => (
+                "MULTIPLE_OF_CHANGED",
+                "is not a divisor of the value in the writer's schema",
+            ),
             None => ("MULTIPLE_OF_ADDED", ONLY_THE_READERS),
         };
         self.keyword("multipleOf", error_type, why);

@@ -24,8 +24,11 @@ pub(super) fn vet(graph: &JsonGraph) -> Result<usize, String> {
     });
     let (order, is_circular) = leaves_first(&same_value, graph.root);
     if is_circular {
-        return Err("the schema is circular: a $ref refers back to itself without passing through a \
-         property or an array item".into());
+        return Err(
+            "the schema is circular: a $ref refers back to itself without passing through a \
+         property or an array item"
+                .into(),
+        );
     }
     let members = edges(graph, |it| {
         it.for_one_member().chain(it.for_each_member()).collect()

@@ -126,7 +126,10 @@ fn compile(
         .with_registry(registry)
         .with_base_uri(BASE_URI);
     options.build(document).map_err(|error| {
-        match patterns.iter().find(|it| pattern_validator(it, bytes_max).is_none()) {
+        match patterns
+            .iter()
+            .find(|it| pattern_validator(it, bytes_max).is_none())
+        {
             Some(pattern) => format!(
                 "the pattern '{}' is invalid, uses look-around or backreferences (which are not \
                  supported), or exceeds the limit of {bytes_max} bytes when compiled",

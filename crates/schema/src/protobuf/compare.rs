@@ -99,7 +99,8 @@ impl ProtobufComparison<'_> {
                 Some(&new) => self.compare_later(new, old),
                 None => {
                     let name = excerpt(&writer.messages[old].name);
-                    let why = format!("The reader's schema is missing the writer's message '{name}'");
+                    let why =
+                        format!("The reader's schema is missing the writer's message '{name}'");
                     self.report("MESSAGE_REMOVED", &why);
                 }
             }

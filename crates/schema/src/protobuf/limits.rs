@@ -150,7 +150,8 @@ fn vet_shape(name: &str, message: &DescriptorProto, depth: usize) -> Result<(), 
     if claims_map_entry(message) && !has_key_and_value(message) {
         return Err(
             "a map entry must have exactly two fields: a key (number 1) of an integer, bool or \
-             string type, and a value (number 2)".into(),
+             string type, and a value (number 2)"
+                .into(),
         );
     }
     let reserved = message
@@ -229,7 +230,10 @@ fn vet_ranges(mut ranges: Vec<(i32, i32)>) -> Result<(), String> {
     }
     ranges.sort_unstable();
     match ranges.windows(2).find(|pair| pair[1].0 <= pair[0].1) {
-        Some(pair) => Err(format!("two reserved or extension ranges overlap at number {}", pair[1].0)),
+        Some(pair) => Err(format!(
+            "two reserved or extension ranges overlap at number {}",
+            pair[1].0
+        )),
         None => Ok(()),
     }
 }

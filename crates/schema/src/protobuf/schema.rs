@@ -85,7 +85,8 @@ impl ProtobufSchema {
             "editions" => return Err(editions_rejected()),
             other => return Err(format!("unknown syntax '{}'", limits::excerpt(other))),
         }
-        let in_text = |why| format!("the descriptor is invalid when converted to .proto text: {why}");
+        let in_text =
+            |why| format!("the descriptor is invalid when converted to .proto text: {why}");
         // Custom options have names only once the file and its imports are linked.
         let plain = decode_with_written_options(&DescriptorPool::global(), &bytes)?;
         let linked = parse_file(&file_text(&plain))

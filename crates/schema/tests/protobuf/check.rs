@@ -70,8 +70,14 @@ fn proto2_has_required_fields_groups_and_extensions() {
         text,
         &[
             (b"\x00\x0a\x01\xff\x13\x08\x01\x14\x48\x01", ""),
-            (b"\x00", "field 1 ('s') of 'M': the required field is missing"),
-            (b"\x00\x0a\x00\x13\x14", "of 'M.G': the required field is missing"),
+            (
+                b"\x00",
+                "field 1 ('s') of 'M': the required field is missing",
+            ),
+            (
+                b"\x00\x0a\x00\x13\x14",
+                "of 'M.G': the required field is missing",
+            ),
             (b"\x00\x0a\x00\x13\x08\x01\x1c", "no matching start-group"),
             (b"\x00\x0a\x00\x4a\x00", "field 9 ('e')"),
         ],

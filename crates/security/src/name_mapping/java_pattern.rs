@@ -266,7 +266,9 @@ impl Translator<'_> {
                 '&' if self.eat("&") => {
                     // Java ignores an empty side.
                     if empty || self.rest.starts_with([']', '&']) {
-                        return Err(PatternError::Unsupported("&& with an empty operand".to_owned()));
+                        return Err(PatternError::Unsupported(
+                            "&& with an empty operand".to_owned(),
+                        ));
                     }
                     self.translated.push_str("&&");
                 }

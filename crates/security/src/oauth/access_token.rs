@@ -59,7 +59,9 @@ pub enum TokenError {
     Claim(String),
     #[error("the token has expired")]
     Expired,
-    #[error("the token is not valid yet: check the clocks of the broker and the authorization server")]
+    #[error(
+        "the token is not valid yet: check the clocks of the broker and the authorization server"
+    )]
     NotYetValid,
     #[error("the token's audience does not match sasl.oauthbearer.expected.audience")]
     Audience,

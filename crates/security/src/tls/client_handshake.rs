@@ -134,10 +134,7 @@ fn rejected_certificate(why: &CertificateError, formatter: &mut fmt::Formatter<'
              that contains the CA certificate"
         }
         other => {
-            return write!(
-                formatter,
-                "the broker's certificate was rejected: {other}"
-            );
+            return write!(formatter, "the broker's certificate was rejected: {other}");
         }
     };
     formatter.write_str(text)

@@ -17,9 +17,7 @@ pub enum TlsError {
     KeyMismatch,
     #[error("ssl.keystore.location is missing")]
     NoKeyStore,
-    #[error(
-        "ssl.truststore.location is not set, and this machine has no system CA certificates"
-    )]
+    #[error("ssl.truststore.location is not set, and this machine has no system CA certificates")]
     NoTrustStore,
     #[error("none of the cipher suites in ssl.cipher.suites is supported")]
     NoCipherSuite,

@@ -94,7 +94,11 @@ fn read<'a>(bytes: &'a [u8], password: Option<&Secret>) -> Result<Vec<Entry<'a>>
                 Entry::Key { encrypted, chain }
             }
             2 => Entry::Trusted(reader.certificate(version)?),
-            other => return Err(KeyStoreError::Damaged(format!("unknown JKS entry type {other}"))),
+            other => {
+                return Err(KeyStoreError::Damaged(format!(
+                    "unknown JKS entry type {other}"
+                )));
+            }
         });
     }
     Ok(entries)
@@ -140,7 +144,8 @@ impl<'a> Reader<'a> {
 
 /// Decrypts a key, which is the last octet string of the `EncryptedPrivateKeyInfo`.
 fn decrypt(info: &[u8], password: &Secret) -> Result<Vec<u8>, KeyStoreError> {
-    let bad = || KeyStoreError::Damaged("the private key is not in the JKS encryption format".to_owned());
+    let bad =
+        || KeyStoreError::Damaged("the private key is not in the JKS encryption format".to_owned());
     let data = octets(info).ok_or_else(bad)?;
     let (salt, rest) = data
         .split_first_chunk::<SHA1_OUTPUT_LEN>()

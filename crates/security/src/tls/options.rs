@@ -46,8 +46,10 @@ pub enum TlsOptionError {
     Missing(&'static str),
     #[error("this setting conflicts with {0}: remove one of them")]
     Twice(&'static str),
-    #[error("the PEM format has no store password: remove this setting, and use ssl.key.password if the \
-         private key is encrypted")]
+    #[error(
+        "the PEM format has no store password: remove this setting, and use ssl.key.password if the \
+         private key is encrypted"
+    )]
     PasswordOfPem,
     #[error(
         "only PEM, PKCS12 and JKS can be read: convert the file with keytool -importkeystore -srckeystore OLD \
@@ -56,8 +58,10 @@ pub enum TlsOptionError {
     StoreType,
     #[error("none of the listed TLS versions is supported: use TLSv1.2 or TLSv1.3")]
     NoVersion,
-    #[error("none of the listed cipher suites is supported for the TLS versions in {VERSIONS}: remove \
-         ssl.cipher.suites to enable all supported suites")]
+    #[error(
+        "none of the listed cipher suites is supported for the TLS versions in {VERSIONS}: remove \
+         ssl.cipher.suites to enable all supported suites"
+    )]
     NoCipherSuite,
 }
 

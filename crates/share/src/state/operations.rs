@@ -60,7 +60,9 @@ pub enum ShareStateError {
     NegativeLeaderEpoch,
     #[error("The state epoch cannot be a negative number.")]
     NegativeStateEpoch,
-    #[error("A state batch has invalid offsets, an invalid delivery state or an invalid delivery count.")]
+    #[error(
+        "A state batch has invalid offsets, an invalid delivery state or an invalid delivery count."
+    )]
     MalformedBatch,
     #[error("The share partition would have too many state batches.")]
     TooManyBatches,

@@ -137,7 +137,9 @@ impl DirectoryMeta {
         let starts = value(STARTS_KEY).map_or(Some(0), |starts| starts.parse().ok());
         Ok(DirectoryMeta {
             directory_id: directory_id.ok_or("directory.id is missing or invalid")?,
-            cluster_id: value("cluster.id").ok_or("cluster.id is missing")?.to_owned(),
+            cluster_id: value("cluster.id")
+                .ok_or("cluster.id is missing")?
+                .to_owned(),
             node_id: node_id.ok_or("node.id is missing or invalid")?,
             starts: starts.ok_or("the count of broker starts is invalid")?,
             bootstrap: value(BOOTSTRAP_KEY).map(str::to_owned),

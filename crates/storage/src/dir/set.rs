@@ -244,9 +244,10 @@ impl LogDirSet {
             [holder] => return Ok(holder.clone()),
             [one, other, ..] => {
                 let (one, other) = (one.path().display(), other.path().display());
-                let text =
-                    format!("partition {name} exists in both {one} and {other}: move the outdated copy out of \
-                         its log directory");
+                let text = format!(
+                    "partition {name} exists in both {one} and {other}: move the outdated copy out of \
+                         its log directory"
+                );
                 return Err(io::Error::new(io::ErrorKind::AlreadyExists, text));
             }
         }

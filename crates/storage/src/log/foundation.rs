@@ -437,7 +437,10 @@ impl Log {
 }
 
 fn busy(what: &str) -> io::Error {
-    io::Error::new(ErrorKind::WouldBlock, format!("the clone's source partition {what}"))
+    io::Error::new(
+        ErrorKind::WouldBlock,
+        format!("the clone's source partition {what}"),
+    )
 }
 
 /// Ends the transactions that are open at a cut as they ended in the source.

@@ -49,7 +49,8 @@ fn wrong_endpoints(call: RequestContext<'_>, asked: i8) -> DescribeClusterRespon
     let (code, message) = match asked {
         CONTROLLERS => (
             ErrorCode::MismatchedEndpointType,
-            "the request is for a controller endpoint, but was sent to a broker endpoint".to_owned(),
+            "the request is for a controller endpoint, but was sent to a broker endpoint"
+                .to_owned(),
         ),
         other => (
             ErrorCode::UnsupportedEndpointType,

@@ -46,7 +46,9 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterConfigsRequest) -> 
 fn replacement(configs: Vec<AlterableConfig>) -> Result<ConfigAlteration, ConfigFailure> {
     let names: BTreeSet<&str> = configs.iter().map(|config| &*config.name).collect();
     if names.len() < configs.len() {
-        return Err(ConfigFailure::invalid("the request has duplicate config keys"));
+        return Err(ConfigFailure::invalid(
+            "the request has duplicate config keys",
+        ));
     }
     let mut next = Configs::new();
     for config in configs {

@@ -37,7 +37,9 @@ pub(super) fn reject_duplicates<T>(wanted: &mut [ResourceAlteration<T>]) {
     }
     for one in wanted {
         if counts[&(one.kind, one.name.clone())] > 1 {
-            one.change = Err(ConfigFailure::invalid("the resource appears more than once in the request"));
+            one.change = Err(ConfigFailure::invalid(
+                "the resource appears more than once in the request",
+            ));
         }
     }
 }

@@ -127,7 +127,9 @@ fn describe(
         }
         ConfigurableResource::ClientMetrics => {
             if name.is_empty() {
-                return Err(ConfigFailure::invalid("the client metrics subscription name must not be empty"));
+                return Err(ConfigFailure::invalid(
+                    "the client metrics subscription name must not be empty",
+                ));
             }
             let configs = of_resource(call, ResourceType::ClientMetrics, name);
             Ok(entries::of_resource(

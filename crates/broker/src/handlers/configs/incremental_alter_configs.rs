@@ -54,7 +54,9 @@ pub(crate) fn handle(call: RequestContext<'_>, request: IncrementalAlterConfigsR
 fn changes(configs: Vec<AlterableConfig>) -> Result<Changes, ConfigFailure> {
     let names: BTreeSet<&str> = configs.iter().map(|config| &*config.name).collect();
     if names.len() < configs.len() {
-        return Err(ConfigFailure::invalid("the request has duplicate config keys"));
+        return Err(ConfigFailure::invalid(
+            "the request has duplicate config keys",
+        ));
     }
     let mut changes = Changes::new();
     for config in configs {
@@ -129,7 +131,9 @@ fn level_change(
 ) -> Result<LevelChange, ConfigFailure> {
     let is_list_change = matches!(change, KeyChange::Append(_) | KeyChange::Subtract(_));
     if is_list_change {
-        return Err(ConfigFailure::invalid("APPEND and SUBTRACT are not supported for log levels"));
+        return Err(ConfigFailure::invalid(
+            "APPEND and SUBTRACT are not supported for log levels",
+        ));
     }
     let rejected = |why| Err(ConfigFailure::with_message(ErrorCode::InvalidConfig, why));
     if !loggers.exists(name) {
@@ -143,7 +147,9 @@ fn level_change(
                  WARN"
             )),
         },
-        _ if name == ROOT => Err(ConfigFailure::invalid("the level of the root logger cannot be removed")),
+        _ if name == ROOT => Err(ConfigFailure::invalid(
+            "the level of the root logger cannot be removed",
+        )),
         _ => Ok(LevelChange::Unset),
     }
 }

@@ -51,7 +51,9 @@ pub(crate) fn handle(
             ));
         }
         if group.topology().map(|it| it.epoch) != Some(request.topology_epoch) {
-            return Err(invalid("The topology epoch does not match the group's topology epoch."));
+            return Err(invalid(
+                "The topology epoch does not match the group's topology epoch.",
+            ));
         }
         check_nodes(&request.topology_description)?;
         let stored = broker.topology_descriptions.store(

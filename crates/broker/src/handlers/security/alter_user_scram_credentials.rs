@@ -34,8 +34,10 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterUserScramCredential
         return access.now(rejection(users, &MetadataError::from_code(code)));
     }
     if request.deletions.len() + request.upsertions.len() > CHANGES_MAX {
-        let text = format!("the request exceeds the limit of {CHANGES_MAX} credential changes: split it into smaller \
-             requests");
+        let text = format!(
+            "the request exceeds the limit of {CHANGES_MAX} credential changes: split it into smaller \
+             requests"
+        );
         let rejected = MetadataError::new(ErrorCode::PolicyViolation, text);
         return access.now(rejection(users, &rejected));
     }

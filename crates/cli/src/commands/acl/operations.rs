@@ -11,7 +11,10 @@ pub(in crate::commands) fn parse_operation(text: &str) -> Result<Operation, Stri
     let found = all.find(|operation| letters(operation.name()) == letters(text));
     found.copied().ok_or_else(|| {
         let names = Operation::ALL.iter().map(|it| word(*it));
-        format!("valid operations are {}", names.collect::<Vec<String>>().join(", "))
+        format!(
+            "valid operations are {}",
+            names.collect::<Vec<String>>().join(", ")
+        )
     })
 }
 

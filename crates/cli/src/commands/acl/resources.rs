@@ -102,7 +102,9 @@ impl ResourceArgs {
             Some(prefix) => (PatternType::Prefixed, prefix),
         };
         if name.is_empty() {
-            return Err(CommandError::Usage("a resource name cannot be empty".to_owned()));
+            return Err(CommandError::Usage(
+                "a resource name cannot be empty".to_owned(),
+            ));
         }
         Ok(ResourcePattern {
             resource_type,

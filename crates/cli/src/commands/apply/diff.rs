@@ -43,8 +43,10 @@ pub(super) fn diff(
         };
         match old.partitions.zip(new.partitions) {
             Some((old, new)) if new < old => {
-                rejections.push(format!("topic {name} has {old} partitions, and the number of partitions cannot be \
-                     reduced: set partitions = {old} in the file"));
+                rejections.push(format!(
+                    "topic {name} has {old} partitions, and the number of partitions cannot be \
+                     reduced: set partitions = {old} in the file"
+                ));
             }
             Some((old, new)) if new > old => changes.push(PlannedChange::AddPartitions {
                 topic: name.clone(),

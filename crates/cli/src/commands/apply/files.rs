@@ -141,7 +141,10 @@ pub(super) fn add(definitions: &mut ClusterDefinitions, bytes: &[u8]) -> Result<
             .lines()
             .any(|it| !it.is_ascii() && !is_comment(it))
     {
-        Err("the file is not valid UTF-8, so non-ASCII names are ambiguous: save it as UTF-8".to_owned())
+        Err(
+            "the file is not valid UTF-8, so non-ASCII names are ambiguous: save it as UTF-8"
+                .to_owned(),
+        )
     } else {
         Ok(())
     }
@@ -201,16 +204,22 @@ fn acls(section: AclSection) -> Result<Vec<AclEntry>, String> {
         other => format!("{other:?}"),
     })?;
     let [pattern] = &patterns[..] else {
-        return Err("an ACL must specify exactly one of topic, group, transactional-id, user, \
-             delegation-token or cluster".to_owned());
+        return Err(
+            "an ACL must specify exactly one of topic, group, transactional-id, user, \
+             delegation-token or cluster"
+                .to_owned(),
+        );
     };
     if section.principal.is_empty() || (section.allow.is_empty() && section.deny.is_empty()) {
-        return Err("an ACL must specify a principal, and at least one operation in allow or deny".to_owned());
+        return Err(
+            "an ACL must specify a principal, and at least one operation in allow or deny"
+                .to_owned(),
+        );
     }
     let principal = parse_principal(&section.principal)?.to_string();
     let entry = |(permission, text): (Permission, &String)| {
-        let operation =
-            parse_operation(text).map_err(|known| format!("{text:?} is not a valid ACL operation: {known}"))?;
+        let operation = parse_operation(text)
+            .map_err(|known| format!("{text:?} is not a valid ACL operation: {known}"))?;
         check_operation(operation, pattern.resource_type)?;
         Ok(AclEntry {
             resource_type: pattern.resource_type,
@@ -258,7 +267,9 @@ fn quota(section: BTreeMap<String, Value>) -> Result<(QuotaEntityParts, QuotaVal
             }
         };
         if is_twice {
-            return Err(format!("{key} conflicts with another key in the same [[quota]] section"));
+            return Err(format!(
+                "{key} conflicts with another key in the same [[quota]] section"
+            ));
         }
     }
     if entity.0.is_empty() {
@@ -380,11 +391,20 @@ request_percentage = 50.5
             ("[[acl]]\nprincipal = 'a'\ntopic = 't'", "allow or deny"),
             (
                 "[[acl]]\nprincipal = 'a'\nallow = ['write']\ngroup = 'g'",
-                "no operation on a group",
+                "not a valid operation on a group",
             ),
-            ("[[quota]]\nproducer-byte-rate = 1", "must specify at least one of user"),
-            ("[[quota]]\nuser = 'a'\ndefault-user = true", "conflicts with"),
-            ("[[quota]]\nuser = 'a'\nrate = 1", "\"rate\" is an unknown quota key"),
+            (
+                "[[quota]]\nproducer-byte-rate = 1",
+                "must specify at least one of user",
+            ),
+            (
+                "[[quota]]\nuser = 'a'\ndefault-user = true",
+                "conflicts with",
+            ),
+            (
+                "[[quota]]\nuser = 'a'\nrate = 1",
+                "\"rate\" is an unknown quota key",
+            ),
             (
                 "[[quota]]\nuser = 'a'\nproducer-byte-rate = -1",
                 "not a number",

@@ -56,7 +56,9 @@ pub(super) async fn collect(
     {
         let added = add(client, part, &mut manifest).await;
         added.map_err(|error| {
-            CommandError::failed(format!("{error}; use --skip {name} to omit this part of the backup"))
+            CommandError::failed(format!(
+                "{error}; use --skip {name} to omit this part of the backup"
+            ))
         })?;
     }
     manifest.retain_topics(|_| true);

@@ -97,7 +97,9 @@ impl BalanceArgs {
             match shares.get_mut(&node) {
                 Some(share) => share.is_leaving = true,
                 None if self.leave == Some(node) => {
-                    return Err(CommandError::failed(format!("broker {node} does not exist")));
+                    return Err(CommandError::failed(format!(
+                        "broker {node} does not exist"
+                    )));
                 }
                 None => {}
             }

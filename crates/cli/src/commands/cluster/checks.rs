@@ -51,15 +51,19 @@ fn brokers(survey: &ClusterSurvey) -> Vec<CheckFinding> {
             found.push(Warning.finding(
                 "broker-fenced",
                 format!("broker {node} at {address} is out of service"),
-                format!("check the broker's log and start the broker; if it is permanently lost, run \
-                     `ottla cluster decommission {node}`"),
+                format!(
+                    "check the broker's log and start the broker; if it is permanently lost, run \
+                     `ottla cluster decommission {node}`"
+                ),
             ));
         } else if let Some(Err(Unanswered::Failed(reason))) = survey.log_dirs.get(&node) {
             found.push(Warning.finding(
                 "broker-silent",
                 format!("broker {node} is not responding ({reason})"),
-                format!("check that the broker is running and that clients can reach {address} \
-                     (advertised.listeners)"),
+                format!(
+                    "check that the broker is running and that clients can reach {address} \
+                     (advertised.listeners)"
+                ),
             ));
         }
     }
@@ -67,14 +71,15 @@ fn brokers(survey: &ClusterSurvey) -> Vec<CheckFinding> {
 }
 
 fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
-    let no_leader = |reason: &str| {
-        vec![Critical.finding(
+    let no_leader =
+        |reason: &str| {
+            vec![Critical.finding(
             "metadata-no-leader",
             format!("the metadata quorum has no working leader, so topics and settings cannot be \
                  changed ({reason})"),
             "start the brokers that are down: a majority of the metadata voters must be running",
         )]
-    };
+        };
     let voters = match &survey.quorum {
         Ok(quorum) => quorum.voters.len(),
         Err(Unanswered::Rejected(_)) => return Vec::new(),
@@ -195,8 +200,12 @@ fn placement(survey: &ClusterSurvey) -> Vec<CheckFinding> {
              plan failure` for details",
         )
         .about(fragile),
-        Note.finding("leaders-displaced", "these topics have partitions that are not led by their preferred leader", "run `ottla cluster rebalance-leaders`")
-            .about(displaced),
+        Note.finding(
+            "leaders-displaced",
+            "these topics have partitions that are not led by their preferred leader",
+            "run `ottla cluster rebalance-leaders`",
+        )
+        .about(displaced),
     ];
     found.into_iter().flatten().collect()
 }
@@ -240,8 +249,10 @@ fn cordoned(subject: &str, node: NodeId) -> CheckFinding {
     Note.finding(
         "cordoned",
         format!("{subject} is cordoned, so no new replicas are assigned to it"),
-        format!("to uncordon the directory, run `ottla config alter broker {node} --unset \
-             cordoned.log.dirs`"),
+        format!(
+            "to uncordon the directory, run `ottla config alter broker {node} --unset \
+             cordoned.log.dirs`"
+        ),
     )
 }
 

@@ -56,8 +56,10 @@ impl AddVoterArgs {
         let node = NodeId(self.voter.node);
         let all = quorum.observers.iter().chain(&quorum.voters);
         let member = find(all, node).ok_or_else(|| {
-            CommandError::failed(format!("broker {node} cannot become a voter because it is not replicating \
-                 the metadata log"))
+            CommandError::failed(format!(
+                "broker {node} cannot become a voter because it is not replicating \
+                 the metadata log"
+            ))
         })?;
         if self.voter.dry_run {
             if quorum.voter(node).is_some() {

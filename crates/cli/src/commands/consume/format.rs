@@ -94,7 +94,9 @@ fn token(symbol: Option<char>) -> Result<Option<FormatToken>, String> {
                 "unknown format token %{other}; valid tokens are %s %S %k %K %t %p %o %T %h and %%"
             ));
         }
-        None => return Err("the template ends with a single %: use %% for a percent sign".to_owned()),
+        None => {
+            return Err("the template ends with a single %: use %% for a percent sign".to_owned());
+        }
     }))
 }
 

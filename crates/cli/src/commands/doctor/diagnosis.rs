@@ -21,15 +21,22 @@ pub(super) fn diagnose(machine: &MachineFacts) -> Vec<CheckFinding> {
     if let Some(limit) = machine.open_files_max.filter(|limit| *limit < files) {
         found.push(Warning.finding(
             "open-files",
-            format!("the open file limit ({limit}) is too low for {segments} log segments plus a few \
-                 thousand connections"),
-            format!("raise the limit to {} with systemd's LimitNOFILE= or `ulimit -n`", (2 * files).max(65_536)),
+            format!(
+                "the open file limit ({limit}) is too low for {segments} log segments plus a few \
+                 thousand connections"
+            ),
+            format!(
+                "raise the limit to {} with systemd's LimitNOFILE= or `ulimit -n`",
+                (2 * files).max(65_536)
+            ),
         ));
     }
     if let Some(limit) = machine.mappings_max.filter(|limit| *limit < 2 * segments) {
         found.push(Warning.finding(
             "mappings",
-            format!("vm.max_map_count ({limit}) is too low for {segments} memory-mapped log segments"),
+            format!(
+                "vm.max_map_count ({limit}) is too low for {segments} memory-mapped log segments"
+            ),
             format!(
                 "run `sysctl -w vm.max_map_count={}`, or use larger log segments",
                 4 * segments
@@ -51,7 +58,10 @@ pub(super) fn diagnose(machine: &MachineFacts) -> Vec<CheckFinding> {
         let direction = if ahead_ms > 0 { "ahead of" } else { "behind" };
         found.push(Warning.finding(
             "clock",
-            format!("this machine's clock is {} s {direction} the metadata leader's clock", ahead_ms.unsigned_abs() / 1000),
+            format!(
+                "this machine's clock is {} s {direction} the metadata leader's clock",
+                ahead_ms.unsigned_abs() / 1000
+            ),
             "synchronize both clocks (`timedatectl`, chrony): retention, token expiry and \
              time-based lag depend on them",
         ));
@@ -74,9 +84,9 @@ fn of_disk(disk: &DiskFacts) -> Vec<CheckFinding> {
     let problem = match kind {
         "tmpfs" | "ramfs" => Some("which loses all data when the machine restarts"),
         "overlay" => Some("which is deleted with its container"),
-        "nfs" | "nfs4" | "cifs" | "smb3" | "9p" => {
-            Some("a network file system whose outages crash the broker, because log files are memory-mapped")
-        }
+        "nfs" | "nfs4" | "cifs" | "smb3" | "9p" => Some(
+            "a network file system whose outages crash the broker, because log files are memory-mapped",
+        ),
         _ => None,
     };
     found.extend(problem.map(|problem| {
@@ -97,7 +107,9 @@ fn of_disk(disk: &DiskFacts) -> Vec<CheckFinding> {
         (_, Some(ms @ SYNC_FOR_ELECTIONS_MS_MAX..)) => {
             found.push(Critical.finding(
                 "sync",
-                format!("an fsync takes {ms:.0} ms, which is too slow for leader elections to succeed"),
+                format!(
+                    "an fsync takes {ms:.0} ms, which is too slow for leader elections to succeed"
+                ),
                 faster,
             ));
         }

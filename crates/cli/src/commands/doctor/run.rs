@@ -158,8 +158,10 @@ impl DoctorArgs {
                     page.lines().filter(is_kept).collect()
                 }
                 Err(error) => {
-                    eprintln!("ottla: the bundle has no metrics because the request to {url} \
-                         failed: {error}");
+                    eprintln!(
+                        "ottla: the bundle has no metrics because the request to {url} \
+                         failed: {error}"
+                    );
                     Value::Null
                 }
             };
@@ -199,7 +201,9 @@ fn lines(machine: &MachineFacts, cluster: Option<String>) -> Vec<String> {
         ));
         let syncs = disk.sync_median_ms.zip(disk.sync_max_ms);
         lines.extend(
-            syncs.map(|(median, max)| format!("sync     {median:.2} ms median, {max:.2} ms maximum")),
+            syncs.map(|(median, max)| {
+                format!("sync     {median:.2} ms median, {max:.2} ms maximum")
+            }),
         );
     }
     lines.extend(

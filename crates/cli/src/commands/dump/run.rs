@@ -102,7 +102,10 @@ impl DumpArgs {
                     session.report_corrupt(&path.display().to_string(), &error.to_string())
                 }
                 Ok(found) if found.is_empty() => {
-                    session.report_corrupt(&path.display().to_string(), "the directory contains no log segments");
+                    session.report_corrupt(
+                        &path.display().to_string(),
+                        "the directory contains no log segments",
+                    );
                 }
                 Ok(found) => found.iter().try_for_each(|file| session.file(file))?,
             }
@@ -179,7 +182,10 @@ impl DumpSession<'_> {
                 Err(error) => {
                     self.report_corrupt(
                         name,
-                        &format!("cannot read the records at position {}: {error}", found.position),
+                        &format!(
+                            "cannot read the records at position {}: {error}",
+                            found.position
+                        ),
                     );
                     Vec::new()
                 }
@@ -190,7 +196,10 @@ impl DumpSession<'_> {
                 let decoded = decoded.unwrap_or_else(|error| {
                     self.report_corrupt(
                         name,
-                        &format!("cannot decode the record at offset {}: {error}", record.offset),
+                        &format!(
+                            "cannot decode the record at offset {}: {error}",
+                            record.offset
+                        ),
                     );
                     None
                 });

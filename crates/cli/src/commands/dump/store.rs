@@ -38,7 +38,11 @@ impl DumpSession<'_> {
         let store = Store::open(url).map_err(failed)?;
         let owner = owner::read(&store).await.map_err(failed)?;
         let cluster = owner
-            .ok_or_else(|| failed(io::Error::other("no Ottla cluster has written to this location")))?
+            .ok_or_else(|| {
+                failed(io::Error::other(
+                    "no Ottla cluster has written to this location",
+                ))
+            })?
             .cluster_id;
         let image = read_metadata(&store).await.map_err(failed)?;
         let (topics, users, acls) = (

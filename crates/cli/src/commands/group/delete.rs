@@ -44,7 +44,10 @@ pub(crate) struct DeleteGroupArgs {
 
 impl DeleteGroupArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
-        let what = format!("delete {} and all associated offsets", self.groups.join(", "));
+        let what = format!(
+            "delete {} and all associated offsets",
+            self.groups.join(", ")
+        );
         if !self.dry_run {
             self.confirm.ask(&what)?;
         }

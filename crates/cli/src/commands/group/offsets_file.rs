@@ -126,10 +126,16 @@ mod tests {
             "orders,0\n",
             Err("1: \"orders,0\" is not in the format topic,partition,offset"),
         );
-        check("a,0,1\na,x,1", Err("2: \"x\" is not a valid partition number"));
+        check(
+            "a,0,1\na,x,1",
+            Err("2: \"x\" is not a valid partition number"),
+        );
         check("a,0,1.000", Err("1: \"1.000\" is not an offset"));
         check("a,0,\"1,500\"", Err("1: \"1,500\" is not an offset"));
-        check(",0,1", Err("1: \",0,1\" is not in the format topic,partition,offset"));
+        check(
+            ",0,1",
+            Err("1: \",0,1\" is not in the format topic,partition,offset"),
+        );
         check("a,0,-1", Err("1: \"-1\" is not an offset"));
         check("a,0,1\na,0,2", Err("2: a-0 is listed more than once"));
         check("", Err(" the file contains no offsets"));

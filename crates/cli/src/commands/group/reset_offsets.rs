@@ -117,7 +117,9 @@ impl ResetOffsetsArgs {
         let shifted = self.shift_by.map(ResetTarget::ShiftBy);
         let aged = self.by_duration.map(ResetTarget::ByDuration);
         let target = self.to.clone().or(shifted).or(aged);
-        target.ok_or_else(|| CommandError::Usage("specify --to, --shift-by, --by-duration or --from-file".to_owned()))
+        target.ok_or_else(|| {
+            CommandError::Usage("specify --to, --shift-by, --by-duration or --from-file".to_owned())
+        })
     }
 
     async fn plan(

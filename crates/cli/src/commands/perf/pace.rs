@@ -45,7 +45,9 @@ impl SendSchedule {
 pub(crate) fn parse_rate(text: &str) -> Result<f64, String> {
     let rate = text.parse::<f64>().ok();
     rate.filter(|rate| rate.is_finite() && *rate >= 0.001)
-        .ok_or_else(|| format!("\"{text}\" is not a valid rate: expected at least 0.001 records per second"))
+        .ok_or_else(|| {
+            format!("\"{text}\" is not a valid rate: expected at least 0.001 records per second")
+        })
 }
 
 #[cfg(test)]

@@ -86,7 +86,9 @@ impl PlanFailureArgs {
         for name in &names {
             let found = each.iter().find(|(known, _)| known == name);
             let missing = || {
-                CommandError::failed(format!("{name} does not exist: see `ottla cluster describe`"))
+                CommandError::failed(format!(
+                    "{name} does not exist: see `ottla cluster describe`"
+                ))
             };
             lost.extend(&found.ok_or_else(missing)?.1);
         }

@@ -101,7 +101,8 @@ impl FailureImpact {
         };
         let spread = "wait until all replicas are in sync, or give each partition three replicas on \
              different brokers and racks";
-        let majority = "start the voters that are down, or add voters with `ottla cluster add-voter`";
+        let majority =
+            "start the voters that are down, or add voters with `ottla cluster add-voter`";
         let found = [
             about(
                 "offline-partitions",
@@ -130,8 +131,10 @@ impl FailureImpact {
                 )),
                 None => Some(Critical.finding(
                     "unchecked",
-                    format!("cannot determine whether the metadata quorum would keep its majority \
-                         without {lost}"),
+                    format!(
+                        "cannot determine whether the metadata quorum would keep its majority \
+                         without {lost}"
+                    ),
                     "see `ottla cluster health`",
                 )),
             },

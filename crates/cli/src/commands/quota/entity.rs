@@ -65,7 +65,8 @@ impl EntityArgs {
         let parts = self.parts()?;
         if parts.0.is_empty() {
             Err(CommandError::Usage(
-                "specify who the quota applies to, for example with --user or --default-user".to_owned(),
+                "specify who the quota applies to, for example with --user or --default-user"
+                    .to_owned(),
             ))
         } else {
             Ok(parts)

@@ -142,7 +142,8 @@ impl RestoreArgs {
             });
         if !rejections.is_empty() {
             rejections.push(
-                "use --skip, --skip-config or --replication-factor to change what is restored".to_owned(),
+                "use --skip, --skip-config or --replication-factor to change what is restored"
+                    .to_owned(),
             );
             return Err(CommandError::rejected(&rejections));
         }
@@ -226,7 +227,9 @@ impl RestoreArgs {
         let mut contents = BackupContents::new(manifest);
         let file = self.file.metadata().ok().filter(|it| it.is_file());
         let file = file.ok_or_else(|| {
-            CommandError::failed("the backup must be a regular file, not a pipe, because it is read twice")
+            CommandError::failed(
+                "the backup must be a regular file, not a pipe, because it is read twice",
+            )
         })?;
         let mut countdown = Countdown::start("checking the file", file.len());
         while let Some(scanned) = reader.next_batch()? {

@@ -44,7 +44,8 @@ pub(super) async fn require_empty(
         Err(CommandError::rejected(&[
             format!("the cluster is not empty: it has {}", some_of(&names)),
             "use --resume to continue an interrupted restore, or --topic to restore only \
-             topics that do not exist in the cluster".to_owned(),
+             topics that do not exist in the cluster"
+                .to_owned(),
         ]))
     }
 }

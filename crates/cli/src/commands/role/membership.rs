@@ -22,7 +22,9 @@ pub(super) fn membership(role: &str, member: &str) -> AclEntry {
 pub(super) fn parse_role(text: &str) -> Result<String, String> {
     let name = text.strip_prefix(ROLE_PREFIX).unwrap_or(text);
     if name.is_empty() || name.starts_with("User:") {
-        Err(format!("\"{text}\" is not a valid role name: use a name such as analyst"))
+        Err(format!(
+            "\"{text}\" is not a valid role name: use a name such as analyst"
+        ))
     } else {
         Ok(format!("{ROLE_PREFIX}{name}"))
     }

@@ -60,7 +60,10 @@ impl ImportSchemasArgs {
             CommandError::Usage(format!("{}: {}", self.file.display(), escaped(&why)))
         })?;
         for what in topic.ignored() {
-            eprintln!("ottla: skipped during import (not supported): {}", escaped(what));
+            eprintln!(
+                "ottla: skipped during import (not supported): {}",
+                escaped(what)
+            );
         }
         let parts = parts(topic.lines());
         if parts.is_empty() {

@@ -90,7 +90,9 @@ impl RegistryConnection {
         let rejection: Value = serde_json::from_slice(&rejection).unwrap_or_default();
         Err(failed(match rejection["message"].as_str() {
             Some(message) if status.as_u16() != 404 => escaped(message),
-            _ => format!("the server returned {status}: is this the HTTP port of a running Ottla broker?"),
+            _ => format!(
+                "the server returned {status}: is this the HTTP port of a running Ottla broker?"
+            ),
         }))
     }
 }

@@ -103,7 +103,10 @@ impl TokensArgs {
         let mut missing = 0;
         for id in &self.ids {
             let Some(token) = known.iter().find(|token| token.id == *id) else {
-                eprintln!("ottla: token {} does not exist, or you do not have permission to describe it", escaped(id));
+                eprintln!(
+                    "ottla: token {} does not exist, or you do not have permission to describe it",
+                    escaped(id)
+                );
                 missing += 1;
                 continue;
             };

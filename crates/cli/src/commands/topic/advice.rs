@@ -94,7 +94,10 @@ mod tests {
         let advice = advise(&found, &[100, 900]);
         assert!(advice[0].next_step.contains("one key"));
         assert_eq!(advice[1].check, "small-batches");
-        assert_eq!(advice[2].reason, "zstd would save 75 % of disk space and network traffic");
+        assert_eq!(
+            advice[2].reason,
+            "zstd would save 75 % of disk space and network traffic"
+        );
         assert_eq!((skew(&[0, 0]), skew(&[100, 900])), (None, Some(1.8)));
     }
 }

@@ -78,12 +78,14 @@ impl CloneTopicArgs {
             created?;
         }
         if !self.dry_run {
-            ends = offsets(&client, name, ends.len(), OffsetSpec::Latest).await.map_err(|error| {
-                CommandError::failed(format!(
-                    "the clone {name} was created but is not ready yet; keep {source} until \
+            ends = offsets(&client, name, ends.len(), OffsetSpec::Latest)
+                .await
+                .map_err(|error| {
+                    CommandError::failed(format!(
+                        "the clone {name} was created but is not ready yet; keep {source} until \
                      the clone is ready, and check the broker logs: {error}"
-                ))
-            })?;
+                    ))
+                })?;
         }
         let mut output = Output::new();
         if self.json {

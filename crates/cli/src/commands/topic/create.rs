@@ -130,9 +130,8 @@ impl CreateTopicArgs {
             }))?;
             return Ok(());
         }
-        let count = |count: Option<i32>| {
-            count.map_or("unknown".to_owned(), |count| count.to_string())
-        };
+        let count =
+            |count: Option<i32>| count.map_or("unknown".to_owned(), |count| count.to_string());
         eprintln!(
             "{} topic {} (partitions: {}, replication factor: {})",
             if self.validate_only {

@@ -45,7 +45,10 @@ pub(crate) struct DeleteTopicArgs {
 impl DeleteTopicArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         if !self.dry_run {
-            let what = format!("delete {} and all associated records", self.names.join(", "));
+            let what = format!(
+                "delete {} and all associated records",
+                self.names.join(", ")
+            );
             self.confirm.ask(&what)?;
         }
         let client = self.connect.client_without_settings().await?;

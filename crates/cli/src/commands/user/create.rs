@@ -75,13 +75,18 @@ impl IterationsArg {
 fn parse_iterations(text: &str) -> Result<u32, String> {
     let number = text.parse().ok();
     let number = number.filter(|number| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(number));
-    number.ok_or_else(|| format!("the iteration count must be from {ITERATIONS_MIN} to {ITERATIONS_MAX}"))
+    number.ok_or_else(|| {
+        format!("the iteration count must be from {ITERATIONS_MIN} to {ITERATIONS_MAX}")
+    })
 }
 
 fn parse_mechanism(text: &str) -> Result<ScramMechanism, String> {
     match Mechanism::from_name(&text.to_ascii_uppercase()) {
         Some(Mechanism::Scram(mechanism)) => Ok(mechanism),
-        _ => Err(format!("the mechanism must be {}", ScramMechanism::ALL.map(ScramMechanism::name).join(" or "))),
+        _ => Err(format!(
+            "the mechanism must be {}",
+            ScramMechanism::ALL.map(ScramMechanism::name).join(" or ")
+        )),
     }
 }
 

@@ -92,8 +92,7 @@ impl ConsoleAction for AddAclAction {
         } else if acl.resource_name.ends_with(ANY_NAME)
             && (acl.resource_name != ANY_NAME || acl.pattern_type == PatternType::Prefixed)
         {
-            "To match names by prefix, choose the pattern \"prefixed\" and omit the *."
-                .to_owned()
+            "To match names by prefix, choose the pattern \"prefixed\" and omit the *.".to_owned()
         } else if acl.operation != Operation::All && !operations.contains(&acl.operation) {
             let words: Vec<String> = operations.iter().map(|it| acl_word(it.name())).collect();
             format!(
@@ -209,8 +208,12 @@ fn entry(visit: &PageRequest, tidy: fn(&str) -> &str) -> Result<AclEntry, PageEr
             ),
         })
     };
-    read().ok_or_else(|| PageError::invalid("The ACL's resource type, pattern, operation or \
-         permission is missing or invalid."))
+    read().ok_or_else(|| {
+        PageError::invalid(
+            "The ACL's resource type, pattern, operation or \
+         permission is missing or invalid.",
+        )
+    })
 }
 
 fn with_type(principal: &str) -> String {

@@ -48,9 +48,9 @@ impl ConsoleAction for CreateUserAction {
 
     fn read(visit: &PageRequest) -> Result<Self, PageError> {
         match visit.query.get("name").trim() {
-            name if name.is_empty() || name.starts_with("User:") => {
-                Err(PageError::invalid("Enter a user name without the \"User:\" prefix."))
-            }
+            name if name.is_empty() || name.starts_with("User:") => Err(PageError::invalid(
+                "Enter a user name without the \"User:\" prefix.",
+            )),
             name => Ok(CreateUserAction(name.to_owned())),
         }
     }
@@ -59,7 +59,7 @@ impl ConsoleAction for CreateUserAction {
         self.check_is_new(visit).await?;
         Ok(
             html! { p { "The user " (named(&self.0)) " will be created. Any existing ACLs for \
-                 this user name will apply." } },
+            this user name will apply." } },
         )
     }
 

@@ -143,9 +143,7 @@ fn options(fields: &FormFields, now_ms: i64) -> Result<RedriveOptions, PageError
             .parse::<f64>()
             .ok()
             .filter(|it| it.is_finite() && *it >= 0.1);
-        rate.ok_or_else(|| {
-            PageError::invalid("The rate must be at least 0.1 records per second.")
-        })
+        rate.ok_or_else(|| PageError::invalid("The rate must be at least 0.1 records per second."))
     };
     let field = |name| Some(fields.get(name)).filter(|it| !it.is_empty());
     Ok(RedriveOptions {
@@ -173,10 +171,10 @@ impl PendingNotices {
         self.count += 1;
         match self.count {
             ..=NOTICES_MAX => self.pieces.push(piece),
-            count if count == NOTICES_MAX + 1 => self
-                .pieces
-                .push(warning("Further warnings are not shown. Use `ottla group dead-letters` to \
-                     see them.")),
+            count if count == NOTICES_MAX + 1 => self.pieces.push(warning(
+                "Further warnings are not shown. Use `ottla group dead-letters` to \
+                     see them.",
+            )),
             _ => {}
         }
     }

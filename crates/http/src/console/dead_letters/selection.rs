@@ -82,7 +82,8 @@ pub(super) fn parse(fields: &FormFields, now_ms: i64) -> Result<LetterSelection,
             .into_iter()
             .collect::<Result<_, _>>()
             .map_err(PageError::invalid)?,
-        limit: limit.map_err(|_| PageError::invalid("The limit must be a non-negative integer."))?,
+        limit: limit
+            .map_err(|_| PageError::invalid("The limit must be a non-negative integer."))?,
     })
 }
 

@@ -131,10 +131,14 @@ fn start(visit: &PageRequest) -> Result<SearchStart, PageError> {
         "" => Ok(SearchStart::Edge),
         text => match text.parse() {
             Ok(offset @ 0..) => Ok(SearchStart::Offset(Offset(offset))),
-            _ => parse_timestamp(text, visit.broker().clock.now_ms()).map(SearchStart::Time).map_err(|_| {
-                PageError::invalid("The start position must be an offset such as 1500, or a time \
-                     such as -2h, 2026-11-23 or 2026-11-23T10:00:00Z.")
-            }),
+            _ => parse_timestamp(text, visit.broker().clock.now_ms())
+                .map(SearchStart::Time)
+                .map_err(|_| {
+                    PageError::invalid(
+                        "The start position must be an offset such as 1500, or a time \
+                     such as -2h, 2026-11-23 or 2026-11-23T10:00:00Z.",
+                    )
+                }),
         },
     }
 }

@@ -81,7 +81,9 @@ pub(in crate::console) async fn overview(visit: &PageRequest) -> PageResult {
         }
     };
     let badges = match () {
-        () if controller.is_none() || tally.offline > 0 => badge(Tone::Bad, "Partially unavailable"),
+        () if controller.is_none() || tally.offline > 0 => {
+            badge(Tone::Bad, "Partially unavailable")
+        }
         () if down + tally.under_replicated > 0 => badge(Tone::Warning, "Degraded"),
         () => badge(Tone::Good, "Healthy"),
     };

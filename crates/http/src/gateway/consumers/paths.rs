@@ -102,7 +102,8 @@ pub(in crate::gateway) async fn subscribe(call: Arc<GatewayCall>) -> GatewayResu
         (Some(topics), None) => GroupSubscription::Topics(topics),
         (None, Some(pattern)) => GroupSubscription::Pattern(pattern),
         _ => {
-            let message = "A subscription must specify exactly one of 'topics' and 'topic_pattern'.";
+            let message =
+                "A subscription must specify exactly one of 'topics' and 'topic_pattern'.";
             return Err(GatewayErrorCode::IllegalState.because(message));
         }
     };
@@ -136,7 +137,8 @@ pub(in crate::gateway) async fn assign(call: Arc<GatewayCall>) -> GatewayResult 
 
 pub(in crate::gateway) async fn seek(call: Arc<GatewayCall>) -> GatewayResult {
     let instance = InstanceInUse::of(&call)?;
-    let offsets = offsets(&call, 0)?.ok_or_else(|| unprocessable("The request body contains no offsets."))?;
+    let offsets =
+        offsets(&call, 0)?.ok_or_else(|| unprocessable("The request body contains no offsets."))?;
     let mut state = instance.lock().await?;
     check_assigned(&state, offsets.keys())?;
     for (partition, to) in offsets {
@@ -208,7 +210,8 @@ fn body<T: DeserializeOwned>(call: &GatewayCall) -> Result<T, GatewayError> {
     let text = Some(call.text()?.trim_ascii()).filter(|it| !it.is_empty());
     let text = text.unwrap_or("{}");
     if text.len() > CONSUMER_BODY_BYTES_MAX {
-        let message = format!("The request body exceeds the limit of {CONSUMER_BODY_BYTES_MAX} bytes.");
+        let message =
+            format!("The request body exceeds the limit of {CONSUMER_BODY_BYTES_MAX} bytes.");
         return Err(GatewayErrorCode::TooLarge.because(message));
     }
     serde_json::from_str(text).map_err(|error| {
@@ -218,9 +221,7 @@ fn body<T: DeserializeOwned>(call: &GatewayCall) -> Result<T, GatewayError> {
             GatewayErrorCode::BadRequest
         };
         let why = shown(&error.to_string());
-        code.because(format!(
-            "Invalid JSON request body: {why}"
-        ))
+        code.because(format!("Invalid JSON request body: {why}"))
     })
 }
 

@@ -136,7 +136,8 @@ fn delete_context(
     let scope = SubjectName::of_context(&context);
     draft.check_writable(&scope)?;
     if draft.state.subjects().any(|it| it.context() == context) {
-        let message = format!("The context {scope} still has subjects: delete them permanently first.");
+        let message =
+            format!("The context {scope} still has subjects: delete them permanently first.");
         return Err(RegistryError::new(
             RegistryErrorCode::ContextNotEmpty,
             message,

@@ -59,11 +59,15 @@ impl RegisterSchema {
                 None => following(state.last_id(subject.context()), "IDs")?,
             },
             (Some(_), false) => {
-                let message = format!("Subject {subject} is not in import mode, so the request must not specify a schema ID.");
+                let message = format!(
+                    "Subject {subject} is not in import mode, so the request must not specify a schema ID."
+                );
                 return Err(RegistryError::not_permitted(message));
             }
             (None, true) => {
-                let message = format!("Subject {subject} is in import mode, so the request must specify a schema ID.");
+                let message = format!(
+                    "Subject {subject} is in import mode, so the request must specify a schema ID."
+                );
                 return Err(RegistryError::not_permitted(message));
             }
         };
@@ -133,6 +137,7 @@ pub(super) fn add_version(
 }
 
 fn following(last: i32, what: &str) -> Result<i32, RegistryError> {
-    let used_up = || RegistryError::not_permitted(format!("The registry has run out of schema {what}."));
+    let used_up =
+        || RegistryError::not_permitted(format!("The registry has run out of schema {what}."));
     last.checked_add(1).ok_or_else(used_up)
 }

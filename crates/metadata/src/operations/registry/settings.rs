@@ -35,7 +35,8 @@ impl AlterRegistrySettings {
         let begins_import = mode == Some(import.name()) && state.mode(&self.scope) != import;
         let is_in_use = |it: &SubjectName| self.contains(it) && state.latest(it).is_some();
         if begins_import && !self.is_forced && state.subjects().any(is_in_use) {
-            let message = "Cannot import since found existing subjects: use force=true to import anyway.";
+            let message =
+                "Cannot import since found existing subjects: use force=true to import anyway.";
             return Err(RegistryError::not_permitted(message));
         }
         let mut scopes = vec![self.scope.clone()];

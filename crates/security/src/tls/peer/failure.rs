@@ -49,14 +49,21 @@ impl fmt::Display for PeerTlsFailure {
             Error::InvalidCertificate(
                 Certificate::Expired | Certificate::ExpiredContext { .. },
             ) => "the other broker's certificate has expired",
-            Error::InvalidCertificate(Certificate::Revoked) => "the other broker's certificate is revoked",
+            Error::InvalidCertificate(Certificate::Revoked) => {
+                "the other broker's certificate is revoked"
+            }
             Error::InvalidCertificate(Certificate::UnknownIssuer) => {
                 "the other broker's certificate is not signed by a CA in this broker's trust store"
             }
             Error::InvalidCertificate(other) => {
-                return write!(formatter, "the other broker's certificate was rejected: {other}");
+                return write!(
+                    formatter,
+                    "the other broker's certificate was rejected: {other}"
+                );
             }
-            Error::NoCertificatesPresented => "the remote host presented no certificate or key, so it cannot be authenticated as a broker",
+            Error::NoCertificatesPresented => {
+                "the remote host presented no certificate or key, so it cannot be authenticated as a broker"
+            }
             Error::AlertReceived(AlertDescription::HandshakeFailure)
             | Error::PeerIncompatible(_) => {
                 "only one of the two brokers uses ottla.peer.secret: set it on all brokers"

@@ -83,7 +83,10 @@ async fn brokers_with_the_same_secret_connect() {
         (Ok(()), Ok(()))
     );
     let (opened, _) = connect(&one, &other).await;
-    assert_eq!(opened.unwrap_err(), "the other broker has a different ottla.peer.secret");
+    assert_eq!(
+        opened.unwrap_err(),
+        "the other broker has a different ottla.peer.secret"
+    );
 }
 
 #[tokio::test]
@@ -105,7 +108,11 @@ async fn a_certificate_has_to_be_that_of_a_broker() {
     assert_eq!(connect(&strict, &broker).await, (Ok(()), Ok(())));
     let nameless = with_certificate("RULE:.*//", &[]);
     let (opened, accepted) = connect(&nameless, &broker).await;
-    assert!(opened.unwrap_err().contains("does not identify a principal"));
+    assert!(
+        opened
+            .unwrap_err()
+            .contains("does not identify a principal")
+    );
     assert!(accepted.is_err());
 }
 

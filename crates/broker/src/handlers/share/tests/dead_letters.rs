@@ -62,7 +62,7 @@ async fn a_letter_tells_how_each_delivery_ended() {
         ["disconnected", "2"]
     );
     let reason = letter[REASON].replace(|it: char| it.is_ascii_digit(), "");
-    let expected = r#"Delivery , . s before this letter: released by "test". Delivery , . s before this letter: "test" disconnected."#;
+    let expected = r#"Delivery , . s before dead-lettering: released by "test". Delivery , . s before dead-lettering: "test" disconnected."#;
     assert_eq!(reason, expected);
 }
 

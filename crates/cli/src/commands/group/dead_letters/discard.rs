@@ -47,12 +47,14 @@ impl DiscardArgs {
         match (self.json, self.execute) {
             (true, _) => output
                 .json(&json!({"group": self.group, "discarded": count, "execute": self.execute}))?,
-            (false, true) => {
-                output.line(&format!("group {}: {count} dead letters discarded", self.group))?
-            }
-            (false, false) => {
-                output.line(&format!("group {}: {count} dead letters to discard", self.group))?
-            }
+            (false, true) => output.line(&format!(
+                "group {}: {count} dead letters discarded",
+                self.group
+            ))?,
+            (false, false) => output.line(&format!(
+                "group {}: {count} dead letters to discard",
+                self.group
+            ))?,
         }
         output.finish()?;
         if !self.execute {

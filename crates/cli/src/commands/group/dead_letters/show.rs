@@ -55,7 +55,9 @@ impl ShowLetterArgs {
         let state = queue.state(&letter);
         let record = queue.record_of(&letter).await?;
         if record.is_none() {
-            eprintln!("warning: the record was not copied into the dead letter, and is no longer in its topic");
+            eprintln!(
+                "warning: the record was not copied into the dead letter, and is no longer in its topic"
+            );
         }
         let mut output = Output::new();
         if self.json {
