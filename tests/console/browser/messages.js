@@ -83,7 +83,7 @@ scenario("Avro and Protobuf are decoded, also for filters, for those who may rea
   await visitor.page.context().clearCookies();
   await visitor.signIn("ann");
   await search(visitor, "typed", {});
-  assert.match(await visitor.page.locator(".stream").textContent(), /Not decoded: it names.*may not be read[^]*AVRO schema 1/);
+  assert.match(await visitor.page.locator(".stream").textContent(), /Not decoded: the data uses.*permission to read[^]*AVRO schema 1/);
 });
 
 scenario("a user reads only the topics that ACLs allow", async (visitor) => {

@@ -18,7 +18,7 @@ use crate::table;
 Examples:
   ottla quota list
   ottla quota list --user ann                      includes quotas for ann's client IDs
-  ottla quota list --json | jq .producer_byte_rate")]
+  ottla quota list --json | jq .quotas.producer_byte_rate")]
 pub(crate) struct ListQuotasArgs {
     /// Print one JSON object per user, client ID or IP address
     #[arg(long)]
