@@ -14,9 +14,7 @@ use ottla_storage::{AppendCondition, CheckedFrame, EntryMeta, Frame, LogId, LogI
 
 use crate::codec::decode_membership;
 use crate::ticket::{AppendError, AppendTicketSender};
-use crate::types::{
-    CommittedLeaderId, DirectoryId, Membership, RaftLogId, RaftNodeId, to_log_id, to_raft_log_id,
-};
+use crate::types::{CommittedLeaderId, Membership, RaftLogId, to_log_id, to_raft_log_id};
 
 /// A request to the leader to append something. Dropping it fails its ticket.
 #[derive(Debug)]
@@ -135,10 +133,6 @@ impl RaftEntry for LogEntry {
         (&self.leader, self.index.0)
     }
 
-    fn set_log_id(&mut self, id: RaftLogId) {
-        (self.leader, self.index) = (id.leader_id, LogIndex(id.index));
-    }
-
     fn get_membership(&self) -> Option<Membership> {
         self.payload.get_membership()
     }
@@ -146,8 +140,7 @@ impl RaftEntry for LogEntry {
 
 impl RaftPayload for Payload {
     type D = Proposal;
-    type NodeId = RaftNodeId;
-    type Node = DirectoryId;
+    type Membership = Membership;
 
     fn blank() -> Payload {
         Payload::Blank

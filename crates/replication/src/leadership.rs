@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use openraft::ChangeMembers;
 use openraft::async_runtime::WatchReceiver;
+use openraft::impls::ChangeMembers;
 use openraft::raft::VoteRequest;
 use openraft::vote::RaftTerm;
 use ottla_protocol::LeaderEpoch;
@@ -15,6 +15,8 @@ use ottla_storage::LogIndex;
 use crate::limits::LEASE;
 use crate::members::{MemberSet, MembershipStep, ReplicaKey};
 use crate::partition::Partition;
+use crate::raft_rpc::PeerVoteRequest;
+use crate::type_config::TypeConfig;
 use crate::types::{
     DirectoryId, RaftLogId, RaftNodeId, Term, Vote, next_index_after, to_member_set,
     to_raft_log_id, to_raft_nodes,
@@ -112,10 +114,7 @@ impl Partition {
         }
         let term = Term(self.leader_epoch()).next();
         let vote = Vote::new(term, RaftNodeId(NodeId::NONE.0));
-        let last = self.log().state().last;
-        let mut request = VoteRequest::new(vote, last.map(to_raft_log_id));
-        request.leadership_transfer = true;
-        match self.raft.vote(request).await {
+        match self.raft.vote(self.own_vote_request(vote)).await {
             Ok(_) => {
                 tracing::info!(partition = %self.log().name(), "The leadership transfer timed out: stepped down to start a new election")
             }
@@ -123,6 +122,29 @@ impl Partition {
                 tracing::debug!(partition = %self.log().name(), %reason, "Could not step down as leader")
             }
         }
+    }
+
+    /// A request that makes this replica cast `vote`, regardless of any lease.
+    pub(crate) fn own_vote_request(&self, vote: Vote) -> VoteRequest<TypeConfig> {
+        self.to_raft_vote_request(PeerVoteRequest {
+            vote,
+            last_log_id: self.log().state().last.map(to_raft_log_id),
+            overrides_lease: true,
+        })
+    }
+
+    /// Converts a vote request for openraft, which overrides a lease only if the request names its leader.
+    ///
+    /// Brokers do not send that name, and it is safe to use the leader that this replica knows. The successor
+    /// in a transfer asks for the next term, and each term has at most one leader. So the known leader either
+    /// is the one that transfers, or has already been replaced, or has a term that rejects the request.
+    pub(crate) fn to_raft_vote_request(&self, request: PeerVoteRequest) -> VoteRequest<TypeConfig> {
+        let known = self.state.leadership.current();
+        let leader = known.leader.filter(|_| request.overrides_lease);
+        let mut converted = VoteRequest::new(request.vote, request.last_log_id);
+        converted.leadership_transfer_from =
+            leader.map(|leader| Vote::new_committed(Term(known.term), leader));
+        converted
     }
 
     /// The group's members as of the newest membership in the log, committed or not.

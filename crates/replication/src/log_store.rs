@@ -223,7 +223,15 @@ impl RaftLogReader<TypeConfig> for LogStore {
         let is_quick = self.0.log.is_recent(LogIndex(start)) && may_block_here();
         let frames = match is_quick.then(|| read(&self.0.log)) {
             Some(Ok(frames)) => frames,
-            Some(Err(_)) | None => self.0.log_failures.retry_until_repaired(read).await?,
+            // This must not wait for a repair. openraft never cancels the read, and once its stream is closed,
+            // the next purge and everything after it wait for the read. If there are no entries, openraft
+            // sends a heartbeat and reads again.
+            Some(Err(_)) | None => self
+                .0
+                .log_failures
+                .try_read(read)
+                .await?
+                .unwrap_or_default(),
         };
         let mut entries = Vec::new();
         for (meta, frame) in frames {

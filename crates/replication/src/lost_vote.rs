@@ -21,15 +21,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
-use openraft::raft::VoteRequest;
 use ottla_protocol::types::NodeId;
 use tokio::time::sleep;
 
 use crate::members::ReplicaKey;
 use crate::partition::Partition;
-use crate::raft_rpc::RaftPeerClient;
+use crate::raft_rpc::{PeerVoteRequest, RaftPeerClient};
 use crate::transport::{PeerConnectionError, PeerError};
-use crate::types::{Term, Vote, to_raft_log_id};
+use crate::types::{Term, Vote};
 
 /// How long a voter may take to answer.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -143,9 +142,11 @@ async fn ask_for_term(
     is_planned: bool,
 ) -> Option<Term> {
     // Nobody votes in the first term: the answer is the peer's own vote.
-    let mut request = VoteRequest::new(Vote::new(Term::default(), partition.state.me), None);
-    // Leases do not matter.
-    request.leadership_transfer = true;
+    let request = PeerVoteRequest {
+        vote: Vote::new(Term::default(), partition.state.me),
+        last_log_id: None,
+        overrides_lease: true,
+    };
     match peers.ask_voter(voter, &request, RESPONSE_TIMEOUT).await {
         Ok(answer) => {
             let logged = answer.last_log_id.map(|id| id.leader_id.term);
@@ -177,9 +178,7 @@ impl Partition {
         if term.0 <= self.leader_epoch() {
             return true;
         }
-        let last = self.log().state().last.map(to_raft_log_id);
-        let mut request = VoteRequest::new(Vote::new(term, self.state.me), last);
-        request.leadership_transfer = true;
+        let request = self.own_vote_request(Vote::new(term, self.state.me));
         let voted = self.raft.vote(request).await;
         voted.is_ok_and(|answer| answer.vote_granted)
     }

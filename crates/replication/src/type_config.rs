@@ -1,7 +1,7 @@
 //! What openraft is configured with, the same for every group.
 
 use crate::entry::{LogEntry, Payload, Proposal};
-use crate::types::{DirectoryId, LeaderId, RaftNodeId, Term, Vote};
+use crate::types::{DirectoryId, LeaderId, Membership, RaftNodeId, Term, Vote};
 
 /// The async runtime of all groups.
 #[cfg(not(ottla_sim))]
@@ -23,6 +23,8 @@ impl openraft::RaftTypeConfig for TypeConfig {
     type Term = Term;
     type LeaderId = LeaderId;
     type Vote = Vote;
+    type Membership = Membership;
+    type MembershipEdit = openraft::impls::ChangeMembers<RaftNodeId, DirectoryId>;
     type Payload = Payload;
     type Entry = LogEntry;
     type Responder<T>

@@ -32,10 +32,8 @@ pub(crate) type CommittedLeaderId = <LeaderId as RaftLeaderId>::Committed;
 pub(crate) type RaftLogId = openraft::LogId<CommittedLeaderId>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
 pub(crate) type Membership = openraft::Membership<RaftNodeId, DirectoryId>;
-pub(crate) type StoredMembership =
-    openraft::StoredMembership<CommittedLeaderId, RaftNodeId, DirectoryId>;
-pub(crate) type SnapshotMeta =
-    openraft::storage::SnapshotMeta<CommittedLeaderId, RaftNodeId, DirectoryId>;
+pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, Membership>;
+pub(crate) type SnapshotMeta = openraft::storage::SnapshotMeta<CommittedLeaderId, Membership>;
 
 impl RaftTerm for Term {
     fn next(&self) -> Term {

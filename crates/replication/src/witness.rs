@@ -124,19 +124,31 @@ impl WitnessGate {
     }
 }
 
+/// This replica has stopped leading while entries were held back.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("this replica is no longer the leader")]
+pub(crate) struct LeadershipEnded;
+
 /// Waits until the leader of `term` may send the entries below `end` to its witness.
+///
+/// # Errors
+/// The term has ended, or the replica is closed. openraft still completes the request then, but the entries
+/// must not be sent: with them, the witness would not vote for the other replica.
 pub(crate) async fn hold_back(
     state: &ReplicaState,
     term: LeaderEpoch,
     end: LogIndex,
     is_dead: &IsDead,
-) {
+) -> Result<(), LeadershipEnded> {
     let began = state.clock.monotonic();
     while state
         .log
         .read_committed()
         .is_none_or(|it| it.index.next() < end)
     {
+        if state.leadership.current().term > term || state.log.is_closed() {
+            return Err(LeadershipEnded);
+        }
         let voters = state.membership.voters();
         let others = voters
             .iter()
@@ -147,12 +159,13 @@ pub(crate) async fn hold_back(
         {
             let mut gate = state.witness_gate.0.lock();
             gate.enter(term);
-            if gate.term > term || gate.releases(end, &others, is_overdue, now) {
-                return;
+            if gate.term == term && gate.releases(end, &others, is_overdue, now) {
+                break;
             }
         }
         sleep(POLL_INTERVAL).await;
     }
+    Ok(())
 }
 
 #[cfg(test)]

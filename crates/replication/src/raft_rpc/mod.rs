@@ -10,4 +10,4 @@ mod wire;
 
 pub(crate) use network::RaftPeerClient;
 pub(crate) use service::handle_raft_request;
-pub(crate) use wire::{decode_frames, encode_frames};
+pub(crate) use wire::{PeerVoteRequest, decode_frames, encode_frames};

@@ -13,8 +13,8 @@ use openraft::entry::RaftEntry;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, v2::RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{AnyError, OptionalSend};
 use ottla_platform::clock::Clock;
@@ -24,7 +24,7 @@ use ottla_storage::SegmentSnapshot;
 use tokio::time::{Instant, timeout, timeout_at};
 use uuid::Uuid;
 
-use super::wire;
+use super::wire::{self, AppendResponse, PeerVoteRequest};
 use crate::lease::LeaseTracker;
 use crate::replica::ReplicaState;
 use crate::throttle::ReplicationThrottle;
@@ -128,23 +128,45 @@ impl RaftPeerClient {
         }
     }
 
-    /// If the target is a witness: waits until it may get these entries, and removes their records.
-    async fn prepare_for_witness(&self, request: &mut AppendEntriesRequest<TypeConfig>) {
+    /// If the target is a witness: waits until it may get these entries, and removes their records. Fails if
+    /// the request must not be sent.
+    async fn prepare_for_witness(&self, request: &mut AppendEntriesRequest<TypeConfig>) -> Rpc<()> {
         if !self.target.is_witness() {
-            return;
+            return Ok(());
         }
         remove_records(&mut request.entries);
         if let (Some(last), Some(state)) = (request.entries.last(), self.state.upgrade()) {
             let (term, end) = (request.vote.leader_id.term.0, last.id().index.next());
-            hold_back(&state, term, end, &self.is_dead).await;
+            hold_back(&state, term, end, &self.is_dead)
+                .await
+                .map_err(|error| unreachable(&error))?;
         }
+        Ok(())
+    }
+
+    /// Sends an append request as soon as it may be sent. Does not wait for the response.
+    async fn send_append(
+        &self,
+        link: &PeerConnection,
+        mut request: AppendEntriesRequest<TypeConfig>,
+    ) -> Rpc<(InFlightAppend, PeerResponseFuture)> {
+        self.prepare_for_witness(&mut request).await?;
+        let sent = self.track_append(&request);
+        let is_empty = request.entries.is_empty();
+        let body = wire::encode_append_request(request);
+        if let Some(throttle) = self.throttle.as_ref().filter(|_| !is_empty) {
+            let bytes = body.iter().map(|part| part.len() as u64).sum();
+            throttle.wait_for_quota(link, self.target, bytes).await;
+        }
+        let response = link.send(PeerRequestKind::Append, self.group, body).await;
+        Ok((sent, response.map_err(|error| unreachable(&error))?))
     }
 
     /// Sends a vote request to a voter, whatever log directory it has now.
     pub(crate) async fn ask_voter(
         &self,
         voter: NodeId,
-        request: &VoteRequest<TypeConfig>,
+        request: &PeerVoteRequest,
         within: Duration,
     ) -> Result<VoteResponse<TypeConfig>, PeerConnectionError> {
         let endpoint = self.endpoint.as_ref();
@@ -178,7 +200,7 @@ impl RaftPeerClient {
     async fn request_vote(
         &self,
         kind: PeerRequestKind,
-        request: &VoteRequest<TypeConfig>,
+        request: &PeerVoteRequest,
         option: &RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
         let body = vec![wire::encode_vote_request(request)];
@@ -242,45 +264,44 @@ impl InFlightAppend {
     /// Waits for the response.
     async fn wait_for_response(
         self,
-        reply: Result<PeerResponseFuture, PeerConnectionError>,
-    ) -> Rpc<StreamAppendResult<TypeConfig>> {
-        let answer = match reply {
-            Ok(reply) => timeout(DATA_TIMEOUT, reply)
-                .await
-                .unwrap_or(Err(PeerConnectionError::Disconnected)),
-            Err(error) => Err(error),
-        };
-        let answer = answer.map_err(|error| unreachable(&error))?;
-        let response = self.accept_response(answer)?;
-        Ok(response.into_stream_result(self.prev, self.last))
+        response: PeerResponseFuture,
+    ) -> Rpc<AppendResult<TypeConfig>> {
+        let response = timeout(DATA_TIMEOUT, response)
+            .await
+            .unwrap_or(Err(PeerConnectionError::Disconnected));
+        self.accept_response(response.map_err(|error| unreachable(&error))?)
     }
 
-    /// Whether the response is possible. openraft would otherwise treat more as replicated than was sent,
-    /// or end the process.
-    fn is_possible(&self, response: &AppendEntriesResponse<TypeConfig>) -> bool {
+    /// Converts the response for openraft. Returns `None` for an impossible one, with which openraft would
+    /// end the process.
+    fn to_result(&self, response: AppendResponse) -> Option<AppendResult<TypeConfig>> {
         match response {
-            AppendEntriesResponse::Success => true,
-            AppendEntriesResponse::PartialSuccess(last) => self.prev <= *last && *last <= self.last,
+            AppendResponse::Success => Some(Ok(self.last)),
             // Nothing conflicts with the beginning of a log.
-            AppendEntriesResponse::Conflict => self.prev.is_some(),
-            AppendEntriesResponse::HigherVote(vote) => vote.leader_id.term.0 >= self.term,
+            AppendResponse::Conflict => Some(Err(AppendError::Conflict {
+                log_id: self.prev?,
+                hint: None,
+            })),
+            AppendResponse::HigherVote(vote) => {
+                (vote.leader_id.term.0 >= self.term).then_some(Err(AppendError::HigherVote(vote)))
+            }
         }
     }
 
     /// Decodes the response. Every response except a higher vote acknowledges the leader.
-    fn accept_response(&self, answer: Bytes) -> Rpc<AppendEntriesResponse<TypeConfig>> {
-        let response = wire::decode_append_response(answer).map_err(malformed)?;
-        if !self.is_possible(&response) {
+    fn accept_response(&self, body: Bytes) -> Rpc<AppendResult<TypeConfig>> {
+        let response = wire::decode_append_response(body).map_err(malformed)?;
+        let Some(result) = self.to_result(response) else {
             let peer = self.target;
             tracing::warn!(%peer, ?response, "Ignored an invalid replication response from another broker");
             return Err(malformed(wire::MalformedMessage));
-        }
-        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+        };
+        if !matches!(response, AppendResponse::HigherVote(_)) {
             self.lease_tracker
                 .record_ack(self.target, self.term, self.at);
         }
         let has_entries = self.last != self.prev;
-        if response == AppendEntriesResponse::Success
+        if response == AppendResponse::Success
             && has_entries
             && let Some(state) = self.state.upgrade()
         {
@@ -289,7 +310,7 @@ impl InFlightAppend {
                 .witness_gate
                 .record_ack(NodeId(self.target.0), self.term, next_index);
         }
-        Ok(response)
+        Ok(result)
     }
 }
 
@@ -317,56 +338,34 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
 
     async fn append_entries(
         &mut self,
-        mut request: AppendEntriesRequest<TypeConfig>,
+        request: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Rpc<AppendEntriesResponse<TypeConfig>> {
-        self.prepare_for_witness(&mut request).await;
-        let sent = self.track_append(&request);
-        let body = wire::encode_append_request(request);
-        let response = self
-            .request(self.channel, PeerRequestKind::Append, body, DATA_TIMEOUT)
-            .await?;
-        sent.accept_response(response)
+    ) -> Rpc<AppendResult<TypeConfig>> {
+        let link = self.link(self.channel)?;
+        let (sent, response) = self.send_append(&link, request).await?;
+        sent.wait_for_response(response).await
     }
 
     /// Requests are sent one after the other without waiting for responses; the transport keeps their
-    /// order. If the peer cannot be reached, the first response reports it: openraft backs off only after a
-    /// failed request, and would otherwise open the next stream at once.
+    /// order. If the peer cannot be reached, the first response reports it.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<StreamAppendResult<TypeConfig>>>>>
+    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<AppendResult<TypeConfig>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        let link = self.link(self.channel).ok();
-        let (group, target) = (self.group, self.target);
-        let network = Arc::new(self.clone());
-        let sent = delay_commits(input).then(move |mut request| {
-            let (link, network) = (link.clone(), Arc::clone(&network));
-            async move {
-                if link.is_some() {
-                    network.prepare_for_witness(&mut request).await;
-                }
-                let sent = network.track_append(&request);
-                let reply = match link {
-                    Some(link) => {
-                        let is_empty = request.entries.is_empty();
-                        let body = wire::encode_append_request(request);
-                        if let Some(throttle) = network.throttle.as_ref().filter(|_| !is_empty) {
-                            let bytes = body.iter().map(|part| part.len() as u64).sum();
-                            throttle.wait_for_quota(&link, target, bytes).await;
-                        }
-                        link.send(PeerRequestKind::Append, group, body).await
-                    }
-                    None => Err(PeerConnectionError::Disconnected),
-                };
-                (sent, reply)
-            }
+        let (link, network) = (self.link(self.channel), &*self);
+        let sent = delay_commits(input).then(move |request| {
+            let link = link.clone();
+            async move { network.send_append(&*link?, request).await }
         });
         let responses = sent
-            .map(|(sent, reply)| sent.wait_for_response(reply))
+            .map(|sent| async {
+                let (sent, response) = sent?;
+                sent.wait_for_response(response).await
+            })
             .buffered(IN_FLIGHT_MAX)
             .boxed();
         std::future::ready(Ok(responses)).boxed()
@@ -384,7 +383,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
-        self.request_vote(PeerRequestKind::Vote, &request, &option)
+        self.request_vote(PeerRequestKind::Vote, &request.into(), &option)
             .await
     }
 
@@ -393,7 +392,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
-        self.request_vote(PeerRequestKind::PreVote, &request, &option)
+        self.request_vote(PeerRequestKind::PreVote, &request.into(), &option)
             .await
     }
 
@@ -518,15 +517,19 @@ mod tests {
         let voters = [BTreeSet::from([1, 2, 3].map(RaftNodeId))];
         let since = || heard.majority_acked_since(LeaderEpoch(TERM), RaftNodeId(1), &voters);
         let (old, new) = (Duration::from_secs(1), Duration::from_secs(2));
-        let rejection = AppendEntriesResponse::HigherVote(request(1..1).vote);
+        let rejection = AppendResponse::HigherVote(request(1..1).vote);
         sent(2, new)
             .accept_response(wire::encode_append_response(&rejection))
-            .unwrap();
+            .unwrap()
+            .unwrap_err();
         assert_eq!(since(), None);
-        let accepted = wire::encode_append_response(&AppendEntriesResponse::Success);
-        sent(2, old).accept_response(accepted.clone()).unwrap();
+        let accepted = wire::encode_append_response(&AppendResponse::Success);
+        sent(2, old)
+            .accept_response(accepted.clone())
+            .unwrap()
+            .unwrap();
         assert_eq!(since(), Some(old));
-        sent(2, new).accept_response(accepted).unwrap();
+        sent(2, new).accept_response(accepted).unwrap().unwrap();
         assert_eq!(since(), Some(new));
     }
 
@@ -539,7 +542,7 @@ mod tests {
                 index: LogIndex(index),
             }))
         };
-        let answered = |prev, response: AppendEntriesResponse<TypeConfig>| {
+        let answered = |prev, response: AppendResponse| {
             let sent = InFlightAppend {
                 state: Weak::new(),
                 target: RaftNodeId(2),
@@ -552,25 +555,12 @@ mod tests {
             sent.accept_response(wire::encode_append_response(&response))
                 .is_ok()
         };
-        let taken = AppendEntriesResponse::PartialSuccess;
         let prev = id(LeaderEpoch(TERM), 10);
-        assert!(
-            [10, 15, 20].map(|index| answered(prev, taken(id(LeaderEpoch(TERM), index))))
-                == [true; 3]
-        );
-        for odd in [
-            None,
-            id(LeaderEpoch(TERM), 9),
-            id(LeaderEpoch(TERM), 21),
-            id(LeaderEpoch(TERM + 1), 15),
-        ] {
-            assert!(!answered(prev, taken(odd)), "{odd:?}");
-        }
-        assert!(answered(prev, AppendEntriesResponse::Conflict));
-        assert!(!answered(None, AppendEntriesResponse::Conflict));
+        assert!(answered(prev, AppendResponse::Conflict));
+        assert!(!answered(None, AppendResponse::Conflict));
         let mut vote = request(1..1).vote;
-        assert!(answered(prev, AppendEntriesResponse::HigherVote(vote)));
+        assert!(answered(prev, AppendResponse::HigherVote(vote)));
         vote.leader_id.term = Term(LeaderEpoch(TERM - 1));
-        assert!(!answered(prev, AppendEntriesResponse::HigherVote(vote)));
+        assert!(!answered(prev, AppendResponse::HigherVote(vote)));
     }
 }

@@ -2,15 +2,13 @@
 
 use bytes::Bytes;
 use futures::FutureExt;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
-};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest};
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::types::NodeId;
 use ottla_storage::{LogId, SegmentSnapshot};
 use tokio::task::coop::unconstrained;
 
-use super::wire::{self, MalformedMessage};
+use super::wire::{self, AppendResponse, MalformedMessage, PeerVoteRequest};
 use crate::log_conflict::{find_conflict, has_entry};
 use crate::partition::Partition;
 use crate::replica::record_caught_up;
@@ -21,8 +19,8 @@ use crate::types::{Term, Vote, next_index_after, to_log_id, to_raft_log_id};
 
 enum RaftRequest {
     Append(AppendEntriesRequest<TypeConfig>),
-    Vote(VoteRequest<TypeConfig>),
-    PreVote(VoteRequest<TypeConfig>),
+    Vote(PeerVoteRequest),
+    PreVote(PeerVoteRequest),
     Snapshot(Vote, SegmentSnapshot),
     Transfer(TransferLeaderRequest<TypeConfig>),
 }
@@ -86,7 +84,7 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
     }
     // During a leadership transfer the leader itself asks for votes, and no longer relies on its lease.
     if let RaftRequest::Vote(asked) | RaftRequest::PreVote(asked) = &request
-        && !asked.leadership_transfer
+        && !asked.overrides_lease
         && partition.may_be_bound_by_lease()
     {
         return Err(PeerError::LeaderAlive);
@@ -112,9 +110,10 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
             {
                 request.leader_commit = None;
             }
-            let response = raft.append_entries(request).await.map_err(stopped)?;
+            let result = raft.append_entries(request).await.map_err(stopped)?;
+            let response = AppendResponse::from(result);
             let catch_up = &partition.state.catch_up;
-            if response == AppendEntriesResponse::Success
+            if response == AppendResponse::Success
                 && catch_up.log_matched(term, next_index, committed)
             {
                 tokio::spawn(record_caught_up(partition.log().clone(), next_index));
@@ -123,6 +122,7 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
         }
         RaftRequest::Vote(request) => {
             let candidate = request.vote;
+            let request = partition.to_raft_vote_request(request);
             let mut response = raft.vote(request).await.map_err(stopped)?;
             let is_same_term = response.vote.leader_id().term == candidate.leader_id().term;
             if is_same_term && PlantedBug::DoubleVote.is_active() {
@@ -131,12 +131,13 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
             Ok(wire::encode_vote_response(&response))
         }
         RaftRequest::PreVote(request) => {
+            let request = partition.to_raft_vote_request(request);
             let response = raft.pre_vote(request).await.map_err(stopped)?;
             Ok(wire::encode_vote_response(&response))
         }
         RaftRequest::Snapshot(vote, boundary) => {
-            // Installing it would set openraft's progress back if the log goes on behind it. So its last entry is
-            // reported as committed, which leaves nothing to install.
+            // Installing a snapshot empties the log, which may continue after it. In that case the snapshot's
+            // last entry is reported as committed, which leaves nothing to install.
             let is_in_log = |last: &LogId| has_entry(partition.log(), *last);
             if let Some(last) = boundary.last.filter(is_in_log).map(to_raft_log_id) {
                 let commit = AppendEntriesRequest {
@@ -145,7 +146,8 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
                     entries: Vec::new(),
                     leader_commit: Some(last),
                 };
-                raft.append_entries(commit).await.map_err(stopped)?;
+                // If this is rejected for its vote, the snapshot is rejected too.
+                let _ = raft.append_entries(commit).await.map_err(stopped)?;
             }
             let snapshot = to_raft_snapshot(boundary).map_err(|_| PeerError::Malformed)?;
             let installed = raft.install_full_snapshot(vote, snapshot).await;

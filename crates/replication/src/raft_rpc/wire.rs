@@ -6,7 +6,7 @@
 //! | vote | 4 term, 4 node voted for, 1 whether it is known to lead |
 //! | id | 4 term, 8 index |
 //! | append request | vote, ? id before the first entry, ? id committed, then the entries' frames as in the log, one after the other |
-//! | append response | 0 success; or 1, ? id of the last accepted entry; or 2: the logs conflict; or 3, a higher vote |
+//! | append response | 0 success; or 2: the logs conflict; or 3, a higher vote |
 //! | vote or pre-vote request | vote, ? id of the candidate's last entry, 1 whether it is a leadership transfer |
 //! | vote response | vote, 1 whether granted, ? id of the voter's last entry |
 //! | snapshot request | vote, the segment boundary as stored in the log directory |
@@ -19,7 +19,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use openraft::entry::RaftEntry;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderError,
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::vote::RaftVote;
@@ -52,6 +52,45 @@ impl From<bytes::TryGetError> for MalformedMessage {
 }
 
 type DecodeResult<T> = Result<T, MalformedMessage>;
+
+/// The response to an append request. The leader knows which entries it refers to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum AppendResponse {
+    /// The follower has all entries of the request.
+    Success,
+    /// The follower does not have the entry that precedes them.
+    Conflict,
+    HigherVote(Vote),
+}
+
+impl From<AppendResult<TypeConfig>> for AppendResponse {
+    fn from(result: AppendResult<TypeConfig>) -> AppendResponse {
+        match result {
+            Ok(_) => AppendResponse::Success,
+            Err(AppendError::Conflict { .. }) => AppendResponse::Conflict,
+            Err(AppendError::HigherVote(vote)) => AppendResponse::HigherVote(vote),
+        }
+    }
+}
+
+/// A vote or pre-vote request, as brokers send it to each other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct PeerVoteRequest {
+    pub(crate) vote: Vote,
+    pub(crate) last_log_id: Option<RaftLogId>,
+    /// The voter may vote although the leader's lease has not expired, as in a leadership transfer.
+    pub(crate) overrides_lease: bool,
+}
+
+impl From<VoteRequest<TypeConfig>> for PeerVoteRequest {
+    fn from(request: VoteRequest<TypeConfig>) -> PeerVoteRequest {
+        PeerVoteRequest {
+            vote: request.vote,
+            last_log_id: request.last_log_id,
+            overrides_lease: request.leadership_transfer_from.is_some(),
+        }
+    }
+}
 
 /// # Panics
 /// An entry does not contain its whole frame.
@@ -140,16 +179,12 @@ pub(crate) fn decode_frames(first: LogIndex, mut from: Bytes) -> DecodeResult<Ve
     Ok(frames)
 }
 
-pub(super) fn encode_append_response(response: &AppendEntriesResponse<TypeConfig>) -> Bytes {
+pub(super) fn encode_append_response(response: &AppendResponse) -> Bytes {
     let mut to = BytesMut::with_capacity(16);
     match response {
-        AppendEntriesResponse::Success => to.put_u8(0),
-        AppendEntriesResponse::PartialSuccess(last) => {
-            to.put_u8(1);
-            put_id(&mut to, last.as_ref());
-        }
-        AppendEntriesResponse::Conflict => to.put_u8(2),
-        AppendEntriesResponse::HigherVote(vote) => {
+        AppendResponse::Success => to.put_u8(0),
+        AppendResponse::Conflict => to.put_u8(2),
+        AppendResponse::HigherVote(vote) => {
             to.put_u8(3);
             put_vote(&mut to, vote);
         }
@@ -157,31 +192,29 @@ pub(super) fn encode_append_response(response: &AppendEntriesResponse<TypeConfig
     to.freeze()
 }
 
-pub(super) fn decode_append_response(
-    mut from: Bytes,
-) -> DecodeResult<AppendEntriesResponse<TypeConfig>> {
+pub(super) fn decode_append_response(mut from: Bytes) -> DecodeResult<AppendResponse> {
     Ok(match from.try_get_u8()? {
-        0 => AppendEntriesResponse::Success,
-        1 => AppendEntriesResponse::PartialSuccess(get_id(&mut from)?),
-        2 => AppendEntriesResponse::Conflict,
-        3 => AppendEntriesResponse::HigherVote(get_vote(&mut from)?),
+        0 => AppendResponse::Success,
+        2 => AppendResponse::Conflict,
+        3 => AppendResponse::HigherVote(get_vote(&mut from)?),
         _ => return Err(MalformedMessage),
     })
 }
 
-pub(super) fn encode_vote_request(request: &VoteRequest<TypeConfig>) -> Bytes {
+pub(super) fn encode_vote_request(request: &PeerVoteRequest) -> Bytes {
     let mut to = BytesMut::with_capacity(23);
     put_vote(&mut to, &request.vote);
     put_id(&mut to, request.last_log_id.as_ref());
-    to.put_u8(u8::from(request.leadership_transfer));
+    to.put_u8(u8::from(request.overrides_lease));
     to.freeze()
 }
 
-pub(super) fn decode_vote_request(mut from: Bytes) -> DecodeResult<VoteRequest<TypeConfig>> {
-    let (vote, last) = (get_vote(&mut from)?, get_id(&mut from)?);
-    let mut request = VoteRequest::new(vote, last);
-    request.leadership_transfer = get_bool(&mut from)?;
-    Ok(request)
+pub(super) fn decode_vote_request(mut from: Bytes) -> DecodeResult<PeerVoteRequest> {
+    Ok(PeerVoteRequest {
+        vote: get_vote(&mut from)?,
+        last_log_id: get_id(&mut from)?,
+        overrides_lease: get_bool(&mut from)?,
+    })
 }
 
 pub(super) fn encode_vote_response(response: &VoteResponse<TypeConfig>) -> Bytes {
@@ -449,18 +482,20 @@ mod tests {
     #[test]
     fn small_messages_round_trip() {
         for response in [
-            AppendEntriesResponse::Success,
-            AppendEntriesResponse::PartialSuccess(Some(id(2, 3))),
-            AppendEntriesResponse::Conflict,
-            AppendEntriesResponse::HigherVote(vote(9, false)),
+            AppendResponse::Success,
+            AppendResponse::Conflict,
+            AppendResponse::HigherVote(vote(9, false)),
         ] {
             assert_eq!(
                 decode_append_response(encode_append_response(&response)),
                 Ok(response)
             );
         }
-        let mut asked = VoteRequest::new(vote(4, false), Some(id(3, 1)));
-        asked.leadership_transfer = true;
+        let asked = PeerVoteRequest {
+            vote: vote(4, false),
+            last_log_id: Some(id(3, 1)),
+            overrides_lease: true,
+        };
         let read = decode_vote_request(encode_vote_request(&asked));
         assert_eq!(read, Ok(asked));
         let voted = VoteResponse::new(vote(4, false), None, true);

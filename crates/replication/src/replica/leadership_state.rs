@@ -124,7 +124,8 @@ impl LeadershipState {
     }
 
     /// Whether a leader may still rely on a lease that this replica granted before it was opened: a promise
-    /// not to vote for anyone else for a while. openraft does not persist that.
+    /// not to vote for anyone else for a while. openraft renews such a lease at startup too, but does not
+    /// apply it to the elections that the broker starts.
     pub(crate) fn may_have_granted_lease(&self) -> bool {
         self.clock.boottime() < self.lease_granted_until
     }

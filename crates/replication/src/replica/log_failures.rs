@@ -72,12 +72,32 @@ impl LogFailures {
         &self,
         read: impl Fn(&Log) -> io::Result<T> + Clone + Send + 'static,
     ) -> io::Result<T> {
-        let report = |error: &io::Error| {
-            if is_corruption(error) {
-                self.report_corruption();
+        loop {
+            if let Some(value) = self.try_read(read.clone()).await? {
+                return Ok(value);
             }
-        };
-        self.retry(read, is_retriable, report).await
+        }
+    }
+
+    /// Reads the log once on a blocking thread. If the read has to be retried, returns `None` after a pause.
+    ///
+    /// # Errors
+    /// The disk fails, or the log is closed.
+    pub(crate) async fn try_read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Log) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<Option<T>> {
+        let log = self.log.clone();
+        match blocking(move || read(&log)).await? {
+            Err(error) if is_retriable(&error) && !self.has_given_up() => {
+                if is_corruption(&error) {
+                    self.report_corruption();
+                }
+                sleep(RETRY).await;
+                Ok(None)
+            }
+            result => result.map(Some),
+        }
     }
 
     /// Changes the log's files on a blocking thread, and retries while the disk is full. A change that finds
@@ -92,34 +112,22 @@ impl LogFailures {
         change: impl Fn(&Log) -> io::Result<T> + Clone + Send + 'static,
     ) -> io::Result<T> {
         let mut is_logged = false;
-        let log_once = |_: &io::Error| {
+        loop {
+            let (change, log) = (change.clone(), self.log.clone());
+            match blocking(move || change(&log)).await? {
+                Err(error) if is_resource_exhausted(&error) && !self.has_given_up() => {}
+                result => return result,
+            }
             if !std::mem::replace(&mut is_logged, true) {
                 let partition = self.log.name();
                 tracing::warn!(%partition, "The disk is full: the log will be {what} once there is free space; delete data or lower retention");
             }
-        };
-        self.retry(change, is_resource_exhausted, log_once).await
-    }
-
-    /// Retries an operation as long as it fails with such errors; `before_retry` is told of each.
-    async fn retry<T: Send + 'static>(
-        &self,
-        operation: impl Fn(&Log) -> io::Result<T> + Clone + Send + 'static,
-        is_temporary: fn(&io::Error) -> bool,
-        mut before_retry: impl FnMut(&io::Error),
-    ) -> io::Result<T> {
-        loop {
-            let (operation, log) = (operation.clone(), self.log.clone());
-            let error = match blocking(move || operation(&log)).await? {
-                Err(error) if is_temporary(&error) => error,
-                result => return result,
-            };
-            if self.log.is_closed() || self.is_stopped.load(Ordering::Relaxed) {
-                return Err(error);
-            }
-            before_retry(&error);
             sleep(RETRY).await;
         }
+    }
+
+    fn has_given_up(&self) -> bool {
+        self.log.is_closed() || self.is_stopped.load(Ordering::Relaxed)
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::path::PathBuf;
 
+use openraft::storage::RaftLogReader;
 use ottla_platform::disk::{Disk, OpenMode};
 use ottla_protocol::Offset;
 
 use super::*;
+use crate::log_store::LogStore;
 use crate::scrubber::ScrubConfig;
 
 /// Three replicas with so many records and a stopped follower, whose next start reads its whole log.
@@ -97,6 +99,21 @@ async fn corruption_in_an_open_log_is_found_and_repaired() {
         until("the log is repaired", is_repaired).await;
     }
     scrubbing.abort();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_read_for_a_follower_does_not_wait_for_a_repair() {
+    let (mut harness, replica, frames) = with_a_follower_stopped(10).await;
+    harness.restart(replica).await;
+    let (disk, log) = (&harness.disks[&replica], log_of(&harness, replica));
+    let mut store = LogStore(Arc::clone(&harness.nodes[&replica].partitions[&1].state));
+    let byte_of_fourth = frames[..4].iter().map(Frame::size_bytes).sum::<usize>() as u64 - 2;
+    // The second flip repairs the first.
+    for expected in [0, 2] {
+        disk.flip_bit(&log, byte_of_fourth, 3).unwrap();
+        let read = tokio::time::timeout(DEADLINE, store.limited_get_log_entries(3, 5)).await;
+        assert_eq!(read.expect("the read ends").unwrap().len(), expected);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

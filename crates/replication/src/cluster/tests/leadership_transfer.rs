@@ -4,6 +4,7 @@ use ottla_platform::disk::{Disk, OpenMode};
 
 use super::*;
 use crate::codec::decode_vote;
+use crate::witness::{IsDead, LeadershipEnded, hold_back};
 
 /// The files of the only partition's log on a broker's disk.
 fn files_of(disk: &SimDisk) -> BTreeMap<std::path::PathBuf, Vec<u8>> {
@@ -77,4 +78,16 @@ async fn a_leader_steps_down_without_voting_for_another_replica() {
     harness.produce(1, "b").await;
     harness.frames(1).await;
     assert_eq!(values(&partition), ["a", "b"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_former_leader_does_not_send_the_entries_that_it_held_back_from_a_witness() {
+    let harness = ClusterHarness::start(1).await;
+    let leader = &harness.nodes[&harness.leader(1).await].partitions[&1];
+    let (term, uncommitted) = (leader.leader_epoch(), LogIndex(1_000));
+    let all_dead: IsDead = Arc::new(|_| true);
+    let held_back = || hold_back(&leader.state, term, uncommitted, &all_dead);
+    assert_eq!(held_back().await, Ok(()));
+    leader.step_down().await;
+    assert_eq!(held_back().await, Err(LeadershipEnded));
 }
