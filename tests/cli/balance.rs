@@ -74,7 +74,7 @@ fn wait_for_skipped_rounds(cluster: &mut ClusterProcesses, at: &str) {
     }
     eventually("the balancer has skipped three rounds", || {
         let logs = cluster.brokers().iter().map(BrokerProcess::log);
-        let rounds = logs.map(|log| log.matches("Skipped a balancing round").count());
+        let rounds = logs.map(|log| log.matches("Skipped a round of automatic partition balancing").count());
         rounds.sum::<usize>() >= 3
     });
 }
@@ -101,7 +101,7 @@ fn fills_and_empties(_: &BrokerProcess) {
     wait_for_replicas(&at, &[6, 6, 6, 6]);
     ottla_at(&at, "cluster balance")
         .succeed()
-        .expect_text("to 4: the brokers have");
+        .expect_text("to 4: the source broker has");
 
     balance(&at, "--leave 2");
     wait_for_replicas(&at, &[8, 0, 8, 8]);
@@ -269,7 +269,7 @@ fn hot_broker(_: &BrokerProcess) {
         "{}",
         ottla_at(&at, "cluster balance")
             .succeed()
-            .expect_text("the brokers' loads are")
+            .expect_text("the source broker's load is")
             .stdout
     );
 }

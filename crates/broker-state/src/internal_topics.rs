@@ -73,11 +73,13 @@ pub(crate) async fn create_topic(broker: &BrokerContext, topic: TopicSpec) {
     for outcome in outcomes.await.unwrap_or_default() {
         match outcome.result {
             Ok(_) => {
-                tracing::info!(target: LOGGER, topic = %outcome.name, "Created a topic for share groups")
+                tracing::info!(target: LOGGER, topic = %outcome.name,
+                    "Created a state topic or dead-letter topic for share groups")
             }
             Err(rejected) if rejected.code == ErrorCode::TopicAlreadyExists => {}
             Err(rejected) => {
-                tracing::warn!(target: LOGGER, topic = %outcome.name, refused = %rejected, "Could not create a topic for share groups");
+                tracing::warn!(target: LOGGER, topic = %outcome.name, refused = %rejected,
+                    "Could not create a state topic or dead-letter topic that share groups need");
             }
         }
     }

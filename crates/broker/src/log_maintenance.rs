@@ -172,7 +172,9 @@ async fn maintain_directory(directory: LogDir) {
         let outcome = blocking(move || log_dir.maintain()).await;
         if let Ok(Err(error)) = outcome {
             let directory = directory.path().display();
-            tracing::warn!(%directory, %error, "Log directory maintenance failed; retrying in a few seconds");
+            tracing::warn!(%directory, %error,
+                "Log directory maintenance failed (removing deleted files, checking free space or syncing \
+                 to disk); retrying in a few seconds");
         }
     }
 }

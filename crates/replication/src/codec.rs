@@ -82,7 +82,7 @@ pub(crate) fn encode_vote(vote: &Vote) -> Bytes {
 pub(crate) fn decode_vote(mut from: &[u8]) -> io::Result<Vote> {
     get_version(&mut from, &[VOTE_VERSION])?;
     if from.len() != 9 {
-        return Err(corrupt("a vote must be 10 bytes long"));
+        return Err(corrupt("the stored leader election vote is not 10 bytes long"));
     }
     let leader_id = LeaderId {
         term: Term(LeaderEpoch(from.get_i32())),
@@ -98,7 +98,7 @@ fn put_count(to: &mut BytesMut, count: usize) {
 fn get_members(from: &mut &[u8]) -> io::Result<Vec<RaftNodeId>> {
     let count = get_count(from)?;
     if from.len() < count * 4 {
-        return Err(corrupt("the member list is truncated"));
+        return Err(corrupt("the list of replicas is truncated"));
     }
     Ok((0..count).map(|_| RaftNodeId(from.get_i32())).collect())
 }
@@ -106,7 +106,7 @@ fn get_members(from: &mut &[u8]) -> io::Result<Vec<RaftNodeId>> {
 fn get_nodes(from: &mut &[u8]) -> io::Result<BTreeMap<RaftNodeId, DirectoryId>> {
     let count = get_count(from)?;
     if from.len() < count * 20 {
-        return Err(corrupt("the node list is truncated"));
+        return Err(corrupt("the list of replicas and their log directories is truncated"));
     }
     let mut get = || {
         let member = RaftNodeId(from.get_i32());
@@ -117,11 +117,11 @@ fn get_nodes(from: &mut &[u8]) -> io::Result<BTreeMap<RaftNodeId, DirectoryId>> 
 
 fn get_count(from: &mut &[u8]) -> io::Result<usize> {
     if from.len() < 2 {
-        return Err(corrupt("the member count is truncated"));
+        return Err(corrupt("the number of replicas is truncated"));
     }
     match usize::from(from.get_u16()) {
         count if count <= MEMBERS_MAX => Ok(count),
-        _ => Err(corrupt("too many members")),
+        _ => Err(corrupt("too many replicas")),
     }
 }
 
@@ -138,7 +138,8 @@ fn get_version(from: &mut &[u8], known: &[u8]) -> io::Result<u8> {
 fn corrupt(what: &str) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
-        format!("invalid Raft state: {what}"),
+        format!("the partition's replication state is corrupt or was written by a newer version of Ottla: \
+             {what}"),
     )
 }
 

@@ -86,7 +86,8 @@ pub enum OpenPartitionError {
     #[error(transparent)]
     Log(#[from] ottla_storage::LogOpenError),
     /// The log is missing although it should exist: a wiped or swapped disk.
-    #[error("the partition's data is missing from this log directory")]
+    #[error("the partition's data is missing from this log directory: check whether the disk was wiped or \
+         replaced")]
     Missing,
     /// Acknowledged data is corrupt, and no other replica that can be reached has it. Nothing was changed,
     /// and this replica stays offline.
@@ -94,7 +95,8 @@ pub enum OpenPartitionError {
     Corrupt(Corruption),
     /// Several replicas are assigned, but this broker has no peers.
     #[error(
-        "the partition has {0} replicas, but this broker is running without inter-broker connections"
+        "the partition has {0} replicas, but this broker runs standalone and cannot replicate to other \
+         brokers"
     )]
     NoPeers(usize),
     /// An I/O error while opening.
@@ -104,7 +106,7 @@ pub enum OpenPartitionError {
     #[error("cannot create the cloned or restored partition: {0}")]
     Foundation(String),
     /// The group stopped or did not start.
-    #[error("the partition's Raft group failed to start: {0}")]
+    #[error("this broker's replica of the partition failed to start: {0}")]
     Raft(String),
 }
 
@@ -503,8 +505,8 @@ async fn stop_group(partition: Partition, last: fn(&Log) -> io::Result<()>) -> i
         if let Some(error) = theirs.and_then(|theirs| truncate_conflict(log, theirs).err()) {
             tracing::warn!(
                 partition = %log.name(), %error,
-                "Could not truncate committed records that conflict with the leader's log; retrying after \
-                 the partition is reopened"
+                "Could not truncate committed records that conflict with the leader's log; the broker will \
+                 reopen this replica and retry"
             );
         }
         last(log)

@@ -43,7 +43,8 @@ impl Partition {
         if let Err(reason) = self.raft.initialize(to_raft_nodes(members)).await {
             tracing::debug!(
                 partition = %self.log().name(), %reason,
-                "Did not bootstrap the partition's Raft group"
+                "Skipped the initial setup of replication for the partition; this is normal if it is \
+                 already set up"
             );
         }
     }
@@ -116,7 +117,9 @@ impl Partition {
         let vote = Vote::new(term, RaftNodeId(NodeId::NONE.0));
         match self.raft.vote(self.own_vote_request(vote)).await {
             Ok(_) => {
-                tracing::info!(partition = %self.log().name(), "The leadership transfer timed out: stepped down to start a new election")
+                tracing::info!(partition = %self.log().name(),
+                    "The leadership transfer timed out, so this broker stepped down as the partition's \
+                     leader to start a new election")
             }
             Err(reason) => {
                 tracing::debug!(partition = %self.log().name(), %reason, "Could not step down as leader")
@@ -193,10 +196,11 @@ impl Partition {
         };
         match changed {
             Ok(_) => {
-                tracing::info!(partition = %self.log().name(), "Changed the members of the partition's Raft group: {step}")
+                tracing::info!(partition = %self.log().name(), "Changed the partition's replicas: {step}")
             }
             Err(reason) => {
-                tracing::debug!(partition = %self.log().name(), %reason, "Could not change the members of the partition's Raft group ({step})")
+                tracing::debug!(partition = %self.log().name(), %reason,
+                    "Could not change the partition's replicas (attempted change: {step})")
             }
         }
     }

@@ -41,12 +41,12 @@ impl fmt::Display for MembershipStep {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             MembershipStep::AddLearner(key) => {
-                write!(formatter, "learner {} added", name(&key.node))
+                write!(formatter, "non-voting replica {} added", name(&key.node))
             }
-            MembershipStep::SetVoters(voters) => write!(formatter, "voters {}", list(voters)),
-            MembershipStep::TransferLeadership(node) => write!(formatter, "leader {node}"),
+            MembershipStep::SetVoters(voters) => write!(formatter, "voting replicas set to {}", list(voters)),
+            MembershipStep::TransferLeadership(node) => write!(formatter, "leadership moved to broker {node}"),
             MembershipStep::RemoveLearners(gone) => {
-                write!(formatter, "learners {} removed", list(gone))
+                write!(formatter, "non-voting replicas {} removed", list(gone))
             }
         }
     }
@@ -226,11 +226,11 @@ mod tests {
     #[test]
     fn steps_are_logged_in_words() {
         let text = |step: MembershipStep| step.to_string();
-        assert_eq!(text(MembershipStep::AddLearner(key(4))), "learner 4 added");
+        assert_eq!(text(MembershipStep::AddLearner(key(4))), "non-voting replica 4 added");
         let voters = MembershipStep::SetVoters(set(&[1, 2, 4]));
-        assert_eq!(text(voters), "voters 1, 2, 4");
+        assert_eq!(text(voters), "voting replicas set to 1, 2, 4");
         let gone = MembershipStep::RemoveLearners(set(&[3]));
-        assert_eq!(text(gone), "learners 3 removed");
+        assert_eq!(text(gone), "non-voting replicas 3 removed");
     }
 
     #[test]

@@ -120,7 +120,7 @@ impl Partition {
                 return stopped.to_string();
             }
             if metrics.changed().await.is_err() {
-                return "the partition's Raft group has been closed".to_owned();
+                return "this broker's replica of the partition has been closed".to_owned();
             }
         }
     }
@@ -457,7 +457,8 @@ pub enum RetentionError {
     Io(#[from] std::io::Error),
     #[error(transparent)]
     LogStart(#[from] DeleteRecordsError),
-    #[error("the partition's Raft group has stopped")]
+    #[error("old segments cannot be deleted until this broker's replica of the partition, which has \
+         stopped, is online again")]
     Stopped,
 }
 

@@ -107,7 +107,8 @@ impl Scrubber {
             if let Err(error) = self.check_segment(log, first_index, rate).await {
                 tracing::warn!(
                     partition = self.name(log), first_index = first_index.0, %error,
-                    "Could not check the segment for corruption"
+                    "Could not check the segment for corruption, so the background check skipped it; check \
+                     the disk if this recurs"
                 );
             }
         }

@@ -143,7 +143,7 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
         };
         let failures = &self.state.log_failures;
         failures
-            .retry_while_disk_full("replaced by a snapshot", reset)
+            .retry_while_disk_full("reset to catch up with the leader", reset)
             .await?;
         let mut applied = self.applied.lock();
         applied.last = boundary.last;

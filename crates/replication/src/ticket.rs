@@ -31,7 +31,7 @@ pub enum AppendError {
     #[error(transparent)]
     DiskFull(#[from] DiskFull),
     /// More proposals are in flight than the group accepts.
-    #[error("the partition's write queue is full")]
+    #[error("too many writes to the partition are in progress: try again later")]
     Busy,
     /// Leadership was lost or the group was closed while the batch was in flight; it may yet be committed.
     #[error("the write was interrupted and may or may not have been committed")]

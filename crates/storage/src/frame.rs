@@ -82,10 +82,11 @@ pub struct CheckedFrame {
 /// Why a frame's private bytes cannot be decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RaftOnlyError {
-    #[error("a Raft control entry is too short for its type ({0} bytes)")]
+    #[error("the log is corrupt: an entry that holds replication state is too short ({0} bytes)")]
     TooShort(usize),
     /// Written by a newer program.
-    #[error("a Raft control entry has an unknown version ({version}) or type ({kind})")]
+    #[error("a log entry that holds replication state has an unknown version ({version}) or type ({kind}): \
+         it may have been written by a newer version of Ottla")]
     Unknown { version: u8, kind: u8 },
 }
 

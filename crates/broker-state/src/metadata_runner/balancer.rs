@@ -69,7 +69,7 @@ impl Balancer {
             if !settings.is_enabled {
                 tracing::trace!(
                     target: "ottla_broker::balancer",
-                    "Skipped a balancing round because the balancer is paused"
+                    "Skipped a round of automatic partition balancing because the balancer is paused"
                 );
                 last = None;
                 continue;

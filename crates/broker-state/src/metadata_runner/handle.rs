@@ -236,7 +236,9 @@ impl MetadataHandle {
             Err(rejected) => {
                 tracing::error!(
                     target: LOGGER, refused = %rejected,
-                    "The controller rejected a request for a block of producer IDs"
+                    "The controller rejected a request for a block of producer IDs, so new idempotent and \
+                     transactional producers cannot start on this broker; restart the broker if this \
+                     recurs"
                 );
                 Err(rejected.code)
             }

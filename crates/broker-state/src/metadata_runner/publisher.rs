@@ -123,7 +123,8 @@ impl MetadataPublisher {
         if let Ok(Err(error)) = blocking(raising).await {
             tracing::error!(
                 target: LOGGER, %error,
-                "Could not upgrade the format version of the log directory"
+                "Could not upgrade the format version of the log directory, which stops older versions of \
+                 Ottla from opening data that they cannot read; check the disk"
             );
         }
     }

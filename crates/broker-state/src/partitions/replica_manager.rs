@@ -228,7 +228,9 @@ impl ReplicaManager {
     async fn close_one(&self, (topic_id, partition): PartitionId, replica: Partition) {
         let _permit = self.opening_permit().await;
         if let Err(error) = self.groups.close(replica).await {
-            tracing::error!(target: LOGGER, topic = %topic_id, partition, %error, "Could not close the log cleanly");
+            tracing::error!(target: LOGGER, topic = %topic_id, partition, %error,
+                "Could not close the log cleanly; it will be checked when it is next opened, which can \
+                 make startup slower");
         }
     }
 

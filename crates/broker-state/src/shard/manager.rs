@@ -307,8 +307,9 @@ impl<M: LoggedStateMachine<State: Clone>> ShardManager<M> {
             let (topic, partition) = (self.options.topic, id.1);
             tracing::error!(
                 target: LOGGER, topic, partition, %error,
-                "Could not load the coordinator state from this partition; the groups or transactions stored \
-                 in it are unavailable"
+                "Could not load the coordinator state from this partition; the groups or transactions \
+                 stored in it are unavailable. Start the partition's other replicas, and then restart this \
+                 broker"
             );
             self.set_state(id, ShardState::Failed);
         }

@@ -140,16 +140,17 @@ where
                 StopReason::LostLeadership => {
                     tracing::info!(
                         target: LOGGER, %partition,
-                        "Lost leadership of the internal partition; this broker is no longer its coordinator \
-                         or controller"
+                        "Lost leadership of an internal partition, so this broker no longer manages the \
+                         groups, transactions or cluster metadata stored in it; the next leader takes over"
                     )
                 }
                 StopReason::Closed => return Ok(()),
                 StopReason::Append(_) | StopReason::Overflow(_) => {
                     tracing::warn!(
                         target: LOGGER, %partition, %failure,
-                        "Could not write a coordinator or metadata change to the log; reloading the last \
-                         committed state"
+                        "Could not write a coordinator or metadata change to the log, so pending requests \
+                         fail and the last committed state is reloaded; check the free disk space if this \
+                         recurs"
                     );
                 }
             }
@@ -227,7 +228,7 @@ enum StopReason {
     Append(#[from] AppendError),
     #[error(transparent)]
     Overflow(#[from] Overflow),
-    #[error("the request queue was closed")]
+    #[error("the coordinator or controller on this broker is shutting down")]
     Closed,
     #[error("this broker is no longer the leader")]
     LostLeadership,

@@ -31,7 +31,8 @@ pub(super) async fn run(broker: Arc<BrokerContext>, hosted: Arc<HostedShareParti
         () = wait_until_closed(&broker, &hosted) => UNLOADED.into(),
         failure = serve(&broker, &hosted) => failure,
     };
-    tracing::debug!(target: LOGGER, group = ?hosted.key.group_id, partition = %hosted.log.log().name(), reason = ?failure, "Unloaded a share partition");
+    tracing::debug!(target: LOGGER, group = ?hosted.key.group_id, partition = %hosted.log.log().name(), reason = ?failure,
+        "Unloaded a share partition from memory; its leader loads it again at the group's next fetch");
     broker.share.remove(&hosted, failure);
 }
 

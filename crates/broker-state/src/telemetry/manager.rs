@@ -119,7 +119,8 @@ impl ClientTelemetry {
                 .await
                 .unwrap_or(Err(ErrorCode::BrokerNotAvailable));
             let (samples, further) = read.inspect_err(|error: &ErrorCode| {
-                tracing::debug!(target: LOGGER, connection_id, error = error.name(), "Could not read the metrics of a client");
+                tracing::debug!(target: LOGGER, connection_id, error = error.name(),
+                    "Rejected the metrics that a client pushed, because they could not be decoded");
             })?;
             let mut clients = broker.telemetry.clients.lock();
             clients.omitted_samples += further as u64;

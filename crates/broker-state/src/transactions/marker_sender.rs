@@ -215,7 +215,9 @@ impl CoordinatorShard {
                     // A newer transaction of the producer is open there: this one ended earlier.
                     ErrorCode::InvalidProducerEpoch => {
                         let transactional_id = &decided.transactional_id;
-                        tracing::warn!(target: LOGGER, %transactional_id, %topic, partition, "Ignored a late transaction marker: the producer's next transaction has already begun on this partition");
+                        tracing::warn!(target: LOGGER, %transactional_id, %topic, partition,
+                            "Ignored a late transaction marker: the producer's next transaction has \
+                             already begun on this partition; no action is needed");
                     }
                     _ => still_left.push((topic, partition)),
                 }

@@ -272,7 +272,7 @@ fn resume_moves(
                 tracing::warn!(
                     %log,
                     "Could not resume an interrupted move to another log directory, because the replica is \
-                     offline or no longer on this broker"
+                     offline or no longer on this broker; request the move again if it is still needed"
                 )
             }
         }

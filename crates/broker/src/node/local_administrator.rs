@@ -76,7 +76,8 @@ impl AdministratorFile {
             let file = self.path.display();
             tracing::warn!(
                 %file, %error,
-                "Could not write the client configuration file for the local administrator"
+                "Could not write admin.properties, the credentials file for recovering administrator \
+                 access on this broker; other clients are not affected"
             );
         }
     }

@@ -97,7 +97,8 @@ pub enum GroupRecordDecodeError {
     Field(#[from] FieldError),
     /// A schema version that is not supported.
     #[error(
-        "group coordinator record of type {record_type} has an unknown value version ({version})"
+        "a record of type {record_type} in __consumer_offsets has an unknown value version ({version}): it \
+         may have been written by a newer version of Ottla"
     )]
     Version {
         /// The type in the record's key.

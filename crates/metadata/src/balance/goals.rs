@@ -149,7 +149,8 @@ fn cool_hot_broker(model: &ClusterModel<'_>) -> Option<ExplainedMove> {
         Some((
             step,
             format!(
-                "the brokers' loads are {from} and {to}, the mean is {}, and the move shifts {moved}",
+                "the source broker's load is {from}, the target's is {to}, the mean is {}, and the move \
+                 shifts {moved}",
                 rate(mean)
             ),
         ))
@@ -196,7 +197,7 @@ fn even_out(
         Some((
             step,
             format!(
-                "the brokers have {many} and {} {what}",
+                "the source broker has {many} {what} and the target has only {}",
                 count(&model.brokers[&step.to])
             ),
         ))

@@ -147,7 +147,7 @@ fn a_new_broker_fills_with_replicas_and_leaders() {
     let moves = cluster.run();
     assert_eq!(
         moves[0].explanation,
-        "replica from broker 1 to 4: the brokers have 12 and 0 replicas"
+        "replica from broker 1 to 4: the source broker has 12 replicas and the target has only 0"
     );
     assert_eq!(
         (cluster.counts(3), cluster.counts(1)),
@@ -169,7 +169,8 @@ fn a_hot_broker_hands_over_leadership_and_nothing_is_copied() {
     let moves = cluster.run();
     assert!(moves.iter().all(|it| it.is_leadership_only));
     assert!(moves[0].explanation.ends_with(
-        "the brokers' loads are 24.0 MiB/s and 6.0 MiB/s, the mean is 12.0 MiB/s, and the move shifts 3.0 MiB/s"
+        "the source broker's load is 24.0 MiB/s, the target's is 6.0 MiB/s, \
+         the mean is 12.0 MiB/s, and the move shifts 3.0 MiB/s"
     ));
     let mut busy: BTreeMap<NodeId, usize> = BTreeMap::new();
     for partition in cluster

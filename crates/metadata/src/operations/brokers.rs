@@ -110,7 +110,7 @@ impl RegisterBroker {
             )),
             None => Err(MetadataError::new(
                 ErrorCode::InconsistentClusterId,
-                "this cluster is not bootstrapped yet",
+                "the broker cannot register yet, because the new cluster is still being initialized",
             )),
         }
     }
@@ -129,7 +129,8 @@ impl RegisterBroker {
             Some(known) => Err(MetadataError::new(
                 ErrorCode::DuplicateBrokerRegistration,
                 format!(
-                    "broker ID {} is already in use by a broker with a different log directory",
+                    "broker ID {} is already in use by a broker with a different log directory: give each \
+                     broker a unique node.id",
                     known.id
                 ),
             )),
@@ -240,7 +241,8 @@ pub(super) fn check_epoch(
         return Err(MetadataError::new(
             ErrorCode::StaleBrokerEpoch,
             format!(
-                "the current epoch of broker {id} is {}, but the request has epoch {epoch}",
+                "the request is from an outdated registration of broker {id}: the current broker epoch is \
+                 {}, but the request has epoch {epoch}",
                 broker.epoch
             ),
         ));

@@ -85,7 +85,8 @@ impl<'a> PartitionPlan<'a> {
     pub(super) fn check_total(&self, additional: usize) -> Result<(), MetadataError> {
         if self.total.saturating_add(additional) > self.limits.partitions_total_max {
             return Err(too_large(
-                "the cluster would exceed its maximum number of partitions",
+                "the cluster would exceed its maximum number of partitions: request fewer partitions, or \
+                 delete unused topics",
             ));
         }
         Ok(())

@@ -304,7 +304,8 @@ impl ReportLostReplicas {
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
         if let Some(old) = image.broker_below(PLACEMENT_LEVEL) {
             let message = format!(
-                "broker {} is too old to rebuild the replicas of a lost directory: upgrade it",
+                "the replicas of a lost log directory cannot be rebuilt, because the Ottla version of \
+                 broker {} is too old: upgrade that broker",
                 old.id
             );
             return Err(MetadataError::new(ErrorCode::UnsupportedVersion, message));

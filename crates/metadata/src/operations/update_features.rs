@@ -98,8 +98,8 @@ fn check(
     }
     if !CHANGEABLE.contains(&name) {
         return Err(format!(
-            "The feature level cannot be changed from {current}, because this broker does not \
-             use the feature."
+            "The feature level cannot be changed from {current}, because this feature has no effect in \
+             Ottla."
         ));
     }
     if name == SHARE_VERSION && level < current {

@@ -92,7 +92,9 @@ pub async fn serve(
                 });
             }
             Err(error) => {
-                tracing::warn!(target: LOGGER, %error, "A connection to the HTTP port could not be accepted");
+                tracing::warn!(target: LOGGER, %error,
+                    "A connection to the HTTP port could not be accepted; retrying. Check the limit on \
+                     open files (ulimit -n)");
                 time::sleep(ACCEPT_REST).await;
             }
         }

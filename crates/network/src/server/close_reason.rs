@@ -62,7 +62,9 @@ impl CloseReason {
                 tracing::warn!(target: LOGGER, %peer, %listener, %error, "Closed a connection: unsupported or malformed request");
             }
             CloseReason::UnencodableResponse(error) => {
-                tracing::error!(target: LOGGER, %peer, %listener, %error, "Closed a connection: the response could not be encoded");
+                tracing::error!(target: LOGGER, %peer, %listener, %error,
+                    "Closed a connection: the response could not be encoded; this is a bug, so please \
+                     report it with the broker's log");
             }
             CloseReason::ProduceFailed => {
                 tracing::info!(target: LOGGER, %peer, %listener, "Closed a connection: a produce request with acks=0 failed");

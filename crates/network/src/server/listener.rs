@@ -269,6 +269,7 @@ fn log_file_shortage(lacks_files: bool, listener: &str) {
 
 /// Pauses, since an immediate retry would spin while the system has no file descriptors left.
 async fn pause_after(error: &io::Error, listener: &str) {
-    tracing::error!(target: LOGGER, %listener, %error, "A connection could not be accepted");
+    tracing::error!(target: LOGGER, %listener, %error,
+        "A connection could not be accepted; retrying. Check the limit on open files (ulimit -n)");
     tokio::time::sleep(ACCEPT_BACKOFF).await;
 }

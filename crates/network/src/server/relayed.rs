@@ -61,7 +61,7 @@ async fn read_introduction(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<
     let length = stream.read_u32().await? as usize;
     if length > INTRODUCTION_BYTES_MAX {
         return Err(io::Error::other(
-            "the header that identifies the HTTP user is too long",
+            "the HTTP user's name and groups are too long to forward with the request",
         ));
     }
     let mut body = vec![0; length];
@@ -98,16 +98,19 @@ impl SocketServer {
 
     async fn serve_relayed(self: Arc<Self>, mut stream: impl RequestStream) {
         let Ok(_place) = self.relayed_places.try_acquire() else {
-            tracing::warn!(target: LOGGER, limit = RELAYED_CONNECTIONS_MAX, "Rejected an internal connection on behalf of an HTTP client: the limit on such \
-                 connections was reached");
+            tracing::warn!(target: LOGGER, limit = RELAYED_CONNECTIONS_MAX,
+                "A request to the web console or HTTP API may fail: serving it needs a Kafka connection to \
+                 this broker, and the fixed limit of {RELAYED_CONNECTIONS_MAX} connections for HTTP \
+                 clients has been reached; reduce the number of concurrent HTTP clients");
             return;
         };
         let introduced = timeout(INTRODUCTION_TIMEOUT, read_introduction(&mut stream)).await;
         let mut peer = match introduced.unwrap_or_else(|elapsed| Err(elapsed.into())) {
             Ok(peer) => peer,
             Err(error) => {
-                tracing::debug!(target: LOGGER, %error, "Closed an internal connection from a broker's HTTP server: the user's identity could \
-                     not be read");
+                tracing::debug!(target: LOGGER, %error,
+                    "A request to the web console or HTTP API may fail: the broker that forwarded it did \
+                     not send a valid user identity in time, so its connection was closed");
                 return;
             }
         };

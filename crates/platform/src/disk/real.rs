@@ -179,7 +179,8 @@ fn open_to_sync(path: &Path) -> io::Result<File> {
                     let directory = path.display();
                     tracing::warn!(
                         %directory, %error,
-                        "Waiting for a file descriptor; raise the limit on open files (ulimit -n)"
+                        "Waiting for a file descriptor, which delays syncing writes to disk; raise the \
+                         limit on open files (ulimit -n)"
                     );
                 }
                 std::thread::sleep(DESCRIPTOR_REST);
@@ -191,7 +192,7 @@ fn open_to_sync(path: &Path) -> io::Result<File> {
 
 /// The error of a sync. It must not look like exhaustion of a resource: the written data is lost.
 fn data_loss_error(error: &io::Error) -> io::Error {
-    io::Error::other(format!("written data may be lost: {error}"))
+    io::Error::other(format!("syncing to disk failed, so written data may be lost: {error}"))
 }
 
 /// Held as long as the descriptor is open.

@@ -208,7 +208,8 @@ fn check_records(
     }
     if !codec.is_read_by_java(&batch.payload) {
         let text = format!(
-            "the batch uses a variant of {} compression that not all clients support",
+            "the batch uses a variant of {} compression that Java consumers cannot read: use another \
+             compression.type in the producer",
             codec.name()
         );
         return Err(CheckError::CorruptRecords(text));

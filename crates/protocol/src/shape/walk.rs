@@ -296,13 +296,13 @@ pub enum Violation {
     /// A count that exceeds the remaining bytes.
     #[error("an array declares {count} elements, but only {left} bytes remain")]
     CountBeyondEnd { count: usize, left: usize },
-    #[error("the message has more than {ELEMENTS_MAX} elements")]
+    #[error("the request or response exceeds the limit of {ELEMENTS_MAX} elements")]
     TooManyElements,
     /// More than [`DECODED_BYTES_MAX`].
-    #[error("the decoded message would exceed {DECODED_BYTES_MAX} bytes")]
+    #[error("the request or response would take more than {DECODED_BYTES_MAX} bytes of memory when decoded")]
     TooLargeDecoded,
     /// An invalid presence byte before a nullable struct.
-    #[error("the null marker of a struct must be 1 or -1, but is {byte}")]
+    #[error("the byte that says whether the field is null must be 1 or -1, but is {byte}")]
     NeitherNullNorPresent { byte: i8 },
     /// A known tagged field in a version without it.
     #[error("tagged field {tag} is not valid in this API version")]

@@ -35,7 +35,8 @@ impl LeadershipLog {
         if more > 0 {
             tracing::info!(
                 partitions = more,
-                "Became leader of more partitions, which are not logged individually"
+                "Became leader of more partitions than are listed above; the partitions field gives their \
+                 number"
             );
         }
     }

@@ -293,7 +293,9 @@ impl InFlightAppend {
         let response = wire::decode_append_response(body).map_err(malformed)?;
         let Some(result) = self.to_result(response) else {
             let peer = self.target;
-            tracing::warn!(%peer, ?response, "Ignored an invalid replication response from another broker");
+            tracing::warn!(%peer, ?response,
+                "Ignored an invalid replication response from another broker; if this recurs, check that \
+                 broker's Ottla version, memory and network");
             return Err(malformed(wire::MalformedMessage));
         };
         if !matches!(response, AppendResponse::HigherVote(_)) {

@@ -37,7 +37,8 @@ pub(crate) fn handle_raft_request(
         Err(MalformedMessage) => {
             tracing::warn!(
                 ?kind,
-                "Received a malformed or corrupt message from another broker"
+                "Received a malformed or corrupt message from another broker and rejected it; if this \
+                 recurs, check the brokers' Ottla versions, memory and network"
             );
             return Some(std::future::ready(Err(PeerError::Malformed)).boxed());
         }

@@ -92,6 +92,8 @@ pub(crate) async fn record_caught_up(log: Log, next_index: LogIndex) {
     let marked = log.clone();
     let recorded = blocking(move || marked.mark_caught_up(next_index)).await;
     if let Err(error) = recorded.and_then(std::convert::identity) {
-        tracing::warn!(partition = %log.name(), %error, "Could not record that a new replica has caught up; after a restart it has to catch up again before it can lead");
+        tracing::warn!(partition = %log.name(), %error,
+            "Could not record that a new replica has caught up; if this broker restarts, the replica must \
+             catch up again before it can become leader");
     }
 }

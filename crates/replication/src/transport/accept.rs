@@ -55,8 +55,8 @@ impl Endpoint {
                         } else {
                             tracing::warn!(
                                 %peer,
-                                "Closed a connection from another broker: too many inter-broker connections \
-                                 are open"
+                                "Closed a connection from another broker: this broker has reached its \
+                                 fixed limit of {INBOUND_MAX} incoming inter-broker connections"
                             );
                         }
                     }
@@ -67,7 +67,9 @@ impl Endpoint {
             match accepted {
                 Ok((socket, peer)) => handshakes.start(Arc::clone(&self), socket, peer),
                 Err(error) => {
-                    tracing::warn!(%error, "Cannot accept connections from other brokers");
+                    tracing::warn!(%error,
+                        "Cannot accept connections from other brokers; retrying. Check the limit on open \
+                         files (ulimit -n)");
                     tokio::time::sleep(ACCEPT_REST).await;
                 }
             }
@@ -174,7 +176,9 @@ async fn accept_handshake(
         Ok(Err(_)) | Err(_) => None,
     };
     let Some(hello) = hello else {
-        tracing::warn!(%peer, "Closed a connection to the inter-broker listener: no valid handshake");
+        tracing::warn!(%peer,
+            "Closed a connection to the inter-broker listener: no valid handshake was received; check that \
+             no Kafka client is configured to use this port");
         return None;
     };
     let me = endpoint.me();
@@ -199,7 +203,8 @@ async fn accept_handshake(
             }
             HandshakeStatus::SameNode => "the other broker has the same node.id as this broker",
             HandshakeStatus::OtherDirectory => {
-                "the other broker's log directory is not the registered one: its disk was wiped or replaced"
+                "the other broker's log directory differs from the one in the cluster metadata: its disk \
+                 was wiped or replaced"
             }
             HandshakeStatus::OlderDirectory => {
                 "the other broker's log directory is out of date: an older copy was restored"

@@ -160,7 +160,9 @@ pub async fn answer_discovery_while<T>(
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "Cannot accept connections from other brokers");
+                tracing::warn!(%error,
+                    "Cannot accept connections from other brokers; retrying. Check the limit on open files \
+                     (ulimit -n)");
                 tokio::time::sleep(ACCEPT_REST).await;
             }
         }
@@ -180,7 +182,8 @@ async fn answer_once(
             .await?
         {
             Some(frame) if is_discovery_request(&frame) => respond(&mut write, presence).await,
-            _ => Err(io::Error::other("expected a cluster discovery request")),
+            _ => Err(io::Error::other("the other broker sent a request that this broker cannot serve until \
+                 it has joined a cluster")),
         }
     };
     let answered = timeout(HANDSHAKE_TIMEOUT, answering).await;

@@ -54,13 +54,14 @@ pub enum PeerError {
     #[error("the other broker has no replica of this partition")]
     UnknownGroup,
     /// The group exists but has stopped.
-    #[error("the replica on the other broker has stopped")]
+    #[error("the other broker's replica of this partition is offline or shutting down")]
     Stopped,
     /// The request is malformed or corrupt.
     #[error("the other broker could not parse the request")]
     Malformed,
     /// The peer does not support requests of this kind.
-    #[error("the other broker does not support this request type")]
+    #[error("the other broker does not support this request type: it may be running an older version of \
+         Ottla")]
     Unsupported,
     /// No new leader is needed: the group's leader is alive.
     #[error("no election is needed, because the partition's leader is still alive")]

@@ -61,7 +61,8 @@ impl<'a> AvroComparison<'a> {
         self.steps += steps;
         if self.steps > COMPARISON_STEPS_MAX {
             return Err(format!(
-                "the comparison takes more than {COMPARISON_STEPS_MAX} steps"
+                "the schemas are too complex for the compatibility check, which is limited to \
+                 {COMPARISON_STEPS_MAX} steps"
             ));
         }
         if self.depth > COMPARISON_DEPTH_MAX {

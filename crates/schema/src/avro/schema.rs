@@ -27,8 +27,8 @@ impl AvroSchema {
         let stored = schema.text();
         if stored != text {
             Self::read(&stored, references, rules).map_err(|why| {
-                InvalidSchema(format!("the schema is invalid in its stored form, in which each type is defined at its \
-                 first use: {why}"))
+                InvalidSchema(format!("the schema cannot be stored, because it becomes invalid when the \
+                     registry moves each type definition to its first use: {why}"))
             })?;
         }
         Ok(schema)

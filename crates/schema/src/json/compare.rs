@@ -283,7 +283,8 @@ impl<'a> JsonComparison<'a> {
         {
             self.terms(new, *only_own, types);
         } else if !old_parts.is_empty() {
-            let why = "has no subschema in the writer's schema that is at least as strict as the reader's schema";
+            let why = "may reject the writer's data, because no subschema of the writer's schema is at \
+                 least as strict as the reader's schema";
             self.report(
                 "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
                 "The combined schema",

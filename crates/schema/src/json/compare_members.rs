@@ -126,12 +126,14 @@ impl<'a> JsonComparison<'a> {
         let (error_type, why) = if self.writer_allows_anything(model) {
             (
                 "ADDED_TO_OPEN",
-                "is only in the reader's schema, and the writer's open content model allows any value",
+                "is only in the reader's schema, which rejects some values that the writer's schema allows \
+                 there (open content model)",
             )
         } else {
             (
                 "ADDED_NOT_COVERED_BY_PARTIALLY_OPEN",
-                "rejects values that the writer's partially open content model allows",
+                "is only in the reader's schema, and rejects values that the writer's schema allows for \
+                 additional properties or items",
             )
         };
         self.report(
@@ -149,11 +151,13 @@ impl<'a> JsonComparison<'a> {
         let (error_type, why) = match model {
             NOTHING => (
                 "REMOVED_FROM_CLOSED",
-                "is only in the writer's schema, and the reader's content model is closed",
+                "is only in the writer's schema, and the reader's schema allows no additional properties \
+                 or items there",
             ),
             _ => (
                 "REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN",
-                "allows values that the reader's partially open content model rejects",
+                "is only in the writer's schema, and allows values that the reader's schema rejects for \
+                 additional properties or items",
             ),
         };
         self.report(
@@ -174,7 +178,7 @@ impl<'a> JsonComparison<'a> {
             };
             self.report(
                 &format!("{name}_{change}"),
-                "The content model",
+                "The rule for additional properties or items",
                 "is stricter in the reader's schema",
             );
         }

@@ -192,7 +192,8 @@ impl ProtobufComparison<'_> {
             if same_oneof.is_some() && new.field(field.number).and_then(|it| it.oneof) != same_oneof
             {
                 let why = format!(
-                    "The reader's oneof is missing the writer's {}",
+                    "A oneof in the reader's schema is missing {}, which that oneof has in the writer's \
+                     schema",
                     place_of(old, field)
                 );
                 self.report("ONEOF_FIELD_REMOVED", &why);
@@ -215,7 +216,8 @@ impl ProtobufComparison<'_> {
             };
             let name = excerpt(&full_name(&new.name, &new.oneofs[oneof]));
             let why =
-                format!("The reader's oneof '{name}' has fields that the writer may set together");
+                format!("The reader's oneof '{name}' has fields that the writer may set together, so the \
+                     reader would keep only one of them");
             self.report(error_type, &why);
         }
     }

@@ -196,7 +196,8 @@ fn references_are_followed_also_in_circles() {
         .unwrap()
     };
     let expected = "{errorType:\"PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL\", description:\"The property at path \
-        '#/properties/a~1b/properties/x' is only in the reader's schema, and the writer's open content model allows any value\"}";
+        '#/properties/a~1b/properties/x' is only in the reader's schema, which rejects some values that \
+        the writer's schema allows there (open content model)\"}";
     assert_eq!(
         with("{'properties':{'x':{'type':'null'}}}").incompatibilities(&with("{}")),
         [expected]

@@ -61,10 +61,12 @@ pub enum ShareStateError {
     #[error("The state epoch cannot be a negative number.")]
     NegativeStateEpoch,
     #[error(
-        "A state batch has invalid offsets, an invalid delivery state or an invalid delivery count."
+        "The share group's progress was not saved: a range of records has invalid offsets, an invalid \
+         delivery state or an invalid delivery count."
     )]
     MalformedBatch,
-    #[error("The share partition would have too many state batches.")]
+    #[error("The share group's progress was not saved: the partition has too many separate ranges of \
+         records to track.")]
     TooManyBatches,
     #[error("Operation on uninitialized share partition not allowed.")]
     Uninitialized,

@@ -74,7 +74,8 @@ pub struct ShareProgress {
 pub enum ShareRecordDecodeError {
     #[error(transparent)]
     Field(#[from] FieldError),
-    #[error("a share state record has an unknown version ({0})")]
+    #[error("a record in __share_group_state has an unknown version ({0}): it may have been written by a \
+         newer version of Ottla")]
     Version(i16),
 }
 

@@ -91,9 +91,9 @@ impl LogDir {
         if has_lost_votes {
             tracing::error!(
                 directory = %directory.display(),
-                "state.journal is missing or corrupt, so this broker may have lost its leader election \
-                 votes. Each replica on this broker will wait until the partition's other voters have \
-                 responded; check the disk"
+                "state.journal is missing or corrupt, so this broker may not know how it voted in \
+                 partition leader elections. To avoid voting twice, each of its replicas neither votes nor \
+                 acknowledges records until the partition's other voters have responded; check the disk"
             );
         }
         let shared = Arc::new(DirShared {
@@ -327,8 +327,8 @@ impl LogDir {
             drop(logs);
             if !all_closed {
                 tracing::warn!(
-                    "The log directory was closed while some logs were still open; they will be checked at \
-                     the next startup"
+                    "The log directory was closed while some logs were still open; the next startup will \
+                     take longer because it must check them"
                 );
                 return Ok(());
             }
@@ -352,7 +352,9 @@ impl Owner {
             // joined
             let ended = workers.next().is_none_or(Worker::join);
             if !ended {
-                tracing::error!("An I/O thread of the log directory panicked");
+                tracing::error!(
+                    "An I/O thread of the log directory panicked; this is a bug, so please report it with \
+                     the broker's log");
             }
         }
     }

@@ -281,7 +281,7 @@ impl DirShared {
         let result = self.journal.lock().sync();
         match &result {
             Err(error) if !is_resource_exhausted(error) => {
-                self.fail("cannot sync the state journal", error);
+                self.fail("cannot sync the file state.journal to disk", error);
             }
             _ => {}
         }

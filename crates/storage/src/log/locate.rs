@@ -293,7 +293,7 @@ fn collect(
                 limits,
             ) {
                 return Err(corrupt(format!(
-                    "the batch at position {} has wrong offsets",
+                    "the segment or its index is corrupt: the batch at position {} has wrong offsets",
                     batch.position
                 )));
             }
@@ -303,7 +303,7 @@ fn collect(
         }
     }
     if found.first_offset.is_none() && found.gap_end <= offset {
-        return Err(corrupt(format!("no batch contains offset {offset}")));
+        return Err(corrupt(format!("the segment or its index is corrupt: no batch contains offset {offset}")));
     }
     Ok(found)
 }

@@ -562,7 +562,9 @@ pub(super) fn state_at_segment(
     };
     let snapshot = files.snapshot()?.filter(fits);
     if snapshot.is_none() {
-        tracing::warn!(path = %files.path(SegmentFileKind::SegmentSnapshot).display(), "A segment has no valid snapshot");
+        tracing::warn!(path = %files.path(SegmentFileKind::SegmentSnapshot).display(),
+            "A segment has no valid snapshot of its producer state and leader epochs; the broker will try \
+             to rebuild them from earlier segments");
     }
     Ok(snapshot.map(|snapshot| DerivedState::from_snapshot(&snapshot)))
 }

@@ -123,7 +123,7 @@ pub enum ReadError {
         log_end_offset: Offset,
     },
     /// The offset is only in the object store.
-    #[error("the records are only in the object store")]
+    #[error("the records are no longer on the local disk and must be read from tiered storage")]
     Remote,
     #[error("the log cannot be read: {0}")]
     Io(#[from] io::Error),

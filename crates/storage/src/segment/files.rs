@@ -171,7 +171,9 @@ impl SegmentFiles {
         match read.and_then(|bytes| bytes.map(decode).transpose()) {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                 let path = self.path(SegmentFileKind::SegmentSnapshot);
-                tracing::warn!(path = %path.display(), %error, "A segment snapshot is corrupt and will be ignored");
+                tracing::warn!(path = %path.display(), %error,
+                    "A segment snapshot is corrupt and will be ignored (the file holds producer state and \
+                     leader epochs, not records); check the disk if this recurs");
                 Ok(None)
             }
             read => read,

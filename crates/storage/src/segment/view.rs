@@ -178,7 +178,8 @@ impl SegmentView {
             let index = index.display();
             tracing::warn!(
                 %index, %error,
-                "An index cannot be used; scanning the segment from the beginning instead"
+                "An index cannot be used, so this read scans the segment from the beginning and may be \
+                 slower; check the disk if this recurs"
             );
             None
         })

@@ -49,7 +49,8 @@ fn wrong_endpoints(call: RequestContext<'_>, asked: i8) -> DescribeClusterRespon
     let (code, message) = match asked {
         CONTROLLERS => (
             ErrorCode::MismatchedEndpointType,
-            "the request is for a controller endpoint, but was sent to a broker endpoint"
+            "the request is for a controller endpoint, but was sent to a broker endpoint: use \
+             bootstrap.servers instead of bootstrap.controllers"
                 .to_owned(),
         ),
         other => (

@@ -354,7 +354,8 @@ impl OffsetReader {
             }
         };
         let found = found.map_err(|error| {
-            tracing::warn!(partition = %log.name(), %error, "Could not search the log by timestamp");
+            tracing::warn!(partition = %log.name(), %error,
+                "Could not search the log by timestamp, so a ListOffsets request failed for this partition");
 match error.kind() { ErrorKind::TimedOut => ErrorCode::RequestTimedOut, _ => ErrorCode::KafkaStorageError }
         })?;
         Ok(found.map_or(

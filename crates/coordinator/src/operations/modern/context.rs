@@ -119,7 +119,8 @@ impl<'a, P: ModernProtocol> ModernContext<'a, P> {
     pub(crate) fn finish(&mut self) -> Result<(), GroupRejection> {
         let (group_id, step) = (self.group_id, &mut self.step);
         if !step.out.fits(&self.records) {
-            let message = "The group update is too large to be written to the coordinator's log.";
+            let message = "The group was not updated, because the change to its members, subscriptions or \
+                 assignment is too large for one record batch in __consumer_offsets.";
             return Err(GroupRejection::new(ErrorCode::UnknownServerError, message));
         }
         step.out.extend(self.records.drain(..));

@@ -78,7 +78,8 @@ impl ShareTopicsDeleted {
         let mut context = ShareContext::open(step, &self.group_id)?;
         context.require_group("Group")?;
         if context.group.epoch() != self.state_epoch {
-            let message = "The group changed while its offsets were being deleted.";
+            let message = "The group changed while its offsets were being deleted. Stop the group's \
+                 consumers and try again.";
             return Err(GroupRejection::new(ErrorCode::NonEmptyGroup, message));
         }
         let mut states = (*context.group.state_partitions()).clone();

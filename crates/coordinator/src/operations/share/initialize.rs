@@ -70,7 +70,8 @@ impl ShareInitialized {
             None => Some(context.group.epoch()),
         };
         if latest != Some(self.state_epoch) {
-            let message = "The group changed while its start offsets were being set.";
+            let message = "The group changed while its start offsets were being set. Stop the group's \
+                 consumers and try again.";
             return Err(GroupRejection::new(ErrorCode::NonEmptyGroup, message));
         }
         let mut states = (*context.group.state_partitions()).clone();

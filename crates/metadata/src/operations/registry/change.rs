@@ -82,7 +82,8 @@ impl AlterRegistry {
             ));
         }
         if !fits(&draft.records) {
-            let message = "The change is too large: split it into smaller ones.";
+            let message = "The schema registry request is too large to store: split it into smaller \
+                 requests.";
             return Err(RegistryError::new(
                 RegistryErrorCode::SchemaTooLarge,
                 message,
