@@ -74,7 +74,10 @@ fn wait_for_skipped_rounds(cluster: &mut ClusterProcesses, at: &str) {
     }
     eventually("the balancer has skipped three rounds", || {
         let logs = cluster.brokers().iter().map(BrokerProcess::log);
-        let rounds = logs.map(|log| log.matches("Skipped a round of automatic partition balancing").count());
+        let rounds = logs.map(|log| {
+            log.matches("Skipped a round of automatic partition balancing")
+                .count()
+        });
         rounds.sum::<usize>() >= 3
     });
 }

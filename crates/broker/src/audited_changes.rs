@@ -236,8 +236,10 @@ impl PendingChange {
 impl Drop for PendingChange {
     fn drop(&mut self) {
         if let Some(change) = self.change.take() {
-            let unknown = ["the client did not wait for the outcome, so the change may or may not have \
-                 been applied"];
+            let unknown = [
+                "the client did not wait for the outcome, so the change may or may not have \
+                 been applied",
+            ];
             let (activity, resources) = (change.activity, &change.resources);
             let audit = &self.broker.audit;
             audit.changed(&self.peer, self.api.name, activity, resources, &unknown);

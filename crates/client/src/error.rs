@@ -93,7 +93,9 @@ pub enum ConnectionError {
     #[error("the broker rejected the ApiVersions request: {}", .0.name())]
     NegotiationRejected(ErrorCode),
     /// The limit of requests in flight on one connection is reached.
-    #[error("the request was not sent, because too many requests are already in flight to this broker")]
+    #[error(
+        "the request was not sent, because too many requests are already in flight to this broker"
+    )]
     Busy,
 }
 

@@ -194,8 +194,10 @@ impl EncodeBody for FetchResponse {
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum EncodeError {
     /// The response belongs to another API than the request.
-    #[error("internal error: the broker built a response of type {answered:?} for a request of type \
-         {asked:?}")]
+    #[error(
+        "internal error: the broker built a response of type {answered:?} for a request of type \
+         {asked:?}"
+    )]
     WrongApi { asked: ApiKey, answered: ApiKey },
     /// The frame's size does not fit the 4-byte size field.
     #[error(transparent)]

@@ -82,7 +82,9 @@ pub(crate) fn encode_vote(vote: &Vote) -> Bytes {
 pub(crate) fn decode_vote(mut from: &[u8]) -> io::Result<Vote> {
     get_version(&mut from, &[VOTE_VERSION])?;
     if from.len() != 9 {
-        return Err(corrupt("the stored leader election vote is not 10 bytes long"));
+        return Err(corrupt(
+            "the stored leader election vote is not 10 bytes long",
+        ));
     }
     let leader_id = LeaderId {
         term: Term(LeaderEpoch(from.get_i32())),
@@ -106,7 +108,9 @@ fn get_members(from: &mut &[u8]) -> io::Result<Vec<RaftNodeId>> {
 fn get_nodes(from: &mut &[u8]) -> io::Result<BTreeMap<RaftNodeId, DirectoryId>> {
     let count = get_count(from)?;
     if from.len() < count * 20 {
-        return Err(corrupt("the list of replicas and their log directories is truncated"));
+        return Err(corrupt(
+            "the list of replicas and their log directories is truncated",
+        ));
     }
     let mut get = || {
         let member = RaftNodeId(from.get_i32());
@@ -138,8 +142,10 @@ fn get_version(from: &mut &[u8], known: &[u8]) -> io::Result<u8> {
 fn corrupt(what: &str) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
-        format!("the partition's replication state is corrupt or was written by a newer version of Ottla: \
-             {what}"),
+        format!(
+            "the partition's replication state is corrupt or was written by a newer version of Ottla: \
+             {what}"
+        ),
     )
 }
 

@@ -86,8 +86,10 @@ pub enum OpenPartitionError {
     #[error(transparent)]
     Log(#[from] ottla_storage::LogOpenError),
     /// The log is missing although it should exist: a wiped or swapped disk.
-    #[error("the partition's data is missing from this log directory: check whether the disk was wiped or \
-         replaced")]
+    #[error(
+        "the partition's data is missing from this log directory: check whether the disk was wiped or \
+         replaced"
+    )]
     Missing,
     /// Acknowledged data is corrupt, and no other replica that can be reached has it. Nothing was changed,
     /// and this replica stays offline.

@@ -43,8 +43,12 @@ impl fmt::Display for MembershipStep {
             MembershipStep::AddLearner(key) => {
                 write!(formatter, "non-voting replica {} added", name(&key.node))
             }
-            MembershipStep::SetVoters(voters) => write!(formatter, "voting replicas set to {}", list(voters)),
-            MembershipStep::TransferLeadership(node) => write!(formatter, "leadership moved to broker {node}"),
+            MembershipStep::SetVoters(voters) => {
+                write!(formatter, "voting replicas set to {}", list(voters))
+            }
+            MembershipStep::TransferLeadership(node) => {
+                write!(formatter, "leadership moved to broker {node}")
+            }
             MembershipStep::RemoveLearners(gone) => {
                 write!(formatter, "non-voting replicas {} removed", list(gone))
             }
@@ -226,7 +230,10 @@ mod tests {
     #[test]
     fn steps_are_logged_in_words() {
         let text = |step: MembershipStep| step.to_string();
-        assert_eq!(text(MembershipStep::AddLearner(key(4))), "non-voting replica 4 added");
+        assert_eq!(
+            text(MembershipStep::AddLearner(key(4))),
+            "non-voting replica 4 added"
+        );
         let voters = MembershipStep::SetVoters(set(&[1, 2, 4]));
         assert_eq!(text(voters), "voting replicas set to 1, 2, 4");
         let gone = MembershipStep::RemoveLearners(set(&[3]));

@@ -457,8 +457,10 @@ pub enum RetentionError {
     Io(#[from] std::io::Error),
     #[error(transparent)]
     LogStart(#[from] DeleteRecordsError),
-    #[error("old segments cannot be deleted until this broker's replica of the partition, which has \
-         stopped, is online again")]
+    #[error(
+        "old segments cannot be deleted until this broker's replica of the partition, which has \
+         stopped, is online again"
+    )]
     Stopped,
 }
 

@@ -430,8 +430,10 @@ fn a_comparison_of_each_type_with_each_ends_at_a_limit() {
     ));
     assert_eq!(
         reader.incompatibilities(&writer),
-        ["The schemas cannot be compared: the schemas are too complex for the compatibility check, \
-             which is limited to 1000000 steps"]
+        [
+            "The schemas cannot be compared: the schemas are too complex for the compatibility check, \
+             which is limited to 1000000 steps"
+        ]
     );
 }
 

@@ -121,9 +121,12 @@ impl UserDialer {
         });
         // A broker that is gone may have left its address to another.
         let node = at_address.min_by_key(|it| it.fenced).map(|it| it.id);
-        let node =
-            node.ok_or_else(|| io::Error::other("cannot forward the request, because no broker in the \
-                 cluster advertises the target HTTP address"))?;
+        let node = node.ok_or_else(|| {
+            io::Error::other(
+                "cannot forward the request, because no broker in the \
+                 cluster advertises the target HTTP address",
+            )
+        })?;
         let mut stream: Box<dyn DialedStream> = if node == broker.node_id {
             let (near, far) = tokio::io::duplex(PIPE_BYTES);
             let serving = Arc::clone(network).serve_own_http_port(far);

@@ -70,7 +70,9 @@ pub struct ReleasedReply<T, R> {
 pub enum StepError<T, I> {
     /// Too many requests wait for a reply or too many records for their commit. Nothing happened;
     /// try again later.
-    #[error("the coordinator or controller has too many changes waiting to be committed: try again later")]
+    #[error(
+        "the coordinator or controller has too many changes waiting to be committed: try again later"
+    )]
     Busy {
         /// The caller's token for the request.
         token: T,
@@ -86,8 +88,10 @@ pub enum StepError<T, I> {
 /// A step wrote more than one batch may hold. None of its records was applied, but the volatile
 /// state may be ahead of the log: the runner takes no further step and must be discarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a change to a group, a transaction or the cluster metadata was not applied, because it is too \
-     large for one record batch")]
+#[error(
+    "a change to a group, a transaction or the cluster metadata was not applied, because it is too \
+     large for one record batch"
+)]
 pub struct Overflow;
 
 impl<M: StateMachine, T> Runner<M, T> {

@@ -56,15 +56,19 @@ pub enum Rejection {
         first_offset: Offset,
     },
     /// A marker from a transaction coordinator that was fenced.
-    #[error("the transaction marker is from a fenced coordinator: its epoch {found} is older than the \
-         current epoch {current}")]
+    #[error(
+        "the transaction marker is from a fenced coordinator: its epoch {found} is older than the \
+         current epoch {current}"
+    )]
     StaleCoordinatorEpoch {
         current: LeaderEpoch,
         found: LeaderEpoch,
     },
     /// The proposal's [`AppendCondition`] does not hold.
-    #[error("the records were not written, because a leader election or another write changed the \
-         partition first")]
+    #[error(
+        "the records were not written, because a leader election or another write changed the \
+         partition first"
+    )]
     ConditionFailed,
 }
 
@@ -86,20 +90,26 @@ pub struct AppendCondition {
 /// Why a frame from the leader is not appended. Nothing was changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FollowerAppendError {
-    #[error("this follower rejected a log entry from the leader: its index is {found}, but {expected} was \
-         expected")]
+    #[error(
+        "this follower rejected a log entry from the leader: its index is {found}, but {expected} was \
+         expected"
+    )]
     WrongIndex { expected: LogIndex, found: LogIndex },
     /// The term goes back, or a new term begins without a blank frame.
-    #[error("this follower rejected a log entry from the leader: its leader epoch {found} was not expected \
-         after epoch {expected}")]
+    #[error(
+        "this follower rejected a log entry from the leader: its leader epoch {found} was not expected \
+         after epoch {expected}"
+    )]
     WrongTerm {
         /// The last one in the log; −1 if the log is empty.
         expected: LeaderEpoch,
         found: LeaderEpoch,
     },
     /// The base offset is not the log end offset.
-    #[error("this follower rejected a log entry from the leader: its base offset is {found}, but \
-         {expected} was expected")]
+    #[error(
+        "this follower rejected a log entry from the leader: its base offset is {found}, but \
+         {expected} was expected"
+    )]
     WrongOffset { expected: Offset, found: Offset },
     /// Checksum, length or private bytes are wrong.
     #[error("this follower rejected a corrupt log entry from the leader")]

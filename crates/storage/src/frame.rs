@@ -85,8 +85,10 @@ pub enum RaftOnlyError {
     #[error("the log is corrupt: an entry that holds replication state is too short ({0} bytes)")]
     TooShort(usize),
     /// Written by a newer program.
-    #[error("a log entry that holds replication state has an unknown version ({version}) or type ({kind}): \
-         it may have been written by a newer version of Ottla")]
+    #[error(
+        "a log entry that holds replication state has an unknown version ({version}) or type ({kind}): \
+         it may have been written by a newer version of Ottla"
+    )]
     Unknown { version: u8, kind: u8 },
 }
 

@@ -62,8 +62,10 @@ pub struct SegmentSnapshot {
 
 /// The bytes are not a valid segment snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the snapshot of a segment's producer state and leader epochs has an invalid checksum, version or \
-     length")]
+#[error(
+    "the snapshot of a segment's producer state and leader epochs has an invalid checksum, version or \
+     length"
+)]
 pub struct InvalidSegmentSnapshot;
 
 impl From<MalformedData> for InvalidSegmentSnapshot {

@@ -18,7 +18,9 @@ impl LoggedStateMachine for MetadataStateMachine {
         _key: Option<&[u8]>,
         value: Option<&[u8]>,
     ) -> Result<Option<record::MetadataRecord>, UndecodableRecord> {
-        let value = value.ok_or_else(|| UndecodableRecord("a record in the metadata log has a null value".to_owned()))?;
+        let value = value.ok_or_else(|| {
+            UndecodableRecord("a record in the metadata log has a null value".to_owned())
+        })?;
         record::decode(value)
             .map(Some)
             .map_err(|error| UndecodableRecord(error.to_string()))

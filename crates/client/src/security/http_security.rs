@@ -43,8 +43,11 @@ impl HttpSecurity {
         }
         let header = match settings.login().map_err(|error| error.to_string())? {
             SaslLogin::Password(login) if login.is_token => {
-                return Err("the HTTP port does not accept delegation tokens: use a password or an OAuth \
-                     access token".to_owned());
+                return Err(
+                    "the HTTP port does not accept delegation tokens: use a password or an OAuth \
+                     access token"
+                        .to_owned(),
+                );
             }
             SaslLogin::Password(login) => {
                 let credentials = format!("{}:{}", login.user, login.password.expose());

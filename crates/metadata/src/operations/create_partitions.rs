@@ -55,8 +55,10 @@ impl CreatePartitions {
         for topic in &self.topics {
             let result = match repeated.first_occurrence(&topic.name.as_str()) {
                 None => continue,
-                Some(_) if too_many => Err(too_large("too many new partitions in one request: add fewer \
-                     partitions at a time")),
+                Some(_) if too_many => Err(too_large(
+                    "too many new partitions in one request: add fewer \
+                     partitions at a time",
+                )),
                 Some(Occurrence::Repeated) => Err(duplicates::duplicate_topic_name()),
                 Some(Occurrence::Single) => grow(&mut plan, image, topic),
             };

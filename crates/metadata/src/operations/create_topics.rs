@@ -85,8 +85,10 @@ impl CreateTopics {
         for topic in &self.topics {
             let result = match repeated.first_occurrence(&topic.name.as_str()) {
                 None => continue,
-                Some(_) if too_many => Err(too_large("too many partitions in one request: create fewer \
-                     topics or partitions at a time")),
+                Some(_) if too_many => Err(too_large(
+                    "too many partitions in one request: create fewer \
+                     topics or partitions at a time",
+                )),
                 Some(_) if image.store_state() == StoreState::Restoring => Err(MetadataError::new(
                     ErrorCode::NotController,
                     "topics cannot be created while the cluster is being restored",

@@ -38,30 +38,40 @@ pub enum MetadataDecodeError {
     #[error("the metadata record is missing the required tagged field {tag}")]
     MissingTag { tag: u32 },
     /// Unknown frame version.
-    #[error("the metadata record has an unknown format version ({version}): it may have been written by a \
-         newer version of Ottla")]
+    #[error(
+        "the metadata record has an unknown format version ({version}): it may have been written by a \
+         newer version of Ottla"
+    )]
     FrameVersion { version: u32 },
     /// Unknown record type, for example of a newer version.
-    #[error("unknown metadata record type {key}: it may have been written by a newer version of Ottla")]
+    #[error(
+        "unknown metadata record type {key}: it may have been written by a newer version of Ottla"
+    )]
     Type {
         /// Kafka's api key of the record.
         key: u32,
     },
     /// Unknown schema version.
-    #[error("unknown version {version} of metadata record type {key}: it may have been written by a newer \
-         version of Ottla")]
+    #[error(
+        "unknown version {version} of metadata record type {key}: it may have been written by a newer \
+         version of Ottla"
+    )]
     Version {
         /// Kafka's api key of the record.
         key: u32,
         version: u32,
     },
     /// An ACL of a newer version.
-    #[error("an ACL in the metadata log contains the unknown code {code}: it may have been written by a \
-         newer version of Ottla")]
+    #[error(
+        "an ACL in the metadata log contains the unknown code {code}: it may have been written by a \
+         newer version of Ottla"
+    )]
     AclCode { code: i8 },
     /// A quota of a newer version.
-    #[error("a quota in the metadata log has an unknown type: it may have been written by a newer version \
-         of Ottla")]
+    #[error(
+        "a quota in the metadata log has an unknown type: it may have been written by a newer version \
+         of Ottla"
+    )]
     Quota,
 }
 

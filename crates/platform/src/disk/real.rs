@@ -192,7 +192,9 @@ fn open_to_sync(path: &Path) -> io::Result<File> {
 
 /// The error of a sync. It must not look like exhaustion of a resource: the written data is lost.
 fn data_loss_error(error: &io::Error) -> io::Error {
-    io::Error::other(format!("syncing to disk failed, so written data may be lost: {error}"))
+    io::Error::other(format!(
+        "syncing to disk failed, so written data may be lost: {error}"
+    ))
 }
 
 /// Held as long as the descriptor is open.

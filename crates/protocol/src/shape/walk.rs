@@ -299,7 +299,9 @@ pub enum Violation {
     #[error("the request or response exceeds the limit of {ELEMENTS_MAX} elements")]
     TooManyElements,
     /// More than [`DECODED_BYTES_MAX`].
-    #[error("the request or response would take more than {DECODED_BYTES_MAX} bytes of memory when decoded")]
+    #[error(
+        "the request or response would take more than {DECODED_BYTES_MAX} bytes of memory when decoded"
+    )]
     TooLargeDecoded,
     /// An invalid presence byte before a nullable struct.
     #[error("the byte that says whether the field is null must be 1 or -1, but is {byte}")]

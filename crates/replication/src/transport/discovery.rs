@@ -182,8 +182,10 @@ async fn answer_once(
             .await?
         {
             Some(frame) if is_discovery_request(&frame) => respond(&mut write, presence).await,
-            _ => Err(io::Error::other("the other broker sent a request that this broker cannot serve until \
-                 it has joined a cluster")),
+            _ => Err(io::Error::other(
+                "the other broker sent a request that this broker cannot serve until \
+                 it has joined a cluster",
+            )),
         }
     };
     let answered = timeout(HANDSHAKE_TIMEOUT, answering).await;

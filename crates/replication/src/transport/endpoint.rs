@@ -148,8 +148,12 @@ impl Endpoint {
     /// A new connection of [`Channel::Client`], after its handshake.
     pub(crate) async fn open_client_stream(&self, node: NodeId) -> io::Result<PeerStream> {
         let peer = self.peers().remove(&node);
-        let peer = peer.ok_or_else(|| io::Error::other(format!("cannot connect to broker {node}, because \
-             this broker does not know its address")))?;
+        let peer = peer.ok_or_else(|| {
+            io::Error::other(format!(
+                "cannot connect to broker {node}, because \
+             this broker does not know its address"
+            ))
+        })?;
         let opened = self.target(&peer, Channel::Client).connect().await;
         let (connection, _) = opened.map_err(|error| io::Error::other(error.to_string()))?;
         Ok(connection.read.into_inner().unsplit(connection.write))

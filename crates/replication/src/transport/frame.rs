@@ -60,8 +60,10 @@ pub enum PeerError {
     #[error("the other broker could not parse the request")]
     Malformed,
     /// The peer does not support requests of this kind.
-    #[error("the other broker does not support this request type: it may be running an older version of \
-         Ottla")]
+    #[error(
+        "the other broker does not support this request type: it may be running an older version of \
+         Ottla"
+    )]
     Unsupported,
     /// No new leader is needed: the group's leader is alive.
     #[error("no election is needed, because the partition's leader is still alive")]

@@ -27,8 +27,10 @@ impl AvroSchema {
         let stored = schema.text();
         if stored != text {
             Self::read(&stored, references, rules).map_err(|why| {
-                InvalidSchema(format!("the schema cannot be stored, because it becomes invalid when the \
-                     registry moves each type definition to its first use: {why}"))
+                InvalidSchema(format!(
+                    "the schema cannot be stored, because it becomes invalid when the \
+                     registry moves each type definition to its first use: {why}"
+                ))
             })?;
         }
         Ok(schema)

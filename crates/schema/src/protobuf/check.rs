@@ -42,9 +42,13 @@ pub(super) fn indexed_message<'a>(
         Ok(zigzag) if zigzag.is_multiple_of(2) => {
             Ok(usize::try_from(zigzag / 2).unwrap_or(usize::MAX))
         }
-        Ok(_) => Err("the Protobuf message indexes, which select the record's message type, contain a \
-             negative number"),
-        Err(_) => Err("the Protobuf message indexes, which select the record's message type, are incomplete"),
+        Ok(_) => Err(
+            "the Protobuf message indexes, which select the record's message type, contain a \
+             negative number",
+        ),
+        Err(_) => Err(
+            "the Protobuf message indexes, which select the record's message type, are incomplete",
+        ),
     };
     let select = |among: &[usize], index: usize| match among.get(index) {
         Some(place) => Ok(&model.messages[*place]),

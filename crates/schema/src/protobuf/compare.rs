@@ -215,9 +215,10 @@ impl ProtobufComparison<'_> {
                 _ => continue,
             };
             let name = excerpt(&full_name(&new.name, &new.oneofs[oneof]));
-            let why =
-                format!("The reader's oneof '{name}' has fields that the writer may set together, so the \
-                     reader would keep only one of them");
+            let why = format!(
+                "The reader's oneof '{name}' has fields that the writer may set together, so the \
+                     reader would keep only one of them"
+            );
             self.report(error_type, &why);
         }
     }

@@ -44,8 +44,10 @@ pub enum TokenError {
     #[error("the token is malformed, or is signed with an unsupported algorithm")]
     Malformed,
     /// The authorization server could not be asked since the broker started.
-    #[error("the token cannot be verified, because the authorization server's signing keys have not been \
-         loaded yet")]
+    #[error(
+        "the token cannot be verified, because the authorization server's signing keys have not been \
+         loaded yet"
+    )]
     NoKeys,
     /// The authorization server may have a new key.
     #[error("the authorization server has no signing key with the ID {0:?}")]

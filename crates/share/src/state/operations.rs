@@ -65,8 +65,10 @@ pub enum ShareStateError {
          delivery state or an invalid delivery count."
     )]
     MalformedBatch,
-    #[error("The share group's progress was not saved: the partition has too many separate ranges of \
-         records to track.")]
+    #[error(
+        "The share group's progress was not saved: the partition has too many separate ranges of \
+         records to track."
+    )]
     TooManyBatches,
     #[error("Operation on uninitialized share partition not allowed.")]
     Uninitialized,

@@ -74,8 +74,10 @@ pub struct ShareProgress {
 pub enum ShareRecordDecodeError {
     #[error(transparent)]
     Field(#[from] FieldError),
-    #[error("a record in __share_group_state has an unknown version ({0}): it may have been written by a \
-         newer version of Ottla")]
+    #[error(
+        "a record in __share_group_state has an unknown version ({0}): it may have been written by a \
+         newer version of Ottla"
+    )]
     Version(i16),
 }
 

@@ -354,7 +354,8 @@ impl Owner {
             if !ended {
                 tracing::error!(
                     "An I/O thread of the log directory panicked; this is a bug, so please report it with \
-                     the broker's log");
+                     the broker's log"
+                );
             }
         }
     }

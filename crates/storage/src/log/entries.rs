@@ -114,8 +114,10 @@ impl Log {
         let (views, terms, is_recent, in_memory) = {
             let inner = self.shared.inner.lock();
             if start < inner.first_index() || start >= inner.derived.next_index() || start >= end {
-                let text = format!("cannot read log entry {start} for replication, because it is not in \
-                     this replica's log");
+                let text = format!(
+                    "cannot read log entry {start} for replication, because it is not in \
+                     this replica's log"
+                );
                 return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
             }
             let in_memory = inner.unwritten(start..end, max_bytes);
@@ -219,7 +221,10 @@ fn check_term(terms: &TermTable, meta: &EntryMeta) -> io::Result<()> {
     if terms.term_at(meta.id.index) == Some(meta.id.term) {
         return Ok(());
     }
-    let text = format!("this replica's log is corrupt: the entry at {} has the wrong leader epoch", meta.id);
+    let text = format!(
+        "this replica's log is corrupt: the entry at {} has the wrong leader epoch",
+        meta.id
+    );
     Err(io::Error::new(io::ErrorKind::InvalidData, text))
 }
 

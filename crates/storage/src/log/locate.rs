@@ -303,7 +303,9 @@ fn collect(
         }
     }
     if found.first_offset.is_none() && found.gap_end <= offset {
-        return Err(corrupt(format!("the segment or its index is corrupt: no batch contains offset {offset}")));
+        return Err(corrupt(format!(
+            "the segment or its index is corrupt: no batch contains offset {offset}"
+        )));
     }
     Ok(found)
 }

@@ -60,7 +60,10 @@ fn key_of(secret: &Secret, provider: &CryptoProvider) -> Result<CertifiedKey, Er
     let key = provider.key_provider.load_private_key(private.into())?;
     let public: Option<SubjectPublicKeyInfoDer<'_>> = key.public_key();
     let public = public.ok_or_else(|| {
-        Error::General("cannot derive the TLS key for inter-broker connections from ottla.peer.secret".to_owned())
+        Error::General(
+            "cannot derive the TLS key for inter-broker connections from ottla.peer.secret"
+                .to_owned(),
+        )
     })?;
     let public = CertificateDer::from(public.as_ref().to_vec());
     Ok(CertifiedKey::new(vec![public], key))
