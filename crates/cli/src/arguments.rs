@@ -2,6 +2,7 @@
 //!
 //! Each command's own arguments are in its file under `commands`.
 
+use clap::builder::StringValueParser;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -10,6 +11,7 @@ use crate::commands::{
     acl, apply, backup, cluster, completions, config, consume, doctor, dump, group, health, man,
     perf, plan, produce, profile, quota, restore, role, schema, serve, token, topic, user,
 };
+use crate::sourced::{Sourced, SourcedParser};
 use crate::version::version;
 
 /// A Kafka-compatible broker and its command-line tools, in one binary.
@@ -20,8 +22,8 @@ use crate::version::version;
 #[command(name = "ottla", version = version(), propagate_version = false, after_help = EXAMPLES)]
 pub(crate) struct OttlaArgs {
     /// The connection profile to use (see `ottla profile`)
-    #[arg(long, global = true, value_name = "NAME", env = "OTTLA_PROFILE")]
-    pub(crate) profile: Option<String>,
+    #[arg(long, global = true, value_name = "NAME", env = "OTTLA_PROFILE", value_parser = SourcedParser(StringValueParser::new()))]
+    pub(crate) profile: Option<Sourced<String>>,
 
     #[command(subcommand)]
     pub(crate) command: OttlaCommand,
@@ -141,7 +143,12 @@ mod tests {
             "ottla topic list --profile p",
         ] {
             let arguments = OttlaArgs::try_parse_from(line.split(' ')).unwrap();
-            assert_eq!(arguments.profile.as_deref(), Some("p"), "{line}");
+            let profile = arguments.profile.unwrap();
+            assert_eq!(
+                (profile.value.as_str(), profile.is_flag),
+                ("p", true),
+                "{line}"
+            );
         }
     }
 

@@ -1,16 +1,24 @@
 //! The connection options that commands share.
+//!
+//! `-b` or `-X bootstrap.servers` chooses the cluster. Without them, the environment, the properties file and the
+//! selected profile must agree on it. The default profile applies only if nothing else specifies brokers.
 
 use std::path::PathBuf;
 
 use clap::Args;
+use clap::builder::{PathBufValueParser, StringValueParser};
 use ottla_client::{Address, Client, ClientConfig, ConnectionSecurity};
 
+use crate::broker_lists::{BrokerList, check_same_cluster};
 use crate::failure::CommandError;
 use crate::profiles::{self, ClusterProfile};
 use crate::properties::{self, ClientProperty, ClientPropertyParser, SettingHandler};
+use crate::sourced::{Sourced, SourcedParser};
 
 /// The bootstrap server if none is given.
 const DEFAULT_BROKER: &str = "127.0.0.1:9092";
+const SERVERS_SETTING: &str = "bootstrap.servers";
+const SERVERS_VARIABLE: &str = "OTTLA_BOOTSTRAP_SERVERS";
 
 /// Options of every command that connects to a cluster.
 #[derive(Args, Clone, Debug)]
@@ -21,13 +29,14 @@ pub(crate) struct ConnectArgs {
         short,
         long,
         value_name = "HOST:PORT,…",
-        env = "OTTLA_BOOTSTRAP_SERVERS"
+        env = SERVERS_VARIABLE,
+        value_parser = SourcedParser(StringValueParser::new())
     )]
-    bootstrap_server: Option<String>,
+    bootstrap_server: Option<Sourced<String>>,
 
     /// A properties file with Kafka client settings
-    #[arg(long, value_name = "FILE", env = "OTTLA_COMMAND_CONFIG")]
-    command_config: Option<PathBuf>,
+    #[arg(long, value_name = "FILE", env = "OTTLA_COMMAND_CONFIG", value_parser = SourcedParser(PathBufValueParser::new()))]
+    command_config: Option<Sourced<PathBuf>>,
 
     /// A Kafka client setting, such as security.protocol=SSL; may be repeated
     #[arg(short = 'X', long, value_name = "NAME=VALUE", value_parser = ClientPropertyParser)]
@@ -50,7 +59,7 @@ impl ConnectArgs {
 
     /// Like that, but asks all bootstrap servers at once, so that one that hangs costs no time.
     pub(crate) async fn client_of_quickest(&self) -> Result<Client, CommandError> {
-        let config = self.config(profiles::in_use()?, &mut |_, _| Ok(false))?;
+        let config = self.settings()?;
         if config.bootstrap.len() < 2 {
             return Ok(Client::connect(config).await?);
         }
@@ -66,7 +75,7 @@ impl ConnectArgs {
 
     /// The first of the bootstrap servers and how to connect to it, for a command that checks one broker.
     pub(crate) async fn first_broker(&self) -> Result<(Address, ConnectionSecurity), CommandError> {
-        let config = self.config(profiles::in_use()?, &mut |_, _| Ok(false))?;
+        let config = self.settings()?;
         let security = ConnectionSecurity::open(&config.security).await;
         let security = security.map_err(|error| CommandError::Usage(error.to_string()))?;
         let first = config.bootstrap.into_iter().next();
@@ -75,9 +84,18 @@ impl ConnectArgs {
         Ok((first, security))
     }
 
-    /// The settings, for a command that opens no Kafka connection.
+    /// The settings, without connecting.
     pub(crate) fn settings(&self) -> Result<ClientConfig, CommandError> {
         self.config(profiles::in_use()?, &mut |_, _| Ok(false))
+    }
+
+    /// The settings, and the name of the option that chooses the cluster, if the command line has one.
+    pub(crate) fn settings_and_cluster_option(
+        &self,
+    ) -> Result<(ClientConfig, Option<String>), CommandError> {
+        let (config, lists) = self.resolve(profiles::in_use()?, &mut |_, _| Ok(false))?;
+        let option = lists.into_iter().find(|it| it.is_flag);
+        Ok((config, option.map(|it| it.source)))
     }
 
     fn config(
@@ -85,19 +103,29 @@ impl ConnectArgs {
         profile: Option<ClusterProfile>,
         taker: SettingHandler<'_>,
     ) -> Result<ClientConfig, CommandError> {
+        Ok(self.resolve(profile, taker)?.0)
+    }
+
+    fn resolve(
+        &self,
+        profile: Option<ClusterProfile>,
+        taker: SettingHandler<'_>,
+    ) -> Result<(ClientConfig, Vec<BrokerList>), CommandError> {
         let default = Address::parse_list(DEFAULT_BROKER)
             .map_err(|error| CommandError::Usage(error.to_string()))?;
         let mut config = ClientConfig::new(default);
         config.client_id = "ottla-cli".to_owned();
         let profile = profile.unwrap_or_default();
-        let path = self.command_config.as_ref();
+        let path = self.command_config.as_ref().map(|it| &it.value);
         let mut file_settings = match path.or(profile.command_config.as_ref()) {
             Some(path) => properties::read_file(path)?,
             None => Vec::new(),
         };
+        let lists = self.broker_lists(&profile, &file_settings)?;
+        check_same_cluster(&lists)?;
         // Later settings win: a profile's own settings over its file, a file given here over the profile.
         let servers = profile.bootstrap_servers;
-        let servers = servers.map(|servers| ClientProperty::new("bootstrap.servers", servers));
+        let servers = servers.map(|servers| ClientProperty::new(SERVERS_SETTING, servers));
         let profile_settings = profile.properties.into_iter().chain(servers);
         match path {
             Some(_) => file_settings = profile_settings.chain(file_settings).collect(),
@@ -118,12 +146,63 @@ impl ConnectArgs {
                 unknown.join(", ")
             )));
         }
-        if let Some(servers) = &self.bootstrap_server {
-            config.bootstrap = Address::parse_list(servers)
-                .map_err(|error| CommandError::Usage(error.to_string()))?;
+        if let Some(first) = lists.first() {
+            config.bootstrap.clone_from(&first.addresses);
         }
-        Ok(config)
+        Ok((config, lists))
     }
+
+    /// The lists of brokers that must agree, in order of precedence. `file_settings` are those of the file that is
+    /// given here, or else of the profile's file.
+    fn broker_lists(
+        &self,
+        profile: &ClusterProfile,
+        file_settings: &[ClientProperty],
+    ) -> Result<Vec<BrokerList>, CommandError> {
+        if let Some(servers) = self.bootstrap_server.as_ref().filter(|it| it.is_flag) {
+            return Ok(vec![BrokerList::parse("-b", true, &servers.value)?]);
+        }
+        if let Some(servers) = servers_in(&self.property) {
+            return Ok(vec![BrokerList::parse(
+                "-X bootstrap.servers",
+                true,
+                &servers,
+            )?]);
+        }
+        let mut lists = Vec::new();
+        if let Some(servers) = &self.bootstrap_server {
+            lists.push(BrokerList::parse(SERVERS_VARIABLE, false, &servers.value)?);
+        }
+        // If both variables are set, they belong together, like -b and --command-config.
+        if let Some(file) = &self.command_config
+            && (file.is_flag || self.bootstrap_server.is_none())
+            && let Some(servers) = servers_in(file_settings)
+        {
+            let source = format!("the file {}", file.value.display());
+            lists.push(BrokerList::parse(&source, file.is_flag, &servers)?);
+        }
+        let Some(name) = profiles::chosen() else {
+            return Ok(lists);
+        };
+        let own = profile.bootstrap_servers.clone();
+        let own = own.or_else(|| servers_in(&profile.properties));
+        let servers = match (own, &profile.command_config) {
+            (None, Some(_)) if self.command_config.is_none() => servers_in(file_settings),
+            // Another file replaces this one, but the profile still stands for the same cluster.
+            (None, Some(path)) => servers_in(&properties::read_file(path)?),
+            (own, _) => own,
+        };
+        if let Some(servers) = servers {
+            let source = format!("profile {}", name.value);
+            lists.push(BrokerList::parse(&source, name.is_flag, &servers)?);
+        }
+        Ok(lists)
+    }
+}
+
+fn servers_in(settings: &[ClientProperty]) -> Option<String> {
+    let last = settings.iter().rfind(|it| it.name == SERVERS_SETTING)?;
+    Some(last.value.expose().to_owned())
 }
 
 #[cfg(test)]
@@ -132,7 +211,10 @@ mod tests {
 
     fn connect(bootstrap_server: Option<&str>, property: &[ClientProperty]) -> ConnectArgs {
         ConnectArgs {
-            bootstrap_server: bootstrap_server.map(str::to_owned),
+            bootstrap_server: bootstrap_server.map(|it| Sourced {
+                value: it.to_owned(),
+                is_flag: true,
+            }),
             command_config: None,
             property: property.to_vec(),
         }

@@ -5,7 +5,8 @@
 //! - [`program`] runs the program, from parsing the arguments to returning the exit code.
 //! - [`arguments`] defines the command line.
 //! - [`commands`] has a file or directory for each command.
-//! - [`connect`], [`profiles`] and [`properties`] connect a command to a cluster.
+//! - [`connect`], [`profiles`] and [`properties`] connect a command to a cluster. [`sourced`] and [`broker_lists`]
+//!   detect a command that could mean two clusters.
 //! - [`survey`], [`topic_configs`] and [`scan`] read the cluster data that several commands need.
 //! - [`confirm`] asks before a destructive command, and [`interruption`] handles Ctrl-C.
 //! - [`output`], [`table`], [`outcomes`], [`findings`], [`progress`], [`countdown`] and [`failure`] write data to
@@ -14,6 +15,7 @@
 //! - [`logging`] and `log_writer` write the log, and [`version`] holds the program's version.
 
 mod arguments;
+mod broker_lists;
 mod commands;
 mod confirm;
 mod connect;
@@ -32,6 +34,7 @@ mod program;
 mod progress;
 mod properties;
 mod scan;
+mod sourced;
 mod survey;
 mod table;
 mod topic_configs;

@@ -23,6 +23,7 @@ use toml_edit::{DocumentMut, Item, Table, TableLike, value};
 
 use crate::failure::CommandError;
 use crate::properties::ClientProperty;
+use crate::sourced::Sourced;
 
 const FILE_VARIABLE: &str = "OTTLA_PROFILES";
 const CURRENT: &str = "current";
@@ -32,7 +33,7 @@ const COMMAND_CONFIG: &str = "command-config";
 const PROPERTIES: &str = "properties";
 
 /// The profile that was chosen for this process.
-static CHOSEN: OnceLock<String> = OnceLock::new();
+static CHOSEN: OnceLock<Sourced<String>> = OnceLock::new();
 
 /// Connection settings of one cluster.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -43,15 +44,20 @@ pub(crate) struct ClusterProfile {
 }
 
 /// Sets the profile that the command line or the environment names. Must be called before any command runs.
-pub(crate) fn choose(name: Option<String>) {
+pub(crate) fn choose(name: Option<Sourced<String>>) {
     if let Some(name) = name {
         CHOSEN.get_or_init(|| name);
     }
 }
 
+/// The name of the profile that the command line or the environment selects.
+pub(crate) fn chosen() -> Option<&'static Sourced<String>> {
+    CHOSEN.get()
+}
+
 /// The profile to use: the one chosen, else the file's current one, if there is any.
 pub(crate) fn in_use() -> Result<Option<ClusterProfile>, CommandError> {
-    let chosen = CHOSEN.get().map(String::as_str);
+    let chosen = chosen().map(|it| it.value.as_str());
     let Some(path) = path() else {
         return match chosen {
             None => Ok(None),

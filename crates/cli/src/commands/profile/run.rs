@@ -7,8 +7,9 @@ use crate::failure::CommandError;
 
 /// Manage profiles: named connection settings that you select with --profile NAME
 ///
-/// Profiles are stored in ~/.config/ottla/config.toml, or in the file given by OTTLA_PROFILES. Flags and
-/// environment variables take precedence over a profile.
+/// Profiles are stored in ~/.config/ottla/config.toml, or in the file given by OTTLA_PROFILES. -b and -X take
+/// precedence over a profile. A command fails if you select a profile, and OTTLA_BOOTSTRAP_SERVERS or a
+/// properties file specifies other brokers.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProfileCommand {
     List(show::ListProfilesArgs),

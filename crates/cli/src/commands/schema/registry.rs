@@ -1,6 +1,7 @@
 //! Requests to the registry of a broker.
 
 use clap::Args;
+use clap::builder::StringValueParser;
 use ottla_client::{Address, HttpSecurity};
 use ottla_http_client::{parse_url, transfer};
 use serde_json::Value;
@@ -8,6 +9,7 @@ use serde_json::Value;
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
+use crate::sourced::{Sourced, SourcedParser};
 
 const DEFAULT_PORT: u16 = 9680;
 /// Of a response that is not the document.
@@ -16,8 +18,8 @@ const REJECTION_BYTES_MAX: usize = 64 << 10;
 #[derive(Args, Debug)]
 pub(super) struct RegistryArgs {
     /// The URL of any broker's HTTP port [default: port 9680 of the first bootstrap server]
-    #[arg(long, value_name = "URL", env = "OTTLA_REGISTRY_URL")]
-    registry: Option<String>,
+    #[arg(long, value_name = "URL", env = "OTTLA_REGISTRY_URL", value_parser = SourcedParser(StringValueParser::new()))]
+    registry: Option<Sourced<String>>,
 
     #[command(flatten)]
     connect: ConnectArgs,
@@ -31,12 +33,21 @@ pub(super) struct RegistryConnection {
 
 impl RegistryArgs {
     pub(super) async fn open(&self) -> Result<RegistryConnection, CommandError> {
-        let settings = self.connect.settings()?;
+        let (settings, cluster_option) = self.connect.settings_and_cluster_option()?;
+        if let Some(option) = cluster_option
+            && self.registry.as_ref().is_some_and(|it| !it.is_flag)
+        {
+            return Err(CommandError::Usage(format!(
+                "cannot tell which cluster to use, because both OTTLA_REGISTRY_URL and {option} \
+                 specify one: unset the variable, or choose the registry with --registry"
+            )));
+        }
         let of_broker = settings
             .bootstrap
             .first()
             .map(|it| Address::new(&it.host, DEFAULT_PORT).to_string());
-        let url = self.registry.clone().or(of_broker).unwrap_or_default();
+        let given = self.registry.as_ref().map(|it| it.value.clone());
+        let url = given.or(of_broker).unwrap_or_default();
         let url = if url.contains("://") {
             url.trim_end_matches('/').to_owned()
         } else {
