@@ -13,7 +13,11 @@ pub(crate) fn add(suite: &mut Suite) {
 
 fn deletion(broker: &BrokerProcess) {
     ottla(broker, &["topic", "create", "doomed"]).succeed();
-    expect_usage_error(ottla(broker, &["topic", "delete", "doomed"]), "--yes");
+    let question = format!(
+        "--yes to delete doomed and all associated records on the cluster at {} (ID ",
+        broker.bootstrap()
+    );
+    expect_usage_error(ottla(broker, &["topic", "delete", "doomed"]), &question);
     ottla(broker, &["topic", "delete", "doomed", "--dry-run"]).succeed();
     ottla(broker, &["topic", "list"])
         .succeed()

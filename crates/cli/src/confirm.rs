@@ -3,7 +3,10 @@
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use clap::Args;
+use ottla_client::Client;
 
+use crate::broker_lists::abbreviated;
+use crate::escape::escaped;
 use crate::failure::CommandError;
 
 /// The option of every destructive command.
@@ -15,6 +18,17 @@ pub(crate) struct ConfirmArgs {
 }
 
 impl ConfirmArgs {
+    /// Like [`ask`](Self::ask), for an action that changes a cluster. The question names the cluster.
+    pub(crate) fn ask_on_cluster(&self, client: &Client, what: &str) -> Result<(), CommandError> {
+        let address = abbreviated(&client.config().bootstrap);
+        let view = client.view();
+        let question = match &view.cluster_id {
+            Some(id) => format!("{what} on the cluster at {address} (ID {id})"),
+            None => format!("{what} on the cluster at {address}"),
+        };
+        self.ask(&escaped(&question))
+    }
+
     /// Succeeds if the flag is set or the user confirms. `what` is the action: "delete topic orders".
     pub(crate) fn ask(&self, what: &str) -> Result<(), CommandError> {
         if self.yes {

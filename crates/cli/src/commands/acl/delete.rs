@@ -61,7 +61,7 @@ impl DeleteAclsArgs {
         let outcomes = if self.dry_run {
             selected.into_iter().map(Ok).collect()
         } else {
-            self.confirm.ask(&question(&selected))?;
+            self.confirm.ask_on_cluster(&client, &question(&selected))?;
             change::delete(&client, selected).await?
         };
         let mut output = Output::new();

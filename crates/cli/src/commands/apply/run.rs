@@ -118,7 +118,8 @@ impl ApplyArgs {
             eprintln!("would make {count}");
             return Ok(());
         }
-        self.confirm.ask(&format!("make {count}"))?;
+        self.confirm
+            .ask_on_cluster(&client, &format!("make {count}"))?;
         execute::make(&client, &changes)
             .await
             .map_err(|(made, error)| {

@@ -71,7 +71,7 @@ impl DecommissionArgs {
         }
         let partitions = first.to_move.len() + first.moving;
         let what = format!("move {partitions} partitions off broker {leaving} and unregister it");
-        self.confirm.ask(&what)?;
+        self.confirm.ask_on_cluster(&client, &what)?;
         move_all(&client, leaving, partitions).await?;
         unregister(&client, leaving).await?;
         if self.json {

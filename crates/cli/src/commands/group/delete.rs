@@ -44,14 +44,14 @@ pub(crate) struct DeleteGroupArgs {
 
 impl DeleteGroupArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
+        let client = self.connect.client_without_settings().await?;
         let what = format!(
             "delete {} and all associated offsets",
             self.groups.join(", ")
         );
         if !self.dry_run {
-            self.confirm.ask(&what)?;
+            self.confirm.ask_on_cluster(&client, &what)?;
         }
-        let client = self.connect.client_without_settings().await?;
         let groups: Vec<&str> = self.groups.iter().map(String::as_str).collect();
         let outcomes = if self.dry_run {
             client

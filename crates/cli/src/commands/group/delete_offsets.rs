@@ -44,11 +44,11 @@ pub(crate) struct DeleteOffsetsArgs {
 
 impl DeleteOffsetsArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
+        let client = self.connect.client_without_settings().await?;
         let what = format!("delete offsets of group {}", self.group);
         if !self.dry_run {
-            self.confirm.ask(&what)?;
+            self.confirm.ask_on_cluster(&client, &what)?;
         }
-        let client = self.connect.client_without_settings().await?;
         let partitions: Vec<TopicPartition> = selection::partitions(&client, &self.topic)
             .await?
             .into_iter()

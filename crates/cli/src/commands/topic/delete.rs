@@ -44,14 +44,14 @@ pub(crate) struct DeleteTopicArgs {
 
 impl DeleteTopicArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
+        let client = self.connect.client_without_settings().await?;
         if !self.dry_run {
             let what = format!(
                 "delete {} and all associated records",
                 self.names.join(", ")
             );
-            self.confirm.ask(&what)?;
+            self.confirm.ask_on_cluster(&client, &what)?;
         }
-        let client = self.connect.client_without_settings().await?;
         let names: Vec<&str> = self.names.iter().map(String::as_str).collect();
         let outcomes = if self.dry_run {
             check_topics(&client, &names).await

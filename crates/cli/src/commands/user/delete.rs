@@ -50,11 +50,12 @@ pub(crate) struct DeleteUserArgs {
 
 impl DeleteUserArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
+        let client = self.connect.client_without_settings().await?;
         if !self.dry_run {
             let names: Vec<String> = self.names.iter().map(|name| escaped(name)).collect();
-            self.confirm.ask(&format!("delete {}", names.join(", ")))?;
+            self.confirm
+                .ask_on_cluster(&client, &format!("delete {}", names.join(", ")))?;
         }
-        let client = self.connect.client_without_settings().await?;
         let users = client.admin().describe_scram_users().await?;
         let is_named = |user: &&ScramUser| self.names.contains(&user.name);
         let users: Vec<&ScramUser> = users.iter().filter(is_named).collect();
