@@ -18,6 +18,22 @@ pub(crate) struct ConfirmArgs {
 }
 
 impl ConfirmArgs {
+    /// Names the groups that read topics which are to be deleted, unless the deletion is already confirmed.
+    pub(crate) async fn warn_of_readers(&self, client: &Client, topics: &[&str]) {
+        if self.yes || topics.is_empty() {
+            return;
+        }
+        let readers = client.admin().topic_readers().await;
+        for topic in topics {
+            if let Some(groups) = readers.describe(topic) {
+                eprintln!("topic {} is read by {groups}", escaped(topic));
+            }
+        }
+        if !readers.is_complete {
+            eprintln!("some groups could not be checked, and the deletion may affect them");
+        }
+    }
+
     /// Like [`ask`](Self::ask), for an action that changes a cluster. The question names the cluster.
     pub(crate) fn ask_on_cluster(&self, client: &Client, what: &str) -> Result<(), CommandError> {
         let address = abbreviated(&client.config().bootstrap);

@@ -1,14 +1,14 @@
 //! Writes the records of letters again: chunk by chunk, claims the letters, writes their records, and notes that.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use futures::StreamExt;
 use futures::future::join_all;
-use ottla_client::admin::{ConfigResource, GroupListing, SHARE_GROUP};
+use ottla_client::admin::ConfigResource;
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::producer::partition_for_key;
-use ottla_client::{Client, ClientError, OffsetSpec, TopicPartition};
+use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_platform::seed::Random;
 use ottla_protocol::TopicId;
 use ottla_protocol::records::{HEADER_LEN, ProducerStamp, Record};
@@ -311,7 +311,7 @@ impl<'a> Redrive<'a> {
             });
         groups.retain(|it| it.id != queue.group);
         let others = futures::stream::iter(groups).map(|group| async move {
-            let topics = topics_read_by(client, &group).await;
+            let topics = client.admin().topics_read_by(&group).await;
             (group.id, topics)
         });
         let mut others = others.buffered(GROUPS_IN_FLIGHT_MAX);
@@ -343,24 +343,4 @@ async fn batch_bytes_max(client: &Client, topic: &str) -> usize {
         .filter_map(|it| it.value?.parse().ok())
         .min()
         .unwrap_or(CHUNK_BYTES_MAX)
-}
-
-async fn topics_read_by(
-    client: &Client,
-    group: &GroupListing,
-) -> Result<BTreeSet<String>, ClientError> {
-    let admin = client.admin();
-    let mut partitions: Vec<TopicPartition> = if group.group_type.eq_ignore_ascii_case(SHARE_GROUP)
-    {
-        admin.share_offsets(&group.id).await?.into_keys().collect()
-    } else {
-        admin.group_offsets(&group.id).await?.into_keys().collect()
-    };
-    let members = admin
-        .describe_group(&group.id)
-        .await
-        .into_iter()
-        .flat_map(|it| it.members);
-    partitions.extend(members.flat_map(|it| it.assigned));
-    Ok(partitions.iter().map(|it| it.topic.to_string()).collect())
 }

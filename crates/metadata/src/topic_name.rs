@@ -72,6 +72,16 @@ pub fn is_internal(name: &str) -> bool {
     [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE].contains(&name)
 }
 
+/// What is lost if an internal topic is deleted. `None` for any other topic.
+pub fn internal_topic_contents(name: &str) -> Option<&'static str> {
+    match name {
+        CONSUMER_OFFSETS => Some("all groups and their committed offsets"),
+        TRANSACTION_STATE => Some("the state of all transactions, including open ones"),
+        SHARE_GROUP_STATE => Some("the progress and delivery counts of all share groups"),
+        _ => None,
+    }
+}
+
 /// The form in which names collide: metrics cannot distinguish '.' from '_'. `None` for names with
 /// neither.
 pub(crate) fn collision_form(name: &str) -> Option<String> {

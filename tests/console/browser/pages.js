@@ -108,6 +108,16 @@ scenario("the first link skips the navigation, and a slash leads to the search",
   assert.equal(await focused(), "Find a topic");
 });
 
+scenario("a deletion names the topic's readers, and is not offered for internal topics", async (visitor) => {
+  visitor.allow(400);
+  await visitor.open("/ui/actions/delete-topic/orders");
+  assert.match(await visitor.text(), /This topic is read by groups .*billing \(active\)/);
+  assert.equal(await visitor.open("/ui/topics/__consumer_offsets"), 200);
+  assert.equal(await visitor.link("Delete topic").count(), 0);
+  assert.equal(await visitor.open("/ui/actions/delete-topic/__consumer_offsets"), 400);
+  assert.match(await visitor.text("[role=alert]"), /deletes all groups and their committed offsets/);
+});
+
 scenario("a page follows the cluster, and commands are copied", async (visitor) => {
   await visitor.page.clock.install();
   await visitor.open("/ui/topics/audit-log");

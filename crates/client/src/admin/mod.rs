@@ -18,6 +18,7 @@
 //! - `share_groups`: describe share groups, and their start offsets;
 //! - `assignment`: the assignment of a group member;
 //! - `group_offsets`: read, commit and delete offsets of a group;
+//! - `readers`: find the groups that read a topic;
 //! - `users`, `acls`, `delegation_tokens`, `quotas`: security;
 //! - `authorization`: the errors of these four.
 
@@ -39,6 +40,7 @@ mod modern_groups;
 mod offsets;
 mod quorum;
 mod quotas;
+mod readers;
 mod reassignments;
 mod records;
 mod share_groups;
@@ -64,6 +66,7 @@ pub use modern_groups::{GroupEpochs, MemberProgress};
 pub use offsets::ListedOffset;
 pub use quorum::{QuorumDescription, QuorumMember};
 pub use quotas::{EntityQuotas, QuotaChange, QuotaEntityParts};
+pub use readers::TopicReaders;
 pub use reassignments::{OngoingReassignment, PartitionReassignment};
 pub use share_groups::{SHARE_GROUP, ShareOffset};
 pub use topics::{CreateTopicResult, NewPartitions, NewTopic};

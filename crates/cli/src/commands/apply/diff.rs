@@ -141,6 +141,13 @@ fn changed<T: Clone + PartialEq>(
 }
 
 impl PlannedChange {
+    pub(super) fn deleted_topic(&self) -> Option<&str> {
+        match self {
+            PlannedChange::DeleteTopic(name) => Some(name.as_str()),
+            _ => None,
+        }
+    }
+
     /// The action, its subject, and the values.
     fn parts(&self) -> (&'static str, String, ValueChanges<String>) {
         let number = |name: &str, old: Option<i32>, new: Option<i32>| {

@@ -114,6 +114,11 @@ impl ApplyArgs {
                 "the cluster differs from the files by {count}"
             )));
         }
+        let deleted: Vec<&str> = changes
+            .iter()
+            .filter_map(PlannedChange::deleted_topic)
+            .collect();
+        self.confirm.warn_of_readers(&client, &deleted).await;
         if self.dry_run {
             eprintln!("would make {count}");
             return Ok(());

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use ottla_client::{Client, ClientError};
+use ottla_metadata::topic_name::internal_topic_contents;
 use ottla_protocol::ErrorCode;
 use serde_json::json;
 
@@ -27,6 +28,10 @@ pub(crate) struct DeleteTopicArgs {
     #[arg(long)]
     if_exists: bool,
 
+    /// Allow the deletion of internal topics, which hold the state of all groups and transactions
+    #[arg(long)]
+    allow_internal: bool,
+
     /// Only print what would be deleted
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
@@ -44,7 +49,10 @@ pub(crate) struct DeleteTopicArgs {
 
 impl DeleteTopicArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
+        self.check_internal_topics()?;
         let client = self.connect.client_without_settings().await?;
+        let names: Vec<&str> = self.names.iter().map(String::as_str).collect();
+        self.confirm.warn_of_readers(&client, &names).await;
         if !self.dry_run {
             let what = format!(
                 "delete {} and all associated records",
@@ -52,7 +60,6 @@ impl DeleteTopicArgs {
             );
             self.confirm.ask_on_cluster(&client, &what)?;
         }
-        let names: Vec<&str> = self.names.iter().map(String::as_str).collect();
         let outcomes = if self.dry_run {
             check_topics(&client, &names).await
         } else {
@@ -83,6 +90,23 @@ impl DeleteTopicArgs {
             Ok(())
         })?;
         Ok(output.finish()?)
+    }
+
+    /// Says what would be lost with each internal topic, and fails unless their deletion is allowed.
+    fn check_internal_topics(&self) -> Result<(), CommandError> {
+        let mut has_internal = false;
+        for name in &self.names {
+            if let Some(contents) = internal_topic_contents(name) {
+                eprintln!("{name} is an internal topic, and deleting it deletes {contents}");
+                has_internal = true;
+            }
+        }
+        if has_internal && !self.allow_internal {
+            return Err(CommandError::Usage(
+                "nothing was deleted: use --allow-internal to delete an internal topic".to_owned(),
+            ));
+        }
+        Ok(())
     }
 }
 

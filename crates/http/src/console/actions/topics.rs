@@ -4,6 +4,7 @@ use std::slice;
 
 use maud::{Markup, html};
 use ottla_client::admin::{NewPartitions, NewTopic};
+use ottla_metadata::topic_name::internal_topic_contents;
 
 use super::settings::check_not_secret;
 use super::steps::{ConsoleAction, at_this_broker, count_in, named, text_field};
@@ -175,13 +176,23 @@ impl ConsoleAction for DeleteTopicAction {
     const HAS_FORM: bool = false;
 
     fn read(visit: &PageRequest) -> Result<Self, PageError> {
-        Ok(DeleteTopicAction(visit.segment("name")?.to_owned()))
+        let name = visit.segment("name")?;
+        if let Some(contents) = internal_topic_contents(name) {
+            return Err(PageError::invalid(format!(
+                "{name} is an internal topic, and deleting it deletes {contents}. The console does \
+                 not delete internal topics. Use `ottla topic delete --allow-internal` instead."
+            )));
+        }
+        Ok(DeleteTopicAction(name.to_owned()))
     }
 
     async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
         let partitions = counted(visible_topic(visit, &self.0)?.partitions.len(), "partition");
+        let readers = visit.client().admin().topic_readers().await;
         Ok(html! {
             p { "The topic " (named(&self.0)) " will be deleted, including all records in its " (partitions) ". This cannot be undone." }
+            @if let Some(groups) = readers.describe(&self.0) { (warning(&format!("This topic is read by {groups}."))) }
+            @if !readers.is_complete { (warning("Some groups could not be checked, and the deletion may affect them.")) }
         })
     }
 

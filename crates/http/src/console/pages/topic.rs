@@ -7,6 +7,7 @@ use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::{OffsetSpec, TopicPartition};
 use ottla_metadata::image::TopicImage;
 use ottla_metadata::registry::{DEFAULT_CONTEXT, SubjectName};
+use ottla_metadata::topic_name::is_internal;
 
 use crate::console::error::{PageError, PageResult};
 use crate::console::figures::{
@@ -49,7 +50,7 @@ pub(in crate::console) fn topic_page(
         badges: PartitionHealth::of_topic(visit, topic).badge(),
         buttons: html! {
             @if may(Operation::Alter) { a.button href=(action("add-partitions")) { "Add partitions" } }
-            @if may(Operation::Delete) { a.button.danger href=(action("delete-topic")) { "Delete topic" } }
+            @if may(Operation::Delete) && !is_internal(&topic.name) { a.button.danger href=(action("delete-topic")) { "Delete topic" } }
         },
         tabs: tabs
             .map(|(name, end, _)| (name, paths::topic(&topic.name) + end))
