@@ -2,15 +2,20 @@
 
 use std::path::Path;
 
+use ottla_tests::dead_letters::FailingQueue;
 use ottla_tests::wait::until;
 use ottla_tests::{BrokerProcess, Suite, Tool};
 
 use crate::cli::authorized_broker::{APPLIED_WITHIN, AuthorizedBroker};
-use crate::cli::run::{expect_usage_error, json_lines};
+use crate::cli::run::{expect_usage_error, json_lines, json_of, ottla_line, own_broker};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite
         .case("files_are_applied_changed_exported_and_pruned", applied)
+        .case(
+            "pruning_keeps_the_state_of_redrives_and_streams",
+            dependents,
+        )
         .case("files_that_cannot_be_applied_change_nothing", rejected);
 }
 
@@ -182,4 +187,33 @@ fn rejected(shared: &BrokerProcess) {
         .fail();
     half.expect_error_text("ALTER on the cluster")
         .expect_error_text("2 of 4 changes were made");
+}
+
+fn dependents(shared: &BrokerProcess) {
+    let broker = &own_broker(shared.kind());
+    let _queue = FailingQueue::rejected(broker, "jobs", 1, 1);
+    let redrive = || json_of(broker, "group dead-letters redrive jobs --execute").remove(0);
+    assert_eq!(redrive()["redriven"], 1);
+    for line in [
+        "topic create app-counts-changelog",
+        "topic create gone-counts-changelog",
+        "group reset-offsets app --topic jobs --to latest --execute",
+    ] {
+        ottla_line(broker, line).succeed();
+    }
+    let directory = tempfile::tempdir().expect("a temporary directory can be made");
+    let file = directory.path().join("cluster.toml");
+    let prune = |text: &str| {
+        std::fs::write(&file, text).expect("it can be written");
+        ottla_line(broker, "apply --prune topics --yes")
+            .arg(&file)
+            .succeed()
+    };
+    prune("[[topic]]\nname = 'jobs'\n[[topic]]\nname = 'dlq.jobs'\n")
+        .expect_text("- topic gone-counts-changelog")
+        .expect_error_text("topic dlq.jobs.handled is not pruned");
+    assert_eq!(redrive()["redriven"], 0);
+    prune("[[topic]]\nname = 'jobs'\n")
+        .expect_text("- topic dlq.jobs.handled")
+        .expect_error_text("app-counts-changelog is not pruned, because it belongs to group app");
 }

@@ -31,7 +31,8 @@ pub(crate) struct Ledger {
     pub(crate) account: Account,
 }
 
-pub(crate) fn ledger_topic(dead_letter_topic: &str) -> String {
+/// The topic that records which letters of a dead-letter topic have been handled.
+pub fn ledger_topic(dead_letter_topic: &str) -> String {
     format!("{dead_letter_topic}.handled")
 }
 

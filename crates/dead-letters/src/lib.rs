@@ -23,6 +23,7 @@ mod redrive;
 
 pub use account::LetterState;
 pub use error::{LetterError, LetterNotice};
+pub use ledger::ledger_topic;
 pub use letter::{Letter, LetterPlace, parse_place};
 pub use queue::{
     CAUSES, DeadLetterLimits, DeadLetterQueue, LetterScan, LetterSelection, TOPIC_CONFIG,

@@ -4,9 +4,11 @@
 //! - `definitions`: what the files or the cluster have;
 //! - `files`, `export`: reading and writing them as TOML;
 //! - `diff`: the changes between the two. Pure;
+//! - `dependents`: the topics that are not pruned;
 //! - `execute`: checking and making the changes.
 
 mod definitions;
+mod dependents;
 mod diff;
 mod execute;
 mod export;

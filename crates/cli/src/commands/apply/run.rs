@@ -6,10 +6,12 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 
 use super::definitions::{ClusterDefinitions, DefinitionKind};
+use super::dependents::dependent_topics;
 use super::diff::{PlannedChange, diff};
 use super::{execute, export, files};
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::counted;
@@ -18,7 +20,8 @@ use crate::quantities::counted;
 ///
 /// The cluster validates the changes before any is applied. If a topic is in the files, any config override
 /// that they do not list is removed from it. Topics, ACLs and quotas that are not in the files are kept, unless
-/// you use --prune.
+/// you use --prune. Pruning keeps the .handled topic of a dead-letter topic that is in the files, and the
+/// internal topics of a Kafka Streams application whose group exists.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -90,7 +93,13 @@ impl ApplyArgs {
             output.bytes(export::to_toml(&present).as_bytes())?;
             return Ok(output.finish()?);
         }
-        let present = ClusterDefinitions::of_cluster(&client, &wanted, &self.prune).await?;
+        let mut present = ClusterDefinitions::of_cluster(&client, &wanted, &self.prune).await?;
+        let kept = dependent_topics(&client, &present, &wanted).await?;
+        for (name, owner) in kept {
+            present.topics.remove(&name);
+            let (name, owner) = (escaped(&name), escaped(&owner));
+            eprintln!("topic {name} is not pruned, because it belongs to {owner}");
+        }
         let changes = diff(&present, &wanted, &self.prune)
             .map_err(|reasons| CommandError::rejected(&reasons))?;
         if changes.is_empty() {
