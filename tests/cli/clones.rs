@@ -43,6 +43,15 @@ fn links(_: &BrokerProcess) {
     let at = cluster.bootstrap();
     let source = TestTopic::create(&at, "t", &format!("{LOCAL} -p 3"));
     source.produce(0..450);
+    // The partitions have different leaders, so the broker has to ask the others.
+    for (number, ends) in ["451,0,0", "0,451,0", "0,0,451"].into_iter().enumerate() {
+        ottla_at(
+            &at,
+            &format!("topic create whole -c ottla.clone.of=t:{ends}"),
+        )
+        .fail()
+        .expect_error_text(&format!("beyond the end of partition t-{number}"));
+    }
     let whole = clone(&source, "whole", "");
     let early = clone(&source, "early", &format!("--offset {}", 250 + BATCH / 2));
     let timed = clone(&whole, "timed", &format!("--time {}", timestamp(120)));
@@ -171,6 +180,11 @@ fn rejections(_: &BrokerProcess) {
             "topic create c -c ottla.clone.of=t:0,0,-1",
             "an end offset for each",
         ),
+        (
+            "topic create c -c ottla.clone.of=t:0,1,0",
+            "offset 1 is beyond the end of partition t-1",
+        ),
+        ("topic create t -c ottla.clone.of=t:0,1,0", "already exists"),
         ("topic create c -c ottla.clone.of=t:0", "has 3 partitions"),
         (
             "topic create c -p 3 -c ottla.clone.of=t:0,0,0",

@@ -44,6 +44,24 @@ impl CloneSource {
         })
     }
 
+    /// Checks the end of one partition against the source's last stable offset, which is `None` if no leader has
+    /// reported it. The controller does not know offsets, so the broker that receives the request calls this.
+    pub fn check_end(&self, partition: usize, stable: Option<Offset>) -> Result<(), MetadataError> {
+        let name = &self.topic;
+        let stable = stable.ok_or_else(|| {
+            invalid(format!(
+                "partition {name}-{partition} has no leader: try again later"
+            ))
+        })?;
+        match self.end_offsets.get(partition) {
+            Some(&end) if end > stable => Err(invalid(format!(
+                "offset {end} is beyond the end of partition {name}-{partition}, whose last stable \
+                 offset is {stable}"
+            ))),
+            _ => Ok(()),
+        }
+    }
+
     /// The source, and the clone as an ordinary topic with its origin.
     pub(super) fn resolve<'a>(
         &self,
@@ -133,4 +151,23 @@ fn replicas_of_clone(image: &MetadataImage, source: &PartitionRegistration) -> O
     let mut replicas: Vec<NodeId> = source.target_members().map(|it| it.0).collect();
     replicas.rotate_left(founder);
     Some(replicas)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clone_ends_at_or_before_the_last_stable_offset() {
+        let source = CloneSource::parse("t:0,5").unwrap();
+        assert_eq!(source.check_end(0, Some(Offset(4))), Ok(()));
+        assert_eq!(source.check_end(1, Some(Offset(5))), Ok(()));
+        for (stable, reason) in [
+            (Some(Offset(4)), "offset 5 is beyond"),
+            (None, "t-1 has no leader"),
+        ] {
+            let error = source.check_end(1, stable).unwrap_err();
+            assert!(error.message.contains(reason), "{error}");
+        }
+    }
 }

@@ -44,7 +44,7 @@ pub enum PeerRequestKind {
     CompactedOffset,
     /// A request about share groups.
     Share,
-    /// Ask where the group's log begins, and for its remote list.
+    /// Ask where the group's log begins and for its remote list, or for its last stable offset.
     Outline,
 }
 

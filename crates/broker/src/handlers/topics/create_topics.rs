@@ -19,6 +19,7 @@ use ottla_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, StrByt
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
 
+use super::clone_ends::check_and_create;
 use super::creation::{error_message, new_topic_id, request_timeout, wait_until_usable};
 use super::mutation_quota::{self, LimitedChange, change_within_quota, quota_exceeded};
 
@@ -82,13 +83,14 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateTopicsRequest) -> 
         mutation_quota::costs(counts)
     });
     let creation = change_within_quota(quota, topics, {
-        let metadata = broker.metadata.clone();
+        let broker = Arc::clone(&broker);
         move |topics| {
-            metadata.create_topics(CreateTopics {
+            let request = CreateTopics {
                 topics,
                 validate_only,
                 defaults,
-            })
+            };
+            check_and_create(broker, request)
         }
     });
     access.later(async move {

@@ -1,6 +1,7 @@
 //! Handlers of the APIs that change topics.
 
 pub mod alter_partition_reassignments;
+mod clone_ends;
 pub mod create_partitions;
 pub mod create_topics;
 mod creation;
