@@ -101,6 +101,7 @@ pub(super) fn add(suite: &mut Suite) {
         records_need_an_id_of_their_subject_and_with_full_also_its_form,
         keys_headers_and_null_are_handled_as_serializers_write_them,
         the_subject_follows_the_strategy,
+        a_clone_accepts_the_schemas_of_its_sources,
         small_batches_do_not_overtake_those_that_are_checked_on_another_thread,
     );
 }
@@ -256,4 +257,22 @@ async fn small_batches_do_not_overtake_those_that_are_checked_on_another_thread(
     let responses = join_all(batches.map(|batch| produce(&connection, "t", batch))).await;
     let offsets: Vec<_> = responses.iter().map(|it| it.base_offset).collect();
     assert_eq!(offsets, [0, 1, 50_001, 50_002, 50_003, 100_003]);
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn a_clone_accepts_the_schemas_of_its_sources() {
+    let (broker, registry) = start();
+    let client = connect(&broker).await;
+    create_topic(&client, "a", 1, &[(VALUES, "full")]).await;
+    for names in ["a b", "b c"] {
+        ottla(&format!("topic clone {names} -b {}", broker.bootstrap())).succeed();
+    }
+    let records = ["a", "b", "c", "other"].map(|topic| {
+        let id = registry.register(&format!("{topic}-value"), &avro_record(topic, &["a"]));
+        with_id(id, FITTING)
+    });
+    let values: Vec<&[u8]> = records.iter().map(Vec::as_slice).collect();
+    assert_eq!(rejected(&client, "a", &values).await, [1, 2, 3]);
+    assert_eq!(rejected(&client, "b", &values).await, [2, 3]);
+    assert_eq!(rejected(&client, "c", &values).await, [3]);
 }

@@ -3,14 +3,15 @@
 //! The schema is named in the header `__key_schema_id` or `__value_schema_id`, or else in the first bytes of key or value:
 //! 0 and an id of 4 bytes, or 1 and a GUID of 16. Null passes. Most batches are checked at once; [`ValidationOutcome::Later`]
 //! is for much data, for schemas that have to be read first, and for those that another broker may just have registered.
+//!
+//! A clone accepts the schemas of its own subjects, and those of the existing topics that it descends from.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use ottla_metadata::config::{SchemaCheck, SchemaRule, SubjectStrategy};
-use ottla_metadata::registry::{
-    DEFAULT_CONTEXT, RegistryState, SchemaKey, StoredSchema, SubjectName,
-};
+use ottla_metadata::image::MetadataImage;
+use ottla_metadata::registry::{DEFAULT_CONTEXT, SchemaKey, StoredSchema, SubjectName};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::records::{Batch, RecordError, RecordView};
 use ottla_schema::Schema;
@@ -59,7 +60,7 @@ enum RecordProblem {
 /// Checks the keys, or the values, of one batch.
 struct FieldValidator<'a> {
     service: &'a SchemaService,
-    registry: &'a RegistryState,
+    image: &'a MetadataImage,
     topic: &'a str,
     /// `key` or `value`.
     field: &'static str,
@@ -75,7 +76,7 @@ impl BatchValidation {
     /// Does not block.
     pub fn validate_now(&self, broker: &BrokerContext, batch: &Batch) -> ValidationOutcome {
         let image = broker.metadata_cache.current();
-        self.walk(&broker.schemas, image.registry(), batch, false, false)
+        self.walk(&broker.schemas, &image, batch, false, false)
     }
 
     /// # Errors
@@ -92,13 +93,7 @@ impl BatchValidation {
             let (rules, shared, batch) = (self.clone(), Arc::clone(broker), batch.clone());
             let outcome = run_in_turn(&broker.schemas.validation_jobs, move || {
                 let image = shared.metadata_cache.current();
-                rules.walk(
-                    &shared.schemas,
-                    image.registry(),
-                    &batch,
-                    true,
-                    is_caught_up,
-                )
+                rules.walk(&shared.schemas, &image, &batch, true, is_caught_up)
             });
             match outcome.await {
                 Some(ValidationOutcome::Valid) => return Ok(()),
@@ -113,14 +108,14 @@ impl BatchValidation {
     fn walk(
         &self,
         service: &SchemaService,
-        registry: &RegistryState,
+        image: &MetadataImage,
         batch: &Batch,
         may_block: bool,
         is_caught_up: bool,
     ) -> ValidationOutcome {
         let validator = |field, header, rule| FieldValidator {
             service,
-            registry,
+            image,
             topic: &self.topic,
             field,
             header,
@@ -222,7 +217,7 @@ impl FieldValidator<'_> {
     /// Returns where the schema is in `accepted`.
     #[cold]
     fn accept(&mut self, name: SchemaName) -> Result<usize, RecordProblem> {
-        let registry = self.registry;
+        let registry = self.image.registry();
         let keys: SmallVec<[SchemaKey; 1]> = match name {
             SchemaName::Id(id) => [SchemaKey::new(DEFAULT_CONTEXT, id)].into(),
             SchemaName::Guid(guid) => registry.keys_with_guid(guid).cloned().collect(),
@@ -231,7 +226,9 @@ impl FieldValidator<'_> {
             let Some(stored) = registry.schema(key) else {
                 continue;
             };
-            if !self.is_in_subject(key, stored)? {
+            if !self.is_in_subject(self.topic, key, stored)?
+                && !self.is_in_subject_of_source(key, stored)?
+            {
                 continue;
             }
             let schema = match self.rule.check {
@@ -254,21 +251,40 @@ impl FieldValidator<'_> {
         Err(RecordProblem::NotRegistered(message))
     }
 
-    fn is_in_subject(
+    fn is_in_subject_of_source(
         &self,
         key: &SchemaKey,
         stored: &Arc<StoredSchema>,
     ) -> Result<bool, RecordProblem> {
+        let topic = self.image.topic(self.topic);
+        let Some(origin) = topic.and_then(|it| it.origin.as_ref()) else {
+            return Ok(false);
+        };
+        for &id in &origin.sources {
+            if let Some(source) = self.image.topic_by_id(id)
+                && self.is_in_subject(&source.name, key, stored)?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn is_in_subject(
+        &self,
+        topic: &str,
+        key: &SchemaKey,
+        stored: &Arc<StoredSchema>,
+    ) -> Result<bool, RecordProblem> {
+        let registry = self.image.registry();
         let is_under = |name: &str| {
-            let subject = self
-                .registry
-                .resolve_alias(SubjectName::parse(name, DEFAULT_CONTEXT));
-            subject.context() == &*key.context && self.registry.is_live_in(&subject, key)
+            let subject = registry.resolve_alias(SubjectName::parse(name, DEFAULT_CONTEXT));
+            subject.context() == &*key.context && registry.is_live_in(&subject, key)
         };
         let prefix = match self.rule.strategy {
-            SubjectStrategy::TopicName => return Ok(is_under(&[self.topic, self.field].join("-"))),
+            SubjectStrategy::TopicName => return Ok(is_under(&[topic, self.field].join("-"))),
             SubjectStrategy::RecordName => String::new(),
-            SubjectStrategy::TopicRecordName => format!("{}-", self.topic),
+            SubjectStrategy::TopicRecordName => format!("{topic}-"),
         };
         let names = self.parse(key, stored)?.record_names();
         Ok(names
@@ -286,7 +302,7 @@ impl FieldValidator<'_> {
             return parsed.cached(stored).ok_or(RecordProblem::NeedsTime);
         }
         parsed
-            .get(self.registry, &key.context, stored)
+            .get(self.image.registry(), &key.context, stored)
             .map_err(|why| {
                 RecordProblem::Invalid(format!("schema {} cannot be read: {why}", key.id))
             })
