@@ -1,5 +1,7 @@
 //! `ottla config`.
 
+use std::time::Duration;
+
 use ottla_tests::{BrokerProcess, Suite};
 use serde_json::Value;
 
@@ -153,7 +155,7 @@ fn rejected(broker: &BrokerProcess) {
     let rejected = ottla(broker, &change).fail();
     assert!(rejected.stderr.contains("INVALID_CONFIG"), "{rejected}");
     ottla(broker, &["config", "describe", "topic", "no-such-topic"])
-        .args(["-X", "default.api.timeout.ms=5000"])
+        .within(Duration::from_secs(30))
         .fail()
         .expect_error_text("UNKNOWN_TOPIC_OR_PARTITION");
     expect_usage_error(

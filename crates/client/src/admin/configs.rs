@@ -193,7 +193,7 @@ impl Admin<'_> {
                     })?;
             entries(&resource.to_string(), result)
         };
-        self.client.retry(attempt).await
+        self.client.retry_on_topic(attempt).await
     }
 
     /// Describes the configs of many resources, and passes each result to `visit` in the order of `resources`.
@@ -271,7 +271,7 @@ impl Admin<'_> {
                 code => Err(ClientError::rejected(resource.to_string(), code, detail)),
             }
         };
-        self.client.retry(attempt).await
+        self.client.retry_on_topic(attempt).await
     }
 }
 

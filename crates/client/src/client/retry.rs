@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ottla_protocol::ErrorCode;
 use tokio::time::Instant;
 
 use super::Client;
@@ -16,6 +17,24 @@ impl Client {
     {
         let call_timeout = self.config().call_timeout;
         self.retry_within(call_timeout, ClientError::is_retriable, attempt)
+            .await
+    }
+
+    /// As [`retry`](Self::retry), but waits only `topic_wait` for an unknown topic. That is enough for a broker to
+    /// learn of a topic that was just created.
+    pub(crate) async fn retry_on_topic<T, F>(
+        &self,
+        attempt: impl FnMut(u32) -> F,
+    ) -> Result<T, ClientError>
+    where
+        F: Future<Output = Result<T, ClientError>>,
+    {
+        let (begun, config) = (Instant::now(), self.config());
+        let may_retry = |error: &ClientError| {
+            let is_unknown = error.code() == Some(ErrorCode::UnknownTopicOrPartition);
+            error.is_retriable() && (!is_unknown || begun.elapsed() < config.topic_wait)
+        };
+        self.retry_within(config.call_timeout, may_retry, attempt)
             .await
     }
 
