@@ -106,7 +106,7 @@ fn discarded(broker: &BrokerProcess) {
     let queue = FailingQueue::rejected(broker, "dropped", 1, 3);
     let trial = letters(broker, "discard dropped --key k1").succeed();
     trial
-        .expect_text("1 dead letters to discard")
+        .expect_text("1 dead letter to discard")
         .expect_error_text("--execute");
     ottla_line(broker, "topic describe dlq.dropped.handled")
         .fail()

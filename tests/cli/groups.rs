@@ -106,7 +106,7 @@ fn modern(broker: &BrokerProcess) {
         ];
         ottla(broker, &reset)
             .fail()
-            .expect_error_text("with 1 members");
+            .expect_error_text("with 1 member:");
         ottla(broker, &["group", "delete", id, "--yes"])
             .fail()
             .expect_error_text("NON_EMPTY_GROUP");
@@ -135,7 +135,7 @@ fn described(broker: &BrokerProcess) {
     assert_eq!(partition["member"], output["members"][0]["id"]);
     ottla(broker, &["group", "describe", "described"])
         .succeed()
-        .expect_text("Stable, 1 members");
+        .expect_text("Stable, 1 member,");
     ottla(broker, &["group", "describe", "no-such-group"])
         .fail()
         .expect_error_text("GROUP_ID_NOT_FOUND");

@@ -199,7 +199,7 @@ fn untraceable(broker: &BrokerProcess) {
     ottla_line(broker, "topic delete lost-retry --yes").succeed();
     letters(broker, "redrive lost --execute")
         .fail()
-        .expect_error_text("2 dead letters from an earlier redrive are marked as uncertain");
+        .expect_error_text("2 dead letters from an earlier redrive will be marked as uncertain");
     letters(broker, "redrive lost --execute").succeed();
     assert_eq!(queue.redriven_count(), 0);
     assert_eq!(listed(broker, "lost", "state"), ["uncertain"; 2]);

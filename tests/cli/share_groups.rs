@@ -53,7 +53,7 @@ fn described(broker: &BrokerProcess) {
     assert_eq!(json_of(broker, "group lag shared")[0]["lag"], 2);
     ottla_line(broker, "group describe shared")
         .succeed()
-        .expect_text("Stable, 1 members")
+        .expect_text("Stable, 1 member,")
         .expect_text("shared-0");
 }
 
@@ -62,7 +62,7 @@ fn reset(broker: &BrokerProcess) {
     let run = |line: &str| ottla_line(broker, line);
     let reset = "group reset-offsets rewound --all-topics --shift-by -2";
     let forget = "group delete-offsets rewound --yes --topic rewound";
-    run(reset).fail().expect_error_text("with 1 members");
+    run(reset).fail().expect_error_text("with 1 member:");
     run(forget).fail().expect_error_text("NON_EMPTY_GROUP");
     run("group delete rewound --yes")
         .fail()

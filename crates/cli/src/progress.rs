@@ -3,6 +3,8 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
+use crate::quantities::counted;
+
 /// No progress is shown before this time.
 const FIRST_AFTER: Duration = Duration::from_secs(2);
 const PRINT_INTERVAL: Duration = Duration::from_secs(1);
@@ -65,7 +67,8 @@ fn text(records: u64, bytes: u64, elapsed: Duration) -> String {
     let mib = bytes as f64 / (1024.0 * 1024.0);
     let seconds = elapsed.as_secs_f64().max(0.001);
     format!(
-        "{records} records, {mib:.1} MiB, {:.0} records/s, {:.1} MiB/s",
+        "{}, {mib:.1} MiB, {:.0} records/s, {:.1} MiB/s",
+        counted(records, "record"),
         records as f64 / seconds,
         mib / seconds
     )

@@ -4,6 +4,7 @@
 //! that has passed; and the broker knows its producer id and sequence, which holds for a request that is under way.
 
 use ottla_client::admin::AppendFailure;
+use ottla_client::text::quantities::counted;
 use ottla_client::{Client, TopicPartition};
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::records::{BatchBuilder, Compression, ProducerStamp, Record};
@@ -95,6 +96,7 @@ pub(crate) async fn finish_pending(
     let (mut redriven, mut failed) = (0, 0);
     for claim in pending {
         let (count, target) = (claim.letters.len(), target(&claim));
+        let letters = counted(count, "dead letter");
         match finish(queue, &claim).await {
             Ok(None) => {}
             Ok(Some(entry @ LedgerEntry::Sent(_))) => {
@@ -104,15 +106,15 @@ pub(crate) async fn finish_pending(
             Ok(Some(entry)) => {
                 queue.ledger.append(&[entry]).await?;
                 queue.notify(LetterNotice::Failure(format!(
-                    "{count} dead letters from an earlier redrive are marked as uncertain and \
-                     will not be sent again, because their source records, or records that the \
+                    "{letters} from an earlier redrive will be marked as uncertain and \
+                     will not be sent again, because the source records, or records that the \
                      redrive may have written to {target}, have been deleted"
                 )));
                 failed += count;
             }
             Err(error) => {
                 queue.notify(LetterNotice::Failure(format!(
-                    "cannot finish an earlier redrive to {target}, so {count} dead letters \
+                    "cannot finish an earlier redrive to {target}, so {letters} will \
                      remain pending: {error}"
                 )));
                 failed += count;

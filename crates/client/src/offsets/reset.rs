@@ -8,6 +8,7 @@ use super::positions::{committed, is_share, lookup_offsets};
 use super::target::{PartitionOffsets, ResetTarget};
 use crate::admin::{CommittedOffset, ShareOffset};
 use crate::client::PerPartition;
+use crate::text::quantities::counted;
 use crate::{Client, ClientError, OffsetSpec, TopicPartition};
 
 pub struct OffsetReset<'a> {
@@ -32,8 +33,9 @@ pub enum ResetError {
     Client(#[from] ClientError),
     /// Only they can commit offsets.
     #[error(
-        "group {group} is in state {state} with {members} members: stop its consumers first, because \
-         offsets can only be reset while the group is Empty"
+        "group {group} is in state {state} with {}: stop its consumers first, because \
+         offsets can only be reset while the group is Empty",
+        counted(*.members, "member")
     )]
     HasMembers {
         group: String,

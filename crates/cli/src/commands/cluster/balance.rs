@@ -13,6 +13,7 @@ use serde_json::json;
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
+use crate::quantities::counted;
 use crate::{table, timestamps};
 
 const ENABLE: &str = "ottla.balance.enable";
@@ -208,9 +209,9 @@ fn lines(
     }];
     if placement.fixed_partitions > 0 {
         lines.push(format!(
-            "{} partitions were assigned manually or by an older version; the balancer moves \
-             them only if ottla.balance.all.partitions=true",
-            placement.fixed_partitions
+            "the balancer skips {} assigned manually or by an older version, unless \
+             ottla.balance.all.partitions=true",
+            counted(placement.fixed_partitions, "partition")
         ));
     }
     let brokers = shares.iter().map(|(node, it)| {

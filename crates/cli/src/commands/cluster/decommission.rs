@@ -19,6 +19,7 @@ use crate::connect::ConnectArgs;
 use crate::countdown::Countdown;
 use crate::failure::CommandError;
 use crate::output::Output;
+use crate::quantities::counted;
 
 /// Time between two checks of the reassignments.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -70,7 +71,8 @@ impl DecommissionArgs {
             return Ok(output.finish()?);
         }
         let partitions = first.to_move.len() + first.moving;
-        let what = format!("move {partitions} partitions off broker {leaving} and unregister it");
+        let count = counted(partitions, "partition");
+        let what = format!("move {count} off broker {leaving} and unregister it");
         self.confirm.ask_on_cluster(&client, &what)?;
         move_all(&client, leaving, partitions).await?;
         unregister(&client, leaving).await?;

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
+use crate::quantities::counted;
 use crate::table;
 
 /// Describe the cluster: its brokers, their replicas and leaders, and the metadata quorum
@@ -107,8 +108,8 @@ impl ClusterDetails {
                 ]
             })
             .collect();
-        let count = rows.len();
-        let head = format!("{} ({count} brokers)", self.cluster.cluster_id);
+        let count = counted(rows.len(), "broker");
+        let head = format!("{} ({count})", self.cluster.cluster_id);
         std::iter::once(head)
             .chain(table::lines(&heads, &rows))
             .collect()

@@ -9,6 +9,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::properties::{Property, parse_property};
+use crate::quantities::counted;
 
 /// Change configs atomically: either all changes are applied, or none
 #[derive(Args, Debug)]
@@ -71,11 +72,11 @@ impl AlterConfigArgs {
             }))?;
             return Ok(output.finish()?);
         }
-        let count = changes.len();
+        let count = counted(changes.len(), "change");
         if self.dry_run {
-            eprintln!("{resource}: {count} changes would be made");
+            eprintln!("{resource}: {count} would be made");
         } else {
-            eprintln!("{resource}: {count} changes made");
+            eprintln!("{resource}: {count} made");
         }
         Ok(())
     }

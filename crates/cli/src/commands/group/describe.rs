@@ -7,11 +7,12 @@ use ottla_client::admin::{GroupDescription, GroupMember, SHARE_GROUP};
 use ottla_client::{Client, ClientError, TopicPartition};
 use serde_json::{Value, json};
 
-use super::positions::{self, GroupPosition, number_or_dash};
+use super::positions::{self, GroupPosition};
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::quantities::counted;
 use crate::table;
 
 const STREAMS: &str = "streams";
@@ -120,10 +121,10 @@ impl GroupDetails {
     fn to_lines(&self) -> Vec<String> {
         let group = &self.group;
         let mut lines = vec![format!(
-            "{} ({}, {} members, coordinator {} at {})",
+            "{} ({}, {}, coordinator {} at {})",
             group.id,
             group.state,
-            group.members.len(),
+            counted(group.members.len(), "member"),
             group.coordinator.id,
             group.coordinator.address,
         )];
@@ -164,8 +165,8 @@ impl GroupDetails {
             let heads: Vec<&str> = positions::HEADS.into_iter().chain(["MEMBER"]).collect();
             let formatted = table::lines(&heads, &rows);
             lines.extend(formatted.into_iter().map(|line| format!("  {line}")));
-            let total = number_or_dash(Some(positions::total_lag(&self.positions)));
-            lines.push(format!("  total lag: {total} records"));
+            let total = counted(positions::total_lag(&self.positions), "record");
+            lines.push(format!("  total lag: {total}"));
         }
         lines
     }
@@ -283,7 +284,7 @@ mod tests {
     #[test]
     fn a_group_is_described_with_members_and_partitions() {
         let expected = "\
-billing (Stable, 1 members, coordinator 1 at localhost:9092)
+billing (Stable, 1 member, coordinator 1 at localhost:9092)
   MEMBER  INSTANCE  CLIENT  HOST        ASSIGNED
   c-1     -         c       /127.0.0.1  orders-0
   TOPIC   PARTITION  COMMITTED  END  LAG  MEMBER

@@ -19,6 +19,7 @@ use crate::durations::parse_duration;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::quantities::counted;
 use crate::table;
 
 /// Reset a group's offsets; without --execute, only show the new offsets
@@ -100,12 +101,12 @@ impl ResetOffsetsArgs {
             return Ok(());
         }
         let outcomes = reset.commit(&plan).await?;
-        let mut count = 0;
+        let mut count = 0_usize;
         report_each(outcomes.into_values(), |()| {
             count += 1;
             Ok(())
         })?;
-        eprintln!("group {}: {count} offsets set", self.group);
+        eprintln!("group {}: {} set", self.group, counted(count, "offset"));
         Ok(())
     }
 

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::failure::CommandError;
 use crate::output::Output;
+use crate::quantities::counted;
 
 /// How often the current interval is printed.
 const PRINT_INTERVAL: Duration = Duration::from_secs(1);
@@ -96,8 +97,8 @@ impl StatsWindow {
     fn text(&self, now: Instant) -> String {
         let (_, records_s, mib_s) = self.rates(now);
         let rates = format!(
-            "{} records, {records_s:.0} records/s, {mib_s:.2} MiB/s",
-            self.records
+            "{}, {records_s:.0} records/s, {mib_s:.2} MiB/s",
+            counted(self.records, "record")
         );
         if self.latencies_us.is_empty() {
             return rates;
@@ -175,6 +176,6 @@ mod tests {
         let mut measure = PerfStats::start(start);
         measure.arrived(1 << 20, None);
         let text = measure.all.text(start + Duration::from_secs(1));
-        assert_eq!(text, "1 records, 1 records/s, 1.00 MiB/s");
+        assert_eq!(text, "1 record, 1 records/s, 1.00 MiB/s");
     }
 }

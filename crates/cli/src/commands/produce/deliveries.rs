@@ -7,6 +7,7 @@ use serde_json::json;
 
 use crate::failure::CommandError;
 use crate::output::Output;
+use crate::quantities::counted;
 
 /// Deliveries held before the oldest ones are waited for.
 const PENDING_MAX: usize = 100_000;
@@ -71,9 +72,9 @@ impl PendingDeliveries {
     /// Results are reported in order: all records before this one were delivered.
     fn failed(&self, error: &ProducerError) -> CommandError {
         CommandError::Failed(format!(
-            "record {}: {error}; the {} records before it were delivered",
+            "record {}: {error}; delivered {} before it",
             self.delivered + 1,
-            self.delivered
+            counted(self.delivered, "record")
         ))
     }
 }

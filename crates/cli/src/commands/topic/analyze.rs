@@ -121,9 +121,10 @@ fn lines(topic: &str, found: &TopicAnalysis, offsets: &[u64]) -> Vec<String> {
             offsets.iter().sum::<u64>()
         ),
         format!(
-            "  partitions   {}; the largest is partition {fullest} with {most} offsets, \
+            "  partitions   {}; the largest is partition {fullest} with {}, \
              {skew:.1} times the average",
-            offsets.len()
+            offsets.len(),
+            counted(*most, "offset")
         ),
         format!(
             "  keys         {} distinct; {} without a key, {} tombstones",

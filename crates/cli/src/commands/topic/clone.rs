@@ -14,6 +14,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::properties::{Property, parse_property};
+use crate::quantities::counted;
 use crate::table;
 
 /// Create a topic that starts with the records of an existing topic, without copying the data
@@ -127,8 +128,9 @@ impl CloneTopicArgs {
             (None, each) if each.len() == count => each.to_vec(),
             (None, each) => {
                 return Err(CommandError::failed(format!(
-                    "--offset has {} offsets, but {source} has {count} partitions",
-                    each.len()
+                    "--offset has {} offsets, but {source} has {}",
+                    each.len(),
+                    counted(count, "partition")
                 )));
             }
         };

@@ -15,6 +15,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::quantities::counted;
 use crate::table;
 
 /// Describe topics: partitions, leaders, replicas, offsets, and configs that differ from the default
@@ -192,10 +193,10 @@ impl TopicDetails {
     fn to_lines(&self) -> Vec<String> {
         let topic = &self.topic;
         let mut lines = vec![format!(
-            "{} (id {}, {} partitions)",
+            "{} (id {}, {})",
             topic.name,
             topic.id,
-            topic.partitions.len()
+            counted(topic.partitions.len(), "partition")
         )];
         for config in &self.configs {
             let value = config.value.as_deref().unwrap_or("(hidden)");

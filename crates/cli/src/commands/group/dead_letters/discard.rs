@@ -7,6 +7,7 @@ use super::options::{SelectionArgs, open_queue};
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
+use crate::quantities::counted;
 
 /// Mark dead letters as discarded, so that they are not redriven; without --execute, only count them
 ///
@@ -44,17 +45,14 @@ impl DiscardArgs {
             .discard(&self.selection.selection(), self.execute)
             .await?;
         let mut output = Output::new();
+        let letters = counted(count, "dead letter");
         match (self.json, self.execute) {
             (true, _) => output
                 .json(&json!({"group": self.group, "discarded": count, "execute": self.execute}))?,
-            (false, true) => output.line(&format!(
-                "group {}: {count} dead letters discarded",
-                self.group
-            ))?,
-            (false, false) => output.line(&format!(
-                "group {}: {count} dead letters to discard",
-                self.group
-            ))?,
+            (false, true) => output.line(&format!("group {}: {letters} discarded", self.group))?,
+            (false, false) => {
+                output.line(&format!("group {}: {letters} to discard", self.group))?
+            }
         }
         output.finish()?;
         if !self.execute {

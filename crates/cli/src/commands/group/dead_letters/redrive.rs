@@ -12,6 +12,7 @@ use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
+use crate::quantities::counted;
 
 /// Write dead-lettered records back to their original topic, each at most once; without --execute, only count
 /// them
@@ -95,11 +96,13 @@ impl RedriveArgs {
             output.json(&json!({"group": group, "topics": counts, "redriven": count, "skipped": skipped, "execute": self.execute}))?;
         } else if self.execute {
             output.line(&format!(
-                "group {group}: {count} records redriven, {skipped} skipped"
+                "group {group}: {} redriven, {skipped} skipped",
+                counted(count, "record")
             ))?;
         } else {
             output.line(&format!(
-                "group {group}: {count} records to redrive, {skipped} to skip"
+                "group {group}: {} to redrive, {skipped} to skip",
+                counted(count, "record")
             ))?;
             for (topic, count) in counts {
                 output.line(&format!("  {count} to {}", escaped(topic)))?;
