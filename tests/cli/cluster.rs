@@ -163,10 +163,7 @@ fn decommission(_: &BrokerProcess) {
         .expect_error_text("broker 3 does not exist");
     let rejected = ottla(&at, &["cluster", "decommission", "2", "--yes"]).run();
     assert_eq!(rejected.code, Some(1), "{rejected}");
-    assert!(
-        rejected.stderr.contains("too few") && rejected.stderr.contains('t'),
-        "{rejected}"
-    );
+    rejected.expect_error_text("too few other brokers are available to host the replicas of t:");
 }
 
 fn vanished(_: &BrokerProcess) {
