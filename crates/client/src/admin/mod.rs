@@ -20,7 +20,8 @@
 //! - `group_offsets`: read, commit and delete offsets of a group;
 //! - `readers`: find the groups that read a topic;
 //! - `users`, `acls`, `delegation_tokens`, `quotas`: security;
-//! - `authorization`: the errors of these four.
+//! - `authorization`: the errors of these four;
+//! - `permissions`: the operations that this client is allowed.
 
 mod acls;
 mod assignment;
@@ -38,6 +39,7 @@ mod handle;
 mod log_dirs;
 mod modern_groups;
 mod offsets;
+mod permissions;
 mod quorum;
 mod quotas;
 mod readers;
@@ -64,6 +66,7 @@ pub use handle::Admin;
 pub use log_dirs::LogDirDescription;
 pub use modern_groups::{GroupEpochs, MemberProgress};
 pub use offsets::ListedOffset;
+pub use permissions::AuthorizedOperations;
 pub use quorum::{QuorumDescription, QuorumMember};
 pub use quotas::{EntityQuotas, QuotaChange, QuotaEntityParts};
 pub use readers::TopicReaders;
