@@ -53,6 +53,8 @@ fn manifest_of(at: &str, directory: &Path) -> Value {
     let mut manifest =
         json_lines(&offline(&["dump", "--json"]).arg(&file).succeed())[0]["manifest"].take();
     (manifest["cluster_id"], manifest["created_ms"]) = (Value::Null, Value::Null);
+    // Ottla has more topic configs than Apache Kafka.
+    manifest["topic_defaults"] = Value::Null;
     let acls = manifest["acls"].as_array_mut().expect("a list");
     acls.sort_by_key(Value::to_string);
     manifest
@@ -232,14 +234,20 @@ fn gaps(shared: &BrokerProcess) {
     run("group reset-offsets late --topic gaps --to 5 --execute");
     let directory = tempfile::tempdir().expect("there is room for a folder");
     let file = directory.path().join("gaps.backup");
-    ottla_line(source, "backup --data").arg(&file).succeed();
+    let omitted = "lacks the later records: gaps-0 (";
+    ottla_line(source, "backup --data")
+        .arg(&file)
+        .succeed()
+        .expect_error_text(omitted);
     let dumped = offline(&["dump", "--records"]).arg(&file).succeed();
     dumped
         .expect_text("topic gaps: 1 partition")
+        .expect_text(omitted)
         .expect_text("value \"e\"");
     assert_eq!(dumped.stdout.matches("    offset ").count(), 3, "{dumped}");
 
     let restored = ottla_line(target, "restore").arg(&file).succeed();
+    restored.expect_error_text(omitted);
     restored.expect_error_text(
         "numbered from 0, and group offsets are adjusted to match, in these partitions: gaps-0",
     );
@@ -306,6 +314,17 @@ fn users(shared: &BrokerProcess) {
     );
     restored.expect_error_text("no password for them (add them with `ottla user create`): bob");
     target.wait_for("ann", "her new one");
+    let orders = folders::workspace().join("tests/upgrade/data/backup-format-1.backup");
+    target
+        .user(
+            "ann",
+            "her new one",
+            &["restore", "--dry-run", "--topic", "orders"],
+        )
+        .arg(orders)
+        .fail()
+        .expect_error_text("you need WRITE on topic orders")
+        .expect_error_text("READ on group billing");
     target
         .admin(&["role", "list"])
         .succeed()

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use ottla_tests::client::end_offsets;
 use ottla_tests::wait::until;
-use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool};
+use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool, idle_member};
 use tempfile::TempDir;
 
 use crate::cli::records::RecordAccess;
-use crate::cli::run::{create_topic_with, json_lines, json_of, offline, ottla_line, own_broker};
+use crate::cli::run::{
+    create_topic_with, expect_usage_error, json_lines, json_of, offline, ottla_line, own_broker,
+};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite
@@ -24,6 +26,10 @@ pub(crate) fn add(suite: &mut Suite) {
         .case(
             "an_interrupted_restore_is_resumed_without_a_record_twice",
             resumed,
+        )
+        .case(
+            "a_topic_is_restored_into_an_empty_one_or_under_another_name",
+            beside,
         )
         .case("an_interrupted_backup_leaves_no_file", interrupted);
 }
@@ -41,6 +47,11 @@ impl SmallBackup {
     fn of(lines: &str) -> SmallBackup {
         let source = own_broker(BrokerKind::Ottla);
         create_topic_with(&source, "orders", 1, lines);
+        ottla_line(
+            &source,
+            "config alter broker --default --set log.cleaner.backoff.ms=20000",
+        )
+        .succeed();
         ottla_line(
             &source,
             "config alter topic orders --set retention.ms=99999999",
@@ -159,6 +170,42 @@ fn unfit(_: &BrokerProcess) {
     assert_eq!(json_of(target, "group lag billing")[0]["lag"], 0);
 }
 
+fn beside(_: &BrokerProcess) {
+    let backup = SmallBackup::of("one\ntwo\n");
+    let broker = &backup.source;
+    let run = |line: &str| ottla_line(broker, line).succeed();
+    let restore = |options: &str| backup.restore(broker, options);
+    restore("--topic orders")
+        .fail()
+        .expect_error_text("--as to restore a topic under another name");
+    expect_usage_error(restore("--topic a,b --as c"), "exactly one topic");
+    restore("--topic orders --as monday")
+        .succeed()
+        .expect_error_text("restored 1 topic, 0 groups");
+    run("consume monday --from earliest --exit-at-end").expect_lines(&["one", "two"]);
+
+    // A restore from the object store leaves a compacted topic like this.
+    let empty = || {
+        run("topic delete orders --yes");
+        run("topic create orders");
+        run("group reset-offsets billing --topic orders --to earliest --execute");
+    };
+    for options in ["--topic orders", "--topic orders --resume"] {
+        empty();
+        restore(options).succeed();
+        assert_eq!(json_of(broker, "group lag billing")[0]["lag"], 1);
+    }
+    empty();
+    idle_member::join(broker, "billing", "orders");
+    restore("--topic orders --dry-run")
+        .fail()
+        .expect_error_text("group billing has members");
+    ottla_line(broker, "backup --dry-run")
+        .arg(backup.directory.path().join("missing/file"))
+        .fail()
+        .expect_error_text("missing/file: No such file");
+}
+
 fn resumed(_: &BrokerProcess) {
     let (backup, mut target) = (
         SmallBackup::of(&many_lines()),
@@ -199,6 +246,10 @@ fn resumed(_: &BrokerProcess) {
         "{}",
         first.log()
     );
+    // The defaults of the cluster are restored before any record.
+    ottla_line(&target, "config describe broker --default")
+        .succeed()
+        .expect_text("log.cleaner.backoff.ms");
     // Whatever the broker had not read of the first run is gone with it.
     target.kill();
     target.start_again().expect("it starts again");

@@ -5,6 +5,7 @@ mod apply;
 mod authorized_broker;
 mod backup;
 mod backup_faults;
+mod backup_settings;
 mod balance;
 mod clones;
 mod cluster;
@@ -61,6 +62,7 @@ pub(crate) fn suite() -> Suite {
     apply::add(&mut suite);
     backup::add(&mut suite);
     backup_faults::add(&mut suite);
+    backup_settings::add(&mut suite);
     tiering::add(&mut suite);
     tiered_s3::add(&mut suite);
     tiered_restore::add(&mut suite);

@@ -25,8 +25,7 @@ pub(crate) fn restore(broker: &BrokerProcess, directory: &Path) {
     import.arg(directory.join(SCHEMAS)).succeed();
     let passwords = directory.join("passwords");
     std::fs::write(&passwords, format!("{USER}={PASSWORD}\n")).expect("the file can be written");
-    // The restore joins records into batches that are larger than the tiny segments of some topics.
-    ottla(broker, "restore --skip-config internal.segment.bytes")
+    ottla(broker, "restore")
         .arg("--passwords")
         .args([passwords, directory.join(BACKUP)])
         .succeed();

@@ -13,7 +13,7 @@ use super::manifest::{
 };
 use crate::failure::CommandError;
 use crate::survey::is_unsupported;
-use crate::topic_configs::{read_topics, values_from};
+use crate::topic_configs::{ConfigValues, read_topics, values_from};
 
 /// Without `topics`, all of them.
 pub(super) async fn collect(
@@ -42,7 +42,9 @@ pub(super) async fn collect(
             partitions: topic.partitions,
             replication_factor: topic.replication_factor,
             configs: topic.configs,
+            ..BackedUpTopic::default()
         }));
+    manifest.topic_defaults = topic_defaults(client, &manifest.topics).await?;
     let parts = [
         (BackupPart::Groups, "groups"),
         (BackupPart::Acls, "acls"),
@@ -63,6 +65,32 @@ pub(super) async fn collect(
     }
     manifest.retain_topics(|_| true);
     Ok(manifest)
+}
+
+/// Reads the defaults from as few topics as possible. Reading them from a broker would need another permission.
+async fn topic_defaults(
+    client: &Client,
+    topics: &[BackedUpTopic],
+) -> Result<ConfigValues, ClientError> {
+    let mut defaults = ConfigValues::new();
+    // The configs that all topics so far have set themselves.
+    let mut hidden: Option<Vec<&String>> = None;
+    for topic in topics {
+        let is_set = |name: &&String| topic.configs.contains_key(*name);
+        if hidden.as_ref().is_some_and(|it| it.iter().all(is_set)) {
+            continue;
+        }
+        let resource = ConfigResource::Topic(topic.name.clone());
+        let entries = client.admin().describe_configs(&resource, false).await?;
+        let inherited = entries
+            .into_iter()
+            .filter(|it| it.source != ConfigSource::Topic);
+        defaults.extend(inherited.filter_map(|it| Some((it.name, it.value?))));
+        hidden
+            .get_or_insert_with(|| topic.configs.keys().collect())
+            .retain(is_set);
+    }
+    Ok(defaults)
 }
 
 async fn add(
@@ -117,6 +145,8 @@ async fn add(
             }));
         }
         BackupPart::Configs => add_configs(client, manifest).await?,
+        // The command reads them later, and not with the Kafka protocol.
+        BackupPart::Schemas => {}
     }
     Ok(())
 }

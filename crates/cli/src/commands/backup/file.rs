@@ -174,6 +174,17 @@ impl<R: Read> BackupReader<R> {
         Ok((reader, manifest))
     }
 
+    /// Returns the batches of each of these topics under the other name, so that two topics never share a name.
+    pub(in crate::commands) fn swap_names(&mut self, one: &str, other: &str) {
+        for (name, _) in &mut self.topics {
+            if **name == *one {
+                *name = other.into();
+            } else if **name == *other {
+                *name = one.into();
+            }
+        }
+    }
+
     /// `None` at the end.
     pub(in crate::commands) fn next_batch(&mut self) -> Result<Option<ScannedBatch>, CommandError> {
         match self.frame()? {

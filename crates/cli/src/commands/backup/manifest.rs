@@ -10,6 +10,10 @@ use serde::{Deserialize, Serialize};
 use crate::quantities::counted;
 use crate::topic_configs::ConfigValues;
 
+/// Introduces [`BackupManifest::omitted_partitions`].
+pub(in crate::commands) const OMITTED_RECORDS: &str =
+    "the backup ends at an open transaction in these partitions, and lacks the later records";
+
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub(in crate::commands) struct BackupManifest {
     pub(in crate::commands) cluster_id: String,
@@ -27,6 +31,12 @@ pub(in crate::commands) struct BackupManifest {
     pub(in crate::commands) secret_configs: Vec<String>,
     pub(in crate::commands) group_configs: BTreeMap<String, ConfigValues>,
     pub(in crate::commands) client_metrics: BTreeMap<String, ConfigValues>,
+    /// The values of the configs that topics do not set themselves. Older backups have none.
+    #[serde(default)]
+    pub(in crate::commands) topic_defaults: ConfigValues,
+    /// The output of `ottla schema export`, or `None` if the registry was not read.
+    #[serde(default)]
+    pub(in crate::commands) schemas: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
@@ -35,6 +45,9 @@ pub(in crate::commands) struct BackedUpTopic {
     pub(in crate::commands) partitions: i32,
     pub(in crate::commands) replication_factor: i16,
     pub(in crate::commands) configs: ConfigValues,
+    /// By partition, the number of offsets at its end that an open transaction kept out of the backup.
+    #[serde(default)]
+    pub(in crate::commands) omitted_offsets: BTreeMap<i32, u64>,
 }
 
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -82,6 +95,8 @@ pub(in crate::commands) enum BackupPart {
     Quotas,
     /// Cluster-wide dynamic broker configs, group configs and client metrics configs
     Configs,
+    /// The schemas and settings of the built-in schema registry
+    Schemas,
 }
 
 impl BackupPart {
@@ -89,7 +104,8 @@ impl BackupPart {
     pub(in crate::commands) fn skipped(skip: &[BackupPart], topics: &[String]) -> Vec<BackupPart> {
         let all = BackupPart::value_variants().iter().copied();
         all.filter(|part| {
-            skip.contains(part) || (!topics.is_empty() && *part != BackupPart::Groups)
+            skip.contains(part)
+                || (!topics.is_empty() && !matches!(part, BackupPart::Groups | BackupPart::Schemas))
         })
         .collect()
     }
@@ -120,6 +136,7 @@ impl BackupManifest {
             BackupPart::Acls => self.acls.clear(),
             BackupPart::Users => self.users.clear(),
             BackupPart::Quotas => self.quotas.clear(),
+            BackupPart::Schemas => self.schemas = None,
             BackupPart::Configs => {
                 self.cluster_configs.clear();
                 self.secret_configs.clear();
@@ -132,14 +149,48 @@ impl BackupManifest {
     /// For example `2 topics, 1 group, 0 ACLs, 0 users, 0 quotas`.
     pub(in crate::commands) fn summary(&self) -> String {
         let counts = self.counts().map(|(noun, count)| counted(count, noun));
-        counts.join(", ")
+        let counts = counts.join(", ");
+        match self.schema_count() {
+            None | Some(0) => counts,
+            Some(schemas) => format!("{counts}, {}", counted(schemas, "schema")),
+        }
     }
 
     pub(in crate::commands) fn counts_json(&self) -> serde_json::Value {
         let counts = self
             .counts()
             .map(|(noun, count)| (format!("{}s", noun.to_lowercase()), count));
-        counts.into_iter().collect()
+        let mut object: serde_json::Value = counts.into_iter().collect();
+        let omitted = self
+            .topics
+            .iter()
+            .flat_map(|it| it.omitted_offsets.values());
+        let omitted = omitted.copied().fold(0, u64::saturating_add);
+        object["omitted_offsets"] = serde_json::json!(omitted);
+        object["schemas"] = serde_json::json!(self.schema_count());
+        object
+    }
+
+    /// For example `orders-0 (1000 offsets)`.
+    pub(in crate::commands) fn omitted_partitions(&self) -> Vec<String> {
+        let mut partitions = Vec::new();
+        for topic in &self.topics {
+            for (partition, count) in &topic.omitted_offsets {
+                let offsets = counted(*count, "offset");
+                partitions.push(format!("{}-{partition} ({offsets})", topic.name));
+            }
+        }
+        partitions
+    }
+
+    /// The number of versions in all subjects.
+    fn schema_count(&self) -> Option<usize> {
+        let lines = self.schemas.as_ref()?.lines();
+        Some(
+            lines
+                .filter(|it| it.starts_with(r#"{"keytype":"SCHEMA""#))
+                .count(),
+        )
     }
 
     fn counts(&self) -> [(&'static str, usize); 5] {

@@ -3,11 +3,18 @@
 //! - `run`: the command;
 //! - [`manifest`]: everything but records;
 //! - [`collect`]: reading that from a cluster;
+//! - `ranges`: the offsets that are saved;
+//! - [`brokers`] and [`registry`]: finding the cluster's schema registry;
+//! - [`permissions`]: checking permissions in advance;
 //! - [`file`]: the file's format.
 
+pub(super) mod brokers;
 pub(super) mod collect;
 pub(super) mod file;
 pub(super) mod manifest;
+pub(super) mod permissions;
+mod ranges;
+pub(super) mod registry;
 mod run;
 
 pub(crate) use run::BackupArgs;

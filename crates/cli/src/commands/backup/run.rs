@@ -7,11 +7,15 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use ottla_client::Client;
+use ottla_metadata::acl::Operation;
 use serde_json::json;
 
+use super::brokers::ClusterBrokers;
 use super::collect::collect;
 use super::file::BackupWriter;
-use super::manifest::{BackupManifest, BackupPart};
+use super::manifest::{BackupManifest, BackupPart, OMITTED_RECORDS};
+use super::permissions::{NeededResource, denied};
+use super::{ranges, registry};
 use crate::connect::ConnectArgs;
 use crate::countdown::Countdown;
 use crate::failure::CommandError;
@@ -21,13 +25,13 @@ use crate::output::Output;
 use crate::quantities::format_bytes;
 use crate::scan::{self, OffsetRanges};
 
-/// Back up topics, configs, group offsets, ACLs, users and quotas to a file; --data includes the records
+/// Back up topics, configs, schemas, group offsets, ACLs, users and quotas to a file; --data includes the records
 ///
 /// This command works with any Kafka cluster, and clients can keep running. With --data, the backup contains
-/// the records that were committed when it started. It includes only what your user has permission to see, and
-/// no passwords, because brokers never return them. The file is written under a temporary name and renamed when
-/// it is complete and synced to disk. Use `ottla dump` to inspect and verify a backup, and `ottla restore` to
-/// restore it.
+/// the records that were committed when it started, up to the first open transaction of each partition. It includes
+/// only what your user has permission to see, and no passwords, because brokers never return them. The file is written
+/// under a temporary name and renamed when it is complete and synced to disk. Use `ottla dump` to inspect and verify
+/// a backup, and `ottla restore` to restore it.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -43,13 +47,17 @@ pub(crate) struct BackupArgs {
     #[arg(long)]
     data: bool,
 
-    /// Back up only these topics and their group offsets
+    /// Back up only these topics, their group offsets and the schemas
     #[arg(short, long, value_name = "TOPIC,…", value_delimiter = ',')]
     topic: Vec<String>,
 
     /// Parts to omit from the backup
     #[arg(long, value_name = "PART,…", value_delimiter = ',')]
     skip: Vec<BackupPart>,
+
+    /// The URL of any broker's HTTP port, for the schemas [default: the address that the brokers report]
+    #[arg(long, value_name = "URL")]
+    registry: Option<String>,
 
     /// Replace the file if it exists
     #[arg(long)]
@@ -75,20 +83,33 @@ impl BackupArgs {
                 "{file} already exists: choose another name, or use --force to overwrite a regular file"
             )));
         }
+        let url = self
+            .registry
+            .as_deref()
+            .map(registry::named_url)
+            .transpose()?;
         let client = self.connect.client_without_settings().await?;
         let skipped = BackupPart::skipped(&self.skip, &self.topic);
-        let manifest = BackupManifest {
+        let mut manifest = BackupManifest {
             has_data: self.data,
             ..collect(&client, &self.topic, &skipped).await?
         };
         // After the groups' offsets, so that none of them is beyond the records.
-        let topics = manifest.topics.iter().filter(|_| self.data);
-        let partitions: Vec<_> = topics
-            .flat_map(|it| scan::partitions_of(&it.name, it.partitions))
-            .collect();
-        let ranges = scan::ranges(&client, &partitions).await?;
+        let ranges = if self.data {
+            ranges::choose(&client, &mut manifest.topics).await?
+        } else {
+            OffsetRanges::new()
+        };
+        require_readable(&client, &ranges).await?;
+        // After the end offsets, so that no record has a newer schema.
+        if !skipped.contains(&BackupPart::Schemas) {
+            manifest.schemas = Box::pin(read_schemas(&client, url.as_deref())).await?;
+        }
         let offsets: u64 = ranges.values().map(scan::span).sum();
         let bytes = if self.dry_run {
+            let partial = self.partial_path();
+            let tried = File::create_new(&partial).and_then(|_| fs::remove_file(&partial));
+            tried.map_err(|error| self.file_error(&error))?;
             None
         } else {
             Some(self.write_or_remove(&client, &manifest, ranges).await?)
@@ -98,6 +119,10 @@ impl BackupArgs {
                 "ottla: secret configs are not in the backup: {}",
                 some_of(&manifest.secret_configs)
             );
+        }
+        let omitted = manifest.omitted_partitions();
+        if !omitted.is_empty() {
+            eprintln!("ottla: {OMITTED_RECORDS}: {}", some_of(&omitted));
         }
         if self.json {
             let mut object = manifest.counts_json();
@@ -130,9 +155,7 @@ impl BackupArgs {
         manifest: &BackupManifest,
         ranges: OffsetRanges,
     ) -> Result<u64, CommandError> {
-        let mut partial = self.file.clone().into_os_string();
-        partial.push(format!(".{}.partial", std::process::id()));
-        let partial = PathBuf::from(partial);
+        let partial = self.partial_path();
         match unless_interrupted(self.write(client, manifest, ranges, &partial)).await {
             Err(CommandError::Failed(reason)) => {
                 let _ = fs::remove_file(&partial);
@@ -151,8 +174,7 @@ impl BackupArgs {
         ranges: OffsetRanges,
         partial: &Path,
     ) -> Result<u64, CommandError> {
-        let in_file =
-            |error: io::Error| CommandError::failed(format!("{}: {error}", self.file.display()));
+        let in_file = |error: io::Error| self.file_error(&error);
         let file = File::options()
             .write(true)
             .create_new(true)
@@ -185,5 +207,53 @@ impl BackupArgs {
             Ok(file.metadata()?.len())
         };
         finish().map_err(in_file)
+    }
+
+    fn partial_path(&self) -> PathBuf {
+        let mut partial = self.file.clone().into_os_string();
+        partial.push(format!(".{}.partial", std::process::id()));
+        PathBuf::from(partial)
+    }
+
+    fn file_error(&self, error: &io::Error) -> CommandError {
+        CommandError::failed(format!("{}: {error}", self.file.display()))
+    }
+}
+
+async fn require_readable(client: &Client, ranges: &OffsetRanges) -> Result<(), CommandError> {
+    let with_records = ranges.iter().filter(|(_, range)| scan::span(range) > 0);
+    let mut topics: Vec<&str> = with_records.map(|(it, _)| &*it.topic).collect();
+    topics.dedup();
+    let needed = topics
+        .into_iter()
+        .map(|it| (Operation::Read, NeededResource::Topic(it)));
+    let missing = denied(client, needed.collect()).await;
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let missing = some_of(&missing);
+    Err(CommandError::failed(format!(
+        "permission denied: you need {missing}"
+    )))
+}
+
+/// A registry that cannot be read fails the backup only if the user has named it.
+async fn read_schemas(client: &Client, url: Option<&str>) -> Result<Option<String>, CommandError> {
+    let brokers = ClusterBrokers::read(client).await?;
+    let exported = match registry::find(client, &brokers, url).await {
+        Ok(found) => registry::export(&found).await,
+        Err(why) => Err(why),
+    };
+    match exported {
+        Ok(schemas) => Ok(Some(schemas)),
+        Err(why) if url.is_some() => Err(CommandError::Failed(why)),
+        Err(why) => {
+            eprintln!("ottla: schemas are not in the backup: {why}");
+            eprintln!(
+                "ottla: name the HTTP port of an Ottla broker with --registry, or save the \
+                 schemas separately and use --skip schemas"
+            );
+            Ok(None)
+        }
     }
 }

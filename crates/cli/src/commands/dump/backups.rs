@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::decode::RecordDecoder;
 use super::frames;
 use crate::commands::backup::file::BackupReader;
-use crate::commands::backup::manifest::BackupManifest;
+use crate::commands::backup::manifest::{BackupManifest, OMITTED_RECORDS};
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
@@ -108,5 +108,20 @@ fn lines(name: &str, manifest: &BackupManifest) -> Vec<String> {
         )
     }));
     lines.extend(manifest.users.keys().map(|user| format!("  user {user}")));
+    let defaults = manifest.topic_defaults.iter();
+    let defaults: Vec<String> = defaults
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    for (what, items) in [
+        ("topic defaults", defaults),
+        (OMITTED_RECORDS, manifest.omitted_partitions()),
+    ] {
+        if !items.is_empty() {
+            lines.push(format!("  {what}: {}", items.join(", ")));
+        }
+    }
+    if manifest.schemas.is_none() {
+        lines.push("  schemas are not in the backup".to_owned());
+    }
     lines.iter().map(|line| escaped(line)).collect()
 }

@@ -4,13 +4,18 @@
 //! later or had gaps, from transactions or compaction. So a group's offset is translated to the number of records
 //! before it, which makes it point at the same record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_client::TopicPartition;
 use ottla_protocol::records::{Compression, Record};
 
 use crate::commands::backup::manifest::BackupManifest;
+
+/// Binary keys and values can look as if they had a schema ID, so there can be any number of them.
+const SCHEMA_IDS_MAX: usize = 1_000_000;
+/// The usual size of a record's lengths, attributes, timestamp and offset.
+const RECORD_OVERHEAD_BYTES: usize = 10;
 
 #[derive(Debug, Default)]
 pub(super) struct BackupContents {
@@ -19,6 +24,8 @@ pub(super) struct BackupContents {
     pub(super) partitions: BTreeMap<TopicPartition, PartitionContents>,
     /// Producers cannot send such a name.
     pub(super) header_names_not_utf8: u64,
+    /// The schema IDs with which keys and values begin.
+    pub(super) schema_ids: BTreeSet<i32>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -26,12 +33,17 @@ pub(super) struct TopicContents {
     /// That of its first batch.
     pub(super) compression: Compression,
     pub(super) record_bytes_max: usize,
+    /// The lowest timestamp, if any record has one.
+    pub(super) oldest_ms: Option<i64>,
+    /// The estimated size of its largest partition in the new cluster.
+    pub(super) partition_bytes_max: i64,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct PartitionContents {
     pub(super) records: i64,
     pub(super) offsets_change: bool,
+    bytes: i64,
     /// Groups' offsets that are after all records so far, the highest first.
     ahead: Vec<i64>,
     translated: BTreeMap<i64, i64>,
@@ -60,15 +72,41 @@ impl BackupContents {
         &mut self,
         name: &TopicPartition,
         compression: Compression,
+        batch_bytes: usize,
         records: &[Record],
     ) {
         let first = TopicContents {
             compression,
             record_bytes_max: 0,
+            oldest_ms: None,
+            partition_bytes_max: 0,
         };
         let topic = self.topics.entry(name.topic.clone()).or_insert(first);
         let partition = self.partitions.entry(name.clone()).or_default();
+        // Another codec may not compress the records at all.
+        let bytes: usize = if compression == topic.compression {
+            batch_bytes
+        } else {
+            records
+                .iter()
+                .map(|it| size_bytes(it) + RECORD_OVERHEAD_BYTES)
+                .sum()
+        };
+        partition.bytes += bytes as i64;
+        topic.partition_bytes_max = topic.partition_bytes_max.max(partition.bytes);
+        let timestamps = records.iter().map(|it| it.timestamp).filter(|it| *it >= 0);
+        topic.oldest_ms = timestamps.chain(topic.oldest_ms).min();
         for record in records {
+            for field in [record.key.as_deref(), record.value.as_deref()] {
+                if let Some(&[0, a, b, c, d, ..]) = field {
+                    self.schema_ids
+                        .insert(i32::from_be_bytes([a, b, c, d]).max(0));
+                }
+                // Real IDs are the low ones.
+                if self.schema_ids.len() > SCHEMA_IDS_MAX {
+                    self.schema_ids.pop_last();
+                }
+            }
             while let Some(offset) = partition.ahead.pop_if(|offset| *offset <= record.offset.0) {
                 partition.translated.insert(offset, partition.records);
             }
@@ -151,6 +189,7 @@ mod tests {
             contents.add(
                 &partition,
                 Compression::None,
+                0,
                 &batch.iter().map(record).collect::<Vec<_>>(),
             );
         }

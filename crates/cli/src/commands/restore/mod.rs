@@ -1,16 +1,26 @@
 //! `ottla restore`.
 //!
-//! - `run`: the command, and the order of its steps;
+//! - `run`: the command;
+//! - `plan`: the order of its steps, and their checks;
+//! - `source`: reading the file;
 //! - `contents`: what the records of a backup will be in the new cluster. Pure;
 //! - `target`: what the cluster has already;
-//! - `topics`: creating topics, with configs that let every record in;
-//! - `records`: producing them;
-//! - `rest`: groups' offsets, configs, users, quotas and ACLs.
+//! - `schemas`: selecting and importing schemas;
+//! - `settings`: the configs of a topic during and after the restore. Pure;
+//! - `topics`: creating topics;
+//! - `records`: producing their records;
+//! - `rest`: groups' offsets, configs, users, quotas and ACLs;
+//! - `report`: the warnings and the result.
 
 mod contents;
+mod plan;
 mod records;
+mod report;
 mod rest;
 mod run;
+mod schemas;
+mod settings;
+mod source;
 mod target;
 mod topics;
 

@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
-use std::path::Path;
 use std::sync::Arc;
 
 use ottla_client::producer::Delivery;
@@ -10,8 +9,8 @@ use ottla_client::{Client, Producer, ProducerConfig, ProducerRecord, TopicPartit
 use ottla_protocol::records::Record;
 
 use super::contents::{BackupContents, TopicContents};
+use super::source::RestoreSource;
 use super::target::RestoreProgress;
-use crate::commands::backup::file::BackupReader;
 use crate::countdown::Countdown;
 use crate::failure::CommandError;
 
@@ -26,7 +25,7 @@ pub(super) fn request_bytes_max(topic: &TopicContents) -> usize {
 
 pub(super) async fn produce(
     client: &Client,
-    path: &Path,
+    source: RestoreSource<'_>,
     contents: &BackupContents,
     progress: &RestoreProgress,
 ) -> Result<(), CommandError> {
@@ -35,7 +34,7 @@ pub(super) async fn produce(
         "restoring",
         (total - progress.records.values().sum::<i64>()) as u64,
     );
-    let (mut reader, _) = BackupReader::open(path)?;
+    let mut reader = source.batches()?;
     let mut counts: BTreeMap<TopicPartition, i64> = BTreeMap::new();
     let mut loader: Option<TopicLoader> = None;
     while let Some(scanned) = reader.next_batch()? {

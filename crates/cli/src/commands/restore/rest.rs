@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 
 use ottla_client::admin::{
     AclBinding, CommittedOffset, ConfigResource, PasswordChange, QuotaChange, QuotaEntityParts,
-    ScramAlteration,
+    SHARE_GROUP, ScramAlteration,
 };
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_protocol::{ErrorCode, Offset};
@@ -17,7 +17,26 @@ use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset, BackupMan
 use crate::failure::CommandError;
 use crate::topic_configs::alteration;
 
-/// Sets the configs that are not those of topics, and the quotas. Returns what the cluster has rejected.
+/// Sets the dynamic defaults of all brokers.
+pub(super) async fn cluster_configs(
+    client: &Client,
+    manifest: &BackupManifest,
+    validate_only: bool,
+) -> Result<(), ClientError> {
+    let configs = manifest.cluster_configs.iter();
+    let changes: Vec<_> = configs
+        .map(|(name, value)| alteration(name, Some(value)))
+        .collect();
+    if changes.is_empty() {
+        return Ok(());
+    }
+    client
+        .admin()
+        .alter_configs(&ConfigResource::AllBrokers, &changes, validate_only)
+        .await
+}
+
+/// Sets the configs of groups and client metrics, and the quotas. Returns what the cluster has rejected.
 pub(super) async fn configs_and_quotas(
     client: &Client,
     manifest: &BackupManifest,
@@ -32,10 +51,7 @@ pub(super) async fn configs_and_quotas(
         .client_metrics
         .iter()
         .map(|(name, it)| (ConfigResource::ClientMetrics(name.clone()), it));
-    let all = [(ConfigResource::AllBrokers, &manifest.cluster_configs)]
-        .into_iter()
-        .chain(groups)
-        .chain(subscriptions);
+    let all = groups.chain(subscriptions);
     let mut outcomes = Vec::new();
     for (resource, configs) in all.filter(|(_, configs)| !configs.is_empty()) {
         let changes: Vec<_> = configs
@@ -74,18 +90,62 @@ pub(super) async fn configs_and_quotas(
         .collect()
 }
 
-/// With `keeps_present`, offsets that the group has stay: its consumers may have gone on since an earlier run.
-pub(super) async fn group(
+/// Returns why groups would not accept their offsets.
+pub(super) async fn check_groups(
+    client: &Client,
+    manifest: &BackupManifest,
+    keeps_present: bool,
+) -> Result<Vec<String>, ClientError> {
+    let mut rejections = Vec::new();
+    if manifest.groups.is_empty() {
+        return Ok(rejections);
+    }
+    if manifest.groups.iter().any(|it| it.is_share) {
+        let features = client.admin().describe_features().await?;
+        if !features
+            .iter()
+            .any(|it| it.name == "share.version" && it.level > 0)
+        {
+            rejections.push(
+                "the backup has share groups, but the feature share.version is off".to_owned(),
+            );
+        }
+    }
+    let listed = client.admin().list_groups(&[]).await?;
+    let listed: BTreeMap<&str, _> = listed.iter().map(|it| (it.id.as_str(), it)).collect();
+    for group in &manifest.groups {
+        let Some(found) = listed.get(group.id.as_str()) else {
+            continue;
+        };
+        let id = &group.id;
+        if found.group_type.eq_ignore_ascii_case(SHARE_GROUP) != group.is_share {
+            rejections.push(format!(
+                "group {id} has a different type than in the backup"
+            ));
+        } else if !matches!(&*found.state.to_ascii_lowercase(), "" | "empty" | "dead")
+            && !offsets_to_set(client, group, keeps_present)
+                .await?
+                .is_empty()
+        {
+            rejections.push(format!("group {id} has members: stop its consumers first"));
+        }
+    }
+    Ok(rejections)
+}
+
+/// With `keeps_present`, offsets that the group has stay: its consumers may have gone on since an earlier run. An
+/// offset of 0 does not stay, because it may be from the time when the topic was empty.
+async fn offsets_to_set(
     client: &Client,
     group: &BackedUpGroup,
     keeps_present: bool,
-) -> Result<(), CommandError> {
+) -> Result<BTreeMap<TopicPartition, CommittedOffset>, ClientError> {
     let name = |it: &BackedUpOffset| TopicPartition::new(it.topic.as_str(), it.partition);
-    let mut present = BTreeSet::new();
+    let mut present: BTreeMap<TopicPartition, i64> = BTreeMap::new();
     if keeps_present {
         match offsets_of(client, &group.id, group.is_share).await {
             Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
-            offsets => present.extend(offsets?.iter().map(name)),
+            offsets => present.extend(offsets?.iter().map(|it| (name(it), it.offset))),
         }
     }
     // Leader epochs are those of the old cluster, and are left out.
@@ -98,7 +158,20 @@ pub(super) async fn group(
         .iter()
         .map(|it| (name(it), committed(it)))
         .collect();
-    offsets.retain(|partition, _| !present.contains(partition));
+    offsets.retain(|partition, wanted| {
+        present
+            .get(partition)
+            .is_none_or(|it| *it == 0 && wanted.offset.0 != 0)
+    });
+    Ok(offsets)
+}
+
+pub(super) async fn group(
+    client: &Client,
+    group: &BackedUpGroup,
+    keeps_present: bool,
+) -> Result<(), CommandError> {
+    let offsets = offsets_to_set(client, group, keeps_present).await?;
     if offsets.is_empty() {
         return Ok(());
     }

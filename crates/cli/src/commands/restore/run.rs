@@ -1,29 +1,29 @@
 //! The command. Nothing is changed before the whole file has been read, and the cluster has checked what it can.
-//! Quotas and ACLs come last, because they may slow down or shut out whoever restores.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::Args;
 use ottla_client::Client;
-use ottla_protocol::records::Compression;
+use ottla_metadata::topic_name::{TopicName, is_internal};
+use ottla_platform::clock::{Clock, SystemClock};
 use ottla_security::secret::Secret;
-use serde_json::json;
 
-use super::contents::BackupContents;
-use super::target::{self, RestoreProgress};
-use super::{records, rest, topics};
+use super::plan::RestorePlan;
+use super::schemas::{self, SchemaImport};
+use super::settings::{SettingRules, dynamic_defaults, target_defaults};
+use super::source::RestoreSource;
+use super::topics::PlannedTopic;
+use super::{report, rest, target};
+use crate::commands::backup::brokers::ClusterBrokers;
 use crate::commands::backup::file::BackupReader;
 use crate::commands::backup::manifest::{BackupManifest, BackupPart};
+use crate::commands::backup::registry::named_url;
 use crate::connect::ConnectArgs;
-use crate::countdown::Countdown;
 use crate::escape::escaped;
 use crate::failure::CommandError;
-use crate::findings::some_of;
 use crate::interruption::unless_interrupted;
-use crate::output::Output;
 use crate::properties;
-use crate::quantities::counted;
 
 /// Restore a whole backup to an empty cluster, or selected topics from a backup to any cluster
 ///
@@ -31,6 +31,9 @@ use crate::quantities::counted;
 /// They keep their offsets if the log began at 0 and had no gaps; otherwise they are numbered from 0, and group
 /// offsets are translated to point at the same records. Do not start producers or consumers until the restore
 /// is complete.
+///
+/// Topics keep the retention and cleanup policy that they had in the old cluster. If a limit would delete restored
+/// records at once, the restore turns it off for that topic and says so, unless you use --apply-retention.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -38,6 +41,7 @@ Examples:
   ottla restore monday.backup --passwords passwords.properties
   ottla restore monday.backup --resume                    continue after an interruption
   ottla restore monday.backup --topic orders              restore a deleted topic
+  ottla restore monday.backup --topic orders --as old     restore it beside the current one
   ottla restore monday.backup --replication-factor 1 --skip acls,users")]
 pub(crate) struct RestoreArgs {
     /// The backup file, as written by `ottla backup`
@@ -48,9 +52,21 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     resume: bool,
 
-    /// Restore only these topics and their group offsets
+    /// Restore only these topics, with their schemas and group offsets; each must be missing or empty
     #[arg(short, long, value_name = "TOPIC,…", value_delimiter = ',')]
     topic: Vec<String>,
+
+    /// Restore the topic under this name, without group offsets
+    #[arg(long = "as", value_name = "NAME", requires = "topic")]
+    new_name: Option<String>,
+
+    /// Let the cluster delete restored records that are already past their topic's retention
+    #[arg(long)]
+    apply_retention: bool,
+
+    /// The URL of any broker's HTTP port, for the schemas [default: the address that the brokers report]
+    #[arg(long, value_name = "URL")]
+    registry: Option<String>,
 
     /// Parts of the backup to skip
     #[arg(long, value_name = "PART,…", value_delimiter = ',')]
@@ -80,22 +96,21 @@ pub(crate) struct RestoreArgs {
     connect: ConnectArgs,
 }
 
-/// A restore that has been checked.
-struct RestorePlan {
-    manifest: BackupManifest,
-    contents: BackupContents,
-    progress: RestoreProgress,
-    /// Of the users to be created.
-    passwords: BTreeMap<String, Secret>,
-    users_without_password: Vec<String>,
-}
-
 impl RestoreArgs {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
+        let source = self.source()?;
+        let url = self.registry.as_deref().map(named_url).transpose()?;
         let client = self.connect.client_without_settings().await?;
-        let plan = self.plan(&client).await?;
+        let plan = Box::pin(self.plan(&client, source, url.as_deref())).await?;
+        if plan.manifest.schemas.is_none() && !self.skip.contains(&BackupPart::Schemas) {
+            eprintln!(
+                "ottla: schemas are not in the backup: if the records need any, run `ottla \
+                 schema import` before clients register new ones"
+            );
+        }
+        report::warnings(&plan);
         if !self.dry_run {
-            match unless_interrupted(Box::pin(self.execute(&client, &plan))).await {
+            match unless_interrupted(Box::pin(plan.execute(&client, source))).await {
                 Err(CommandError::Failed(reason)) => {
                     let next = "the restore is not complete: repeat the command with --resume";
                     return Err(CommandError::failed(format!("{reason}\nottla: {next}")));
@@ -103,36 +118,73 @@ impl RestoreArgs {
                 executed => executed?,
             }
         }
-        self.report(plan)
+        report::result(&plan, self.dry_run, self.json)
     }
 
-    async fn plan(&self, client: &Client) -> Result<RestorePlan, CommandError> {
-        let (reader, mut manifest) = BackupReader::open(&self.file)?;
+    fn source(&self) -> Result<RestoreSource<'_>, CommandError> {
+        let usage = |why: &str| CommandError::Usage(format!("--as: {}", escaped(why)));
+        let renamed = match (self.new_name.as_deref(), &self.topic[..]) {
+            (None, _) => None,
+            (Some(new), _) if is_internal(new) => return Err(usage("that is an internal topic")),
+            (Some(new), [old]) => {
+                TopicName::parse(new).map_err(|error| usage(&error.to_string()))?;
+                Some((old.as_str(), new))
+            }
+            (Some(_), _) => return Err(usage("--topic must name exactly one topic")),
+        };
+        Ok(RestoreSource {
+            path: &self.file,
+            renamed,
+        })
+    }
+
+    async fn plan(
+        &self,
+        client: &Client,
+        source: RestoreSource<'_>,
+        url: Option<&str>,
+    ) -> Result<RestorePlan, CommandError> {
+        let (_, mut manifest) = BackupReader::open(&self.file)?;
         let mut passwords = self.read_passwords(&manifest)?;
         self.select(&mut manifest)?;
         if !self.resume {
             target::require_empty(client, &manifest, self.topic.is_empty()).await?;
         }
-        let contents = self.read_contents(reader, &manifest)?;
+        let contents = source.contents(&manifest)?;
         if manifest.has_data {
             contents.translate(&mut manifest);
         }
-        let progress = if self.resume {
-            target::progress(client, &self.file, &manifest, &contents).await?
-        } else {
-            RestoreProgress::default()
+        let progress = target::progress(client, source, &manifest, &contents).await?;
+        let brokers = ClusterBrokers::read(client).await?;
+        let rules = SettingRules {
+            source: manifest.topic_defaults.clone(),
+            target: target_defaults(&brokers.configs, &manifest.cluster_configs),
+            now_ms: SystemClock::default().now_ms(),
+            applies_retention: self.apply_retention,
+            is_resumed: self.resume,
         };
-        let mut rejections = topics::check(client, &manifest.topics, &progress).await?;
-        rejections.extend(rest::configs_and_quotas(client, &manifest, true).await);
-        if !manifest.acls.is_empty() {
-            rejections.extend(
-                client
-                    .admin()
-                    .describe_acls()
-                    .await
-                    .err()
-                    .map(|error| error.to_string()),
-            );
+        let topics = manifest
+            .topics
+            .iter()
+            .map(|it| PlannedTopic::new(it, &rules, &contents, &progress))
+            .collect();
+        let is_partial = !self.topic.is_empty();
+        if let Some(all) = manifest.schemas.as_mut().filter(|_| is_partial) {
+            let new_name = self.new_name.as_deref();
+            *all = schemas::of_topics(all, &self.topic, new_name, &contents.schema_ids);
+        }
+        let (mut rejections, mut import) = (Vec::new(), None);
+        if let Some(wanted) = manifest.schemas.as_deref().filter(|it| !it.is_empty()) {
+            match Box::pin(SchemaImport::check(
+                client, &brokers, url, wanted, is_partial,
+            ))
+            .await
+            {
+                Ok(checked) => import = Some(checked),
+                Err(why) => rejections.push(format!(
+                    "the schemas cannot be restored (see --registry and --skip schemas): {why}"
+                )),
+            }
         }
         let mut missing = rest::missing_users(client, &manifest)
             .await
@@ -140,6 +192,20 @@ impl RestoreArgs {
                 rejections.push(error.to_string());
                 Vec::new()
             });
+        passwords.retain(|user, _| missing.contains(user));
+        missing.retain(|user| !passwords.contains_key(user));
+        manifest.users.retain(|user, _| !missing.contains(user));
+        let plan = RestorePlan {
+            manifest,
+            contents,
+            progress,
+            rules,
+            topics,
+            schemas: import,
+            passwords,
+            users_without_password: missing,
+        };
+        rejections.extend(Box::pin(plan.check(client)).await?);
         if !rejections.is_empty() {
             rejections.push(
                 "use --skip, --skip-config or --replication-factor to change what is restored"
@@ -147,15 +213,7 @@ impl RestoreArgs {
             );
             return Err(CommandError::rejected(&rejections));
         }
-        passwords.retain(|user, _| missing.contains(user));
-        missing.retain(|user| !passwords.contains_key(user));
-        Ok(RestorePlan {
-            manifest,
-            contents,
-            progress,
-            passwords,
-            users_without_password: missing,
-        })
+        Ok(plan)
     }
 
     fn read_passwords(
@@ -194,6 +252,15 @@ impl RestoreArgs {
         }
         manifest
             .retain_topics(|name| self.topic.is_empty() || self.topic.iter().any(|it| it == name));
+        // An older backup has at least the defaults that were dynamic.
+        for (name, value) in dynamic_defaults(&manifest.cluster_configs) {
+            manifest.topic_defaults.entry(name).or_insert(value);
+        }
+        if let (Some(name), [topic]) = (&self.new_name, &mut manifest.topics[..]) {
+            topic.name.clone_from(name);
+            // The groups consume the original topic, and are probably running.
+            manifest.groups.clear();
+        }
         for part in BackupPart::skipped(&self.skip, &self.topic) {
             manifest.remove(part);
         }
@@ -207,140 +274,10 @@ impl RestoreArgs {
             .chain(manifest.client_metrics.values_mut());
         for configs in of_topics
             .chain(others)
-            .chain([&mut manifest.cluster_configs])
+            .chain([&mut manifest.cluster_configs, &mut manifest.topic_defaults])
         {
             configs.retain(|name, _| !self.skip_config.contains(name));
         }
         Ok(())
-    }
-
-    fn read_contents(
-        &self,
-        mut reader: BackupReader,
-        manifest: &BackupManifest,
-    ) -> Result<BackupContents, CommandError> {
-        let wanted: BTreeSet<&str> = manifest
-            .topics
-            .iter()
-            .map(|topic| topic.name.as_str())
-            .collect();
-        let mut contents = BackupContents::new(manifest);
-        let file = self.file.metadata().ok().filter(|it| it.is_file());
-        let file = file.ok_or_else(|| {
-            CommandError::failed(
-                "the backup must be a regular file, not a pipe, because it is read twice",
-            )
-        })?;
-        let mut countdown = Countdown::start("checking the file", file.len());
-        while let Some(scanned) = reader.next_batch()? {
-            if wanted.contains(&*scanned.partition.topic) {
-                let records = scanned.records().map_err(|error| reader.damaged(error))?;
-                let compression = scanned.batch.header.attributes.compression();
-                contents.add(
-                    &scanned.partition,
-                    compression.unwrap_or(Compression::None),
-                    &records,
-                );
-            }
-            countdown.set(reader.position);
-        }
-        Ok(contents)
-    }
-
-    async fn execute(&self, client: &Client, plan: &RestorePlan) -> Result<(), CommandError> {
-        let RestorePlan {
-            manifest,
-            contents,
-            progress,
-            ..
-        } = plan;
-        topics::create(client, &manifest.topics, contents, progress).await?;
-        records::produce(client, &self.file, contents, progress).await?;
-        topics::finish(client, &manifest.topics, contents, progress).await?;
-        for group in &manifest.groups {
-            rest::group(client, group, self.resume).await?;
-        }
-        rest::users(client, manifest, &plan.passwords).await?;
-        if let Some(rejection) = rest::configs_and_quotas(client, manifest, false)
-            .await
-            .pop()
-        {
-            return Err(CommandError::Failed(rejection));
-        }
-        Ok(rest::acls(client, manifest).await?)
-    }
-
-    fn report(&self, plan: RestorePlan) -> Result<(), CommandError> {
-        let RestorePlan {
-            mut manifest,
-            contents,
-            progress,
-            users_without_password,
-            ..
-        } = plan;
-        manifest
-            .users
-            .retain(|user, _| !users_without_password.contains(user));
-        let records: i64 = contents.partitions.values().map(|it| it.records).sum();
-        let renumbered = contents
-            .partitions
-            .iter()
-            .filter(|(_, it)| it.offsets_change);
-        let renumbered: Vec<String> = renumbered
-            .map(|(partition, _)| partition.to_string())
-            .collect();
-        let groups = manifest.groups.iter().filter(|_| !manifest.has_data);
-        let ahead: Vec<String> = groups.map(|group| group.id.clone()).collect();
-        for (what, names) in [
-            (
-                "record offsets are renumbered from 0, and group offsets are adjusted to \
-                 match, in these partitions",
-                &renumbered,
-            ),
-            (
-                "these users are not restored because --passwords has no password for them \
-                 (add them with `ottla user create`)",
-                &users_without_password,
-            ),
-            (
-                "secret configs are not in the backup; set them with `ottla config alter`",
-                &manifest.secret_configs,
-            ),
-            (
-                "the backup has no records, so these groups may skip new records until you \
-                 run `ottla group reset-offsets`",
-                &ahead,
-            ),
-        ] {
-            if !names.is_empty() {
-                eprintln!("ottla: {what}: {}", escaped(&some_of(names)));
-            }
-        }
-        if contents.header_names_not_utf8 > 0 {
-            let names = counted(contents.header_names_not_utf8, "header name");
-            eprintln!("ottla: invalid UTF-8 bytes are replaced with U+FFFD in {names}");
-        }
-        if !self.json {
-            let done = if self.dry_run {
-                "would restore"
-            } else {
-                "restored"
-            };
-            eprintln!(
-                "{done} {}, {}",
-                manifest.summary(),
-                counted(records, "record")
-            );
-            return Ok(());
-        }
-        let mut object = manifest.counts_json();
-        object["records"] = json!(records);
-        object["records_already_there"] = json!(progress.records.values().sum::<i64>());
-        object["renumbered_partitions"] = json!(renumbered);
-        object["users_without_password"] = json!(users_without_password);
-        object["dry_run"] = json!(self.dry_run);
-        let mut output = Output::new();
-        output.json(&object)?;
-        Ok(output.finish()?)
     }
 }

@@ -1,39 +1,58 @@
-//! What a cluster has before a restore: nothing, or the beginning of the same restore.
+//! What a cluster has before a restore: nothing, empty topics, or the beginning of the same restore.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_protocol::records::Record;
 
 use super::contents::BackupContents;
-use crate::commands::backup::file::BackupReader;
+use super::source::RestoreSource;
 use crate::commands::backup::manifest::BackupManifest;
 use crate::countdown::Countdown;
 use crate::failure::CommandError;
 use crate::findings::some_of;
 use crate::scan::{self, OffsetRanges, ScannedBatch};
+use crate::topic_configs::{ConfigValues, read_topics};
 
 /// What an earlier run has done.
 #[derive(Debug, Default)]
 pub(super) struct RestoreProgress {
-    pub(super) topics: BTreeSet<String>,
+    /// The topics that exist, with their configs.
+    pub(super) topics: BTreeMap<String, ConfigValues>,
     /// The number of records in each of their partitions.
     pub(super) records: BTreeMap<TopicPartition, i64>,
+    /// How many of those records have been deleted since.
+    pub(super) records_deleted: i64,
 }
 
-/// With `is_whole` the cluster may have no topics or groups at all; else only none of the manifest's topics.
+/// With `is_whole` the cluster may have no topics or groups at all. Otherwise, a topic of the manifest may exist only
+/// if it can be filled: it has the same partitions, and has never had a record.
 pub(super) async fn require_empty(
     client: &Client,
     manifest: &BackupManifest,
     is_whole: bool,
 ) -> Result<(), CommandError> {
     let topics = client.admin().list_topics().await?;
-    let is_in_the_way = |name: &str| is_whole || manifest.topics.iter().any(|it| it.name == name);
-    let topics = topics
-        .iter()
-        .filter(|it| !it.is_internal && is_in_the_way(&it.name));
-    let mut names: Vec<String> = topics.map(|it| format!("topic {}", it.name)).collect();
+    let mut names: Vec<String> = Vec::new();
+    for topic in topics.iter().filter(|it| !it.is_internal) {
+        let is_in_the_way = is_whole
+            || match manifest.topics.iter().find(|it| *it.name == *topic.name) {
+                Some(wanted)
+                    if manifest.has_data
+                        && topic.partitions.len() as i64 == i64::from(wanted.partitions) =>
+                {
+                    let all: Vec<_> =
+                        scan::partitions_of(&wanted.name, wanted.partitions).collect();
+                    let isolation = IsolationLevel::ReadUncommitted;
+                    let ends = scan::offsets(client, &all, OffsetSpec::Latest, isolation).await?;
+                    ends.values().any(|end| end.0 > 0)
+                }
+                wanted => wanted.is_some(),
+            };
+        if is_in_the_way {
+            names.push(format!("topic {}", topic.name));
+        }
+    }
     if is_whole {
         let groups = client.admin().list_groups(&[]).await?;
         names.extend(groups.iter().map(|it| format!("group {}", it.id)));
@@ -41,11 +60,14 @@ pub(super) async fn require_empty(
     if names.is_empty() {
         Ok(())
     } else {
+        let other = if is_whole {
+            "--topic to restore only topics that are missing or empty"
+        } else {
+            "--as to restore a topic under another name"
+        };
         Err(CommandError::rejected(&[
             format!("the cluster is not empty: it has {}", some_of(&names)),
-            "use --resume to continue an interrupted restore, or --topic to restore only \
-             topics that do not exist in the cluster"
-                .to_owned(),
+            format!("use --resume to continue an interrupted restore, or {other}"),
         ]))
     }
 }
@@ -53,35 +75,31 @@ pub(super) async fn require_empty(
 /// Finds how far the topics have come, and rejects those whose last record is not the backup's at that place.
 pub(super) async fn progress(
     client: &Client,
-    path: &Path,
+    source: RestoreSource<'_>,
     manifest: &BackupManifest,
     contents: &BackupContents,
 ) -> Result<RestoreProgress, CommandError> {
     let foreign = |what: String| {
         CommandError::rejected(&[format!(
             "{what}, so the topic was not created by this restore or has been modified \
-             since: delete the topic, and run the command again with --resume"
+             since: use --topic to restore only other topics, or --topic with --as to restore \
+             this one under another name"
         )])
     };
-    let existing = client.admin().list_topics().await?;
-    let existing: BTreeMap<&str, usize> = existing
-        .iter()
-        .map(|it| (&*it.name, it.partitions.len()))
-        .collect();
+    let wanted: BTreeSet<&str> = manifest.topics.iter().map(|it| it.name.as_str()).collect();
+    let mut existing = read_topics(client, |name| wanted.contains(name)).await?;
     let (mut progress, mut partitions) = (RestoreProgress::default(), Vec::new());
     for topic in &manifest.topics {
-        match existing.get(topic.name.as_str()) {
-            None => continue,
-            Some(&count) if count as i64 == i64::from(topic.partitions) => {
-                progress.topics.insert(topic.name.clone())
-            }
-            Some(count) => {
-                return Err(foreign(format!(
-                    "topic {} has {count} partitions, but the backup has {}",
-                    topic.name, topic.partitions
-                )));
-            }
+        let Some(found) = existing.remove(&topic.name) else {
+            continue;
         };
+        if found.partitions != topic.partitions {
+            return Err(foreign(format!(
+                "topic {} has {} partitions, but the backup has {}",
+                topic.name, found.partitions, topic.partitions
+            )));
+        }
+        progress.topics.insert(topic.name.clone(), found.configs);
         partitions.extend(scan::partitions_of(&topic.name, topic.partitions));
     }
     let starts = scan::offsets(
@@ -108,11 +126,16 @@ pub(super) async fn progress(
             )));
         }
         last.insert(partition.clone(), (end - 1).max(starts[&partition])..end);
+        progress.records_deleted += starts[&partition].0;
         progress.records.insert(partition, end.0);
     }
     let mut unmatched = last_records(client, last).await?;
-    let (mut reader, _) = BackupReader::open(path)?;
-    let mut countdown = Countdown::start("comparing", path.metadata().map_or(0, |it| it.len()));
+    if unmatched.is_empty() {
+        return Ok(progress);
+    }
+    let mut reader = source.batches()?;
+    let mut countdown =
+        Countdown::start("comparing", source.path.metadata().map_or(0, |it| it.len()));
     let mut counts: BTreeMap<TopicPartition, i64> = BTreeMap::new();
     while !unmatched.is_empty()
         && let Some(scanned) = reader.next_batch()?

@@ -1,133 +1,139 @@
-//! Creates the topics of a backup. While its records are written, a topic has configs under which none is rejected,
-//! changed or deleted; it gets its own afterwards.
+//! Creates the topics of a backup with their configs for loading, and gives them their final configs afterwards.
 
 use std::collections::BTreeSet;
 
 use ottla_client::admin::{ConfigResource, NewTopic};
 use ottla_client::{Client, ClientError};
 
-use super::contents::{BackupContents, TopicContents};
-use super::records::request_bytes_max;
+use super::contents::BackupContents;
+use super::settings::{SettingRules, TopicSettings};
 use super::target::RestoreProgress;
 use crate::commands::backup::manifest::BackedUpTopic;
+use crate::scan;
 use crate::topic_configs::{ConfigValues, alteration};
 
 const TOPICS_AT_ONCE_MAX: usize = 100;
 
-fn loading_configs(contents: &TopicContents) -> ConfigValues {
-    let configs = [
-        ("cleanup.policy", "delete".to_owned()),
-        ("retention.ms", "-1".to_owned()),
-        ("retention.bytes", "-1".to_owned()),
-        ("message.timestamp.type", "CreateTime".to_owned()),
-        ("message.timestamp.before.max.ms", i64::MAX.to_string()),
-        ("message.timestamp.after.max.ms", i64::MAX.to_string()),
-        ("max.message.bytes", request_bytes_max(contents).to_string()),
-    ];
-    configs
-        .into_iter()
-        .map(|(name, value)| (name.to_owned(), value))
-        .collect()
+pub(super) struct PlannedTopic {
+    pub(super) topic: BackedUpTopic,
+    /// The configs that it has now, if it exists.
+    existing: Option<ConfigValues>,
+    pub(super) needs_records: bool,
+    pub(super) settings: TopicSettings,
 }
 
-fn new_topic(topic: &BackedUpTopic, loading: Option<&TopicContents>) -> NewTopic {
-    let mut configs = topic.configs.clone();
-    configs.extend(loading.into_iter().flat_map(loading_configs));
-    NewTopic {
-        name: topic.name.clone(),
-        partitions: Some(topic.partitions),
-        replication_factor: Some(topic.replication_factor),
-        assignments: Vec::new(),
-        configs: configs.into_iter().collect(),
+impl PlannedTopic {
+    pub(super) fn new(
+        topic: &BackedUpTopic,
+        rules: &SettingRules,
+        contents: &BackupContents,
+        progress: &RestoreProgress,
+    ) -> Self {
+        let existing = progress.topics.get(&topic.name);
+        let records = contents.topics.get(topic.name.as_str());
+        let mut settings = rules.decide(&topic.configs, existing, records);
+        let mut needs_records = records.is_some();
+        if let Some(existing) = existing {
+            needs_records = scan::partitions_of(&topic.name, topic.partitions).any(|it| {
+                progress.records.get(&it).copied().unwrap_or(0) < contents.records_of(&it)
+            });
+            if !needs_records {
+                settings.loading.clone_from(existing);
+            }
+        }
+        PlannedTopic {
+            topic: topic.clone(),
+            existing: existing.cloned(),
+            needs_records,
+            settings,
+        }
     }
 }
 
-/// Why the cluster would not create the topics that are missing.
+/// Returns why the cluster would reject the topics, with their final configs or with those for loading. `defaults`
+/// are those that the restore will have set by then.
 pub(super) async fn check(
     client: &Client,
-    topics: &[BackedUpTopic],
-    progress: &RestoreProgress,
+    topics: &[PlannedTopic],
+    defaults: &ConfigValues,
 ) -> Result<Vec<String>, ClientError> {
-    let missing = topics
-        .iter()
-        .filter(|topic| !progress.topics.contains(&topic.name));
-    let missing: Vec<NewTopic> = missing.map(|topic| new_topic(topic, None)).collect();
-    let mut rejections = Vec::new();
-    for some in missing.chunks(TOPICS_AT_ONCE_MAX) {
-        let outcomes = client.admin().create_topics(some, true).await?;
-        rejections.extend(
-            outcomes
-                .into_iter()
-                .filter_map(Result::err)
-                .map(|error| error.to_string()),
-        );
+    let with_defaults = |configs: &ConfigValues| {
+        let mut all = defaults.clone();
+        all.extend(configs.clone());
+        all
+    };
+    let mut errors = establish(client, topics, |it| with_defaults(&it.finished), true).await?;
+    if errors.is_empty() {
+        errors = establish(client, topics, |it| with_defaults(&it.loading), true).await?;
     }
-    Ok(rejections)
+    Ok(errors.iter().map(ToString::to_string).collect())
 }
 
-pub(super) async fn create(
-    client: &Client,
-    topics: &[BackedUpTopic],
-    contents: &BackupContents,
-    progress: &RestoreProgress,
-) -> Result<(), ClientError> {
-    let incomplete = progress
-        .records
-        .iter()
-        .filter(|(partition, count)| **count < contents.records_of(partition));
-    let incomplete: BTreeSet<&str> = incomplete.map(|(partition, _)| &*partition.topic).collect();
-    let mut missing = Vec::new();
-    for topic in topics {
-        let loading = contents.topics.get(topic.name.as_str());
-        if !progress.topics.contains(&topic.name) {
-            missing.push(new_topic(topic, loading));
-        } else if let Some(loading) = loading.filter(|_| incomplete.contains(topic.name.as_str())) {
-            // A client may have created it.
-            let configs = loading_configs(loading);
-            alter(client, topic, configs.keys(), &configs).await?;
-        }
-    }
-    for some in missing.chunks(TOPICS_AT_ONCE_MAX) {
-        for outcome in client.admin().create_topics(some, false).await? {
-            outcome?;
-        }
+pub(super) async fn create(client: &Client, topics: &[PlannedTopic]) -> Result<(), ClientError> {
+    let errors = establish(client, topics, |it| it.loading.clone(), false).await?;
+    errors.into_iter().next().map_or(Ok(()), Err)
+}
+
+pub(super) async fn finish(client: &Client, topics: &[PlannedTopic]) -> Result<(), ClientError> {
+    for PlannedTopic {
+        topic, settings, ..
+    } in topics
+    {
+        alter(client, topic, &settings.loading, &settings.finished, false).await?;
     }
     Ok(())
 }
 
-/// Gives the topics their own configs.
-pub(super) async fn finish(
+/// Creates or alters each topic so that it has the chosen configs. Returns the errors of individual topics.
+async fn establish(
     client: &Client,
-    topics: &[BackedUpTopic],
-    contents: &BackupContents,
-    progress: &RestoreProgress,
-) -> Result<(), ClientError> {
-    for topic in topics {
-        let loading = contents
-            .topics
-            .get(topic.name.as_str())
-            .map(loading_configs);
-        if loading.is_some() || progress.topics.contains(&topic.name) {
-            let loading = loading.unwrap_or_default();
-            let names: BTreeSet<&String> = loading.keys().chain(topic.configs.keys()).collect();
-            alter(client, topic, names.into_iter(), &topic.configs).await?;
+    topics: &[PlannedTopic],
+    choose: impl Fn(&TopicSettings) -> ConfigValues,
+    validate_only: bool,
+) -> Result<Vec<ClientError>, ClientError> {
+    let (mut errors, mut missing) = (Vec::new(), Vec::new());
+    for planned in topics {
+        let (topic, configs) = (&planned.topic, choose(&planned.settings));
+        match &planned.existing {
+            Some(existing) => {
+                errors.extend(
+                    alter(client, topic, existing, &configs, validate_only)
+                        .await
+                        .err(),
+                );
+            }
+            None => missing.push(NewTopic {
+                name: topic.name.clone(),
+                partitions: Some(topic.partitions),
+                replication_factor: Some(topic.replication_factor),
+                assignments: Vec::new(),
+                configs: configs.into_iter().collect(),
+            }),
         }
     }
-    Ok(())
+    for some in missing.chunks(TOPICS_AT_ONCE_MAX) {
+        let outcomes = client.admin().create_topics(some, validate_only).await?;
+        errors.extend(outcomes.into_iter().filter_map(Result::err));
+    }
+    Ok(errors)
 }
 
-/// Names without a value are unset.
 async fn alter(
     client: &Client,
     topic: &BackedUpTopic,
-    names: impl Iterator<Item = &String>,
-    values: &ConfigValues,
+    from: &ConfigValues,
+    to: &ConfigValues,
+    validate_only: bool,
 ) -> Result<(), ClientError> {
-    let changes: Vec<_> = names
-        .map(|name| alteration(name, values.get(name)))
-        .collect();
+    let names: BTreeSet<&String> = from.keys().chain(to.keys()).collect();
+    let changed = names.into_iter().filter(|it| from.get(*it) != to.get(*it));
+    let changes: Vec<_> = changed.map(|it| alteration(it, to.get(it))).collect();
+    if changes.is_empty() {
+        return Ok(());
+    }
+    let resource = ConfigResource::Topic(topic.name.clone());
     client
         .admin()
-        .alter_configs(&ConfigResource::Topic(topic.name.clone()), &changes, false)
+        .alter_configs(&resource, &changes, validate_only)
         .await
 }

@@ -48,7 +48,7 @@ pub(crate) struct ImportSchemasArgs {
 
 /// Versions, and scopes with settings.
 #[derive(Default, Deserialize)]
-struct ImportCounts {
+pub(in crate::commands) struct ImportCounts {
     imported: usize,
     unchanged: usize,
 }
@@ -120,7 +120,7 @@ fn read(file: &Path) -> Result<SchemasTopic, String> {
     SchemasTopic::read(&decoded.text)
 }
 
-fn parts(lines: impl Iterator<Item = String>) -> Vec<String> {
+pub(in crate::commands) fn parts(lines: impl Iterator<Item = String>) -> Vec<String> {
     let mut parts: Vec<String> = Vec::new();
     for line in lines {
         match parts.last_mut().filter(|part| part.len() < PART_BYTES) {
@@ -131,7 +131,7 @@ fn parts(lines: impl Iterator<Item = String>) -> Vec<String> {
     parts
 }
 
-async fn send(
+pub(in crate::commands) async fn send(
     registry: &RegistryConnection,
     parts: &[String],
     is_dry_run: bool,

@@ -1,8 +1,8 @@
 //! `ottla schema`: one file per subcommand, and [`registry`] for the way to a broker's HTTP port.
 
 mod export;
-mod import;
-mod registry;
+pub(super) mod import;
+pub(super) mod registry;
 mod run;
 
 pub(crate) use run::SchemaCommand;

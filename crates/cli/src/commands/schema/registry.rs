@@ -25,10 +25,10 @@ pub(super) struct RegistryArgs {
     connect: ConnectArgs,
 }
 
-pub(super) struct RegistryConnection {
+pub(in crate::commands) struct RegistryConnection {
     /// Without a slash at its end.
-    url: String,
-    security: HttpSecurity,
+    pub(in crate::commands) url: String,
+    pub(in crate::commands) security: HttpSecurity,
 }
 
 impl RegistryArgs {
@@ -70,7 +70,7 @@ impl RegistryArgs {
 
 impl RegistryConnection {
     /// Gets the path, or posts a text there. `take` gets the response in pieces, and says whether it wants more.
-    pub(super) async fn request(
+    pub(in crate::commands) async fn request(
         &self,
         path: &str,
         text: Option<String>,

@@ -1,0 +1,45 @@
+//! Chooses the offsets that a backup covers. A partition can be read only up to its first open transaction.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
+use tokio::time::{Instant, sleep};
+
+use super::manifest::BackedUpTopic;
+use crate::scan::{self, OffsetRanges};
+
+/// This is enough for the transactions of stream processors, which are open nearly all the time.
+const TRANSACTION_WAIT_MAX: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Waits briefly for the transactions that are open now, and notes in each topic what they still hold back.
+pub(super) async fn choose(
+    client: &Client,
+    topics: &mut [BackedUpTopic],
+) -> Result<OffsetRanges, ClientError> {
+    let partitions: Vec<TopicPartition> = topics
+        .iter()
+        .flat_map(|it| scan::partitions_of(&it.name, it.partitions))
+        .collect();
+    let isolation = IsolationLevel::ReadUncommitted;
+    let ends = scan::offsets(client, &partitions, OffsetSpec::Latest, isolation).await?;
+    let deadline = Instant::now() + TRANSACTION_WAIT_MAX;
+    loop {
+        let ranges = scan::ranges(client, &partitions).await?;
+        let mut omitted: BTreeMap<&str, BTreeMap<i32, u64>> = BTreeMap::new();
+        for ((partition, end), range) in ends.iter().zip(ranges.values()) {
+            if range.end < *end {
+                let of_topic = omitted.entry(&*partition.topic).or_default();
+                of_topic.insert(partition.partition, scan::span(&(range.end..*end)));
+            }
+        }
+        if omitted.is_empty() || Instant::now() >= deadline {
+            for topic in topics.iter_mut() {
+                topic.omitted_offsets = omitted.remove(topic.name.as_str()).unwrap_or_default();
+            }
+            return Ok(ranges);
+        }
+        sleep(CHECK_INTERVAL).await;
+    }
+}

@@ -1,0 +1,107 @@
+//! The steps of a restore, and a check for each of them.
+//!
+//! The cluster's defaults and the schemas come first, because topics and records depend on them. Topics get their
+//! final configs when records and offsets are complete. Quotas and ACLs come last, because they may slow down or shut
+//! out whoever restores.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ottla_client::Client;
+use ottla_metadata::acl::Operation;
+use ottla_protocol::ErrorCode;
+use ottla_security::secret::Secret;
+
+use super::contents::BackupContents;
+use super::schemas::SchemaImport;
+use super::settings::{SettingRules, dynamic_defaults};
+use super::source::RestoreSource;
+use super::target::RestoreProgress;
+use super::topics::PlannedTopic;
+use super::{records, rest, topics};
+use crate::commands::backup::manifest::BackupManifest;
+use crate::commands::backup::permissions::{NeededResource, denied};
+use crate::failure::CommandError;
+use crate::findings::some_of;
+
+pub(super) struct RestorePlan {
+    pub(super) manifest: BackupManifest,
+    pub(super) contents: BackupContents,
+    pub(super) progress: RestoreProgress,
+    pub(super) rules: SettingRules,
+    pub(super) topics: Vec<PlannedTopic>,
+    pub(super) schemas: Option<SchemaImport>,
+    /// Of the users to be created.
+    pub(super) passwords: BTreeMap<String, Secret>,
+    pub(super) users_without_password: Vec<String>,
+}
+
+impl RestorePlan {
+    /// Returns why the cluster would reject the restore. The schemas have been checked already.
+    pub(super) async fn check(&self, client: &Client) -> Result<Vec<String>, CommandError> {
+        let manifest = &self.manifest;
+        let defaults = dynamic_defaults(&manifest.cluster_configs);
+        let mut rejections = topics::check(client, &self.topics, &defaults).await?;
+        let cluster = rest::cluster_configs(client, manifest, true).await;
+        rejections.extend(cluster.err().map(|error| error.to_string()));
+        rejections.extend(rest::configs_and_quotas(client, manifest, true).await);
+        rejections.extend(rest::check_groups(client, manifest, self.rules.is_resumed).await?);
+        let acls = client.admin().describe_acls().await.err();
+        if acls.as_ref().and_then(|it| it.code()) != Some(ErrorCode::SecurityDisabled) {
+            let missing = denied(client, self.permissions()).await;
+            if !missing.is_empty() {
+                rejections.push(format!("permission denied: you need {}", some_of(&missing)));
+            }
+        }
+        if !manifest.acls.is_empty() {
+            rejections.extend(acls.map(|error| error.to_string()));
+        }
+        Ok(rejections)
+    }
+
+    /// The permissions for the requests that the cluster cannot validate in advance.
+    fn permissions(&self) -> Vec<(Operation, NeededResource<'_>)> {
+        let mut needed = Vec::new();
+        if !self.manifest.acls.is_empty() || !self.passwords.is_empty() {
+            needed.push((Operation::Alter, NeededResource::Cluster));
+        }
+        for planned in self.topics.iter().filter(|it| it.needs_records) {
+            let topic = NeededResource::Topic(&planned.topic.name);
+            needed.extend([(Operation::Write, topic), (Operation::AlterConfigs, topic)]);
+        }
+        let mut consumed = BTreeSet::new();
+        for group in &self.manifest.groups {
+            needed.push((Operation::Read, NeededResource::Group(&group.id)));
+            consumed.extend(group.offsets.iter().map(|it| it.topic.as_str()));
+        }
+        for topic in consumed {
+            needed.push((Operation::Read, NeededResource::Topic(topic)));
+        }
+        needed
+    }
+
+    pub(super) async fn execute(
+        &self,
+        client: &Client,
+        source: RestoreSource<'_>,
+    ) -> Result<(), CommandError> {
+        let manifest = &self.manifest;
+        rest::cluster_configs(client, manifest, false).await?;
+        if let Some(schemas) = &self.schemas {
+            schemas.run().await?;
+        }
+        topics::create(client, &self.topics).await?;
+        records::produce(client, source, &self.contents, &self.progress).await?;
+        for group in &manifest.groups {
+            rest::group(client, group, self.rules.is_resumed).await?;
+        }
+        rest::users(client, manifest, &self.passwords).await?;
+        topics::finish(client, &self.topics).await?;
+        if let Some(rejection) = rest::configs_and_quotas(client, manifest, false)
+            .await
+            .pop()
+        {
+            return Err(CommandError::Failed(rejection));
+        }
+        Ok(rest::acls(client, manifest).await?)
+    }
+}

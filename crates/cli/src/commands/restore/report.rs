@@ -1,0 +1,155 @@
+//! What a restore prints: the warnings before it changes anything, and the result afterwards.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use super::plan::RestorePlan;
+use super::settings::TopicSettings;
+use crate::commands::backup::manifest::OMITTED_RECORDS;
+use crate::escape::escaped;
+use crate::failure::CommandError;
+use crate::findings::some_of;
+use crate::output::Output;
+use crate::quantities::counted;
+use crate::topic_configs::ConfigValues;
+
+pub(super) fn warnings(plan: &RestorePlan) {
+    let manifest = &plan.manifest;
+    let groups = manifest.groups.iter().filter(|_| !manifest.has_data);
+    let ahead: Vec<String> = groups.map(|group| group.id.clone()).collect();
+    let unknown = plan.topics.iter().filter(|it| it.settings.lacks_retention);
+    let unknown: Vec<String> = unknown.map(|it| it.topic.name.clone()).collect();
+    for (what, names) in [
+        (
+            "record offsets are renumbered from 0, and group offsets are adjusted to \
+             match, in these partitions",
+            &renumbered(plan),
+        ),
+        (
+            "these users are not restored because --passwords has no password for them \
+             (add them with `ottla user create`)",
+            &plan.users_without_password,
+        ),
+        (
+            "secret configs are not in the backup; set them with `ottla config alter`",
+            &manifest.secret_configs,
+        ),
+        (
+            "the backup has no records, so these groups may skip new records until you \
+             run `ottla group reset-offsets`",
+            &ahead,
+        ),
+        (OMITTED_RECORDS, &manifest.omitted_partitions()),
+        (
+            "these defaults of the old cluster are not restored",
+            &plan.rules.replaced_defaults(),
+        ),
+        (
+            "the old cluster's defaults are set on these topics",
+            &listed(&by_topic(plan, |it| &it.preserved)),
+        ),
+        (
+            "the retention or cleanup policy of these topics is skipped or not in the backup, \
+             so check that this cluster's defaults suit them",
+            &unknown,
+        ),
+    ] {
+        if !names.is_empty() {
+            eprintln!("ottla: {what}: {}", escaped(&some_of(names)));
+        }
+    }
+    if plan.contents.header_names_not_utf8 > 0 {
+        let names = counted(plan.contents.header_names_not_utf8, "header name");
+        eprintln!("ottla: invalid UTF-8 bytes are replaced with U+FFFD in {names}");
+    }
+    if plan.progress.records_deleted > 0 {
+        let records = counted(plan.progress.records_deleted, "record");
+        eprintln!(
+            "ottla: the cluster has deleted {records} since an earlier run; use --topic with \
+             --as to restore a topic again"
+        );
+    }
+    // Each topic is named, because the user needs the values to set them again.
+    let exceeded = listed(&by_topic(plan, |it| &it.exceeded));
+    if !exceeded.is_empty() {
+        let what = if plan.rules.applies_retention {
+            "because of --apply-retention, these configs can delete restored records at once"
+        } else {
+            "these configs could delete restored records at once, so they are turned off; set \
+             them again with `ottla config alter topic`, or restore with --apply-retention"
+        };
+        eprintln!("ottla: {what}:");
+        for topic in exceeded {
+            eprintln!("  {}", escaped(&topic));
+        }
+    }
+}
+
+pub(super) fn result(
+    plan: &RestorePlan,
+    is_dry_run: bool,
+    as_json: bool,
+) -> Result<(), CommandError> {
+    let deleted = plan.progress.records_deleted;
+    let in_backup: i64 = plan.contents.partitions.values().map(|it| it.records).sum();
+    let records = in_backup - deleted;
+    if !as_json {
+        let done = if is_dry_run {
+            "would restore"
+        } else {
+            "restored"
+        };
+        eprintln!(
+            "{done} {}, {}",
+            plan.manifest.summary(),
+            counted(records, "record")
+        );
+        return Ok(());
+    }
+    let written: i64 = plan.progress.records.values().sum();
+    let mut object = plan.manifest.counts_json();
+    object["records"] = json!(records);
+    object["records_already_there"] = json!(written - deleted);
+    object["renumbered_partitions"] = json!(renumbered(plan));
+    object["users_without_password"] = json!(plan.users_without_password);
+    object["preserved_defaults"] = json!(by_topic(plan, |it| &it.preserved));
+    object["exceeded_retention"] = json!(by_topic(plan, |it| &it.exceeded));
+    object["dry_run"] = json!(is_dry_run);
+    let mut output = Output::new();
+    output.json(&object)?;
+    Ok(output.finish()?)
+}
+
+fn renumbered(plan: &RestorePlan) -> Vec<String> {
+    let changed = plan
+        .contents
+        .partitions
+        .iter()
+        .filter(|(_, it)| it.offsets_change);
+    changed
+        .map(|(partition, _)| partition.to_string())
+        .collect()
+}
+
+fn by_topic(
+    plan: &RestorePlan,
+    choose: fn(&TopicSettings) -> &ConfigValues,
+) -> BTreeMap<&str, &ConfigValues> {
+    let all = plan
+        .topics
+        .iter()
+        .map(|it| (it.topic.name.as_str(), choose(&it.settings)));
+    all.filter(|(_, configs)| !configs.is_empty()).collect()
+}
+
+/// For example `orders (retention.ms=1000)`.
+fn listed(topics: &BTreeMap<&str, &ConfigValues>) -> Vec<String> {
+    let items = topics.iter().map(|(topic, configs)| {
+        let pairs = configs
+            .iter()
+            .map(|(name, value)| format!("{name}={value}"));
+        format!("{topic} ({})", pairs.collect::<Vec<_>>().join(", "))
+    });
+    items.collect()
+}
