@@ -157,6 +157,7 @@ tests:
       - { series: 'ottla_remote_copy_lag_bytes{instance="b2"}', values: 9+0x30 }
       - { series: 'ottla_remote_errors_total{instance="b2"}', values: 0+1x30 }
       - { series: 'ottla_remote_copied_bytes_total{instance="b2"}', values: 5+9x30 }
+      - { series: 'ottla_remote_overdue_partitions{instance="b3"}', values: 1+0x30 }
     alert_rule_test:
       - eval_time: 25m
         alertname: OttlaTieringStalled
@@ -164,6 +165,10 @@ tests:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
               summary: "b1 cannot copy segments to the object store."
+              runbook: docs/alerts.md#ottlatieringstalled
+          - exp_labels: { severity: warning, instance: b3 }
+            exp_annotations:
+              summary: "b3 cannot copy segments to the object store."
               runbook: docs/alerts.md#ottlatieringstalled
   - interval: 1m
     input_series:

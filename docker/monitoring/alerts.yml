@@ -78,7 +78,7 @@ groups:
           summary: "Log compaction is failing on {{ $labels.instance }}."
           runbook: docs/alerts.md#ottlacompactionfailing
       - alert: OttlaTieringStalled
-        expr: ottla_remote_store_unusable > 0 or (ottla_remote_copy_lag_bytes > 0 and increase(ottla_remote_errors_total[5m]) > 0 and increase(ottla_remote_copied_bytes_total[5m]) == 0)
+        expr: ottla_remote_store_unusable > 0 or ottla_remote_overdue_partitions > 0 or (ottla_remote_copy_lag_bytes > 0 and increase(ottla_remote_errors_total[5m]) > 0 and increase(ottla_remote_copied_bytes_total[5m]) == 0)
         for: 10m
         labels: { severity: warning }
         annotations:

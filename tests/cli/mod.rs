@@ -29,6 +29,7 @@ mod serve;
 mod share_groups;
 mod tiered_restore;
 mod tiered_s3;
+mod tiered_safety;
 mod tiered_topic;
 mod tiering;
 mod topics;
@@ -66,6 +67,7 @@ pub(crate) fn suite() -> Suite {
     tiering::add(&mut suite);
     tiered_s3::add(&mut suite);
     tiered_restore::add(&mut suite);
+    tiered_safety::add(&mut suite);
     clones::add(&mut suite);
     suite
 }

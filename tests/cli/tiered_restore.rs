@@ -9,7 +9,7 @@ use ottla_tests::{BrokerKind, BrokerProcess, ClusterProcesses, Suite, Tool};
 use crate::cli::run::{json_lines, offline, ottla_at, own_broker, wait_for_in_sync};
 use crate::cli::tiered_topic::{DirectoryStore, TIERED, TestTopic, eventually};
 
-const RESTORE: &str = "ottla.remote.restore.cluster.id";
+pub(crate) const RESTORE: &str = "ottla.remote.restore.cluster.id";
 /// A group, a topic, the committed offset, and the offset after the restore.
 const COMMITS: [(&str, &str, i64, i64); 3] = [
     ("behind", "t", 420, 420),
@@ -29,7 +29,7 @@ pub(crate) fn add(suite: &mut Suite) {
     );
 }
 
-fn owner_of(store: &DirectoryStore) -> String {
+pub(crate) fn owner_of(store: &DirectoryStore) -> String {
     let first = json_lines(&offline(&["dump", &store.url(), "--json"]).succeed()).remove(0);
     first["cluster_id"].as_str().expect("an id").to_owned()
 }
@@ -55,7 +55,10 @@ fn all_disks(_: &BrokerProcess) {
     ] {
         ottla_at(&at, line).succeed();
     }
-    register_schema(&cluster.brokers()[0]);
+    assert_eq!(
+        register_schema(&cluster.brokers()[0], "t-value", "string"),
+        1
+    );
     commit_offsets(&topic);
     topic.produce(0..1_050);
     topic.wait_for(OffsetSpec::EarliestLocal, 1_000);
@@ -100,6 +103,11 @@ fn all_disks(_: &BrokerProcess) {
     );
     assert!(schema.expect("an answer").contains(r#"\"string\""#));
     expect_restored_offsets(&topic);
+    // The lost cluster may have assigned more IDs after its last checkpoint.
+    assert_eq!(
+        register_schema(&cluster.brokers()[0], "new", "int"),
+        100_002
+    );
     println!(
         "restored in {:?}: 1000 of 1050 records, each equal; clone, offsets, user, ACL, quota, schema and configs",
         cluster.brokers()[0].start_took()
@@ -112,12 +120,13 @@ fn all_disks(_: &BrokerProcess) {
     topic.expect((0..1_000).chain(2_000..2_250));
 }
 
-fn register_schema(broker: &BrokerProcess) {
+/// Returns the ID.
+fn register_schema(broker: &BrokerProcess, subject: &str, avro_type: &str) -> i64 {
     let registry = format!(
-        "http://{}/subjects/t-value/versions",
+        "http://{}/subjects/{subject}/versions",
         http_address(broker).expect("a port")
     );
-    Tool::program("curl")
+    let registered = Tool::program("curl")
         .args([
             "-sf",
             "--noproxy",
@@ -125,10 +134,11 @@ fn register_schema(broker: &BrokerProcess) {
             "-H",
             "Content-Type: application/json",
             "-d",
-            r#"{"schema": "\"string\""}"#,
+            &format!(r#"{{"schema": "\"{avro_type}\""}}"#),
             &registry,
         ])
         .succeed();
+    json_lines(&registered)[0]["id"].as_i64().expect("an ID")
 }
 
 fn commit_offsets(topic: &TestTopic) {

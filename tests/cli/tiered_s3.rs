@@ -9,6 +9,7 @@ use ottla_tests::s3::{MINIO, S3Server, SECRET, StoreFault, URL};
 use ottla_tests::{BrokerKind, BrokerProcess, Requirement, Suite, Tool};
 
 use crate::cli::run::offline;
+use crate::cli::tiered_safety::wait_for_finding;
 use crate::cli::tiered_topic::{TIERED, TestTopic, eventually, local_bytes, value};
 
 pub(crate) fn add(suite: &mut Suite) {
@@ -31,6 +32,11 @@ pub(crate) fn add(suite: &mut Suite) {
         &[MINIO],
         "tiered_in_s3_with_a_wrong_secret_the_broker_serves_and_says_why_it_does_not_copy",
         wrong_secret,
+    );
+    suite.case_needing(
+        &[MINIO],
+        "tiered_in_s3_copying_continues_while_deletions_fail",
+        failing_deletions,
     );
 }
 
@@ -151,4 +157,16 @@ fn wrong_secret(_: &BrokerProcess) {
     // Retention still keeps the disk from filling.
     topic.set("retention.bytes=200000").succeed();
     topic.wait_for(OffsetSpec::Earliest, 300);
+}
+
+fn failing_deletions(_: &BrokerProcess) {
+    let server = S3Server::start().expect("MinIO starts");
+    server.proxy().only = "DELETE ";
+    server.proxy().fault = Some((StoreFault::Denied, 100));
+    let broker =
+        BrokerProcess::start(BrokerKind::Ottla, server.broker_settings()).expect("it starts");
+    let topic = TestTopic::filled(&broker.bootstrap(), "t");
+    wait_for_finding(&broker, "store-errors", "cannot be deleted");
+    topic.produce(1_050..1_250);
+    topic.wait_for(OffsetSpec::EarliestLocal, 1_200);
 }

@@ -91,6 +91,7 @@ impl BrokerSettings {
     pub fn with_store(self, url: &str) -> BrokerSettings {
         self.with("ottla.remote.url", url)
             .with("remote.log.manager.task.interval.ms", "200")
+            .with("ottla.remote.delete.delay.ms", "0")
             .with("log.segment.delete.delay.ms", "0")
     }
 

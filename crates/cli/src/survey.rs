@@ -16,6 +16,7 @@ use ottla_client::admin::{
 use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
 use ottla_client::{Client, ClientError, ConnectionError, TopicPartition};
 use ottla_protocol::placement::PlacementReport;
+use ottla_protocol::store_report::StoreReport;
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
 
@@ -54,6 +55,8 @@ pub(crate) struct ClusterSurvey {
     pub(crate) log_dirs: BTreeMap<NodeId, Result<Vec<LogDirDescription>, Unanswered>>,
     pub(crate) reassigning: BTreeSet<TopicPartition>,
     pub(crate) placement: PlacementReport,
+    /// The reports of the brokers that have an object store.
+    pub(crate) stores: BTreeMap<NodeId, StoreReport>,
 }
 
 /// What a topic's configs say about its replicas and its size.
@@ -89,7 +92,12 @@ impl SurveyArgs {
             let node = it.broker.id;
             (node, self.ask(admin.describe_log_dirs(node)).await)
         }));
-        let log_dirs = log_dirs.await.into_iter().collect();
+        let log_dirs: BTreeMap<_, _> = log_dirs.await.into_iter().collect();
+        let responding = log_dirs.iter().filter(|(_, described)| described.is_ok());
+        let stores = join_all(responding.map(|(&node, _)| async move {
+            Some((node, self.ask(admin.describe_store(node)).await.ok()??))
+        }));
+        let stores = stores.await.into_iter().flatten().collect();
         let (quorum, placement, reassigning) = tokio::join!(
             self.ask(admin.describe_quorum()),
             self.ask(admin.describe_placement()),
@@ -102,6 +110,7 @@ impl SurveyArgs {
             limits,
             quorum,
             log_dirs,
+            stores,
             placement: placement.ok().flatten().unwrap_or_default(),
             reassigning: reassigning
                 .map(|it| TopicPartition::new(it.topic, it.partition))
@@ -339,6 +348,7 @@ pub(crate) mod testing {
         };
         ClusterSurvey {
             placement: PlacementReport::default(),
+            stores: BTreeMap::new(),
             cluster: ClusterDescription {
                 cluster_id: "c".to_owned(),
                 controller: Some(NodeId(1)),

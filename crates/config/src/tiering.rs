@@ -17,6 +17,8 @@ pub struct TieringSettings {
     pub url: String,
     pub restored_cluster_id: Option<String>,
     pub interval: Duration,
+    pub lag_ms_max: i64,
+    pub delete_delay_ms: i64,
     pub copies_at_once: usize,
     pub copy_bytes_per_second: u64,
     pub cache_bytes: usize,
@@ -53,6 +55,8 @@ pub(super) fn tiering(
         url,
         restored_cluster_id,
         interval: time(settings.number("remote.log.manager.task.interval.ms")),
+        lag_ms_max: settings.number("ottla.remote.max.lag.ms"),
+        delete_delay_ms: settings.number("ottla.remote.delete.delay.ms"),
         copies_at_once: size(settings.number("remote.log.manager.copier.thread.pool.size")),
         copy_bytes_per_second: settings
             .number("remote.log.manager.copy.max.bytes.per.second")

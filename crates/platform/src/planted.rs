@@ -38,6 +38,8 @@ pub enum PlantedBug {
     SweepNewerObjects,
     /// Objects are deleted although a clone needs them.
     IgnoreClones,
+    /// The objects of a topic are deleted because the cluster does not know the topic.
+    SweepUnknownTopics,
 }
 
 impl PlantedBug {
@@ -60,7 +62,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 16] = [
+        pub const ALL: [PlantedBug; 17] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -77,6 +79,7 @@ mod sim {
             PlantedBug::CleanUpUnknownOutcome,
             PlantedBug::SweepNewerObjects,
             PlantedBug::IgnoreClones,
+            PlantedBug::SweepUnknownTopics,
         ];
 
         /// Whether it is active.
@@ -108,6 +111,7 @@ mod sim {
                 PlantedBug::CleanUpUnknownOutcome => "clean-up-unknown-outcome",
                 PlantedBug::SweepNewerObjects => "sweep-newer-objects",
                 PlantedBug::IgnoreClones => "ignore-clones",
+                PlantedBug::SweepUnknownTopics => "sweep-unknown-topics",
             }
         }
     }

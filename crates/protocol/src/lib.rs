@@ -36,6 +36,7 @@ pub mod request;
 pub mod response;
 mod response_errors;
 pub mod shape;
+pub mod store_report;
 pub mod types;
 pub mod wire;
 #[cfg(test)]

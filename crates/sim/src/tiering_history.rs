@@ -45,6 +45,8 @@ pub struct TieringHistory {
     pub surplus_objects: Vec<String>,
     /// Objects that were deleted while their newest manifest named them.
     pub deleted_too_early: Vec<String>,
+    /// Objects that were deleted although no deletion of their topic or records was recorded.
+    pub deleted_without_record: Vec<String>,
     /// What a group's offset has to be after the restore, and what it is.
     pub restored_commit: Option<(i64, Option<i64>)>,
 }

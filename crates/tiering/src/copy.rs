@@ -2,6 +2,7 @@
 
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use ottla_platform::work::blocking;
@@ -15,6 +16,7 @@ use crate::layout::segment_key;
 use crate::leader::Copier;
 use crate::object::{CHUNK_BYTES, Chunk, ObjectIndex};
 use crate::store::{MultipartUpload, Store, count};
+use crate::upload_window::UploadWindow;
 
 /// Exactly, but for the last one: S3 wants at least 5 MiB, and some stores equal sizes.
 const PART_BYTES: usize = 8 * CHUNK_BYTES;
@@ -31,6 +33,7 @@ impl Copier {
         let number = partition.log().identity().partition;
         let mut writer = ObjectWriter {
             store: self.store.clone(),
+            window: Arc::clone(&self.upload_window),
             key: segment_key(object, number),
             part: Vec::new(),
             part_bytes: 0,
@@ -38,30 +41,13 @@ impl Copier {
             sending: JoinSet::new(),
         };
         let written = self
-            .write(partition, object.base_offset..end, &mut writer)
+            .write(partition, object.base_offset..end, Some(&mut writer))
             .await;
         if written.is_err() {
             writer.abort().await;
         }
         let index = written?;
-        let max_timestamp = index
-            .chunks
-            .iter()
-            .map(|it| it.max_timestamp)
-            .max()
-            .unwrap_or(-1);
-        let segment = RemoteSegment {
-            object,
-            next_offset: end,
-            size_bytes: index.chunks.last().map_or(0, Chunk::end),
-            index_bytes: index.encode().len().try_into().map_err(io::Error::other)?,
-            max_timestamp,
-            newest_ms: if max_timestamp < 0 {
-                self.clock.now_ms()
-            } else {
-                max_timestamp
-            },
-        };
+        let segment = index.describe(object, end, self.clock.now_ms())?;
         if ObjectIndex::download(&self.store, &segment, number).await? != index {
             return Err(self.store.corrupt(&writer.key));
         }
@@ -69,11 +55,47 @@ impl Copier {
         Ok(segment)
     }
 
+    /// Checks that a listed object is still in the store, and uploads it again if it is missing or its end is damaged.
+    pub(crate) async fn ensure_stored(
+        &self,
+        partition: &Partition,
+        segment: &RemoteSegment,
+    ) -> io::Result<()> {
+        let (log, object, end) = (
+            partition.log().identity(),
+            segment.object,
+            segment.next_offset,
+        );
+        let key = segment_key(object, log.partition);
+        if self.store.size(&key).await? == Some(segment.size_bytes + u64::from(segment.index_bytes))
+        {
+            match ObjectIndex::download(&self.store, segment, log.partition).await {
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => {}
+                checked => return checked.map(drop),
+            }
+        }
+        // The remote list has the sizes of the object, so only an equal one can replace it.
+        let index = self.write(partition, object.base_offset..end, None).await;
+        let again = index.and_then(|index| index.describe(object, end, segment.newest_ms));
+        if object.topic_id != log.topic_id || again.ok() != Some(*segment) {
+            return Err(io::Error::other(format!(
+                "{key} is missing or damaged, and this broker cannot upload an identical object, so the local \
+                 segments are kept: restore the object, or delete the records below offset {end}"
+            )));
+        }
+        tracing::warn!(
+            object = key,
+            "A segment is missing from the object store or is damaged; uploading it again"
+        );
+        self.copy(partition, object, end).await.map(drop)
+    }
+
+    /// Without a writer, only computes the index.
     async fn write(
         &self,
         partition: &Partition,
         offsets: Range<Offset>,
-        writer: &mut ObjectWriter,
+        mut writer: Option<&mut ObjectWriter>,
     ) -> io::Result<ObjectIndex> {
         let (log, all) = (partition.log().clone(), offsets.clone());
         let mut index = ObjectIndex {
@@ -89,14 +111,18 @@ impl Copier {
             if slices.is_empty() {
                 break;
             }
-            self.throttle.take(chunk.size_bytes as usize).await;
             index.chunks.push(chunk);
-            for slice in slices {
-                writer.write(slice).await?;
+            if let Some(writer) = &mut writer {
+                self.throttle.take(chunk.size_bytes as usize).await;
+                for slice in slices {
+                    writer.write(slice).await?;
+                }
             }
         }
-        writer.write(index.encode()).await?;
-        writer.finish().await?;
+        if let Some(writer) = writer {
+            writer.write(index.encode()).await?;
+            writer.finish().await?;
+        }
         Ok(index)
     }
 }
@@ -142,6 +168,7 @@ fn read_chunk(
 /// Sends an object in one request or, if it is large, in parts.
 struct ObjectWriter {
     store: Store,
+    window: Arc<UploadWindow>,
     key: String,
     part: Vec<Bytes>,
     part_bytes: usize,
@@ -173,10 +200,15 @@ impl ObjectWriter {
             none => none.insert(self.store.begin_upload(&self.key).await?),
         };
         let (store, key) = (self.store.clone(), self.key.clone());
+        let slot = self.window.enter().await;
         let part = upload.put_part(std::mem::take(&mut self.part));
         self.part_bytes = 0;
-        self.sending
-            .spawn(async move { store.call("written", &key, part).await });
+        self.sending.spawn(async move {
+            store
+                .call("written", &key, part)
+                .await
+                .map(|()| slot.succeed())
+        });
         Ok(())
     }
 
@@ -200,10 +232,16 @@ impl ObjectWriter {
                     .call("written", &self.key, upload.complete())
                     .await
             }
-            None => {
+            // The time that a small object takes says nothing about the speed of the connection.
+            None if self.part_bytes < CHUNK_BYTES => {
                 self.store
                     .put(&self.key, std::mem::take(&mut self.part))
                     .await
+            }
+            None => {
+                let slot = self.window.enter().await;
+                let written = self.store.put(&self.key, std::mem::take(&mut self.part));
+                written.await.map(|()| slot.succeed())
             }
         }
     }

@@ -6,18 +6,43 @@
 //! | `alive` | the time until which the owner counts as running |
 //! | `cluster` | its metadata |
 //! | `offsets/PARTITION` | the committed offsets in a partition of `__consumer_offsets` |
+//! | `share-offsets/PARTITION` | the start offsets in a partition of `__share_group_state` |
 //! | `topics/TOPIC_ID/PARTITION/OFFSET-VERSION-NONCE.segment` | an [object](crate::object) |
 //! | `topics/TOPIC_ID/PARTITION/VERSION.manifest` | a segment snapshot with that version of the remote list |
+//! | `topics/TOPIC_ID/PARTITION/SEGMENT.deleted-TIME` | nothing: it marks that segment for deletion, at a time in ms |
 
 use ottla_protocol::Offset;
 use ottla_storage::ObjectId;
 use uuid::Uuid;
 
+pub const ROOT: &str = "v1";
 pub const OWNERS: &str = "v1/owners";
 pub const ALIVE: &str = "v1/alive";
 pub const CLUSTER: &str = "v1/cluster";
 pub const OFFSETS: &str = "v1/offsets";
+pub const SHARE_OFFSETS: &str = "v1/share-offsets";
 pub const TOPICS: &str = "v1/topics";
+
+/// Each restore raises the versions of the remote lists by this much, beyond all that the lost cluster has used.
+pub const VERSIONS_PER_RESTORE: u64 = 1 << 32;
+
+const MARKER: &str = ".deleted-";
+
+/// Versions with the same generation were written by the same cluster, with no restore between them. Only then do
+/// equal offsets mean equal records.
+pub(crate) fn generation(version: u64) -> u64 {
+    version / VERSIONS_PER_RESTORE
+}
+
+pub(crate) fn marker_key(key: &str, marked_ms: i64) -> String {
+    format!("{key}{MARKER}{marked_ms:020}")
+}
+
+/// The name that a marker marks for deletion, and when the marker was written.
+fn parse_marker(name: &str) -> Option<(&str, i64)> {
+    let (marked, time) = name.split_once(MARKER)?;
+    Some((marked, time.parse().ok()?))
+}
 
 pub fn topic_directory(topic_id: Uuid) -> String {
     format!("{TOPICS}/{}", topic_id.simple())
@@ -52,6 +77,8 @@ pub fn manifest_key(topic_id: Uuid, partition: i32, version: u64) -> String {
 pub enum StoredName {
     Segment(ObjectId),
     Manifest(u64),
+    /// The segment was marked for deletion at this time.
+    Marker(ObjectId, i64),
     /// What an upload for this version has left in a directory.
     Unfinished(u64),
 }
@@ -63,6 +90,14 @@ impl StoredName {
             return Some(StoredName::Unfinished(
                 StoredName::parse(topic_id, name)?.version(),
             ));
+        }
+        if let Some((marked, marked_ms)) = parse_marker(name) {
+            return match StoredName::parse(topic_id, marked)? {
+                StoredName::Segment(object) => Some(StoredName::Marker(object, marked_ms)),
+                StoredName::Manifest(_) | StoredName::Marker(..) | StoredName::Unfinished(_) => {
+                    None
+                }
+            };
         }
         if let Some(version) = name.strip_suffix(".manifest") {
             return version.parse().ok().map(StoredName::Manifest);
@@ -78,7 +113,7 @@ impl StoredName {
 
     pub(crate) fn version(self) -> u64 {
         match self {
-            StoredName::Segment(object) => object.version,
+            StoredName::Segment(object) | StoredName::Marker(object, _) => object.version,
             StoredName::Manifest(version) | StoredName::Unfinished(version) => version,
         }
     }
@@ -112,6 +147,11 @@ mod tests {
             (MANIFEST, Some(StoredName::Manifest(7))),
             (&format!("{SEGMENT}#1"), Some(StoredName::Unfinished(7))),
             (&format!("{MANIFEST}#2"), Some(StoredName::Unfinished(7))),
+            (
+                &marker_key(SEGMENT, 99),
+                Some(StoredName::Marker(OBJECT, 99)),
+            ),
+            (&marker_key(MANIFEST, 99), None),
             (&format!("{SEGMENT}.bak"), None),
             ("", None),
             ("notes.txt#1", None),

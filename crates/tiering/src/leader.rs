@@ -20,10 +20,13 @@ use uuid::Uuid;
 use crate::layout::segment_key;
 use crate::store::{Store, StoreResult};
 use crate::throttle::Throttle;
+use crate::upload_window::UploadWindow;
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A sweep comes at least after so many changes, or visits without any: writes may land late, and clones go.
 const STEPS_BETWEEN_SWEEPS: u32 = 20;
+/// How many objects one step checks before their local segments are deleted.
+const CHECKS_PER_STEP_MAX: usize = 16;
 
 /// What the controller knows of a topic after it was asked. A broker's own metadata may be too old to delete by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,12 +43,25 @@ pub trait TopicCatalog: Send + Sync {
     fn may_write(&self) -> bool;
 }
 
+/// The broker's settings for writing to the store.
+#[derive(Debug, Clone, Copy)]
+pub struct CopierSettings {
+    pub partitions_at_once: usize,
+    pub bytes_per_second: u64,
+    /// `ottla.remote.max.lag.ms`.
+    pub lag_ms_max: i64,
+    /// `ottla.remote.delete.delay.ms`.
+    pub delete_delay_ms: i64,
+}
+
 /// Shared by all partitions that a broker leads.
 pub struct Copier {
     pub(crate) store: Store,
     pub(crate) catalog: Arc<dyn TopicCatalog>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) throttle: Throttle,
+    pub(crate) upload_window: Arc<UploadWindow>,
+    pub(crate) settings: CopierSettings,
     /// Taken for each step, so that one partition holds up no other.
     turns: Semaphore,
 }
@@ -57,6 +73,12 @@ pub struct LeaderProgress {
     /// Version and log start offset of the manifest that it has written.
     pub(crate) manifest: Option<(u64, Offset)>,
     steps_until_sweep: u32,
+    /// Why the last sweep could not delete an object. Copying continues.
+    pub(crate) deletion_error: Option<String>,
+    /// Why this visit could not release a local segment. Copying continues.
+    check_error: Option<String>,
+    /// Whether the last sweep kept segments that are neither part of the log nor known to be deleted.
+    pub has_unexplained_objects: bool,
 }
 
 impl Copier {
@@ -64,15 +86,16 @@ impl Copier {
         store: Store,
         catalog: Arc<dyn TopicCatalog>,
         clock: Arc<dyn Clock>,
-        at_once: usize,
-        bytes_per_second: u64,
+        settings: CopierSettings,
     ) -> Copier {
         Copier {
             store,
             catalog,
             clock,
-            throttle: Throttle::new(bytes_per_second),
-            turns: Semaphore::new(at_once),
+            throttle: Throttle::new(settings.bytes_per_second),
+            upload_window: UploadWindow::new(),
+            settings,
+            turns: Semaphore::new(settings.partitions_at_once),
         }
     }
 
@@ -92,8 +115,16 @@ impl Copier {
                     ..LeaderProgress::default()
                 };
             }
+            // Only once in a visit, so that a busy partition does not get a new segment after each upload.
+            let log = partition.log();
+            log.close_segment_to_copy(self.clock.now_ms(), self.settings.lag_ms_max);
+            progress.check_error = None;
             let Err(error) = self.take_steps(partition, progress).await else {
-                return Ok(());
+                let error = progress
+                    .check_error
+                    .as_deref()
+                    .or(progress.deletion_error.as_deref());
+                return error.map_or(Ok(()), |text| Err(io::Error::other(text)));
             };
             progress.steps_until_sweep = 0;
             let is_overtaken = error.kind() == io::ErrorKind::Interrupted
@@ -121,7 +152,7 @@ impl Copier {
             progress.steps_until_sweep -= 1;
             self.write_manifest(partition, progress).await?;
             let list = partition.log().remote_list();
-            let edit = self.next_edit(partition, &list).await?;
+            let edit = self.next_edit(partition, &list, progress).await?;
             match edit.or(has_undecided.then_some(RemoteEdit::DropBelow(Offset::ZERO))) {
                 Some(edit) => {
                     self.commit(partition, progress.epoch, list.version, edit)
@@ -138,6 +169,7 @@ impl Copier {
         &self,
         partition: &Partition,
         list: &RemoteList,
+        progress: &mut LeaderProgress,
     ) -> io::Result<Option<RemoteEdit>> {
         let (log, marks, now_ms) = (
             partition.log().clone(),
@@ -170,16 +202,22 @@ impl Copier {
                 log.next_to_copy(now_ms, marks.last_stable_offset)?,
             ))
         };
-        match blocking(plan).await?? {
-            (Some(local_start), _) => Ok(Some(RemoteEdit::RaiseLocalStart(local_start))),
-            (None, None) => Ok(None),
-            (None, Some(_)) if list.segments.len() >= REMOTE_SEGMENTS_MAX => {
+        let (local_start, to_copy) = blocking(plan).await??;
+        if let Some(wanted) = local_start.filter(|_| progress.check_error.is_none()) {
+            match self.check_objects_below(partition, list, wanted).await {
+                Ok(checked) => return Ok(Some(RemoteEdit::RaiseLocalStart(checked))),
+                Err(error) => progress.check_error = Some(error.to_string()),
+            }
+        }
+        match to_copy {
+            None => Ok(None),
+            Some(_) if list.segments.len() >= REMOTE_SEGMENTS_MAX => {
                 Err(io::Error::other(format!(
                     "the partition has reached the limit of {REMOTE_SEGMENTS_MAX} segments in the object \
                      store: lower the topic's retention, and raise segment.bytes"
                 )))
             }
-            (None, Some(offsets)) => {
+            Some(offsets) => {
                 let object = ObjectId {
                     topic_id: identity.topic_id,
                     base_offset: offsets.start,
@@ -191,6 +229,25 @@ impl Copier {
                 )))
             }
         }
+    }
+
+    /// Checks the objects whose local segments are about to be deleted. Returns the offset, at most `end`, below which
+    /// all of them are in the store.
+    async fn check_objects_below(
+        &self,
+        partition: &Partition,
+        list: &RemoteList,
+        end: Offset,
+    ) -> io::Result<Offset> {
+        let on_disk = list.segments_from(list.local_start_offset);
+        let released =
+            &on_disk[..on_disk.partition_point(|segment| segment.object.base_offset < end)];
+        for segment in released.iter().take(CHECKS_PER_STEP_MAX) {
+            self.ensure_stored(partition, segment).await?;
+        }
+        Ok(released
+            .get(CHECKS_PER_STEP_MAX)
+            .map_or(end, |segment| segment.object.base_offset))
     }
 
     pub(crate) async fn is_switched_off(&self, partition: &Partition) -> io::Result<bool> {

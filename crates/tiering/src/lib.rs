@@ -6,25 +6,29 @@
 //! - `store` accesses the object store through one of the `providers`.
 //! - `layout` defines the names of objects, and `owner` records which cluster may write to the store.
 //! - `object` defines the format of an object.
-//! - `leader` does the work of a partition's leader, which uploads segments (`copy`) and deletes objects that are
-//!   no longer needed (`sweep`).
+//! - `leader` does the work of a partition's leader, which uploads segments (`copy`, `upload_window`), writes
+//!   the `manifest`, and deletes objects that are no longer needed (`sweep`).
+//! - `stored_log` finds the segments of a partition for a restore.
 //! - `reader` reads remote segments through the `cache`, and `timestamps` searches them by time.
 
 mod cache;
 mod copy;
 pub mod layout;
 mod leader;
+mod manifest;
 pub mod object;
 pub mod owner;
 #[cfg(not(ottla_sim))]
 mod providers;
 mod reader;
 mod store;
+mod stored_log;
 mod sweep;
 mod throttle;
 mod timestamps;
+mod upload_window;
 
-pub use leader::{Copier, LeaderProgress, TopicCatalog, TopicStatus};
+pub use leader::{Copier, CopierSettings, LeaderProgress, TopicCatalog, TopicStatus};
 pub use reader::RemoteReader;
 pub use store::{MultipartUpload, Store, StoreProvider, StoreResult, StoreStats};
-pub use sweep::{read_manifest, sweep_deleted_topic};
+pub use stored_log::{StoredLog, StoredPartition, UnlistedSegments};

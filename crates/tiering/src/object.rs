@@ -16,13 +16,18 @@ use ottla_platform::work::blocking;
 use ottla_protocol::Offset;
 use ottla_protocol::records::Batch;
 use ottla_storage::codec::{MalformedData, decode_envelope, encode_envelope, get_list, put_list};
-use ottla_storage::{CompletedTransaction, RemoteSegment};
+use ottla_storage::{CompletedTransaction, ObjectId, RemoteSegment};
 
 use crate::layout::segment_key;
 use crate::store::Store;
 
 const MAGIC: [u8; 4] = *b"OTRS";
 const VERSION: u16 = 1;
+/// How much of an object's end is read in each attempt to find its index. Only many aborted transactions make an
+/// index larger than the first size.
+const SEARCHED_BYTES: [u64; 3] = [1 << 17, 1 << 22, 1 << 28];
+/// How many occurrences of the magic bytes are tried. Each costs a checksum, and records can contain any number.
+const CANDIDATES_MAX: usize = 64;
 /// Unless one batch is larger. It is what consumers ask of a partition by default.
 pub(crate) const CHUNK_BYTES: usize = if cfg!(ottla_sim) { 1 << 10 } else { 1 << 20 };
 
@@ -101,6 +106,62 @@ impl ObjectIndex {
             .saturating_add(segment.index_bytes.into());
         let bytes = store.get_range(&key, segment.size_bytes..end).await?;
         ObjectIndex::decode(&bytes).map_err(|_| store.corrupt(&key))
+    }
+
+    /// Finds the index at the end of an object whose sizes no list records. `None` if there is no such object.
+    pub(crate) async fn search(store: &Store, key: &str) -> io::Result<Option<ObjectIndex>> {
+        let Some(size) = store.size(key).await? else {
+            return Ok(None);
+        };
+        for tail_bytes in SEARCHED_BYTES.into_iter().filter(|_| size > 0) {
+            let start = size.saturating_sub(tail_bytes);
+            let tail = store.get_range(key, start..size).await?;
+            if let Some(index) = ObjectIndex::at_end_of(&tail, start) {
+                return Ok(Some(index));
+            }
+        }
+        let text = format!(
+            "{key} is incomplete or damaged: copy it into the store again, or move it out of the store"
+        );
+        Err(io::Error::new(io::ErrorKind::InvalidInput, text))
+    }
+
+    /// `tail` is the end of an object, from the position `start`.
+    fn at_end_of(tail: &[u8], start: u64) -> Option<ObjectIndex> {
+        let candidates = (0..tail.len())
+            .rev()
+            .filter(|at| tail[*at..].starts_with(&MAGIC));
+        candidates.take(CANDIDATES_MAX).find_map(|at| {
+            let index = ObjectIndex::decode(&tail[at..]).ok()?;
+            (index.batch_bytes() == start + at as u64).then_some(index)
+        })
+    }
+
+    fn batch_bytes(&self) -> u64 {
+        self.chunks.last().map_or(0, Chunk::end)
+    }
+
+    /// The entry in a remote list for the object that has this index.
+    pub(crate) fn describe(
+        &self,
+        object: ObjectId,
+        next_offset: Offset,
+        now_ms: i64,
+    ) -> io::Result<RemoteSegment> {
+        let timestamps = self.chunks.iter().map(|chunk| chunk.max_timestamp);
+        let max_timestamp = timestamps.max().unwrap_or(-1);
+        Ok(RemoteSegment {
+            object,
+            next_offset,
+            size_bytes: self.batch_bytes(),
+            index_bytes: self.encode().len().try_into().map_err(io::Error::other)?,
+            max_timestamp,
+            newest_ms: if max_timestamp < 0 {
+                now_ms
+            } else {
+                max_timestamp
+            },
+        })
     }
 
     /// The chunks that end after an offset.
@@ -199,5 +260,14 @@ mod tests {
         for length in 0..bytes.len() {
             assert!(ObjectIndex::decode(&bytes[..length]).is_err(), "{length}");
         }
+    }
+
+    #[test]
+    fn an_index_is_found_only_directly_after_its_batches() {
+        let object = [&MAGIC.repeat(50)[..], &index().encode()].concat();
+        assert_eq!(ObjectIndex::at_end_of(&object, 0), Some(index()));
+        assert_eq!(ObjectIndex::at_end_of(&object[150..], 150), Some(index()));
+        assert_eq!(ObjectIndex::at_end_of(&object[150..], 0), None);
+        assert_eq!(ObjectIndex::at_end_of(&object[..object.len() - 1], 0), None);
     }
 }

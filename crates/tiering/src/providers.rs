@@ -29,10 +29,11 @@ struct Provider {
 pub(crate) fn open(url: &str) -> io::Result<Arc<dyn StoreProvider>> {
     let (scheme, rest) = url.split_once("://").unwrap_or_default();
     let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
-    // The callers try again, and the library's three minutes would keep them from saying what is wrong.
+    // The callers try again, and the library's three minutes would keep them from saying what is wrong. This
+    // allows one retry of a request, such as one part of an upload, that has reached the library's timeout of 30 s.
     let retry = RetryConfig {
         max_retries: 2,
-        retry_timeout: Duration::from_secs(10),
+        retry_timeout: Duration::from_secs(40),
         ..RetryConfig::default()
     };
     if !bucket.is_empty() && rest.contains(['@', '?']) {
@@ -52,6 +53,8 @@ pub(crate) fn open(url: &str) -> io::Result<Arc<dyn StoreProvider>> {
                 .map(|it| boxed(it.with_fsync(true).with_automatic_cleanup(true)))
         }
         ("s3", false) => AmazonS3Builder::from_env()
+            // Objects are deleted one by one, and some servers have no multi-object delete.
+            .with_disable_bulk_delete(true)
             .with_bucket_name(bucket)
             .with_retry(retry)
             .build()
@@ -159,6 +162,10 @@ impl StoreProvider for Provider {
                 .map_err(to_io)?;
             answer.bytes().await.map_err(to_io)
         })
+    }
+
+    fn size<'a>(&'a self, key: &'a str) -> StoreResult<'a, u64> {
+        Box::pin(async move { Ok(self.store.head(&self.path(key)).await.map_err(to_io)?.size) })
     }
 
     fn list<'a>(&'a self, directory: &'a str) -> StoreResult<'a, Vec<String>> {

@@ -23,6 +23,7 @@ pub trait StoreProvider: Send + Sync {
     fn create<'a>(&'a self, key: &'a str, content: Bytes) -> StoreResult<'a, ()>;
     fn begin_upload<'a>(&'a self, key: &'a str) -> StoreResult<'a, Box<dyn MultipartUpload>>;
     fn get<'a>(&'a self, key: &'a str, range: Option<Range<u64>>) -> StoreResult<'a, Bytes>;
+    fn size<'a>(&'a self, key: &'a str) -> StoreResult<'a, u64>;
     /// The names of the objects and directories directly in a directory.
     fn list<'a>(&'a self, directory: &'a str) -> StoreResult<'a, Vec<String>>;
     fn delete<'a>(&'a self, key: &'a str) -> StoreResult<'a, ()>;
@@ -124,6 +125,14 @@ impl Store {
             Err(_) => {}
         }
         read
+    }
+
+    /// The size of an object; `None` if there is none.
+    pub(crate) async fn size(&self, key: &str) -> io::Result<Option<u64>> {
+        match self.call("read", key, self.provider.size(key)).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            size => size.map(Some),
+        }
     }
 
     /// Sorted. It may name what is gone.

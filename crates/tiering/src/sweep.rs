@@ -1,92 +1,29 @@
-//! Manifests, and the only way in which objects are deleted.
+//! The only way in which objects are deleted.
 //!
-//! An object goes if a committed list of a later version does not name it, that list is in the store as a manifest, and the
-//! controller says *afterwards* that no clone shares it. A clone that is created later begins with a later list. All of this
-//! stays true, so a former leader that acts late does no harm. Nothing is concluded from what a listing lacks.
+//! A segment is deleted only for a recorded reason: its topic was deleted or is no longer tiered, the committed log start
+//! offset has passed it, or a listed object has the same records. Any other segment is kept and reported.
+//!
+//! In addition, a committed list of a later version must not name the segment, that list must be in the store as a
+//! manifest, and the controller must say *afterwards* that no clone shares the segment. A clone that is created later begins
+//! with a later list. All of this stays true, so a former leader that acts late does no harm. Nothing is concluded from what
+//! a listing lacks.
+//!
+//! A sweep first writes a dated marker. After `ottla.remote.delete.delay.ms`, another sweep decides again and deletes.
 
+use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
 
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 use ottla_replication::Partition;
-use ottla_storage::{LogId, LogIndex, RemoteList, SegmentSnapshot};
+use ottla_storage::{ObjectId, RemoteList};
 use uuid::Uuid;
 
-use crate::layout::{StoredName, manifest_key, partition_directory, topic_directory};
-use crate::leader::{Copier, LeaderProgress, TopicCatalog};
-use crate::store::Store;
-
-/// The keys of a partition's directory, sorted.
-async fn list(
-    store: &Store,
-    topic_id: Uuid,
-    partition: i32,
-) -> io::Result<Vec<(String, StoredName)>> {
-    let directory = partition_directory(topic_id, partition);
-    let names = store.list(&directory).await?.into_iter();
-    Ok(names
-        .filter_map(|name| {
-            Some((
-                format!("{directory}/{name}"),
-                StoredName::parse(topic_id, &name)?,
-            ))
-        })
-        .collect())
-}
-
-/// The newest manifest: the log as far as it is in the store, with the leader epoch of its writer in `last`.
-pub async fn read_manifest(
-    store: &Store,
-    topic_id: Uuid,
-    partition: i32,
-) -> io::Result<Option<SegmentSnapshot>> {
-    let mut missing = None;
-    loop {
-        let mut names = list(store, topic_id, partition).await?.into_iter();
-        let newest = names.rfind(|it| matches!(it.1, StoredName::Manifest(_)));
-        let Some((key, _)) = newest.filter(|it| Some(&it.0) != missing.as_ref()) else {
-            return Ok(None);
-        };
-        match store.get(&key, SegmentSnapshot::decode).await? {
-            // replaced by a newer one
-            None => missing = Some(key),
-            found => return Ok(found),
-        }
-    }
-}
+use crate::layout::{StoredName, generation, marker_key, topic_directory};
+use crate::leader::{Copier, LeaderProgress};
+use crate::manifest::list;
 
 impl Copier {
-    /// Returns the list that the store has a manifest of, unless it is the empty one of a topic that is not tiered.
-    pub(crate) async fn write_manifest(
-        &self,
-        partition: &Partition,
-        progress: &mut LeaderProgress,
-    ) -> io::Result<Arc<RemoteList>> {
-        let (log, outline) = (partition.log(), partition.log().outline());
-        let (list, start) = (Arc::clone(&outline.remote), outline.log_start_offset);
-        let is_needed = list.version > 0 && (log.tiering().is_some() || !list.segments.is_empty());
-        if is_needed && progress.manifest != Some((list.version, start)) {
-            let manifest = SegmentSnapshot {
-                last: Some(LogId {
-                    term: progress.epoch,
-                    index: LogIndex::ZERO,
-                }),
-                next_offset: list.end_offset().unwrap_or_default().max(start),
-                membership: None,
-                ..outline
-            };
-            let key = manifest_key(
-                log.identity().topic_id,
-                log.identity().partition,
-                list.version,
-            );
-            self.store.put(&key, vec![manifest.encode()]).await?;
-        }
-        progress.manifest = is_needed.then_some((list.version, start));
-        Ok(list)
-    }
-
     /// Returns whether objects are left that can go only after another change of the list.
     pub(crate) async fn sweep(
         &self,
@@ -117,11 +54,17 @@ impl Copier {
         {
             return Ok(false);
         }
-        let has_manifest = progress.manifest.is_some();
+        // Without a manifest, tiering is switched off.
+        let log_start = progress.manifest.map(|(_, log_start)| log_start);
         let mut has_undecided = false;
-        names.retain(|(_, name)| match verdict(*name, &ours, has_manifest) {
+        progress.has_unexplained_objects = false;
+        names.retain(|(_, name)| match verdict(*name, &ours, log_start) {
             SweepVerdict::Keep => false,
             SweepVerdict::Delete => true,
+            SweepVerdict::Unexplained => {
+                progress.has_unexplained_objects = true;
+                false
+            }
             SweepVerdict::Undecided => {
                 has_undecided |= !is_blind;
                 is_blind
@@ -138,43 +81,51 @@ impl Copier {
         } else {
             Offset::ZERO
         };
-        delete(&self.store, names, shared_below).await?;
+        let steps = plan(
+            names,
+            shared_below,
+            self.clock.now_ms(),
+            self.settings.delete_delay_ms,
+        );
+        progress.deletion_error = self
+            .carry_out(steps)
+            .await
+            .err()
+            .map(|error| error.to_string());
         Ok(has_undecided)
     }
-}
 
-/// Deletes a topic's objects, if the controller confirms that it is gone.
-pub async fn sweep_deleted_topic(
-    store: &Store,
-    catalog: &dyn TopicCatalog,
-    topic_id: Uuid,
-) -> io::Result<()> {
-    for name in store.list(&topic_directory(topic_id)).await? {
-        let Ok(partition) = name.parse() else {
-            continue;
-        };
-        let status = catalog.status(topic_id, partition).await?;
-        if !status.exists && catalog.may_write() {
-            delete(
-                store,
-                list(store, topic_id, partition).await?,
-                status.shared_below,
-            )
-            .await?;
+    /// Deletes the objects of a topic whose deletion is recorded.
+    pub async fn sweep_deleted_topic(&self, topic_id: Uuid) -> io::Result<()> {
+        for name in self.store.list(&topic_directory(topic_id)).await? {
+            let Ok(partition) = name.parse() else {
+                continue;
+            };
+            let status = self.catalog.status(topic_id, partition).await?;
+            if !status.exists {
+                let names = list(&self.store, topic_id, partition).await?;
+                self.carry_out(plan(
+                    names,
+                    status.shared_below,
+                    self.clock.now_ms(),
+                    self.settings.delete_delay_ms,
+                ))
+                .await?;
+            }
         }
+        Ok(())
     }
-    Ok(())
-}
 
-async fn delete(
-    store: &Store,
-    names: Vec<(String, StoredName)>,
-    shared_below: Offset,
-) -> io::Result<()> {
-    for key in deletable(names, shared_below) {
-        store.delete(&key).await?;
+    async fn carry_out(&self, steps: Vec<SweepStep>) -> io::Result<()> {
+        for step in steps {
+            match step {
+                _ if !self.catalog.may_write() => break,
+                SweepStep::Mark(key) => self.store.put(&key, Vec::new()).await?,
+                SweepStep::Delete(key) => self.store.delete(&key).await?,
+            }
+        }
+        Ok(())
     }
-    Ok(())
 }
 
 /// What the committed remote list says about a name in its partition's directory.
@@ -185,38 +136,100 @@ enum SweepVerdict {
     Delete,
     /// The next change of the list may add it.
     Undecided,
+    /// It may have records that the log lacks, and nothing says that they are deleted.
+    Unexplained,
 }
 
-/// `has_manifest` is false if the partition needs no manifest any more, because tiering is switched off.
-fn verdict(name: StoredName, list: &RemoteList, has_manifest: bool) -> SweepVerdict {
+/// `log_start` is the committed log start offset, or `None` if tiering is switched off.
+fn verdict(name: StoredName, list: &RemoteList, log_start: Option<Offset>) -> SweepVerdict {
+    let is_old = name.version() < list.version;
     match name {
         StoredName::Segment(object) if list.names(object) => SweepVerdict::Keep,
-        _ if name.version() < list.version => SweepVerdict::Delete,
-        StoredName::Manifest(_) if has_manifest => SweepVerdict::Keep,
+        StoredName::Segment(object) if is_old => verdict_of_unlisted(object, list, log_start),
+        // The plan keeps a marker for as long as its segment waits.
+        StoredName::Marker(..) => SweepVerdict::Delete,
+        _ if is_old => SweepVerdict::Delete,
+        StoredName::Manifest(_) if log_start.is_some() => SweepVerdict::Keep,
         StoredName::Manifest(_) => SweepVerdict::Delete,
         StoredName::Segment(_) | StoredName::Unfinished(_) => SweepVerdict::Undecided,
     }
 }
 
-/// The keys of those unlisted objects that no clone shares, in the order in which they must be deleted.
-fn deletable(mut names: Vec<(String, StoredName)>, shared_below: Offset) -> Vec<String> {
-    names.retain(|(_, name)| {
-        let is_shared =
-            matches!(name, StoredName::Segment(object) if object.base_offset < shared_below);
-        !is_shared || PlantedBug::IgnoreClones.is_active()
-    });
-    // Manifests go first, so that none of them names a deleted segment.
-    names.sort_by_key(|(_, name)| matches!(name, StoredName::Segment(_)));
-    names.into_iter().map(|(key, _)| key).collect()
+fn verdict_of_unlisted(
+    object: ObjectId,
+    list: &RemoteList,
+    log_start: Option<Offset>,
+) -> SweepVerdict {
+    if log_start.is_none_or(|start| object.base_offset < start) {
+        return SweepVerdict::Delete;
+    }
+    let is_same_cluster = |version| generation(version) == generation(object.version);
+    match list.segments_from(object.base_offset).first() {
+        Some(listed) if is_same_cluster(listed.object.version) => SweepVerdict::Delete,
+        // Its upload was not committed. Until these offsets are uploaded again, a restore can use it.
+        None if is_same_cluster(list.version) => SweepVerdict::Keep,
+        Some(_) | None => SweepVerdict::Unexplained,
+    }
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum SweepStep {
+    Mark(String),
+    Delete(String),
+}
+
+fn is_due(marked_ms: Option<i64>, now_ms: i64, delay_ms: i64) -> bool {
+    delay_ms == 0 || marked_ms.is_some_and(|marked| now_ms.saturating_sub(marked) >= delay_ms)
+}
+
+/// What to do now, and in which order, with the names that the partition no longer needs.
+fn plan(
+    names: Vec<(String, StoredName)>,
+    shared_below: Offset,
+    now_ms: i64,
+    delay_ms: i64,
+) -> Vec<SweepStep> {
+    let (mut steps, mut segments) = (Vec::new(), Vec::new());
+    let mut markers: BTreeMap<ObjectId, Vec<(i64, String)>> = BTreeMap::new();
+    for (key, name) in names {
+        match name {
+            StoredName::Segment(object)
+                if object.base_offset < shared_below && !PlantedBug::IgnoreClones.is_active() => {}
+            StoredName::Segment(object) => segments.push((key, object)),
+            StoredName::Marker(object, marked_ms) => {
+                markers.entry(object).or_default().push((marked_ms, key))
+            }
+            // Manifests go first, so that none of them names a deleted segment.
+            StoredName::Manifest(_) | StoredName::Unfinished(_) => {
+                steps.push(SweepStep::Delete(key))
+            }
+        }
+    }
+    for (key, object) in segments {
+        let times = markers.get(&object).into_iter().flatten();
+        if is_due(
+            times.map(|(marked_ms, _)| *marked_ms).max(),
+            now_ms,
+            delay_ms,
+        ) {
+            steps.push(SweepStep::Delete(key));
+        } else if markers.remove(&object).is_none() {
+            steps.push(SweepStep::Mark(marker_key(&key, now_ms)));
+        }
+    }
+    let obsolete = markers.into_values().flatten();
+    steps.extend(obsolete.map(|(_, key)| SweepStep::Delete(key)));
+    steps
 }
 
 #[cfg(test)]
 mod tests {
-    use ottla_storage::{ObjectId, RemoteSegment};
+    use ottla_storage::RemoteSegment;
 
-    use super::SweepVerdict::{Delete, Keep, Undecided};
+    use super::SweepVerdict::{Delete, Keep, Undecided, Unexplained};
     use super::*;
-    use crate::layout::StoredName::{Manifest, Segment, Unfinished};
+    use crate::layout::StoredName::{Manifest, Marker, Segment, Unfinished};
+    use crate::layout::VERSIONS_PER_RESTORE;
 
     fn object(base_offset: i64, version: u64, nonce: u32) -> ObjectId {
         ObjectId {
@@ -255,7 +268,7 @@ mod tests {
                 Segment(object(100, 2, 8)),
                 Delete,
             ),
-            ("never committed", Segment(object(300, 4, 7)), Delete),
+            ("not uploaded again yet", Segment(object(300, 4, 7)), Keep),
             (
                 "about to be committed",
                 Segment(object(300, 5, 7)),
@@ -268,7 +281,11 @@ mod tests {
             ("current manifest", Manifest(5), Keep),
             ("newer manifest", Manifest(6), Keep),
         ] {
-            assert_eq!(verdict(name, &remote_list(), true), expected, "{what}");
+            assert_eq!(
+                verdict(name, &remote_list(), Some(Offset(100))),
+                expected,
+                "{what}"
+            );
         }
     }
 
@@ -278,9 +295,9 @@ mod tests {
             segments: Vec::new(),
             ..remote_list()
         };
-        assert_eq!(verdict(Manifest(5), &empty, false), Delete);
-        assert_eq!(verdict(Segment(object(200, 3, 7)), &empty, false), Delete);
-        assert_eq!(verdict(Unfinished(5), &empty, false), Undecided);
+        assert_eq!(verdict(Manifest(5), &empty, None), Delete);
+        assert_eq!(verdict(Segment(object(200, 3, 7)), &empty, None), Delete);
+        assert_eq!(verdict(Unfinished(5), &empty, None), Undecided);
     }
 
     #[test]
@@ -298,11 +315,56 @@ mod tests {
             (101, &["manifest", "upload"]),
         ] {
             let names = names.map(|(key, name)| (key.to_owned(), name)).into();
+            let expected: Vec<_> = expected.iter().copied().map(delete).collect();
             assert_eq!(
-                deletable(names, Offset(shared_below)),
+                plan(names, Offset(shared_below), 0, 0),
                 expected,
                 "{shared_below}"
             );
         }
+    }
+
+    fn delete(key: &str) -> SweepStep {
+        SweepStep::Delete(key.to_owned())
+    }
+
+    #[test]
+    fn what_a_lost_cluster_wrote_beyond_the_restored_end_is_kept_until_it_expires() {
+        // The partition was restored up to offset 200.
+        let mut list = remote_list();
+        list.version += VERSIONS_PER_RESTORE;
+        list.segments[1].object.version += VERSIONS_PER_RESTORE;
+        for (base_offset, log_start, expected) in [
+            (100, 100, Delete),
+            (200, 100, Unexplained),
+            (300, 100, Unexplained),
+            (200, 250, Delete),
+        ] {
+            let name = Segment(object(base_offset, 3, 8));
+            assert_eq!(
+                verdict(name, &list, Some(Offset(log_start))),
+                expected,
+                "{base_offset}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_segment_is_marked_and_is_deleted_before_its_marker_after_the_delay() {
+        let segment = || ("segment".to_owned(), Segment(object(0, 1, 7)));
+        let marker = || ("marker".to_owned(), Marker(object(0, 1, 7), 1_000));
+        let steps = |names, now_ms| plan(names, Offset::ZERO, now_ms, 500);
+        assert_eq!(
+            steps(vec![segment()], 1_000),
+            [SweepStep::Mark(marker_key("segment", 1_000))]
+        );
+        assert_eq!(steps(vec![segment(), marker()], 0), []);
+        assert_eq!(steps(vec![segment(), marker()], 1_499), []);
+        assert_eq!(
+            steps(vec![marker(), segment()], 1_500),
+            [delete("segment"), delete("marker")]
+        );
+        // The segment is gone, or is needed after all.
+        assert_eq!(steps(vec![marker()], 1_000), [delete("marker")]);
     }
 }

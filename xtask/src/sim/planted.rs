@@ -14,11 +14,12 @@ const OF_GROUPS: [&str; 1] = ["free-while-revoking"];
 /// The faults of share groups, which no other runs have.
 const OF_QUEUES: [&str; 2] = ["acknowledgement-not-saved", "late-fetch-frees-lock"];
 /// Likewise those of tiered storage.
-const OF_TIERING: [&str; 4] = [
+const OF_TIERING: [&str; 5] = [
     "purge-before-commit",
     "clean-up-unknown-outcome",
     "sweep-newer-objects",
     "ignore-clones",
+    "sweep-unknown-topics",
 ];
 
 /// Plants one fault, or all one after the other, and tries up to `seeds` seeds for each.

@@ -2,7 +2,8 @@
 //! written by their coordinators.
 //!
 //! Each object is an envelope `OTCP` of version 1 with a list of byte strings: metadata records, or keys and values of offset
-//! commits in turn. The cluster's secret and delegation tokens stay out of the store.
+//! commits in turn. The cluster's secret and delegation tokens stay out of the store. The metadata also
+//! has the controller's [defaults for retention](super::restored_configs).
 
 use std::io;
 
@@ -10,6 +11,7 @@ use bytes::{Bytes, BytesMut};
 use ottla_coordinator::record::{
     self as group_record, GroupRecord, OffsetCommitKey, OffsetCommitValue,
 };
+use ottla_metadata::config::TopicConfigDefaults;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::record::{self, MetadataRecord};
 use ottla_protocol::LeaderEpoch;
@@ -19,13 +21,18 @@ use ottla_storage::codec::{
 use ottla_tiering::Store;
 use ottla_tiering::layout::{CLUSTER, OFFSETS};
 
+use super::restored_configs::saved_defaults;
 use crate::context::BrokerContext;
 use crate::groups::committed_offsets;
 
 const MAGIC: [u8; 4] = *b"OTCP";
 const VERSION: u16 = 1;
 
-pub(super) async fn write_metadata(store: &Store, image: &MetadataImage) -> io::Result<()> {
+pub(super) async fn write_metadata(
+    store: &Store,
+    image: &MetadataImage,
+    defaults: &TopicConfigDefaults,
+) -> io::Result<()> {
     let is_secret = |it: &MetadataRecord| {
         matches!(
             it,
@@ -35,6 +42,7 @@ pub(super) async fn write_metadata(store: &Store, image: &MetadataImage) -> io::
     let records = image
         .to_records()
         .filter(|it| !is_secret(it))
+        .chain(saved_defaults(defaults))
         .map(|it| record::encode(&it))
         .collect();
     write(store, CLUSTER, records).await
@@ -74,7 +82,7 @@ pub(super) async fn write_offsets(store: &Store, broker: &BrokerContext) -> io::
     Ok(())
 }
 
-async fn write(store: &Store, key: &str, items: Vec<Vec<u8>>) -> io::Result<()> {
+pub(super) async fn write(store: &Store, key: &str, items: Vec<Vec<u8>>) -> io::Result<()> {
     let mut body = BytesMut::new();
     put_list(&mut body, &items, |to, item| put_bytes(to, item));
     store
@@ -82,7 +90,7 @@ async fn write(store: &Store, key: &str, items: Vec<Vec<u8>>) -> io::Result<()> 
         .await
 }
 
-fn decode(bytes: &[u8]) -> Result<Vec<Bytes>, MalformedData> {
+pub(super) fn decode(bytes: &[u8]) -> Result<Vec<Bytes>, MalformedData> {
     get_list(&mut decode_envelope(MAGIC, VERSION, bytes)?, 4, get_bytes)
 }
 

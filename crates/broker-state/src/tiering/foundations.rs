@@ -1,5 +1,6 @@
 //! Gathers what the first files of a clone or a restored log are made from ([`LogFoundation`]), before it is opened.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,33 +9,34 @@ use ottla_coordinator::machine::GroupStateMachine;
 use ottla_coordinator::record::GroupRecord;
 use ottla_metadata::image::TopicOrigin;
 use ottla_metadata::reconcile::{LocalReplica, ReplicaOrigin};
-use ottla_metadata::topic_name::CONSUMER_OFFSETS;
+use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use ottla_platform::clock::Clock;
 use ottla_platform::work::blocking;
 use ottla_protocol::records::Batch;
 use ottla_protocol::{LeaderEpoch, NodeId, Offset};
 use ottla_replication::cluster::Cluster;
 use ottla_replication::{Partition, encode_members};
+use ottla_share::state::ShareStateMachine;
 use ottla_storage::{LogDirSet, LogFoundation, LogId, LogIndex, PartitionIdentity};
-use ottla_tiering::{owner, read_manifest};
+use ottla_tiering::layout::VERSIONS_PER_RESTORE;
+use ottla_tiering::{StoredPartition, UnlistedSegments, owner};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
 use super::checkpoint::read_offsets;
 use super::service::{TieredStorage, required};
+use super::{share_offsets, stored_partition};
 use crate::metadata_cache::MetadataCache;
 use crate::partitions::{ReplicaManager, replica_keys};
-use crate::shard::batch_of_step;
+use crate::shard::{LoggedStateMachine, batch_of_step, partition_of};
 
 const ATTEMPTS_AT_ONCE: usize = 16;
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
-/// With each restore: beyond the versions of what the lost cluster has uploaded, with or without a manifest.
-const VERSIONS_SKIPPED: u64 = 1 << 32;
-/// Beyond the leader epochs that its clients have seen.
+/// Beyond the leader epochs that the clients of the lost cluster have seen.
 const EPOCHS_SKIPPED: i32 = 1_000;
-const OFFSETS_PER_BATCH: usize = 100;
+const RECORDS_PER_BATCH: usize = 100;
 
 pub struct Foundations {
     peers: Arc<Cluster>,
@@ -159,7 +161,8 @@ impl Foundations {
         let build = match source {
             source if !is_founder => self.join(new, source).await?,
             Some(source) => self.found_clone(new, source).await?,
-            None => timeout(STORE_TIMEOUT, self.found_restored(new)).await??,
+            // Without a manifest, this reads the index of every segment. Each request has its own timeout.
+            None => self.found_restored(new).await?,
         };
         blocking(move || build(LogFoundation::begin(directory, name, identity)?)).await?
     }
@@ -253,16 +256,32 @@ impl Foundations {
 
     async fn found_restored(&self, new: &NewLog<'_>) -> io::Result<Build> {
         let (tiering, id) = (required(self.tiering.as_ref())?, &new.replica.id);
-        let (topic_id, number) = (id.topic_id.0, id.partition);
-        let (manifest, owner) = tiering
+        let (image, number, now_ms) = (
+            self.metadata_cache.current(),
+            id.partition,
+            self.clock.now_ms(),
+        );
+        let topic = image
+            .topic_by_id(id.topic_id)
+            .ok_or_else(|| not_yet("this broker does not know the topic yet"))?;
+        // The controller has checked for gaps. The clones that explain one may not be restored yet.
+        let stored = StoredPartition {
+            unlisted: if topic.is_tiered() {
+                UnlistedSegments::Accept
+            } else {
+                UnlistedSegments::Ignore
+            },
+            ..stored_partition(&image, topic, number)
+        };
+        let (log, owner) = tiering
             .run(|store| async move {
                 Ok((
-                    read_manifest(&store, topic_id, number).await?,
+                    stored.read(&store, now_ms).await?,
                     owner::read(&store).await?,
                 ))
             })
             .await?;
-        let mut start = manifest.unwrap_or_default();
+        let mut start = log.manifest;
         if start.next_offset < new.end {
             return Err(io::Error::other(
                 "the partition's manifest (its list of segments) is missing from the object store or out of \
@@ -271,10 +290,19 @@ impl Foundations {
         }
         let batches = if &*id.topic == CONSUMER_OFFSETS {
             self.restored_offsets(tiering, number).await?
+        } else if &*id.topic == SHARE_GROUP_STATE {
+            let saved = tiering
+                .run(|store| share_offsets::read(store, number..number + 1))
+                .await?;
+            batches::<ShareStateMachine>(
+                &share_offsets::state_records(saved, &image, now_ms),
+                now_ms,
+            )
         } else {
             let restores = owner.map_or(0, |it| it.generation);
             let version = &mut Arc::make_mut(&mut start.remote).version;
-            *version = (*version + VERSIONS_SKIPPED).max(restores.saturating_mul(VERSIONS_SKIPPED));
+            *version = (*version + VERSIONS_PER_RESTORE)
+                .max(restores.saturating_mul(VERSIONS_PER_RESTORE));
             Vec::new()
         };
         let epoch = start
@@ -301,7 +329,22 @@ impl Foundations {
             .run(|store| async move { read_offsets(&store, number).await })
             .await?;
         let (image, now_ms) = (self.metadata_cache.current(), self.clock.now_ms());
-        let records: Vec<GroupRecord> = commits
+        let partitions_of = |name| {
+            let origin = image.topic(name).and_then(|topic| topic.origin.as_ref());
+            origin.map_or(0, |origin| {
+                i32::try_from(origin.end_offsets.len()).unwrap_or(i32::MAX)
+            })
+        };
+        let mut shared = tiering
+            .run(|store| share_offsets::read(store, 0..partitions_of(SHARE_GROUP_STATE)))
+            .await?;
+        // The two checkpoints are not of the same moment, so an ID can be in both.
+        let taken: BTreeSet<&str> = commits.iter().map(|(key, _)| &*key.group_id).collect();
+        let count = partitions_of(CONSUMER_OFFSETS).max(1);
+        shared.retain(|(key, _)| {
+            partition_of(&key.group_id, count) == number && !taken.contains(&*key.group_id)
+        });
+        let mut records: Vec<GroupRecord> = commits
             .into_iter()
             .filter_map(|(key, mut value)| {
                 let topic = image
@@ -319,9 +362,14 @@ impl Foundations {
                 })
             })
             .collect();
-        Ok(records
-            .chunks(OFFSETS_PER_BATCH)
-            .map(|some| batch_of_step::<GroupStateMachine>(some, now_ms).into_batch())
-            .collect())
+        records.extend(share_offsets::group_records(shared, &image, now_ms));
+        Ok(batches::<GroupStateMachine>(&records, now_ms))
     }
+}
+
+fn batches<M: LoggedStateMachine>(records: &[M::Record], now_ms: i64) -> Vec<Batch> {
+    records
+        .chunks(RECORDS_PER_BATCH)
+        .map(|some| batch_of_step::<M>(some, now_ms).into_batch())
+        .collect()
 }

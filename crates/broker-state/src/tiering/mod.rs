@@ -1,13 +1,22 @@
 //! Tiered storage and clones on a broker. What concerns one partition's objects is in `ottla-tiering`.
 //!
-//! In reading order: the `service` that handlers read through; the `task` that writes; who has the `ownership` of the store;
-//! the `checkpoint` of metadata and offsets in it; the `restore` from it; the `foundations` of logs that do not begin empty.
+//! The modules, in reading order:
+//!
+//! - `service` is what handlers read through, and `task` writes to the store. Both report their `status`.
+//! - `ownership` decides whether this cluster may write to the store.
+//! - `checkpoint` saves the metadata and the committed offsets, and `share_offsets` the progress of share groups.
+//! - `restore` brings a cluster back, with each `stored_topic` and its `restored_configs`.
+//! - `foundations` creates the logs that do not begin empty.
 
 mod checkpoint;
 mod foundations;
 mod ownership;
 mod restore;
+mod restored_configs;
 mod service;
+mod share_offsets;
+mod status;
+mod stored_topic;
 mod task;
 
 pub use checkpoint::read_metadata;
@@ -15,6 +24,7 @@ pub use foundations::Foundations;
 pub use ownership::check_at_start;
 pub use restore::restore;
 pub use service::{ByTime, TieredStorage};
+pub use stored_topic::{stored_partition, topics_in_store};
 pub use task::start;
 
 /// By which users set the level of these log lines.

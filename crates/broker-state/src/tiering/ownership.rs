@@ -1,4 +1,4 @@
-//! Whether the object store is this cluster's. The controller claims one that has no owner, once; every broker checks before
+//! Whether the object store is this cluster's. The controller claims an empty one, once; every broker checks before
 //! each round of writes.
 
 use std::io;
@@ -7,6 +7,7 @@ use std::time::Duration;
 use ottla_metadata::operations::{AlterStore, check_brokers_read_tiering};
 use ottla_metadata::record::StoreState;
 use ottla_tiering::Store;
+use ottla_tiering::layout::{OWNERS, ROOT};
 use ottla_tiering::owner::{self, Owner};
 use tokio::time::timeout;
 
@@ -22,6 +23,23 @@ fn foreign(Owner { cluster_id, .. }: &Owner) -> io::Error {
     ))
 }
 
+/// The owner of a store that this cluster has not claimed; `None` if the store is empty.
+///
+/// # Errors
+/// `DirectoryNotEmpty` if the store has objects but no owner.
+async fn owner_of_unclaimed(store: &Store) -> io::Result<Option<Owner>> {
+    // In this order, because a cluster writes nothing else before it is the owner.
+    let names = store.list(ROOT).await?;
+    let found = owner::read(store).await?;
+    if found.is_none() && names.iter().any(|name| format!("{ROOT}/{name}") != OWNERS) {
+        let text = "the object store is not empty, but does not name the cluster that owns it. Use an empty prefix \
+                    for a new cluster. To restore the cluster that wrote these objects, set \
+                    ottla.remote.restore.cluster.id to the ID that `ottla dump URL` prints";
+        return Err(io::Error::new(io::ErrorKind::DirectoryNotEmpty, text));
+    }
+    Ok(found)
+}
+
 /// Rejects the store of another cluster, unless this one has used a store before: then its records stay readable.
 pub async fn check_at_start(broker: &BrokerContext) -> io::Result<()> {
     let image = broker.metadata_cache.current();
@@ -34,13 +52,14 @@ pub async fn check_at_start(broker: &BrokerContext) -> io::Result<()> {
     };
     match timeout(
         START_TIMEOUT,
-        tiering.run(|store| async move { owner::read(&store).await }),
+        tiering.run(|store| async move { owner_of_unclaimed(&store).await }),
     )
     .await
     {
         Ok(Ok(Some(owner))) if Some(&*owner.cluster_id) != image.cluster_id() => {
             Err(foreign(&owner))
         }
+        Ok(Err(error)) if error.kind() == io::ErrorKind::DirectoryNotEmpty => Err(error),
         _ => Ok(()),
     }
 }
@@ -50,7 +69,11 @@ pub(super) async fn check(broker: &BrokerContext, store: &Store) -> io::Result<b
     let image = broker.metadata_cache.current();
     let (state, ours) = (image.store_state(), image.cluster_id().unwrap_or_default());
     let claims = state == StoreState::Unclaimed && broker.metadata.is_controller();
-    let mut found = owner::read(store).await?;
+    let mut found = if claims {
+        owner_of_unclaimed(store).await?
+    } else {
+        owner::read(store).await?
+    };
     if claims && found.is_none() {
         check_brokers_read_tiering(&image).map_err(io::Error::other)?;
         owner::claim(store, None, ours).await?;

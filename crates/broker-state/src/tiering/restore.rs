@@ -6,28 +6,32 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::{StreamExt, TryStreamExt, stream};
 use ottla_metadata::config::LEAVING_BROKERS;
-use ottla_metadata::image::{MetadataImage, ResourceType, TopicImage, TopicOrigin};
-use ottla_metadata::operations::{AlterStore, CreateClusterSecret, TopicSpec};
-use ottla_metadata::record::{self, ClusterSecret, MetadataRecord, StoreState};
-use ottla_metadata::topic_name::{CONSUMER_OFFSETS, is_internal};
+use ottla_metadata::image::{MetadataImage, ResourceType, TopicImage};
+use ottla_metadata::operations::{AlterStore, CreateClusterSecret};
+use ottla_metadata::record::{
+    self, ClusterSecret, MetadataRecord, SchemaContextRecord, StoreState,
+};
+use ottla_metadata::registry::DEFAULT_CONTEXT;
+use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, is_internal};
 use ottla_platform::seed::secret_bytes;
-use ottla_tiering::layout::topic_directory;
-use ottla_tiering::{Store, owner, read_manifest};
+use ottla_tiering::layout::ROOT;
+use ottla_tiering::{Store, owner};
 use tokio::time::{Instant, sleep};
 
 use super::LOGGER;
 use super::checkpoint::read_metadata;
 use super::ownership::alter;
+use super::restored_configs::RestoreDefaults;
+use super::stored_topic::StoredTopic;
 use crate::context::BrokerContext;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
 const IMPORT_BYTES: usize = 256 << 10;
-const MANIFESTS_AT_ONCE: usize = 16;
 /// More than the lost cluster can have given out after its last checkpoint.
 const PRODUCER_IDS_SKIPPED: i64 = 1 << 32;
+const SCHEMA_IDS_SKIPPED: i32 = 100_000;
 
 fn rejection(text: String) -> io::Error {
     io::Error::new(ErrorKind::InvalidInput, text)
@@ -80,15 +84,24 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
             "cannot restore into a cluster that already has topics: start with empty log directories".into(),
         ));
     }
-    let found = owner::read(store).await?.ok_or_else(|| {
-        rejection(
-            "there is nothing to restore, because no cluster has used this object store".into(),
-        )
-    })?;
-    if found.cluster_id != ours && found.cluster_id != lost {
+    let found = owner::read(store).await?;
+    let owner_id = match &found {
+        Some(owner) => owner.cluster_id.clone(),
+        None if store.list(ROOT).await?.is_empty() => {
+            return Err(rejection(
+                "there is nothing to restore, because no cluster has used this object store".into(),
+            ));
+        }
+        // An incomplete copy of a store can lack its owner.
+        None => read_metadata(store)
+            .await?
+            .cluster_id()
+            .unwrap_or_default()
+            .to_owned(),
+    };
+    if owner_id != ours && owner_id != lost {
         return Err(rejection(format!(
-            "the object store belongs to cluster {}, not to {lost}",
-            found.cluster_id
+            "the object store belongs to cluster {owner_id}, not to {lost}"
         )));
     }
     let brokers = image.brokers().filter(|it| it.is_active()).count();
@@ -101,7 +114,7 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
             "not all brokers in ottla.peer.seeds are running",
         ));
     }
-    if found.cluster_id != ours {
+    if owner_id != ours {
         let left_ms = owner::read_alive(store)
             .await?
             .saturating_sub(broker.clock.now_ms());
@@ -114,29 +127,57 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
         }
     }
     let old = read_metadata(store).await?;
-    // Before the claim: an owner that has no topics and is not being restored would delete all objects.
-    alter(broker, AlterStore::SetState(StoreState::Restoring)).await?;
-    if found.cluster_id != ours {
-        return owner::claim(store, Some(&found), ours).await;
-    }
-    import_records(broker, &old).await?;
+    let defaults = RestoreDefaults::new(&old, &broker.dynamic_config.topic_defaults().configs);
     // The offsets come last, as they are cut back to the ends of the topics.
     let topics: Vec<_> = old
         .topics()
         .filter(|it| !is_internal(&it.name))
+        .chain(old.topic(SHARE_GROUP_STATE))
         .chain(old.topic(CONSUMER_OFFSETS))
         .collect();
+    let now_ms = broker.clock.now_ms();
+    if owner_id != ours {
+        // A store that cannot be restored is left as it is.
+        tracing::info!(target: LOGGER, topics = topics.len(), "Checking the object store before the restore");
+        for topic in topics {
+            let checked = StoredTopic::read(store, &old, topic, &defaults, now_ms).await;
+            checked.map_err(|error| of_topic(topic, &error))?;
+        }
+        // Before the claim: an owner that is not being restored would overwrite the saved metadata.
+        alter(broker, AlterStore::SetState(StoreState::Restoring)).await?;
+        return owner::claim(store, found.as_ref(), ours).await;
+    }
+    alter(broker, AlterStore::SetState(StoreState::Restoring)).await?;
+    import_records(broker, &old).await?;
     for (done, topic) in topics.iter().enumerate() {
         if image.topic_by_id(topic.id).is_none() {
-            let restored = restore_topic(broker, store, topic, brokers).await;
-            restored.map_err(|error| io::Error::other(format!("topic {}: {error}", topic.name)))?;
-            tracing::info!(target: LOGGER, topic = %topic.name, with_records = topic.is_tiered(), "Restored topic {} of {}", done + 1, topics.len());
+            let stored = StoredTopic::read(store, &old, topic, &defaults, now_ms).await;
+            let stored = stored.map_err(|error| of_topic(topic, &error))?;
+            let creation = AlterStore::RestoreTopic {
+                topic: stored.spec(brokers),
+                origin: stored.origin(),
+                defaults: broker.dynamic_config.topic_defaults(),
+            };
+            alter(broker, creation)
+                .await
+                .map_err(|error| of_topic(topic, &error))?;
+            stored.log_restored(&defaults, done + 1, topics.len());
         }
     }
-    alter(broker, AlterStore::SetState(StoreState::Claimed)).await
+    alter(broker, AlterStore::SetState(StoreState::Claimed)).await?;
+    tracing::warn!(
+        target: LOGGER,
+        "The restore is complete, but its topics end at different times. If a consumer group has processed records \
+         whose output was lost, move the group back with `ottla group reset-offsets` before you start it"
+    );
+    Ok(())
 }
 
-/// Users, ACLs, quotas, schemas, and the settings that are not those of one broker or topic.
+fn of_topic(topic: &TopicImage, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("topic {}: {error}", topic.name))
+}
+
+/// Users, ACLs, quotas, schemas, the deleted topics, and the settings that are not those of one broker or topic.
 async fn import_records(broker: &BrokerContext, old: &MetadataImage) -> io::Result<()> {
     let created = broker
         .metadata
@@ -156,10 +197,22 @@ async fn import_records(broker: &BrokerContext, old: &MetadataImage) -> io::Resu
 fn batches_to_import(old: &MetadataImage, now: &MetadataImage) -> Vec<Vec<Vec<u8>>> {
     let present: BTreeSet<Vec<u8>> = now.to_records().map(|it| record::encode(&it)).collect();
     let (mut batches, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
-    for mut record in old.to_records() {
+    // The first schema may have been registered after the checkpoint.
+    let unused_registry = (!old.registry().is_used()).then(|| {
+        MetadataRecord::SchemaContext(SchemaContextRecord {
+            context: DEFAULT_CONTEXT.to_owned(),
+            last_id: 0,
+            is_deleted: false,
+        })
+    });
+    for mut record in old.to_records().chain(unused_registry) {
         let is_wanted = match &mut record {
             MetadataRecord::ProducerIds(ids) => {
                 ids.next_producer_id = ids.next_producer_id.saturating_add(PRODUCER_IDS_SKIPPED);
+                true
+            }
+            MetadataRecord::SchemaContext(context) => {
+                context.last_id = context.last_id.saturating_add(SCHEMA_IDS_SKIPPED);
                 true
             }
             MetadataRecord::AccessControlEntry(entry) => now.acl_id(&entry.acl).is_none(),
@@ -174,7 +227,7 @@ fn batches_to_import(old: &MetadataImage, now: &MetadataImage) -> Vec<Vec<Vec<u8
             | MetadataRecord::Schema(_)
             | MetadataRecord::SubjectVersion(_)
             | MetadataRecord::RegistrySetting(_)
-            | MetadataRecord::SchemaContext(_) => true,
+            | MetadataRecord::RemoveTopic(_) => true,
             _ => false,
         };
         let encoded = record::encode(&record);
@@ -189,60 +242,4 @@ fn batches_to_import(old: &MetadataImage, now: &MetadataImage) -> Vec<Vec<Vec<u8
     }
     batches.push(batch);
     batches
-}
-
-async fn restore_topic(
-    broker: &BrokerContext,
-    store: &Store,
-    old: &TopicImage,
-    brokers: usize,
-) -> io::Result<()> {
-    let partitions = i32::try_from(old.partitions.len()).unwrap_or(i32::MAX);
-    let mut origin = None;
-    // Objects of a topic that was tiered once are swept only by a log that has a remote list.
-    if old.is_tiered()
-        || &*old.name == CONSUMER_OFFSETS
-        || !store.list(&topic_directory(old.id.0)).await?.is_empty()
-    {
-        let manifests = stream::iter(0..partitions)
-            .map(|it| read_manifest(store, old.id.0, it))
-            .buffered(MANIFESTS_AT_ONCE);
-        origin = Some(TopicOrigin {
-            is_restored: true,
-            sources: old
-                .origin
-                .as_ref()
-                .map(|it| it.sources.clone())
-                .unwrap_or_default(),
-            end_offsets: manifests
-                .map_ok(|it| it.unwrap_or_default().next_offset)
-                .try_collect()
-                .await?,
-        });
-    }
-    let topic = TopicSpec {
-        name: old.name.to_string(),
-        id: old.id,
-        num_partitions: partitions,
-        replication_factor: i16::try_from(old.replication_factor().min(brokers))
-            .unwrap_or(i16::MAX),
-        assignments: Vec::new(),
-        auto_replication_factor: old.replication_factor() > brokers
-            || old.partitions.iter().all(|it| it.auto_replication_factor),
-        configs: old
-            .configs
-            .iter()
-            .map(|(key, value)| (key.clone(), Some(value.clone())))
-            .collect(),
-        clone_of: None,
-    };
-    alter(
-        broker,
-        AlterStore::RestoreTopic {
-            topic,
-            origin,
-            defaults: broker.dynamic_config.topic_defaults(),
-        },
-    )
-    .await
 }

@@ -2,17 +2,18 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::AtomicBool;
 
 use ottla_config::TieringSettings;
-use ottla_network::metrics::MetricsPage;
 use ottla_platform::work::{DedicatedRuntime, blocking};
 use ottla_protocol::Offset;
 use ottla_replication::{FetchIsolation, Partition, ReadData};
 use ottla_storage::{ReadError, TimestampOffset};
-use ottla_tiering::{RemoteReader, Store, StoreStats};
+use ottla_tiering::{RemoteReader, Store};
+use parking_lot::Mutex;
 use tokio::time::timeout;
 
+use super::status::StoreProblems;
 use crate::context::BrokerContext;
 
 pub struct TieredStorage {
@@ -23,6 +24,8 @@ pub struct TieredStorage {
     pub(super) runtime: DedicatedRuntime,
     /// As of the last check.
     pub(super) is_writable: AtomicBool,
+    /// Lock order: nothing else is locked while it is held.
+    pub(super) problems: Mutex<StoreProblems>,
 }
 
 /// The record that a search looks for.
@@ -50,6 +53,7 @@ impl TieredStorage {
             reader,
             runtime,
             is_writable: AtomicBool::new(false),
+            problems: Mutex::default(),
         }))
     }
 
@@ -130,40 +134,5 @@ impl BrokerContext {
                 .await
         });
         Ok(timeout(settings.search_timeout, remote).await??.or(local))
-    }
-
-    pub fn write_tiering_metrics(&self, page: &mut MetricsPage) {
-        let (tiering, none) = (self.tiering.as_ref(), StoreStats::default());
-        let stats = tiering.map_or(&none, |it| it.store.stats());
-        let (mut segments, mut bytes, mut lag) = (0, 0, 0);
-        for replica in tiering
-            .iter()
-            .flat_map(|_| self.partitions.open_replicas())
-            .filter(|it| it.partition.is_leader())
-        {
-            let log = replica.partition.log();
-            let list = log.remote_list();
-            segments += list.segments.len();
-            bytes += list.size_bytes();
-            if log.tiering().is_some_and(|it| !it.is_copy_disabled) {
-                lag += log.uncopied_bytes();
-            }
-        }
-        page.sample("ottla_remote_segments", segments);
-        page.sample("ottla_remote_size_bytes", bytes);
-        page.sample("ottla_remote_copy_lag_bytes", lag);
-        page.sample(
-            "ottla_remote_cache_bytes",
-            tiering.map_or(0, |it| it.reader.cached_bytes()),
-        );
-        let is_blocked = tiering.is_some_and(|it| !it.is_writable.load(Ordering::Relaxed));
-        page.sample("ottla_remote_store_unusable", u8::from(is_blocked));
-        let mut counter =
-            |name, value: &AtomicU64| page.sample(name, value.load(Ordering::Relaxed));
-        counter("ottla_remote_requests_total", &stats.requests);
-        counter("ottla_remote_errors_total", &stats.errors);
-        counter("ottla_remote_copied_bytes_total", &stats.copied_bytes);
-        counter("ottla_remote_fetched_bytes_total", &stats.fetched_bytes);
-        counter("ottla_remote_deleted_objects_total", &stats.deleted_objects);
     }
 }

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use ottla_metadata::image::MetadataImage;
 use ottla_metadata::operations::DescribeObjectUse;
+use ottla_platform::planted::PlantedBug;
 use ottla_protocol::TopicId;
-use ottla_tiering::layout::TOPICS;
 use ottla_tiering::{
-    Copier, LeaderProgress, StoreResult, TopicCatalog, TopicStatus, owner, sweep_deleted_topic,
+    Copier, CopierSettings, LeaderProgress, StoreResult, TopicCatalog, TopicStatus, owner,
 };
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
@@ -19,12 +20,15 @@ use uuid::Uuid;
 
 use super::checkpoint::{write_metadata, write_offsets};
 use super::service::TieredStorage;
-use super::{LOGGER, ownership};
+use super::status::StoreWork;
+use super::{LOGGER, ownership, share_offsets, topics_in_store};
 use crate::context::BrokerContext;
 use crate::partitions::PartitionId;
 
 /// The cluster counts as running for so many rounds after the controller's last one.
 const ALIVE_ROUNDS: u32 = 4;
+/// The objects of deleted topics are listed only once in so many rounds, since they stay for the whole delay.
+const ROUNDS_BETWEEN_SWEEPS: u32 = 10;
 /// The longest pause of what does not need the store, and of waiting for it.
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
@@ -59,9 +63,25 @@ pub fn start(broker: &Arc<BrokerContext>) -> JoinSet<()> {
         tiering,
         warned_at: Mutex::default(),
     });
+    let settings = &rounds.tiering.settings;
+    let settings = CopierSettings {
+        partitions_at_once: settings.copies_at_once,
+        bytes_per_second: settings.copy_bytes_per_second,
+        lag_ms_max: settings.lag_ms_max,
+        delete_delay_ms: settings.delete_delay_ms,
+    };
+    let copier = Arc::new(Copier::new(
+        rounds.tiering.store.clone(),
+        rounds.clone(),
+        Arc::clone(&broker.clock),
+        settings,
+    ));
     tasks.spawn_on(Arc::clone(&rounds).check_ownership(), &runtime);
-    tasks.spawn_on(Arc::clone(&rounds).visit_partitions(), &runtime);
-    tasks.spawn_on(Arc::clone(&rounds).write_checkpoints(), &runtime);
+    tasks.spawn_on(
+        Arc::clone(&rounds).visit_partitions(Arc::clone(&copier)),
+        &runtime,
+    );
+    tasks.spawn_on(Arc::clone(&rounds).write_checkpoints(copier), &runtime);
     tasks.spawn_on(rounds.free_space(), &runtime);
     tasks
 }
@@ -89,11 +109,18 @@ impl TopicCatalog for Rounds {
 }
 
 impl Rounds {
-    fn report(&self, subject: &str, outcome: io::Result<()>) {
-        let mut warned_at = self.warned_at.lock();
-        if let Err(error) = outcome
-            && warned_at.is_none_or(|at| at.elapsed() > WARNING_INTERVAL)
-        {
+    fn report(&self, work: StoreWork, outcome: io::Result<()>) {
+        let Err(error) = outcome else {
+            self.tiering.problems.lock().errors.remove(&work);
+            return;
+        };
+        self.tiering
+            .problems
+            .lock()
+            .errors
+            .insert(work.clone(), error.to_string());
+        let (subject, mut warned_at) = (work.name(), self.warned_at.lock());
+        if warned_at.is_none_or(|at| at.elapsed() > WARNING_INTERVAL) {
             *warned_at = Some(Instant::now());
             tracing::warn!(
                 target: LOGGER, subject, %error,
@@ -131,29 +158,19 @@ impl Rounds {
         loop {
             let checked = ownership::check(&self.broker, store).await;
             is_writable.store(matches!(checked, Ok(true)), Ordering::Relaxed);
-            self.report("owner", checked.map(drop));
+            self.report(StoreWork::Ownership, checked.map(drop));
+            let mut renewed = Ok(());
             if self.may_write() && self.broker.metadata.is_controller() {
-                self.report(
-                    "owner",
+                renewed =
                     owner::write_alive(store, self.broker.clock.now_ms().saturating_add(alive_ms))
-                        .await,
-                );
+                        .await;
             }
+            self.report(StoreWork::Checkpoint("owner"), renewed);
             self.pause(!self.may_write()).await;
         }
     }
 
-    async fn visit_partitions(self: Arc<Self>) {
-        let TieredStorage {
-            store, settings, ..
-        } = &*self.tiering;
-        let copier = Arc::new(Copier::new(
-            store.clone(),
-            self.clone(),
-            Arc::clone(&self.broker.clock),
-            settings.copies_at_once,
-            settings.copy_bytes_per_second,
-        ));
+    async fn visit_partitions(self: Arc<Self>, copier: Arc<Copier>) {
         // `None` during a visit
         let mut known: BTreeMap<PartitionId, Option<LeaderProgress>> = BTreeMap::new();
         let mut visits = JoinSet::new();
@@ -178,55 +195,97 @@ impl Rounds {
                         .unwrap_or(Some(LeaderProgress::default()))
                 {
                     visits.spawn(async move {
+                        let visited = copier.visit(&partition, &mut progress).await;
                         rounds.report(
-                            &partition.log().name(),
-                            copier.visit(&partition, &mut progress).await,
+                            StoreWork::Partition(id, partition.log().name().to_string()),
+                            visited,
                         );
+                        let unexplained =
+                            &mut rounds.tiering.problems.lock().unexplained_partitions;
+                        if progress.has_unexplained_objects {
+                            unexplained.insert(id);
+                        } else {
+                            unexplained.remove(&id);
+                        }
                         (id, progress)
                     });
                 }
             }
             known.retain(|_, progress| progress.is_none());
+            self.tiering
+                .problems
+                .lock()
+                .count_round(known.keys().copied());
             self.pause(false).await;
         }
     }
 
-    async fn write_checkpoints(self: Arc<Self>) {
+    async fn write_checkpoints(self: Arc<Self>, copier: Arc<Copier>) {
+        const METADATA: StoreWork = StoreWork::Checkpoint("metadata");
+        const DELETED_TOPICS: StoreWork = StoreWork::Checkpoint("deleted topics");
         let store = &self.tiering.store;
         let mut sweeping = JoinSet::new();
         loop {
             self.until_writable().await;
             if self.broker.metadata.is_controller() {
-                let image = self.broker.metadata_cache.current();
-                let written = write_metadata(store, &image).await;
+                let (image, defaults) = (
+                    self.broker.metadata_cache.current(),
+                    self.broker.dynamic_config.topic_defaults(),
+                );
+                let written = write_metadata(store, &image, &defaults.configs).await;
                 sweeping.try_join_next();
                 // Only what a restore would not bring back.
                 if written.is_ok() && sweeping.is_empty() {
-                    let rounds = Arc::clone(&self);
+                    let (rounds, copier) = (Arc::clone(&self), Arc::clone(&copier));
                     sweeping.spawn(async move {
-                        let swept = rounds
-                            .sweep_topics(|id| image.topic_by_id(TopicId(id)).is_none())
-                            .await;
-                        rounds.report("deleted topics", swept);
+                        rounds.report(DELETED_TOPICS, rounds.sweep_topics(&copier, &image).await);
+                        sleep(
+                            rounds
+                                .tiering
+                                .settings
+                                .interval
+                                .saturating_mul(ROUNDS_BETWEEN_SWEEPS - 1),
+                        )
+                        .await;
                     });
                 }
-                self.report("metadata", written);
+                self.report(METADATA, written);
+            } else {
+                self.report(METADATA, Ok(()));
+                self.report(DELETED_TOPICS, Ok(()));
+                self.tiering.problems.lock().unknown_topics.clear();
             }
             self.report(
-                "committed offsets",
+                StoreWork::Checkpoint("committed offsets"),
                 write_offsets(store, &self.broker).await,
+            );
+            self.report(
+                StoreWork::Checkpoint("share groups"),
+                share_offsets::write(store, &self.broker).await,
             );
             self.pause(false).await;
         }
     }
 
-    async fn sweep_topics(&self, is_gone: impl Fn(Uuid) -> bool) -> io::Result<()> {
-        for name in self.tiering.store.list(TOPICS).await? {
-            if let Some(id) = name.parse().ok().filter(|id| is_gone(*id)) {
-                sweep_deleted_topic(&self.tiering.store, self, id).await?;
+    /// Sweeps the topics whose deletion is in the saved metadata, and notes those that the cluster does not know.
+    async fn sweep_topics(&self, copier: &Copier, saved: &MetadataImage) -> io::Result<()> {
+        let stored = topics_in_store(&self.tiering.store).await?;
+        let current = self.broker.metadata_cache.current();
+        let is_unknown = |id: &TopicId| {
+            current.topic_by_id(*id).is_none() && !current.has_recorded_deletion(*id)
+        };
+        self.tiering.problems.lock().unknown_topics =
+            stored.iter().copied().filter(is_unknown).collect();
+        let mut outcome = Ok(());
+        for id in stored {
+            if saved.has_recorded_deletion(id)
+                || PlantedBug::SweepUnknownTopics.is_active() && is_unknown(&id)
+            {
+                let swept = copier.sweep_deleted_topic(id.0).await;
+                outcome = outcome.and(swept);
             }
         }
-        Ok(())
+        outcome
     }
 
     async fn free_space(self: Arc<Self>) {

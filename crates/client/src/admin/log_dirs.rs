@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use ottla_protocol::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsResult};
 use ottla_protocol::messages::{DescribeLogDirsRequest, TopicName};
+use ottla_protocol::store_report::{STORE_REPORT_TAG, StoreReport};
 use ottla_protocol::{ErrorCode, NodeId};
 
 use super::Admin;
@@ -55,6 +56,23 @@ impl Admin<'_> {
             self.client.refresh_metadata(&[], IfMissing::Fail).await?;
         }
         self.log_dirs(node, Some(topics)).await
+    }
+
+    /// Asks a broker about its object store. Returns `None` if it has none or does not report it, like Kafka, or if the
+    /// user may not describe the cluster.
+    pub async fn describe_store(&self, node: NodeId) -> Result<Option<StoreReport>, ClientError> {
+        let build = |_| {
+            let mut request = DescribeLogDirsRequest::default();
+            request.0.topics = Some(Vec::new());
+            request
+                .0
+                .unknown_tagged_fields
+                .insert(STORE_REPORT_TAG, bytes::Bytes::new());
+            request
+        };
+        let response = self.client.send_to_node(node, build).await?;
+        let report = response.unknown_tagged_fields.get(&STORE_REPORT_TAG);
+        Ok(report.and_then(|json| serde_json::from_slice(json).ok()))
     }
 
     async fn log_dirs(

@@ -19,6 +19,21 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         "The id of a lost cluster to restore from the object store. The brokers must have empty log directories.",
     ),
     SettingDefinition::new(
+        "ottla.remote.max.lag.ms",
+        SettingType::Long,
+        Some("3600000"),
+        SettingValidator::AtLeast(1),
+        "How long a record of a tiered topic can wait before its segment is closed and copied to the object store. \
+         This limits what a restore from the object store loses.",
+    ),
+    SettingDefinition::new(
+        "ottla.remote.delete.delay.ms",
+        SettingType::Long,
+        Some("86400000"),
+        SettingValidator::AtLeast(0),
+        "How long a segment stays in the object store after it has expired or its topic has been deleted.",
+    ),
+    SettingDefinition::new(
         "ottla.remote.cache.bytes",
         SettingType::Long,
         Some("134217728"),

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use super::image::DELETED_TOPICS_MAX;
 use super::{
     BrokerRegistration, ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage,
 };
@@ -214,7 +215,16 @@ impl MetadataImage {
     }
 
     fn apply_remove_topic(&mut self, record: &RemoveTopicRecord) {
-        let Some(topic) = self.topics.remove(&record.topic_id) else {
+        let topic = self.topics.remove(&record.topic_id);
+        // A snapshot has only this record of a deleted topic.
+        if self.store_state.is_some() && topic.as_deref().is_none_or(TopicImage::may_have_objects) {
+            let deleted = Arc::make_mut(&mut self.deleted_topics);
+            if deleted.len() == DELETED_TOPICS_MAX {
+                deleted.pop_front();
+            }
+            deleted.push_back(record.topic_id);
+        }
+        let Some(topic) = topic else {
             return;
         };
         self.names.remove(&topic.name);

@@ -4,7 +4,7 @@
 //! under its collision form; `partition_count` is the sum over all topics; `next_group_id` is above
 //! every group id that any partition ever had.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -32,6 +32,10 @@ pub type Configs = BTreeMap<String, String>;
 
 /// The Raft group of the metadata partition; other partitions get higher ids.
 const METADATA_GROUP_ID: u64 = 0;
+
+/// The number of deleted tiered topics that are remembered. The objects of a topic that is forgotten stay in the
+/// object store.
+pub(super) const DELETED_TOPICS_MAX: usize = 1 << 14;
 
 /// The cluster state at one offset of the metadata log. Clones share their data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +65,8 @@ pub struct MetadataImage {
     pub(super) registry: RegistryState,
     /// `None` until the log has a record of [`TIERING_LEVEL`].
     pub(super) store_state: Option<StoreState>,
+    /// The deleted topics that may have objects in the object store, oldest first.
+    pub(super) deleted_topics: Arc<VecDeque<TopicId>>,
 }
 
 /// The resource of a configuration. Configurations of topics are kept with the topic instead.
@@ -128,6 +134,7 @@ impl Default for MetadataImage {
             client_quotas: QuotaTable::default(),
             registry: RegistryState::default(),
             store_state: None,
+            deleted_topics: Arc::default(),
         }
     }
 }
@@ -355,6 +362,19 @@ impl MetadataImage {
 
     pub fn store_state(&self) -> StoreState {
         self.store_state.unwrap_or(StoreState::Unclaimed)
+    }
+
+    /// Whether the log records the deletion of this topic, which allows its objects to be deleted from the
+    /// object store. A topic that is merely unknown may belong to a newer state of the cluster.
+    pub fn has_recorded_deletion(&self, id: TopicId) -> bool {
+        // A clone's source has existed, even if its deletion is not remembered.
+        let mut origins = self
+            .topics
+            .values()
+            .filter_map(|topic| topic.origin.as_ref());
+        !self.topics.contains_key(&id)
+            && (self.deleted_topics.contains(&id)
+                || origins.any(|origin| origin.sources.contains(&id)))
     }
 
     /// The schema registry.

@@ -10,8 +10,8 @@ use crate::image::ResourceType;
 use crate::record::{
     AccessControlEntryRecord, ClientQuotaRecord, ClusterRecord, ClusterSecretRecord, ConfigRecord,
     DelegationTokenRecord, FeatureLevelRecord, MetadataRecord, PartitionRecord, ProducerIdsRecord,
-    RegisterBrokerRecord, StoreStateRecord, TopicOriginRecord, TopicRecord, UnregisterBrokerRecord,
-    UserScramCredentialRecord,
+    RegisterBrokerRecord, RemoveTopicRecord, StoreStateRecord, TopicOriginRecord, TopicRecord,
+    UnregisterBrokerRecord, UserScramCredentialRecord,
 };
 
 impl MetadataImage {
@@ -75,6 +75,10 @@ impl MetadataImage {
                 })
             })
         });
+        let deleted_topics = self
+            .deleted_topics
+            .iter()
+            .map(|&topic_id| MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id }));
         [cluster, producer_ids]
             .into_iter()
             .chain(secret)
@@ -87,6 +91,7 @@ impl MetadataImage {
                 self.store_state
                     .map(|state| MetadataRecord::StoreState(StoreStateRecord { state })),
             )
+            .chain(deleted_topics)
             .chain(features)
             .chain(self.brokers().map(|broker| broker_record(broker)))
             .chain(unregistered)

@@ -101,6 +101,12 @@ impl TopicImage {
         })
     }
 
+    /// Whether the topic is tiered or has been. Switching tiering off requires `remote.log.delete.on.disable`.
+    pub(super) fn may_have_objects(&self) -> bool {
+        let keys = ["remote.storage.enable", "remote.log.delete.on.disable"];
+        keys.iter().any(|key| self.configs.contains_key(*key))
+    }
+
     /// The replication factor; the topic's creation gives all partitions the same.
     pub fn replication_factor(&self) -> usize {
         self.partitions

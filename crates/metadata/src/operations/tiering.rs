@@ -150,8 +150,8 @@ mod tests {
     use super::*;
     use crate::machine::{MetadataInput, MetadataReply};
     use crate::operations::RegisterBroker;
-    use crate::record::REGISTRY_LEVEL;
-    use crate::testing::{cluster, registration};
+    use crate::record::{ConfigRecord, REGISTRY_LEVEL, RemoveTopicRecord, TopicRecord};
+    use crate::testing::{cluster, registration, topic_id};
 
     #[test]
     fn older_brokers_and_a_store_exclude_each_other() {
@@ -180,5 +180,34 @@ mod tests {
             upgraded.execute(older()),
             MetadataReply::RegisterBroker(Err(_))
         ));
+    }
+
+    #[test]
+    fn the_deletion_of_a_tiered_topic_is_remembered_also_in_a_snapshot() {
+        let mut image = MetadataImage::default();
+        let state = StoreState::Claimed;
+        image.apply(&MetadataRecord::StoreState(StoreStateRecord { state }));
+        for (number, config) in [(1, "remote.storage.enable"), (2, "preallocate")] {
+            let (name, topic_id) = ("t".to_owned(), topic_id(number));
+            image.apply(&MetadataRecord::Topic(TopicRecord {
+                name: name.clone(),
+                topic_id,
+            }));
+            image.apply(&MetadataRecord::Config(ConfigRecord {
+                resource_type: crate::image::ResourceType::Topic.code(),
+                resource_name: name,
+                name: config.to_owned(),
+                value: Some("true".to_owned()),
+            }));
+            assert!(!image.has_recorded_deletion(topic_id));
+            image.apply(&MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id }));
+        }
+        let mut replayed = MetadataImage::default();
+        image
+            .to_records()
+            .for_each(|record| replayed.apply(&record));
+        assert_eq!(replayed, image);
+        let recorded = [1, 2, 3].map(|number| image.has_recorded_deletion(topic_id(number)));
+        assert_eq!(recorded, [true, false, false]);
     }
 }

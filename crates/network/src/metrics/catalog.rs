@@ -486,6 +486,18 @@ const TIERING: &[MetricDefinition] = &[
         "Size of the closed segments not yet copied to the object store, for the partitions that this broker leads.",
     ),
     gauge(
+        "ottla_remote_copy_lag_seconds",
+        "Age of the oldest record not yet copied to the object store, for the partitions that this broker leads.",
+    ),
+    gauge(
+        "ottla_remote_overdue_partitions",
+        "Partitions led by this broker that have not copied their records within ottla.remote.max.lag.ms.",
+    ),
+    gauge(
+        "ottla_remote_unexplained_directories",
+        "Directories in the object store with segments that belong to no partition and are not deleted automatically.",
+    ),
+    gauge(
         "ottla_remote_cache_bytes",
         "Memory used to cache reads from the object store (limit ottla.remote.cache.bytes).",
     ),

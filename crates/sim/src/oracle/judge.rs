@@ -37,6 +37,7 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
     ("no_duplicate", no_duplicate::check),
     ("log_is_covered", tiering::log_is_covered),
     ("store_holds_no_more", tiering::store_holds_no_more),
+    ("deletion_was_recorded", tiering::deletion_was_recorded),
     ("tiered_reads_stay", tiering::tiered_reads_stay),
     ("clone_is_prefix", tiering::clone_is_prefix),
     ("restored_is_equal", tiering::restored_is_equal),

@@ -43,6 +43,14 @@ pub fn store_holds_no_more(history: &RunHistory) -> Vec<String> {
         .collect()
 }
 
+/// Objects that the cluster cannot explain stay in the store.
+pub fn deletion_was_recorded(history: &RunHistory) -> Vec<String> {
+    let deleted = history.tiering.deleted_without_record.iter();
+    deleted
+        .map(|key| format!("{key} was deleted without a recorded decision"))
+        .collect()
+}
+
 /// A topic returns what was acknowledged and what was read before, wherever it is now, and nothing that was aborted.
 pub fn tiered_reads_stay(history: &RunHistory) -> Vec<String> {
     let mut found = Vec::new();

@@ -149,6 +149,8 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
             [
                 "ottla.remote.url=simulated",
                 "remote.log.manager.task.interval.ms=200",
+                "ottla.remote.max.lag.ms=3000",
+                "ottla.remote.delete.delay.ms=300",
             ]
             .map(str::to_owned),
         );

@@ -20,6 +20,9 @@ use tokio::time::sleep;
 use super::workload::{chance, now, random_below, random_duration};
 
 const SLOW_LISTING: Duration = Duration::from_secs(3);
+/// A segment of a topic that the cluster does not know. It appears once the cluster has claimed the store.
+pub(super) const UNKNOWN_OBJECT: &str =
+    "v1/topics/00000000000000000000000000000007/1/0-1-0.segment";
 
 #[derive(Default)]
 pub(super) struct StoreState {
@@ -143,6 +146,11 @@ impl StoreProvider for SimStore {
                 return Err(ErrorKind::AlreadyExists.into());
             }
             state.objects.insert(key.to_owned(), content);
+            if state.lost_cluster.is_none() {
+                state
+                    .objects
+                    .insert(UNKNOWN_OBJECT.to_owned(), Bytes::from_static(b"records"));
+            }
             Ok(())
         }))
     }
@@ -174,6 +182,14 @@ impl StoreProvider for SimStore {
             }
             Ok(bytes.into())
         })
+    }
+
+    fn size<'a>(&'a self, key: &'a str) -> StoreResult<'a, u64> {
+        Box::pin(
+            self.call(move |state| {
+                Ok(state.objects.get(key).ok_or(ErrorKind::NotFound)?.len() as u64)
+            }),
+        )
     }
 
     fn list<'a>(&'a self, directory: &'a str) -> StoreResult<'a, Vec<String>> {

@@ -7,8 +7,9 @@ use std::ops::Range;
 use ottla_protocol::Offset;
 
 use super::handle::Log;
-use crate::Retention;
+use super::shared::LogInner;
 use crate::segment::Segment;
+use crate::{REMOTE_SEGMENTS_MAX, Retention, TieringConfig};
 
 /// A local or remote segment.
 struct Extent<'a> {
@@ -78,8 +79,21 @@ impl Log {
         )
     }
 
-    /// The offsets to copy next: from the end of the remote list to the end of a closed segment. Closes the active one if it
-    /// is older than `segment.ms` or `local.retention.ms`, since no append may come to do that. Blocks.
+    /// Closes the active segment of a tiered log if its oldest record has waited too long to be copied.
+    /// `lag_ms_max` is `ottla.remote.max.lag.ms`.
+    pub fn close_segment_to_copy(&self, now_ms: i64, lag_ms_max: i64) {
+        let inner = &mut *self.shared.inner.lock();
+        let Some(config) = inner.config.tiering.filter(|it| !it.is_copy_disabled) else {
+            return;
+        };
+        let age_max = open_age_ms_max(config, inner.remote.list.segments.len(), lag_ms_max)
+            .min(inner.config.segment_ms);
+        if now_ms.saturating_sub(inner.active().first_append_ms) > age_max {
+            self.shared.roll_now(inner);
+        }
+    }
+
+    /// The offsets to copy next: from the end of the remote list to the end of a closed segment. Blocks.
     ///
     /// # Errors
     /// The disk fails.
@@ -92,27 +106,8 @@ impl Log {
             return Ok(None);
         };
         let (segments, from) = {
-            let inner = &mut *self.shared.inner.lock();
-            let age_max = inner
-                .config
-                .segment_ms
-                .min(config.local_retention.ms.unwrap_or(i64::MAX));
-            let active = inner.active();
-            let newest_ms = active
-                .timestamps
-                .map_or(-1, |it| it.max)
-                .max(active.header.created_ms);
-            if now_ms.saturating_sub(newest_ms) > age_max {
-                self.shared.roll_now(inner);
-            }
-            (
-                inner.segments.clone(),
-                inner
-                    .remote
-                    .list
-                    .end_offset()
-                    .unwrap_or(inner.log_start_offset),
-            )
+            let inner = self.shared.inner.lock();
+            (inner.segments.clone(), first_uncopied(&inner))
         };
         let closed_end = segments[segments.len() - 1].header.base_offset;
         let extents = extents_from(&segments, from);
@@ -133,17 +128,40 @@ impl Log {
     /// The size of the closed segments that the remote list lacks.
     pub fn uncopied_bytes(&self) -> u64 {
         let inner = self.shared.inner.lock();
-        let from = inner
-            .remote
-            .list
-            .end_offset()
-            .unwrap_or(inner.log_start_offset);
+        let from = first_uncopied(&inner);
         let closed = inner.segments.iter().rev().skip(1);
         closed
             .take_while(|it| it.next_offset > from)
             .map(|it| u64::from(it.len))
             .sum()
     }
+
+    /// Since when the oldest record that the remote list lacks has been in this log, at the earliest. `None` if
+    /// all records are copied.
+    pub fn uncopied_since_ms(&self) -> Option<i64> {
+        let inner = self.shared.inner.lock();
+        let from = first_uncopied(&inner).max(inner.log_start_offset);
+        let segment = inner.segment_of_offset(from)?;
+        (segment.next_offset > from).then_some(segment.first_append_ms)
+    }
+}
+
+fn first_uncopied(inner: &LogInner) -> Offset {
+    inner
+        .remote
+        .list
+        .end_offset()
+        .unwrap_or(inner.log_start_offset)
+}
+
+/// How long a record of a tiered log may stay in the active segment.
+fn open_age_ms_max(config: TieringConfig, remote_segments: usize, lag_ms_max: i64) -> i64 {
+    // A short local retention makes many small segments, which must not exhaust the remote list.
+    let has_room = remote_segments < REMOTE_SEGMENTS_MAX / 2;
+    let local_ms = config.local_retention.ms.filter(|_| has_room);
+    // A topic that delays its copies has chosen its own lag.
+    let lag_ms = config.copy_lag.is_none().then_some(lag_ms_max);
+    local_ms.into_iter().chain(lag_ms).min().unwrap_or(i64::MAX)
 }
 
 /// The segments that end after an offset. One that begins before it has no size: counting bytes twice would delete too much.
@@ -196,4 +214,35 @@ fn expired_end(
         end = Some(extent.next_offset);
     }
     Ok(end)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_segment_stays_open_for_the_shorter_of_the_lag_and_the_local_retention() {
+        for (local_ms, is_delayed, remote_segments, expected) in [
+            (None, false, 0, 100),
+            (Some(500), false, 0, 100),
+            (Some(5), false, 0, 5),
+            (Some(5), false, REMOTE_SEGMENTS_MAX / 2, 100),
+            (Some(500), true, 0, 500),
+            (None, true, 0, i64::MAX),
+        ] {
+            let config = TieringConfig {
+                local_retention: Retention {
+                    ms: local_ms,
+                    bytes: None,
+                },
+                copy_lag: is_delayed.then(Retention::default),
+                is_copy_disabled: false,
+            };
+            assert_eq!(
+                open_age_ms_max(config, remote_segments, 100),
+                expected,
+                "{config:?}"
+            );
+        }
+    }
 }

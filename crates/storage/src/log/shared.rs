@@ -94,6 +94,9 @@ impl LogShared {
         if inner.roll_is_due(&unwritten.frame.header, self.identity.group_id, now_ms) {
             self.roll(inner, now_ms);
         }
+        if inner.active().has_no_records() {
+            inner.active().first_append_ms = now_ms;
+        }
         let now = self.dir.clock.monotonic();
         inner.recent_writes.append(inner.derived.next_offset, now);
         let producers = inner.derived.producers.len();

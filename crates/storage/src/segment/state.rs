@@ -30,6 +30,9 @@ pub(crate) struct Segment {
     pub(crate) next_offset: Offset,
     /// `None` if they are only in the time index, as for a closed segment.
     pub(crate) timestamps: Option<SegmentTimestamps>,
+    /// When the first record was appended, by the broker's clock. For a segment that was read from disk, this is
+    /// the time of its creation.
+    pub(crate) first_append_ms: i64,
     pub(crate) indexes: SparseIndexes,
     pub(crate) aborted: AbortedIndex,
 }
@@ -58,6 +61,7 @@ impl Segment {
             next_index: head.first_index,
             next_offset: head.base_offset,
             timestamps: Some(SegmentTimestamps::EMPTY),
+            first_append_ms: head.created_ms,
             indexes: SparseIndexes::empty(),
             aborted: AbortedIndex::InMemory {
                 all: Vec::new(),

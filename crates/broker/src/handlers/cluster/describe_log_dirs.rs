@@ -15,6 +15,7 @@ use ottla_protocol::messages::describe_log_dirs::{
 use ottla_protocol::messages::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, StrBytes, TopicName,
 };
+use ottla_protocol::store_report::STORE_REPORT_TAG;
 use ottla_storage::LogDir;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) -> Reply {
@@ -27,6 +28,16 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
     }
     let directories = call.broker.directories.clone();
     let topics = topics(call, request.0.topics.as_deref());
+    let mut unknown_tagged_fields = BTreeMap::new();
+    if request
+        .0
+        .unknown_tagged_fields
+        .contains_key(&STORE_REPORT_TAG)
+        && let Some(report) = call.broker.store_report()
+        && let Ok(json) = serde_json::to_vec(&report)
+    {
+        unknown_tagged_fields.insert(STORE_REPORT_TAG, json.into());
+    }
     access.later(async move {
         let described = blocking(move || {
             let results =
@@ -41,6 +52,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
         });
         DescribeLogDirsResponse {
             results: described.await.unwrap_or_default(),
+            unknown_tagged_fields,
             ..DescribeLogDirsResponse::default()
         }
     })

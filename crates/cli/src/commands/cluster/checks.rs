@@ -38,6 +38,7 @@ pub(in crate::commands) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         partitions(survey),
         placement(survey),
         disks(survey),
+        super::store_checks::check(survey),
         unchecked(survey),
     ]
     .concat()
@@ -284,7 +285,7 @@ fn unchecked(survey: &ClusterSurvey) -> Vec<CheckFinding> {
             is_rejected(survey.quorum.as_ref().err()),
         ),
         (
-            "disks",
+            "disks and the object store",
             survey
                 .log_dirs
                 .values()

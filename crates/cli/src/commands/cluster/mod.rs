@@ -11,6 +11,7 @@ mod leaders;
 mod reassignment_plan;
 mod run;
 mod secret;
+mod store_checks;
 mod voters;
 
 pub(crate) use run::ClusterCommand;

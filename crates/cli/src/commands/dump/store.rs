@@ -2,18 +2,25 @@
 
 use std::io;
 
-use ottla_broker_state::tiering::read_metadata;
+use ottla_broker_state::tiering::{read_metadata, stored_partition, topics_in_store};
 use ottla_client::text::timestamps::format_timestamp;
+use ottla_metadata::image::{MetadataImage, TopicImage};
+use ottla_platform::clock;
 use ottla_protocol::records::Batches;
 use ottla_storage::RemoteSegment;
 use ottla_storage::inspect::FoundFrame;
-use ottla_tiering::layout::segment_key;
+use ottla_tiering::layout::{ROOT, segment_key, topic_directory};
 use ottla_tiering::object::ObjectIndex;
-use ottla_tiering::{Store, owner, read_manifest};
+use ottla_tiering::{Store, owner};
 use serde_json::{Value, json};
 
 use super::run::DumpSession;
 use crate::failure::CommandError;
+use crate::quantities::counted;
+
+fn failed(error: io::Error) -> CommandError {
+    CommandError::failed(format!("cannot read the object store: {error}"))
+}
 
 impl DumpSession<'_> {
     pub(super) fn store(&mut self, url: &str) -> Result<(), CommandError> {
@@ -22,7 +29,7 @@ impl DumpSession<'_> {
             .build();
         runtime
             .map_err(CommandError::failed)?
-            .block_on(self.topics_in_store(url))
+            .block_on(self.whole_store(url))
     }
 
     fn print(&mut self, line: &str, json: &Value) -> io::Result<()> {
@@ -33,18 +40,20 @@ impl DumpSession<'_> {
         }
     }
 
-    async fn topics_in_store(&mut self, url: &str) -> Result<(), CommandError> {
-        let failed = |error| CommandError::failed(format!("cannot read the object store: {error}"));
+    async fn whole_store(&mut self, url: &str) -> Result<(), CommandError> {
         let store = Store::open(url).map_err(failed)?;
+        if store.list(ROOT).await.map_err(failed)?.is_empty() {
+            return Err(failed(io::Error::other(
+                "no Ottla cluster has written to this location",
+            )));
+        }
         let owner = owner::read(&store).await.map_err(failed)?;
-        let cluster = owner
-            .ok_or_else(|| {
-                failed(io::Error::other(
-                    "no Ottla cluster has written to this location",
-                ))
-            })?
-            .cluster_id;
         let image = read_metadata(&store).await.map_err(failed)?;
+        let cluster = owner
+            .as_ref()
+            .map(|owner| &*owner.cluster_id)
+            .or(image.cluster_id())
+            .unwrap_or_default();
         let (topics, users, acls) = (
             image.topic_count(),
             image.scram_users().count(),
@@ -54,27 +63,72 @@ impl DumpSession<'_> {
             &format!("cluster {cluster}: topics {topics}, users {users}, ACLs {acls}"),
             &json!({"cluster_id": cluster, "topics": topics, "users": users, "acls": acls}),
         )?;
-        for topic in image.topics().filter(|it| it.is_tiered()) {
+        let stored = topics_in_store(&store).await.map_err(failed)?;
+        for topic in image
+            .topics()
+            .filter(|topic| topic.is_tiered() || stored.contains(&topic.id))
+        {
             for partition in (0..).take(topic.partitions.len()) {
-                let manifest = read_manifest(&store, topic.id.0, partition)
-                    .await
-                    .map_err(failed)?
-                    .unwrap_or_default();
-                let (start, end, bytes) = (
-                    manifest.log_start_offset,
-                    manifest.next_offset,
-                    manifest.remote.size_bytes(),
-                );
-                let name = format!("{}-{partition}", topic.name);
-                self.print(&format!("{name}: start {start}, end {end}, {bytes} bytes"), &json!({"topic": &*topic.name, "partition": partition, "start_offset": start, "end_offset": end, "bytes": bytes}))?;
-                for segment in &manifest.remote.segments {
-                    if let Err(error) = self
-                        .remote_segment(&store, &name, partition, segment)
-                        .await?
-                    {
-                        self.report_corrupt(&name, &error.to_string());
-                    }
-                }
+                self.remote_partition(&store, &image, topic, partition)
+                    .await?;
+            }
+        }
+        for id in stored
+            .into_iter()
+            .filter(|id| image.topic_by_id(*id).is_none())
+        {
+            let (directory, is_deleted) = (topic_directory(id.0), image.has_recorded_deletion(id));
+            let reason = if is_deleted {
+                "this topic has been deleted; its segments stay until the delay has passed and no clone needs them"
+            } else {
+                "the saved metadata does not have this topic, so a restore keeps its objects but does not use them"
+            };
+            self.print(
+                &format!("{directory}: {reason}"),
+                &json!({"directory": directory, "deleted": is_deleted}),
+            )?;
+        }
+        Ok(())
+    }
+
+    async fn remote_partition(
+        &mut self,
+        store: &Store,
+        image: &MetadataImage,
+        topic: &TopicImage,
+        partition: i32,
+    ) -> Result<(), CommandError> {
+        let name = format!("{}-{partition}", topic.name);
+        let log = match stored_partition(image, topic, partition)
+            .read(store, clock::system().now_ms())
+            .await
+        {
+            Ok(log) => log,
+            Err(error) => {
+                self.report_corrupt(&name, &error.to_string());
+                return Ok(());
+            }
+        };
+        let (start, end) = (log.manifest.log_start_offset, log.manifest.next_offset);
+        let (bytes, recovered) = (log.manifest.remote.size_bytes(), log.recovered_segments);
+        let mut line = format!("{name}: start {start}, end {end}, {bytes} bytes");
+        if recovered > 0 {
+            line += &format!(
+                ", including {} that no manifest lists",
+                counted(recovered, "segment")
+            );
+        }
+        let object = json!({
+            "topic": &*topic.name, "partition": partition, "start_offset": start, "end_offset": end,
+            "bytes": bytes, "segments_without_manifest": recovered,
+        });
+        self.print(&line, &object)?;
+        for segment in &log.manifest.remote.segments {
+            if let Err(error) = self
+                .remote_segment(store, &name, partition, segment)
+                .await?
+            {
+                self.report_corrupt(&name, &error.to_string());
             }
         }
         Ok(())

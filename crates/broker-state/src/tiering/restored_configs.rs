@@ -1,0 +1,219 @@
+//! Keeps a restore from deleting records because the new brokers have other defaults than the lost ones. Pure.
+//!
+//! The checkpoint saves the defaults that decide how long records are kept. They are config records of a broker that cannot
+//! exist, so they are written atomically with the topics, and releases that do not know them skip them.
+
+use ottla_metadata::config::{DynamicBrokerConfigs, InvalidConfig, TopicConfigDefaults};
+use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
+use ottla_metadata::record::{ConfigRecord, MetadataRecord};
+use ottla_protocol::NodeId;
+
+const RESOURCE: &str = "effective.topic.defaults";
+const KEYS: [&str; 10] = [
+    "cleanup.policy",
+    "delete.retention.ms",
+    "local.retention.bytes",
+    "local.retention.ms",
+    "max.compaction.lag.ms",
+    "min.compaction.lag.ms",
+    "remote.copy.lag.bytes",
+    "remote.copy.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+];
+
+fn values(defaults: &TopicConfigDefaults, only_dynamic: bool) -> Configs {
+    let described = defaults.describe(&Configs::new()).into_iter();
+    described
+        .filter(|config| {
+            KEYS.contains(&config.name) && (config.source.is_dynamic() || !only_dynamic)
+        })
+        .filter_map(|config| Some((config.name.to_owned(), config.value?)))
+        .collect()
+}
+
+pub(super) fn saved_defaults(
+    defaults: &TopicConfigDefaults,
+) -> impl Iterator<Item = MetadataRecord> {
+    values(defaults, false).into_iter().map(|(name, value)| {
+        MetadataRecord::Config(ConfigRecord {
+            resource_type: ResourceType::Broker.code(),
+            resource_name: RESOURCE.to_owned(),
+            name,
+            value: Some(value),
+        })
+    })
+}
+
+/// The defaults of a lost cluster and those of the cluster that restores it.
+pub(super) struct RestoreDefaults {
+    /// `None` if the checkpoint does not have them.
+    lost: Option<Configs>,
+    /// With the lost cluster's dynamic defaults, which are restored too.
+    pub(super) target: TopicConfigDefaults,
+}
+
+impl RestoreDefaults {
+    pub(super) fn new(lost: &MetadataImage, target: &TopicConfigDefaults) -> RestoreDefaults {
+        let resource = ConfigResourceId {
+            kind: ResourceType::Broker,
+            name: RESOURCE.to_owned(),
+        };
+        RestoreDefaults {
+            lost: lost
+                .config(&resource)
+                .map(|configs| Configs::clone(configs)),
+            target: target
+                .with_dynamic_configs(DynamicBrokerConfigs::for_broker(lost, NodeId::NONE)),
+        }
+    }
+
+    pub(super) fn are_known(&self) -> bool {
+        self.lost.is_some()
+    }
+
+    /// The configs that a topic needs in addition to its own, so that it keeps its records at least as long as before.
+    pub(super) fn additions(&self, own: &Configs, is_tiered: bool) -> Configs {
+        let mut wanted = match &self.lost {
+            Some(lost) => lost.clone(),
+            None if is_tiered => self.safe_guess(own),
+            None => Configs::new(),
+        };
+        let target = values(&self.target, false);
+        wanted.retain(|key, value| !own.contains_key(key) && target.get(key) != Some(value));
+        wanted
+    }
+
+    /// The changes that make a topic's configs valid without deleting more records. A change of the lost cluster's
+    /// defaults may have made them contradict each other.
+    pub(super) fn repairs(&self, mut configs: Configs) -> Configs {
+        let mut repairs = Configs::new();
+        // Each of the three contradictions occurs at most once.
+        for _ in 0..3 {
+            let changes: &[(&str, &str)] = match self.target.validate(&configs) {
+                // The topic is both tiered and compacted.
+                Err(InvalidConfig::Unsupported { .. }) => &[
+                    ("cleanup.policy", "delete"),
+                    ("retention.ms", "-1"),
+                    ("retention.bytes", "-1"),
+                ],
+                Err(InvalidConfig::Tiering(_)) => &[
+                    ("local.retention.ms", "-2"),
+                    ("local.retention.bytes", "-2"),
+                    ("remote.copy.lag.ms", "0"),
+                    ("remote.copy.lag.bytes", "0"),
+                ],
+                Err(InvalidConfig::CompactionLags { .. }) => {
+                    &[("max.compaction.lag.ms", "9223372036854775807")]
+                }
+                Ok(_) | Err(_) => break,
+            };
+            repairs.extend(
+                changes
+                    .iter()
+                    .map(|&(key, value)| (key.to_owned(), value.to_owned())),
+            );
+            configs.extend(repairs.clone());
+        }
+        repairs
+    }
+
+    /// Defaults with which a tiered topic deletes nothing that the lost cluster would have kept.
+    fn safe_guess(&self, own: &Configs) -> Configs {
+        let config = self.target.resolve(own);
+        // While copying is disabled, the two retentions are equal.
+        let limit = |local: i64| {
+            if config.remote_log_copy_disable {
+                local.max(-1)
+            } else {
+                -1
+            }
+        };
+        let guessed = [
+            ("cleanup.policy", "delete".to_owned()),
+            ("retention.ms", limit(config.local_retention_ms).to_string()),
+            (
+                "retention.bytes",
+                limit(config.local_retention_bytes).to_string(),
+            ),
+        ];
+        let guessed = guessed
+            .into_iter()
+            .map(|(key, value)| (key.to_owned(), value));
+        guessed.chain(values(&self.target, true)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn configs(text: &str) -> Configs {
+        let pairs = text
+            .split_whitespace()
+            .filter_map(|pair| pair.split_once('='));
+        pairs
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .collect()
+    }
+
+    #[test]
+    fn a_topic_keeps_its_records_at_least_as_long_as_in_the_lost_cluster() {
+        let defaults = |settings| TopicConfigDefaults::new(&configs(settings)).unwrap();
+        for (lost, target, own, expected) in [
+            (Some(""), "", "", ""),
+            (Some("log.retention.hours=-1"), "", "", "retention.ms=-1"),
+            (
+                Some("log.retention.hours=-1"),
+                "log.retention.ms=-1",
+                "",
+                "",
+            ),
+            (Some("log.retention.hours=-1"), "", "retention.ms=5", ""),
+            (Some(""), "log.retention.bytes=9", "", "retention.bytes=-1"),
+            (
+                Some("log.cleanup.policy=compact"),
+                "",
+                "",
+                "cleanup.policy=compact",
+            ),
+            (None, "", "", "retention.ms=-1"),
+            (None, "", "retention.ms=5", ""),
+            (
+                None,
+                "",
+                "remote.log.copy.disable=true local.retention.ms=7",
+                "retention.ms=7",
+            ),
+        ] {
+            let mut image = MetadataImage::default();
+            if let Some(lost) = lost {
+                saved_defaults(&defaults(lost)).for_each(|record| image.apply(&record));
+            }
+            let added =
+                RestoreDefaults::new(&image, &defaults(target)).additions(&configs(own), true);
+            assert_eq!(added, configs(expected), "{lost:?} {target} {own}");
+        }
+    }
+
+    #[test]
+    fn contradictory_configs_do_not_prevent_a_restore() {
+        let mut target = TopicConfigDefaults::default();
+        target.has_store = true;
+        let defaults = RestoreDefaults::new(&MetadataImage::default(), &target);
+        for (text, retention_ms) in [
+            ("retention.ms=2 local.retention.ms=3", 2),
+            ("retention.ms=2 cleanup.policy=compact", -1),
+            (
+                "retention.ms=2 min.compaction.lag.ms=2 max.compaction.lag.ms=1",
+                2,
+            ),
+        ] {
+            let mut own = configs(&format!("remote.storage.enable=true {text}"));
+            assert!(target.validate(&own).is_err(), "{text}");
+            own.extend(defaults.repairs(own.clone()));
+            assert_eq!(target.validate(&own).unwrap().retention_ms, retention_ms);
+            assert_eq!(defaults.repairs(own), Configs::new());
+        }
+    }
+}

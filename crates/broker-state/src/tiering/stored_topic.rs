@@ -1,0 +1,249 @@
+//! A topic as a restore creates it. The saved metadata can be older than the objects, so the objects count too: the topic
+//! may have become tiered, or have got more partitions.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use chrono::DateTime;
+use futures::{StreamExt, TryStreamExt, stream};
+use ottla_metadata::config::TopicConfigDefaults;
+use ottla_metadata::image::{Configs, MetadataImage, TopicImage, TopicOrigin};
+use ottla_metadata::operations::{DescribeObjectUse, TopicSpec};
+use ottla_metadata::topic_name::is_internal;
+use ottla_protocol::{Offset, TopicId};
+use ottla_tiering::layout::{TOPICS, topic_directory};
+use ottla_tiering::{Store, StoredLog, StoredPartition, UnlistedSegments};
+
+use super::LOGGER;
+use super::restored_configs::RestoreDefaults;
+
+const PARTITIONS_AT_ONCE: usize = 16;
+/// A directory with a higher number than this, beyond the known partitions, is not taken for a partition.
+const ADDED_PARTITIONS_MAX: i32 = 10_000;
+
+/// The topics that have a directory in the store.
+pub async fn topics_in_store(store: &Store) -> io::Result<BTreeSet<TopicId>> {
+    let names = store.list(TOPICS).await?;
+    Ok(names
+        .iter()
+        .filter_map(|name| name.parse().ok().map(TopicId))
+        .collect())
+}
+
+/// What the saved metadata says about the objects of a partition.
+pub fn stored_partition(
+    image: &MetadataImage,
+    topic: &TopicImage,
+    partition: i32,
+) -> StoredPartition {
+    let shared_below = DescribeObjectUse {
+        topic_id: topic.id,
+        partition,
+    }
+    .decide(image)
+    .shared_below;
+    let has_leftovers = is_switched_off(topic) || !topic.is_tiered() && shared_below > Offset::ZERO;
+    // A clone that ended lower would release the objects that it shares with its source.
+    let cloned = topic
+        .origin
+        .as_ref()
+        .filter(|origin| topic.is_tiered() && !origin.sources.is_empty());
+    StoredPartition {
+        topic_id: topic.id.0,
+        partition,
+        unlisted: if has_leftovers {
+            UnlistedSegments::Ignore
+        } else {
+            UnlistedSegments::Check { shared_below }
+        },
+        empty_at: cloned
+            .and_then(|origin| origin.end_offset(partition))
+            .unwrap_or_default(),
+    }
+}
+
+fn is_switched_off(topic: &TopicImage) -> bool {
+    !topic.is_tiered()
+        && TopicConfigDefaults::default()
+            .resolve(&topic.configs)
+            .remote_log_delete_on_disable
+}
+
+pub(super) struct StoredTopic<'a> {
+    saved: &'a TopicImage,
+    /// The configs that the saved topic does not have.
+    added: Configs,
+    /// Empty if the topic begins like a new one.
+    partitions: Vec<PartitionSummary>,
+}
+
+struct PartitionSummary {
+    start: Offset,
+    end: Offset,
+    /// `None` without segments.
+    newest_ms: Option<i64>,
+    missing_segments: usize,
+}
+
+impl From<StoredLog> for PartitionSummary {
+    fn from(log: StoredLog) -> PartitionSummary {
+        PartitionSummary {
+            start: log.manifest.log_start_offset,
+            end: log.manifest.next_offset,
+            newest_ms: log
+                .manifest
+                .remote
+                .segments
+                .last()
+                .map(|segment| segment.newest_ms),
+            missing_segments: log.missing_segments,
+        }
+    }
+}
+
+impl<'a> StoredTopic<'a> {
+    /// # Errors
+    /// `InvalidInput` if the topic cannot be restored as it is. Otherwise, the store's error.
+    pub(super) async fn read(
+        store: &Store,
+        image: &MetadataImage,
+        saved: &'a TopicImage,
+        defaults: &RestoreDefaults,
+        now_ms: i64,
+    ) -> io::Result<StoredTopic<'a>> {
+        let names = store.list(&topic_directory(saved.id.0)).await?;
+        let known = i32::try_from(saved.partitions.len()).unwrap_or(i32::MAX);
+        let numbers = names.iter().filter_map(|name| name.parse::<i32>().ok());
+        let count = numbers
+            .filter(|number| *number < known.saturating_add(ADDED_PARTITIONS_MAX))
+            .map(|number| number + 1)
+            .fold(known, i32::max);
+        let mut topic = StoredTopic {
+            saved,
+            added: Configs::new(),
+            partitions: Vec::new(),
+        };
+        // Objects of a topic that was tiered once are swept only by a log that has a remote list.
+        if saved.is_tiered() || is_internal(&saved.name) || !names.is_empty() {
+            topic.partitions = stream::iter(0..count)
+                .map(|number| stored_partition(image, saved, number).read(store, now_ms))
+                .buffered(PARTITIONS_AT_ONCE)
+                .map_ok(PartitionSummary::from)
+                .try_collect()
+                .await?;
+        }
+        if is_internal(&saved.name) {
+            return Ok(topic);
+        }
+        let has_become_tiered =
+            !saved.is_tiered() && topic.complete_until_ms().is_some() && !is_switched_off(saved);
+        topic.added = defaults.additions(&saved.configs, saved.is_tiered() || has_become_tiered);
+        if has_become_tiered {
+            topic
+                .added
+                .insert("remote.storage.enable".to_owned(), true.to_string());
+        }
+        topic.added.extend(defaults.repairs(topic.configs()));
+        Ok(topic)
+    }
+
+    fn configs(&self) -> Configs {
+        let mut configs = Configs::clone(&self.saved.configs);
+        configs.extend(self.added.clone());
+        configs
+    }
+
+    /// The time of the last record in the partition that ends first, of those that have records.
+    fn complete_until_ms(&self) -> Option<i64> {
+        self.partitions
+            .iter()
+            .filter_map(|partition| partition.newest_ms)
+            .min()
+    }
+
+    pub(super) fn spec(&self, brokers: usize) -> TopicSpec {
+        let saved = self.saved;
+        TopicSpec {
+            name: saved.name.to_string(),
+            id: saved.id,
+            num_partitions: i32::try_from(saved.partitions.len().max(self.partitions.len()))
+                .unwrap_or(i32::MAX),
+            replication_factor: i16::try_from(saved.replication_factor().min(brokers))
+                .unwrap_or(i16::MAX),
+            assignments: Vec::new(),
+            auto_replication_factor: saved.replication_factor() > brokers
+                || saved
+                    .partitions
+                    .iter()
+                    .all(|partition| partition.auto_replication_factor),
+            configs: self
+                .configs()
+                .into_iter()
+                .map(|(key, value)| (key, Some(value)))
+                .collect(),
+            clone_of: None,
+        }
+    }
+
+    pub(super) fn origin(&self) -> Option<TopicOrigin> {
+        (!self.partitions.is_empty()).then(|| TopicOrigin {
+            is_restored: true,
+            sources: self
+                .saved
+                .origin
+                .as_ref()
+                .map(|origin| origin.sources.clone())
+                .unwrap_or_default(),
+            end_offsets: self
+                .partitions
+                .iter()
+                .map(|partition| partition.end)
+                .collect(),
+        })
+    }
+
+    /// Logs what has come back, and what has not.
+    pub(super) fn log_restored(&self, defaults: &RestoreDefaults, number: usize, count: usize) {
+        let topic = &self.saved.name;
+        let until = self
+            .complete_until_ms()
+            .and_then(DateTime::from_timestamp_millis);
+        let offsets: Vec<_> = self
+            .partitions
+            .iter()
+            .map(|partition| partition.start.0..partition.end.0)
+            .collect();
+        tracing::info!(
+            target: LOGGER, %topic, with_records = until.is_some(), ?offsets, until = until.map(tracing::field::debug),
+            "Restored topic {number} of {count}"
+        );
+        if !self.added.is_empty() {
+            let reason = if defaults.are_known() {
+                "so that it keeps its records as the lost cluster did"
+            } else {
+                "so that no records expire, because the store does not have the lost cluster's defaults; set the \
+                 retention that you need"
+            };
+            tracing::warn!(target: LOGGER, %topic, configs = ?self.added, "Added configs to the restored topic {reason}");
+        }
+        let segments: usize = self
+            .partitions
+            .iter()
+            .map(|partition| partition.missing_segments)
+            .sum();
+        if segments > 0 {
+            tracing::error!(
+                target: LOGGER, %topic, segments,
+                "Segments of the restored topic are missing from the object store, so their records cannot be read; \
+                 `ottla dump URL` names them"
+            );
+        }
+        if !is_internal(topic) && defaults.target.resolve(&self.configs()).cleanup.compact {
+            tracing::warn!(
+                target: LOGGER, %topic,
+                "The compacted topic was restored empty, because compacted topics are not copied to the object store; \
+                 before you start its clients, fill it from a backup with `ottla restore FILE --topic {topic}`"
+            );
+        }
+    }
+}
