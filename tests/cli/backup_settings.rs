@@ -43,11 +43,13 @@ fn no_setting_rejects_or_deletes_restored_records() {
     let stores = [DirectoryStore::new(), DirectoryStore::new()];
     let settings = BrokerSettings::quick()
         .with_store(&stores[0].url())
-        .with("log.cleanup.policy", "compact");
+        .with("log.cleanup.policy", "compact")
+        .with("log.retention.check.interval.ms", "3600000");
     let (source, target) = (&start(settings), &stores[1].broker());
     for line in [
         "config alter broker --default --set log.retention.ms=-1",
         "topic create state",
+        "topic create expired -c cleanup.policy=delete",
         "topic create forever -c cleanup.policy=delete",
         "topic create small -c cleanup.policy=delete -c internal.segment.bytes=2500",
         "topic create frozen -c cleanup.policy=delete -c remote.storage.enable=true \
@@ -56,7 +58,7 @@ fn no_setting_rejects_or_deletes_restored_records() {
     ] {
         ottla_line(source, line).succeed();
     }
-    let topics = ["state", "forever", "small", "frozen"];
+    let topics = ["state", "forever", "small", "frozen", "expired"];
     let old = RecordAccess::at(&source.bootstrap());
     for key in ["a", "b", "c"] {
         let records = topics.map(|topic| ProducerRecord {
@@ -68,26 +70,31 @@ fn no_setting_rejects_or_deletes_restored_records() {
         });
         old.write(&[], records);
     }
+    // The source has no retention check before the backup.
+    ottla_line(
+        source,
+        "config alter topic expired --set retention.ms=604800000",
+    )
+    .succeed();
     let directory = tempfile::tempdir().expect("there is room for a directory");
     let file = directory.path().join("settings.backup");
     ottla_line(source, "backup --data").arg(&file).succeed();
     let restore = |line: &str| ottla_line(target, line).arg(&file).succeed();
 
     // Without the old defaults, the records are older than the retention of the new cluster.
-    let expired = "restore --topic forever --skip-config retention.ms";
-    restore(&format!("{expired} --dry-run"))
+
+    restore("restore --topic forever --skip-config retention.ms --dry-run")
         .expect_error_text("so they are turned off")
         .expect_error_text("forever (retention.ms=604800000)");
-    restore("restore --skip configs")
+    restore("restore --skip configs --keep-expired")
         .expect_error_text("state (cleanup.policy=compact, retention.ms=-1)");
-    restore(&format!("{expired} --as kept"));
-    restore(&format!("{expired} --as dropped --apply-retention"))
-        .expect_error_text("because of --apply-retention");
+    let dropped = "restore --topic expired --as dropped";
+    restore(dropped).expect_error_text("restore with --keep-expired");
     let new = RecordAccess::at(&target.bootstrap());
     for (topic, name, value) in [
         ("state", "cleanup.policy", "compact"),
         ("forever", "retention.ms", "-1"),
-        ("kept", "retention.ms", "-1"),
+        ("expired", "retention.ms", "-1"),
         ("dropped", "retention.ms", "604800000"),
         ("small", "internal.segment.bytes", "2500"),
         ("frozen", "local.retention.ms", "9000000000000"),
@@ -98,10 +105,10 @@ fn no_setting_rejects_or_deletes_restored_records() {
         "retention deletes the records that the user gave up",
         || json_of(target, "topic describe dropped")[0]["partitions"][0]["start_offset"] == 3,
     );
-    restore(&format!("{expired} --as dropped --resume"))
+    restore(&format!("{dropped} --resume"))
         .expect_error_text("has deleted 3 records")
         .expect_error_text(", 0 records");
-    for topic in topics.into_iter().chain(["kept"]) {
+    for topic in topics {
         assert_eq!(new.read(topic, 1)[0].len(), 3, "{topic}");
     }
 

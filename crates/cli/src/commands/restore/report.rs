@@ -71,16 +71,22 @@ pub(super) fn warnings(plan: &RestorePlan) {
         );
     }
     // Each topic is named, because the user needs the values to set them again.
-    let exceeded = listed(&by_topic(plan, |it| &it.exceeded));
-    if !exceeded.is_empty() {
-        let what = if plan.rules.applies_retention {
-            "because of --apply-retention, these configs can delete restored records at once"
-        } else {
+    for (what, topics) in [
+        (
+            "some restored records are already past these limits, so the cluster can delete \
+             them at once; to keep them, restore with --keep-expired",
+            by_topic(plan, |it| &it.exceeded),
+        ),
+        (
             "these configs could delete restored records at once, so they are turned off; set \
-             them again with `ottla config alter topic`, or restore with --apply-retention"
-        };
-        eprintln!("ottla: {what}:");
-        for topic in exceeded {
+             the limits that you need with `ottla config alter topic`",
+            by_topic(plan, |it| &it.lifted),
+        ),
+    ] {
+        if !topics.is_empty() {
+            eprintln!("ottla: {what}:");
+        }
+        for topic in listed(&topics) {
             eprintln!("  {}", escaped(&topic));
         }
     }
@@ -115,6 +121,7 @@ pub(super) fn result(
     object["users_without_password"] = json!(plan.users_without_password);
     object["preserved_defaults"] = json!(by_topic(plan, |it| &it.preserved));
     object["exceeded_retention"] = json!(by_topic(plan, |it| &it.exceeded));
+    object["disabled_retention"] = json!(by_topic(plan, |it| &it.lifted));
     object["dry_run"] = json!(is_dry_run);
     let mut output = Output::new();
     output.json(&object)?;

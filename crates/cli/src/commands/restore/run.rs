@@ -33,7 +33,7 @@ use crate::properties;
 /// is complete.
 ///
 /// Topics keep the retention and cleanup policy that they had in the old cluster. If a limit would delete restored
-/// records at once, the restore turns it off for that topic and says so, unless you use --apply-retention.
+/// records at once, the restore warns before it starts. Use --keep-expired to turn such limits off.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -60,9 +60,9 @@ pub(crate) struct RestoreArgs {
     #[arg(long = "as", value_name = "NAME", requires = "topic")]
     new_name: Option<String>,
 
-    /// Let the cluster delete restored records that are already past their topic's retention
+    /// Turn off each retention limit that the restored records already exceed
     #[arg(long)]
-    apply_retention: bool,
+    keep_expired: bool,
 
     /// The URL of any broker's HTTP port, for the schemas [default: the address that the brokers report]
     #[arg(long, value_name = "URL")]
@@ -160,7 +160,7 @@ impl RestoreArgs {
             source: manifest.topic_defaults.clone(),
             target: target_defaults(&brokers.configs, &manifest.cluster_configs),
             now_ms: SystemClock::default().now_ms(),
-            applies_retention: self.apply_retention,
+            keeps_expired: self.keep_expired,
             is_resumed: self.resume,
         };
         let topics = manifest

@@ -3,7 +3,7 @@
 //! While its records are written, a topic has configs under which none is rejected, changed or deleted. Afterwards it
 //! has its own configs, with two additions. A default of the old cluster that determines which records are kept is set
 //! on the topic if the new cluster's default differs. A limit that would delete restored records at once is turned
-//! off, unless the user has asked for retention.
+//! off if the user asks for that, or if the backup does not show that the topic had this limit.
 
 use ottla_client::admin::{ConfigEntry, ConfigSource};
 use ottla_metadata::config::{TopicConfigDefaults, dynamic_topic_default_setting};
@@ -48,7 +48,7 @@ pub(super) struct SettingRules {
     /// The topic defaults that the new cluster will have, as far as they are known.
     pub(super) target: ConfigValues,
     pub(super) now_ms: i64,
-    pub(super) applies_retention: bool,
+    pub(super) keeps_expired: bool,
     pub(super) is_resumed: bool,
 }
 
@@ -60,8 +60,10 @@ pub(super) struct TopicSettings {
     pub(super) finished: ConfigValues,
     /// The defaults of the old cluster that are set on the topic.
     pub(super) preserved: ConfigValues,
-    /// The configs that would delete restored records at once, with their values.
+    /// The topic's own limits that will delete restored records at once, with their values.
     pub(super) exceeded: ConfigValues,
+    /// The configs that would do so and are turned off, with the values that they would have had.
+    pub(super) lifted: ConfigValues,
     /// Whether it has records, and its retention or cleanup policy in the old cluster is unknown.
     pub(super) lacks_retention: bool,
 }
@@ -99,14 +101,16 @@ impl SettingRules {
             settings
                 .loading
                 .extend(self.loading_overrides(&configs, contents));
-            settings.exceeded = self.exceeded(&configs, contents);
+            for (name, value) in self.exceeded(&configs, contents) {
+                if self.keeps_expired || !self.is_known(&configs, &name) {
+                    settings.finished.extend(turned_off(&configs, &name));
+                    settings.lifted.insert(name, value);
+                } else {
+                    settings.exceeded.insert(name, value);
+                }
+            }
             settings.lacks_retention =
                 !self.is_known(&configs, POLICY) || !self.is_known(&configs, RETENTION[0]);
-        }
-        if !self.applies_retention {
-            for name in settings.exceeded.keys() {
-                settings.finished.extend(turned_off(&configs, name));
-            }
         }
         settings
     }
@@ -291,8 +295,8 @@ mod tests {
             ("", USUAL, "", USUAL),
             ("", compacted, USUAL, compacted),
             ("retention.ms=200", UNLIMITED, USUAL, "retention.ms=200"),
-            ("retention.ms=99", USUAL, USUAL, "retention.ms=-1"),
-            ("retention.bytes=99", USUAL, USUAL, "retention.bytes=-1"),
+            ("retention.ms=99", USUAL, USUAL, "retention.ms=99"),
+            ("retention.bytes=99", USUAL, USUAL, "retention.bytes=99"),
             ("", "", USUAL, ""),
             ("", "", short, "retention.ms=-1"),
             ("", "", compacted, UNLIMITED),
@@ -308,14 +312,19 @@ mod tests {
     }
 
     #[test]
-    fn retention_that_the_user_asks_for_stays_and_is_reported() {
-        let rules = SettingRules {
-            applies_retention: true,
-            ..rules(USUAL, USUAL)
-        };
-        let own = values("retention.ms=99");
+    fn an_exceeded_limit_is_reported_and_is_turned_off_on_request() {
+        let (mut rules, own) = (
+            rules(USUAL, USUAL),
+            values("retention.ms=99 retention.bytes=99"),
+        );
+        assert_eq!(rules.decide(&own, None, Some(&CONTENTS)).exceeded, own);
+        rules.keeps_expired = true;
         let decided = rules.decide(&own, None, Some(&CONTENTS));
-        assert_eq!((&decided.finished, &decided.exceeded), (&own, &own));
+        assert_eq!(decided.lifted, own);
+        assert_eq!(
+            decided.finished,
+            values("retention.ms=-1 retention.bytes=-1")
+        );
     }
 
     #[test]
