@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ottla_metadata::image::{MetadataImage, PartitionRegistration};
 use ottla_protocol::{ErrorCode, NodeId};
 use ottla_replication::cluster::{Cluster, GroupLeader};
@@ -110,7 +111,11 @@ const ROUND_MAX: Duration = Duration::from_secs(5);
 
 impl LeaderBalancer {
     /// Checks all partitions at every interval, forever.
-    pub async fn run(self) {
+    pub fn run(self) -> BoxFuture<'static, ()> {
+        Box::pin(self.run_loop())
+    }
+
+    async fn run_loop(self) {
         let mut ticks = interval(self.interval);
         // The first tick fires immediately.
         ticks.tick().await;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use ottla_config::BalanceSettings;
 use ottla_metadata::balance::{BalanceInput, PartitionLoad, plan_balance};
 use ottla_metadata::image::{BalanceMove, MetadataImage};
@@ -54,7 +54,11 @@ struct LoadMeasurement {
 
 impl Balancer {
     /// Runs forever.
-    pub async fn run(self) {
+    pub fn run(self) -> BoxFuture<'static, ()> {
+        Box::pin(self.run_loop())
+    }
+
+    async fn run_loop(self) {
         let mut last: Option<LoadMeasurement> = None;
         loop {
             sleep(STEP_INTERVAL.min(self.settings().interval)).await;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ottla_metadata::growth::plan_growth;
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::operations::{
@@ -63,7 +64,11 @@ pub struct Controller {
 
 impl Controller {
     /// Runs forever; passes do something while this broker leads the metadata partition.
-    pub async fn run(self) {
+    pub fn run(self) -> BoxFuture<'static, ()> {
+        Box::pin(self.run_loop())
+    }
+
+    async fn run_loop(self) {
         let mut sessions = BrokerSessions::default();
         let mut checked_image: Option<Arc<MetadataImage>> = None;
         // The epoch in which this broker leads, and what was committed when that was noticed.

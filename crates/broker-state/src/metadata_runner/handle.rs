@@ -537,8 +537,7 @@ impl ControllerRoute {
 
     /// The reply, once this broker's image shows its effect.
     async fn await_image(&self, answer: &[u8]) -> Result<MetadataReply, ShardUnavailable> {
-        let told: ControllerResponse =
-            serde_json::from_slice(answer).map_err(|_| ShardUnavailable)?;
+        let told = decode_response(answer)?;
         // A broker asks this before it registers, and gets no metadata until it has.
         if matches!(told.reply, MetadataReply::BootstrapCluster(_)) {
             return Ok(told.reply);
@@ -549,4 +548,9 @@ impl ControllerRoute {
         let _ = timeout(METADATA_CATCH_UP_TIMEOUT, caught_up).await;
         Ok(told.reply)
     }
+}
+
+/// This is not async, so that the large decoder is not compiled again in each crate that sends a request.
+fn decode_response(json: &[u8]) -> Result<ControllerResponse, ShardUnavailable> {
+    serde_json::from_slice(json).map_err(|_| ShardUnavailable)
 }

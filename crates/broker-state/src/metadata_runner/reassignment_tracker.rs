@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::operations::CompleteReassignment;
 use tokio::time::sleep;
@@ -23,7 +24,11 @@ pub struct ReassignmentTracker {
 
 impl ReassignmentTracker {
     /// Runs forever. It costs nothing while no replicas move.
-    pub async fn run(self) {
+    pub fn run(self) -> BoxFuture<'static, ()> {
+        Box::pin(self.run_loop())
+    }
+
+    async fn run_loop(self) {
         let mut published = self.metadata_cache.subscribe();
         loop {
             published.mark_unchanged();

@@ -6,6 +6,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ottla_metadata::config::{DynamicBrokerConfigs, LOG_DIR_MOVE_RATE};
 use ottla_platform::work::blocking;
 use ottla_protocol::NodeId;
@@ -80,7 +81,11 @@ impl LogMover {
     }
 
     /// Runs forever.
-    pub async fn run(self: Arc<Self>) {
+    pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(self.run_loop())
+    }
+
+    async fn run_loop(self: Arc<Self>) {
         loop {
             let next = self
                 .moves

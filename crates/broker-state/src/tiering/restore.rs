@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use ottla_metadata::config::LEAVING_BROKERS;
 use ottla_metadata::image::{MetadataImage, ResourceType, TopicImage};
 use ottla_metadata::operations::{AlterStore, CreateClusterSecret};
@@ -41,7 +42,11 @@ fn rejection(text: String) -> io::Error {
 ///
 /// # Errors
 /// The cluster is not empty, or the store is not that of the named cluster.
-pub async fn restore(broker: &Arc<BrokerContext>) -> io::Result<()> {
+pub fn restore(broker: &Arc<BrokerContext>) -> BoxFuture<'_, io::Result<()>> {
+    Box::pin(attempt_until_restored(broker))
+}
+
+async fn attempt_until_restored(broker: &Arc<BrokerContext>) -> io::Result<()> {
     let Some(tiering) = &broker.tiering else {
         return Ok(());
     };

@@ -78,6 +78,7 @@ pub(super) struct AvroWalker<'a> {
     trail: Vec<AvroTrace>,
 }
 
+// The crate is optimized for size, which would otherwise leave several calls for each field.
 impl<'a> AvroWalker<'a> {
     pub(super) fn new(layout: &'a AvroLayout, payload: &'a [u8]) -> AvroWalker<'a> {
         AvroWalker {
@@ -87,7 +88,7 @@ impl<'a> AvroWalker<'a> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn value(&mut self, id: AvroTypeId, depth: usize) -> Result<(), AvroFlaw> {
         let result = match self.layout.steps[id.0] {
             AvroStep::Skip(count) => self.take(count).map(drop),
@@ -107,7 +108,7 @@ impl<'a> AvroWalker<'a> {
         self.traced(result, AvroTrace::Type(id))
     }
 
-    #[inline]
+    #[inline(always)]
     fn traced(&mut self, result: Result<(), AvroFlaw>, trace: AvroTrace) -> Result<(), AvroFlaw> {
         result.inspect_err(|_| self.trail.push(trace))
     }
@@ -161,14 +162,17 @@ impl<'a> AvroWalker<'a> {
         }
     }
 
+    #[inline(always)]
     pub(super) fn take(&mut self, count: usize) -> Result<&'a [u8], AvroFlaw> {
         self.rest.split_off(..count).ok_or(AvroFlaw::End)
     }
 
+    #[inline(always)]
     fn byte(&mut self) -> Result<u8, AvroFlaw> {
         self.rest.split_off_first().copied().ok_or(AvroFlaw::End)
     }
 
+    #[inline(always)]
     fn boolean(&mut self) -> Result<(), AvroFlaw> {
         match self.byte()? {
             0 | 1 => Ok(()),
@@ -176,7 +180,7 @@ impl<'a> AvroWalker<'a> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn zigzag<const BITS: u32>(&mut self, too_long: AvroFlaw) -> Result<i64, AvroFlaw> {
         let (mut bits, mut shift) = (0_u64, 0);
         loop {
@@ -192,28 +196,34 @@ impl<'a> AvroWalker<'a> {
         }
     }
 
+    #[inline(always)]
     fn int(&mut self) -> Result<i64, AvroFlaw> {
         self.zigzag::<32>(AvroFlaw::Int)
     }
 
+    #[inline(always)]
     pub(super) fn long(&mut self) -> Result<i64, AvroFlaw> {
         self.zigzag::<64>(AvroFlaw::Long)
     }
 
+    #[inline(always)]
     pub(super) fn index(&mut self, count: usize, flaw: AvroFlaw) -> Result<usize, AvroFlaw> {
         let index = usize::try_from(self.int()?).ok();
         index.filter(|&index| index < count).ok_or(flaw)
     }
 
+    #[inline(always)]
     fn length(&mut self) -> Result<usize, AvroFlaw> {
         usize::try_from(self.long()?).map_err(|_| AvroFlaw::Length)
     }
 
+    #[inline(always)]
     pub(super) fn bytes(&mut self) -> Result<&'a [u8], AvroFlaw> {
         let length = self.length()?;
         self.take(length)
     }
 
+    #[inline(always)]
     fn string(&mut self) -> Result<(), AvroFlaw> {
         let bytes = self.bytes()?;
         if bytes.is_ascii() || str::from_utf8(bytes).is_ok() {
