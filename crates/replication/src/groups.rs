@@ -93,7 +93,7 @@ pub enum OpenPartitionError {
     Missing,
     /// Acknowledged data is corrupt, and no other replica that can be reached has it. Nothing was changed,
     /// and this replica stays offline.
-    #[error("{0}, and no other reachable replica has the data")]
+    #[error("{0}, and it cannot be repaired because no other reachable replica has the data")]
     Corrupt(Corruption),
     /// Several replicas are assigned, but this broker has no peers.
     #[error(

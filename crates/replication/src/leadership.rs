@@ -43,8 +43,8 @@ impl Partition {
         if let Err(reason) = self.raft.initialize(to_raft_nodes(members)).await {
             tracing::debug!(
                 partition = %self.log().name(), %reason,
-                "Skipped the initial setup of replication for the partition; this is normal if it is \
-                 already set up"
+                "Did not initialize replication for the partition; this is normal if replication was \
+                 initialized earlier"
             );
         }
     }

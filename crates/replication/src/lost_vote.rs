@@ -83,9 +83,9 @@ async fn recover_when_answered(
             let missing: Vec<i32> = lost.unanswered.iter().map(|voter| voter.host().0).collect();
             tracing::warn!(
                 partition = %log.name(), ?missing,
-                "This replica may have lost its last leader election vote, so it will not vote or \
-                 acknowledge records until all other voters have responded; start the missing brokers, and \
-                 replace any lost disks"
+                "This replica may have lost its last leader election vote (the record of how it voted). It will \
+                 not vote or acknowledge records until all other voters have responded. Start the missing \
+                 brokers, and replace any lost disks"
             );
         }
         sleep(RETRY_PAUSE).await;

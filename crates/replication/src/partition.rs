@@ -458,8 +458,7 @@ pub enum RetentionError {
     #[error(transparent)]
     LogStart(#[from] DeleteRecordsError),
     #[error(
-        "old segments cannot be deleted until this broker's replica of the partition, which has \
-         stopped, is online again"
+        "cannot delete old segments while this broker's replica of the partition is offline"
     )]
     Stopped,
 }

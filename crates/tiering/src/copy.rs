@@ -79,8 +79,9 @@ impl Copier {
         let again = index.and_then(|index| index.describe(object, end, segment.newest_ms));
         if object.topic_id != log.topic_id || again.ok() != Some(*segment) {
             return Err(io::Error::other(format!(
-                "{key} is missing or damaged, and this broker cannot upload an identical object, so the local \
-                 segments are kept: restore the object, or delete the records below offset {end}"
+                "{key} is missing or damaged in the object store, and this broker cannot upload an identical \
+                 object. The local segments are kept until you restore the object or delete the records below \
+                 offset {end}"
             )));
         }
         tracing::warn!(

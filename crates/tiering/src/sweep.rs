@@ -40,8 +40,8 @@ impl Copier {
                     && partition.log().remote_list().version == ours.version
                 {
                     io::Error::other(
-                        "this replica has lost its remote.list file, so its list of remote segments is older \
-                         than the object store's: move leadership to another replica",
+                        "this replica has lost its remote.list file, so its list of the segments in the object \
+                         store is out of date: move leadership to another replica",
                     )
                 } else {
                     io::ErrorKind::Interrupted.into()

@@ -80,8 +80,8 @@ impl PatternResolver {
             tracing::warn!(
                 group = ?excerpt(&group_id),
                 reason = rejection.message,
-                "Could not store the topics that a group's regular expressions match, so its consumers \
-                 will not be assigned new topics; subscribe with narrower expressions"
+                "Could not store the list of topics that match a group's regular expressions, so the group's \
+                 consumers will not be assigned new topics; subscribe with narrower expressions"
             );
         }
     }

@@ -123,8 +123,9 @@ impl MetadataPublisher {
         if let Ok(Err(error)) = blocking(raising).await {
             tracing::error!(
                 target: LOGGER, %error,
-                "Could not upgrade the format version of the log directory, which stops older versions of \
-                 Ottla from opening data that they cannot read; check the disk"
+                "Could not upgrade the format version of the log directory; check the disk. Without this \
+                 upgrade, an older version of Ottla could open the directory even though it cannot read the \
+                 data"
             );
         }
     }

@@ -27,7 +27,8 @@ pub enum RenderError {
     NoSchema,
     /// The image may be a moment behind: `catch_up_with_registry` helps then.
     #[error(
-        "the data uses {name}, which is not registered or which you do not have permission to read"
+        "the data uses {name}, but either that schema is not registered or you do not have permission to read \
+         it"
     )]
     UnknownSchema { name: String },
     #[error("schema {id} cannot be read: {why}")]

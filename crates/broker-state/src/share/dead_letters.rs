@@ -282,7 +282,7 @@ impl LetterWriter {
                 ),
                 Some(record) if size_bytes(&record) > room => (
                     None,
-                    " The record is not copied: it exceeds this topic's max.message.bytes.",
+                    " The record is not copied: it exceeds the dead-letter topic's max.message.bytes.",
                 ),
                 record => (record, ""),
             }

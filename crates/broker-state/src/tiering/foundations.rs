@@ -201,7 +201,7 @@ impl Foundations {
         }
         if !source.log().close_segments_below(new.end) {
             return Err(not_yet(
-                "the clone's source partition is being synced to disk",
+                "waiting until the clone's source partition has been synced to disk",
             ));
         }
         Ok(Some(source))
@@ -263,7 +263,7 @@ impl Foundations {
         );
         let topic = image
             .topic_by_id(id.topic_id)
-            .ok_or_else(|| not_yet("this broker does not know the topic yet"))?;
+            .ok_or_else(|| not_yet("the topic is not in this broker's metadata yet"))?;
         // The controller has checked for gaps. The clones that explain one may not be restored yet.
         let stored = StoredPartition {
             unlisted: if topic.is_tiered() {

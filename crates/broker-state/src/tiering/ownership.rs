@@ -18,8 +18,9 @@ const START_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn foreign(Owner { cluster_id, .. }: &Owner) -> io::Error {
     io::Error::other(format!(
-        "the object store belongs to cluster {cluster_id}. Use a different prefix for this cluster. If the \
-         other cluster is lost, you can restore it with ottla.remote.restore.cluster.id={cluster_id}"
+        "the object store belongs to cluster {cluster_id}. Use a different prefix in this cluster's \
+         ottla.remote.url. If the other cluster is lost, you can restore it with \
+         ottla.remote.restore.cluster.id={cluster_id}"
     ))
 }
 
@@ -32,9 +33,9 @@ async fn owner_of_unclaimed(store: &Store) -> io::Result<Option<Owner>> {
     let names = store.list(ROOT).await?;
     let found = owner::read(store).await?;
     if found.is_none() && names.iter().any(|name| format!("{ROOT}/{name}") != OWNERS) {
-        let text = "the object store is not empty, but does not name the cluster that owns it. Use an empty prefix \
-                    for a new cluster. To restore the cluster that wrote these objects, set \
-                    ottla.remote.restore.cluster.id to the ID that `ottla dump URL` prints";
+        let text = "the object store is not empty, but does not name the cluster that owns it. For a new \
+            cluster, set ottla.remote.url to a location that contains no objects. To restore the cluster that \
+            wrote these objects, set ottla.remote.restore.cluster.id to the ID that `ottla dump URL` prints";
         return Err(io::Error::new(io::ErrorKind::DirectoryNotEmpty, text));
     }
     Ok(found)

@@ -172,8 +172,9 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
     alter(broker, AlterStore::SetState(StoreState::Claimed)).await?;
     tracing::warn!(
         target: LOGGER,
-        "The restore is complete, but its topics end at different times. If a consumer group has processed records \
-         whose output was lost, move the group back with `ottla group reset-offsets` before you start it"
+        "The restore is complete, but each topic was restored to a different point in time, so an \
+         application's output may be missing for input that it has already consumed. In that case, rewind its \
+         consumer group with `ottla group reset-offsets` before you start the application"
     );
     Ok(())
 }

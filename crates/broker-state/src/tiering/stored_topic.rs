@@ -221,8 +221,8 @@ impl<'a> StoredTopic<'a> {
             let reason = if defaults.are_known() {
                 "so that it keeps its records as the lost cluster did"
             } else {
-                "so that no records expire, because the store does not have the lost cluster's defaults; set the \
-                 retention that you need"
+                "so that no records expire. The object store does not have the lost cluster's default configs, \
+                 so set the retention that you need"
             };
             tracing::warn!(target: LOGGER, %topic, configs = ?self.added, "Added configs to the restored topic {reason}");
         }

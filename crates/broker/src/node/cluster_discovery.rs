@@ -50,9 +50,9 @@ pub(super) fn decide(me: &DiscoveryResponse, answers: &SeedResponses) -> Discove
             let active = other.filter(|it| !cluster.out_of_service.contains(&it.node));
             if let Some(other) = active {
                 return DiscoveryDecision::Wait(format!(
-                    "cluster {cluster_id} already has a broker with node.id {}, at {}:{}, with a different \
-                     log directory: give this broker a unique node.id or, if you replaced its disk, wait \
-                     until the cluster has fenced the old instance",
+                    "cluster {cluster_id} already has a broker with node.id {}, at {}:{}, with a different log \
+                     directory. If this is a new broker, give it a unique node.id. If you replaced this \
+                     broker's disk, wait until the cluster has fenced the old instance",
                     other.node, other.host, other.port
                 ));
             }

@@ -76,8 +76,8 @@ impl AdministratorFile {
             let file = self.path.display();
             tracing::warn!(
                 %file, %error,
-                "Could not write admin.properties, the credentials file for recovering administrator \
-                 access on this broker; other clients are not affected"
+                "Could not write admin.properties, so this credentials file cannot be used to recover \
+                 administrator access on this broker; clients with their own credentials are not affected"
             );
         }
     }

@@ -48,7 +48,7 @@ pub enum StartError {
     #[error("sasl.oauthbearer.jwks.endpoint.url={url}: {source}")]
     TokenKeys { url: String, source: HttpError },
     /// The log directory belongs to another broker.
-    #[error("{} belongs to node {found}, but node.id is {configured}", directory.display())]
+    #[error("{} belongs to node {found}, but node.id is {configured}: correct node.id or log.dirs", directory.display())]
     WrongNodeId {
         directory: PathBuf,
         found: NodeId,
@@ -57,7 +57,8 @@ pub enum StartError {
     },
     /// The log directory has been used, but its identity is gone.
     #[error(
-        "{} has logs but no meta.properties: restore that file from a backup, or, if other brokers have replicas of the data, start with an empty directory",
+        "{} has logs but no meta.properties: restore that file from a backup. Alternatively, if other brokers \
+         have replicas of the data, start this broker with an empty directory",
         .0.display()
     )]
     NoIdentity(PathBuf),
@@ -70,10 +71,10 @@ pub enum StartError {
     Directories(#[from] LogDirSetError),
     /// A further log directory is not there, and replicas with it.
     #[error(
-        "{replicas} replicas, such as {example}, were in a log directory that is missing (directory.id \
-         {ids}): mount its disk and list it in log.dirs. If the disk is permanently lost, start with \
-         ottla.lost.log.dirs={ids}: replicas are then copied from other brokers, and partitions that had no \
-         other replica stay offline"
+        "{replicas} replicas, such as {example}, were in a log directory that is missing (directory.id {ids}): \
+         mount its disk and list the directory in log.dirs. If the disk is permanently lost, start with \
+         ottla.lost.log.dirs={ids} to copy the replicas from other brokers. Partitions that had no other \
+         replica then stay offline"
     )]
     MissingDirectories {
         ids: String,

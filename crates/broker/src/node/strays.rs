@@ -33,7 +33,8 @@ pub(super) async fn rename_stray_logs(
                 tracing::warn!(
                     folder = folder.name,
                     aside,
-                    "Renamed a stray log, whose partition is not assigned to this broker; it can be deleted if its records are not needed",
+                    "Renamed a stray log, because its partition is not assigned to this broker; if you do not \
+                     need its records, you can delete the renamed directory",
                 );
             }
         }

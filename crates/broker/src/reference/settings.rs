@@ -123,13 +123,15 @@ default.
 static ONLY_DYNAMIC: [SettingDefinition; 2] = [
     only_dynamic(
         FOLLOWER_THROTTLED_RATE,
-        "The maximum bytes per second that a broker receives for its out-of-sync replicas that are listed in their \
-         topic's follower.replication.throttled.replicas. This can only be set dynamically.",
+        "The maximum rate, in bytes per second, at which a broker receives data for throttled follower \
+         replicas. A replica is throttled while it is out of sync and listed in its topic's \
+         follower.replication.throttled.replicas. This can only be set dynamically.",
     ),
     only_dynamic(
         LEADER_THROTTLED_RATE,
-        "The maximum bytes per second that a broker sends to out-of-sync replicas, for the replicas listed in their \
-         topic's leader.replication.throttled.replicas. This can only be set dynamically.",
+        "The maximum rate, in bytes per second, at which a broker sends data to out-of-sync followers. The \
+         limit applies only to replicas listed in their topic's leader.replication.throttled.replicas. This \
+         can only be set dynamically.",
     ),
 ];
 

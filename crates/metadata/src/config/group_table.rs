@@ -72,8 +72,8 @@ pub(super) const GROUP_KEYS: &[GroupKey] = &[
         max: None,
         rule: GroupValueRule::ByType,
         is_internal: true,
-        documentation: "The maximum number of records by which a task's state can lag and still be considered caught \
-            up.",
+        documentation: "The maximum number of records by which a task's state store can lag behind its \
+            changelog and still be considered caught up.",
     },
     GroupKey {
         name: "streams.assignment.interval.ms",
@@ -163,7 +163,6 @@ pub(super) const GROUP_KEYS: &[GroupKey] = &[
         max: None,
         rule: GroupValueRule::ByType,
         is_internal: true,
-        documentation: "How often members of a streams group report the offsets that the state of their tasks has \
-            reached.",
+        documentation: "How often members of a streams group report the changelog offsets of their tasks.",
     },
 ];

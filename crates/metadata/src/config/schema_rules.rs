@@ -13,16 +13,19 @@ pub(super) const KEY_VALIDATION: TopicConfigKey = validation(
 );
 pub(super) const VALUE_VALIDATION: TopicConfigKey = validation(
     "ottla.value.schema.validation",
-    "How the broker validates record values: none, id or full. With id, a value must name a schema registered under \
-     its subject. With full, the value must also conform to that schema. Null values are always accepted.",
+    "How the broker validates record values: none, id or full. With id, each value must carry the ID of a \
+     schema that is registered under the expected subject (TOPIC-value by default). With full, the value must \
+     also conform to that schema. Null values are always accepted.",
 );
 pub(super) const CONFLUENT_KEY_VALIDATION: TopicConfigKey = switch(
     "confluent.key.schema.validation",
-    "If this is true, keys are validated at least as with ottla.key.schema.validation=id.",
+    "If this is true, the broker checks the schema ID of each record key, even if ottla.key.schema.validation \
+     is none.",
 );
 pub(super) const CONFLUENT_VALUE_VALIDATION: TopicConfigKey = switch(
     "confluent.value.schema.validation",
-    "If this is true, values are validated at least as with ottla.value.schema.validation=id.",
+    "If this is true, the broker checks the schema ID of each record value, even if \
+     ottla.value.schema.validation is none.",
 );
 pub(super) const KEY_STRATEGY: TopicConfigKey = strategy(
     "confluent.key.subject.name.strategy",

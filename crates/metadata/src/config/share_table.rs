@@ -16,8 +16,9 @@ pub(super) const SHARE_KEYS: &[GroupKey] = &[
         max: None,
         rule: GroupValueRule::ByType,
         is_internal: false,
-        documentation: "Whether a dead letter includes the key, value and headers of the original record. Otherwise it \
-            only identifies the record's topic, partition and offset.",
+        documentation: "Whether a record in the dead-letter topic includes the key, value and headers of the \
+            original record. If this is false, it only identifies the original record's topic, partition and \
+            offset.",
     },
     GroupKey {
         name: "errors.deadletterqueue.topic.name",
@@ -40,7 +41,8 @@ pub(super) const SHARE_KEYS: &[GroupKey] = &[
         max: None,
         rule: GroupValueRule::Within(0, 7 * DAY_MS),
         is_internal: true,
-        documentation: "The maximum delay before a record is delivered again. It can be at most 7 days.",
+        documentation: "The maximum backoff before a share group delivers a failed record again. You can set \
+            it to at most 7 days.",
     },
     GroupKey {
         name: "ottla.share.backoff.ms",
@@ -51,8 +53,9 @@ pub(super) const SHARE_KEYS: &[GroupKey] = &[
         max: None,
         rule: GroupValueRule::Within(0, 7 * DAY_MS),
         is_internal: true,
-        documentation: "The delay before the second delivery of a record, at most 7 days. The delay doubles with each \
-            further delivery and varies randomly by up to 20%. The value 0 disables the delay.",
+        documentation: "The delay before the second delivery of a record. The delay doubles with each further \
+            delivery and varies randomly by up to 20%. You can set it to at most 7 days. The value 0 disables \
+            the delay.",
     },
     GroupKey {
         name: "ottla.share.breaker.open.ms",
@@ -63,8 +66,8 @@ pub(super) const SHARE_KEYS: &[GroupKey] = &[
         max: None,
         rule: GroupValueRule::Within(100, DAY_MS),
         is_internal: true,
-        documentation: "The time between trial deliveries from a partition whose circuit breaker is open. It can be \
-            from 100 ms to 1 day.",
+        documentation: "How often a partition delivers one trial record while its circuit breaker is open, \
+            that is, while normal delivery is paused after too many failures. It can be from 100 ms to 1 day.",
     },
     GroupKey {
         name: "ottla.share.breaker.percent",
@@ -75,8 +78,9 @@ pub(super) const SHARE_KEYS: &[GroupKey] = &[
         max: None,
         rule: GroupValueRule::Within(0, 100),
         is_internal: true,
-        documentation: "The percentage of a partition's last 50 deliveries that must fail for its circuit breaker to \
-            open. The value 0 disables the circuit breaker.",
+        documentation: "The failure rate at which a partition's circuit breaker opens and pauses normal \
+            delivery, as a percentage of the partition's last 50 deliveries. The value 0 disables the circuit \
+            breaker.",
     },
     GroupKey {
         name: "ottla.share.order",
@@ -87,8 +91,9 @@ pub(super) const SHARE_KEYS: &[GroupKey] = &[
         max: None,
         rule: GroupValueRule::OneOf(&["none", "key"]),
         is_internal: true,
-        documentation: "The delivery order: none or key. With key, a record is delivered only after all earlier \
-            records with the same key in its partition are finished.",
+        documentation: "The order in which a share group delivers records: none or key. With key, a record is \
+            delivered only after all earlier records with the same key in its partition have been accepted, \
+            skipped or dead-lettered.",
     },
     GroupKey {
         name: "ottla.share.waiting.max",
@@ -99,9 +104,9 @@ pub(super) const SHARE_KEYS: &[GroupKey] = &[
         max: None,
         rule: GroupValueRule::Within(100, 30_000),
         is_internal: true,
-        documentation: "The maximum number of records in a partition that can be waiting for redelivery, for an \
-            earlier record with the same key, or for their dead letter to be written. At this limit, no new records \
-            are delivered. It can be from 100 to 30000.",
+        documentation: "The maximum number of waiting records in a partition, from 100 to 30000. At this \
+            limit, no new records are delivered. A record can be waiting for redelivery, for an earlier record \
+            with the same key, or for a write to the dead-letter topic.",
     },
     GroupKey {
         name: "share.assignment.interval.ms",

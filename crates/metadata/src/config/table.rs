@@ -267,10 +267,11 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::AtLeast(1),
         ),
         &[same("min.insync.replicas", "1")],
-        "The number of replicas that must store a record before a write with acks=all succeeds. A value above the \
-         replication factor means all replicas. Writes wait for a majority even if this value is lower. The exception \
-         is a partition with two replicas and a witness: while its follower is unavailable, the leader alone stores \
-         records unless this value is 2.",
+        "The number of replicas that must store a record before a write with acks=all succeeds. A value above \
+         the replication factor means all replicas. With three or more replicas, writes wait for a majority \
+         even if this value is lower. A partition with two replicas needs both, unless it has a witness (a \
+         third broker that only votes in leader elections). With a witness and the value 1, the leader alone \
+         stores records while its follower is unavailable.",
     ),
     TopicConfigKey {
         name: "ottla.flush",
@@ -303,8 +304,9 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::AtLeast(-1),
         ),
         &[same("log.remote.copy.lag.bytes", "-1")],
-        "How many bytes must be written after a closed segment before it is copied to the object store. The value 0 \
-         means immediately, and -1 means that local.retention.bytes applies.",
+        "A closed segment is copied to the object store once this many bytes of newer records have been \
+         written to the partition. The value 0 means immediately, and -1 means that local.retention.bytes \
+         applies.",
     ),
     public(
         (

@@ -166,7 +166,7 @@ impl AlterConfigs {
         };
         if next.iter().filter(is_foreign).count() > UNKNOWN_SETTINGS_MAX {
             return Err(invalid(format!(
-                "cannot store more than {UNKNOWN_SETTINGS_MAX} settings that this broker does not recognize"
+                "too many unknown broker settings: at most {UNKNOWN_SETTINGS_MAX} can be stored"
             )));
         }
         Ok(())

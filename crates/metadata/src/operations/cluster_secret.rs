@@ -64,7 +64,8 @@ pub fn check_brokers_read_security(image: &MetadataImage) -> Result<(), Metadata
         Some(broker) => Err(MetadataError::new(
             ErrorCode::UnsupportedVersion,
             format!(
-                "broker {} is too old to read users, ACLs and quotas: upgrade it, or unregister it if it is gone",
+                "broker {} is too old to read users, ACLs and quotas: upgrade it to a newer Ottla version. If \
+                 that broker no longer exists, unregister it",
                 broker.id
             ),
         )),

@@ -78,7 +78,7 @@ impl AlterStore {
             Ok(records)
         } else {
             Err(too_large(
-                "the metadata to restore is too large for one record batch",
+                "the cluster metadata cannot be restored, because it is too large for one record batch",
             ))
         }
     }
@@ -118,7 +118,8 @@ impl DescribeObjectUse {
 /// An error if a registered broker would stop at the records and frames of [`TIERING_LEVEL`].
 pub fn check_brokers_read_tiering(image: &MetadataImage) -> Result<(), MetadataError> {
     image.broker_below(TIERING_LEVEL).map_or(Ok(()), |broker| {
-        let text = format!("broker {} is too old for tiered storage and clones: upgrade it, or unregister it if it is gone", broker.id);
+        let text = format!("broker {} is too old for tiered storage and clones: upgrade it to a newer Ottla \
+            version. If that broker no longer exists, unregister it", broker.id);
         Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
     })
 }
@@ -139,8 +140,9 @@ pub(super) fn check_tiering(
         if !before.is_some_and(TopicImage::is_tiered) || next.remote_log_delete_on_disable {
             return Ok(());
         }
-        "switching remote.storage.enable off deletes the records that are only in the object store: confirm that with \
-         remote.log.delete.on.disable=true, or keep them with remote.log.copy.disable=true instead"
+        "switching remote.storage.enable off deletes the records that are only in the object store. To confirm \
+         the deletion, also set remote.log.delete.on.disable=true. To stop uploading but keep those records, \
+         set remote.log.copy.disable=true instead"
     };
     Err(InvalidConfig::Tiering(reason.to_owned()).into())
 }

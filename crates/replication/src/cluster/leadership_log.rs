@@ -35,8 +35,7 @@ impl LeadershipLog {
         if more > 0 {
             tracing::info!(
                 partitions = more,
-                "Became leader of more partitions than are listed above; the partitions field gives their \
-                 number"
+                "Became leader of {more} more partitions, which are not logged individually"
             );
         }
     }

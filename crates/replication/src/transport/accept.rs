@@ -203,11 +203,12 @@ async fn accept_handshake(
             }
             HandshakeStatus::SameNode => "the other broker has the same node.id as this broker",
             HandshakeStatus::OtherDirectory => {
-                "the other broker's log directory differs from the one in the cluster metadata: its disk \
-                 was wiped or replaced"
+                "the other broker's log directory differs from the one in the cluster metadata, because its \
+                 disk was wiped or replaced; wait for that broker to rejoin the cluster"
             }
             HandshakeStatus::OlderDirectory => {
-                "the other broker's log directory is out of date: an older copy was restored"
+                "the other broker's log directory is out of date, because an older copy was restored. Stop \
+                 that broker, and start it with an empty log directory"
             }
             HandshakeStatus::Accepted => "",
         };

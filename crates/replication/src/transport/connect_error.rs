@@ -33,18 +33,21 @@ pub(super) enum PeerConnectError {
     #[error("the other broker has the same node.id as this broker")]
     SameNode,
     #[error(
-        "this broker is registered with a different log directory: its disk was wiped or replaced"
+        "this broker's log directory differs from the one in the cluster metadata, because its disk was wiped \
+         or replaced; wait for this broker to rejoin the cluster"
     )]
     OwnDirectoryChanged,
     #[error(
-        "this broker's log directory is out of date and is missing acknowledged data: an older copy was \
-         restored. Restart the broker with an empty directory to copy the data from the other brokers"
+        "this broker's log directory is out of date and is missing acknowledged data, because an older copy \
+         was restored. Restart the broker with an empty directory to copy the data from the other brokers"
     )]
     OwnDirectoryOutdated,
-    #[error("the other broker's log directory is out of date: an older copy was restored")]
+    #[error("the other broker's log directory is out of date, because an older copy was restored. Stop that \
+        broker, and start it with an empty log directory")]
     PeerDirectoryOutdated,
     #[error(
-        "the other broker has directory ID {found}, not {expected}: its disk was wiped or replaced"
+        "the other broker has directory ID {found}, not {expected}, because its disk was wiped or replaced; \
+         wait for that broker to rejoin the cluster"
     )]
     PeerDirectoryChanged { expected: Uuid, found: Uuid },
 }

@@ -83,7 +83,8 @@ impl AvroDefaults {
             // Java takes what it does not know yet for a record, and looks again later
             (AvroKind::Forward { is_enclosing }, AvroJson::Object(_)) => {
                 if *is_enclosing {
-                    Err("a field's default value cannot contain a record of a type that encloses the field".to_owned())
+                    Err("a field's default value cannot contain an instance of a record type in which that \
+                        field is nested".to_owned())
                 } else {
                     Ok(true)
                 }

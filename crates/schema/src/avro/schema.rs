@@ -28,8 +28,8 @@ impl AvroSchema {
         if stored != text {
             Self::read(&stored, references, rules).map_err(|why| {
                 InvalidSchema(format!(
-                    "the schema cannot be stored, because it becomes invalid when the \
-                     registry moves each type definition to its first use: {why}"
+                    "the schema cannot be stored: the registry rewrites schemas so that each type is defined \
+                     where it is first used, and the rewritten schema is invalid: {why}"
                 ))
             })?;
         }

@@ -126,8 +126,8 @@ impl<'a> JsonComparison<'a> {
         let (error_type, why) = if self.writer_allows_anything(model) {
             (
                 "ADDED_TO_OPEN",
-                "is only in the reader's schema, which rejects some values that the writer's schema allows \
-                 there (open content model)",
+                "is only in the reader's schema and restricts its values, but the writer's schema allows any \
+                 value there (open content model)",
             )
         } else {
             (

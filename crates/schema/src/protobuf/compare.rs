@@ -192,8 +192,8 @@ impl ProtobufComparison<'_> {
             if same_oneof.is_some() && new.field(field.number).and_then(|it| it.oneof) != same_oneof
             {
                 let why = format!(
-                    "A oneof in the reader's schema is missing {}, which that oneof has in the writer's \
-                     schema",
+                    "The {} is part of a oneof in the writer's schema, but is missing from that oneof in the \
+                     reader's schema",
                     place_of(old, field)
                 );
                 self.report("ONEOF_FIELD_REMOVED", &why);

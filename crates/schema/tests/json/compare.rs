@@ -196,8 +196,8 @@ fn references_are_followed_also_in_circles() {
         .unwrap()
     };
     let expected = "{errorType:\"PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL\", description:\"The property at path \
-        '#/properties/a~1b/properties/x' is only in the reader's schema, which rejects some values that \
-        the writer's schema allows there (open content model)\"}";
+        '#/properties/a~1b/properties/x' is only in the reader's schema and restricts its values, but the writer's \
+        schema allows any value there (open content model)\"}";
     assert_eq!(
         with("{'properties':{'x':{'type':'null'}}}").incompatibilities(&with("{}")),
         [expected]

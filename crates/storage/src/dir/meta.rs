@@ -142,8 +142,7 @@ impl DirectoryMeta {
                 .to_owned(),
             node_id: node_id.ok_or("node.id is missing or invalid")?,
             starts: starts.ok_or(
-                "the property that counts how often the broker has started is not a valid \
-                 number",
+                "ottla.starts is not a valid number",
             )?,
             bootstrap: value(BOOTSTRAP_KEY).map(str::to_owned),
             format,

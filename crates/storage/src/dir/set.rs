@@ -39,8 +39,9 @@ pub enum LogDirSetError {
     #[error("{}: {source}", path.display())]
     Directory { path: PathBuf, source: LogDirError },
     #[error(
-        "{} is listed first in log.dirs, but it was not first before, or its file {} is missing: restore the \
-         original order of log.dirs",
+        "{} is listed first in log.dirs, but is not recognized as this broker's first log directory. Either \
+         the order of log.dirs has changed, or the directory's file {} is missing. If the order has changed, \
+         restore the original order",
         .0.display(), roster::FILE
     )]
     NotFirst(PathBuf),
@@ -51,7 +52,8 @@ pub enum LogDirSetError {
     )]
     Foreign(PathBuf),
     #[error(
-        "{} is an older copy of a log directory, and may lack acknowledged records: use the current one, or empty it",
+        "{} is an older copy of a log directory, and may lack acknowledged records: list the up-to-date \
+         directory in log.dirs instead, or empty this copy",
         .0.display()
     )]
     Outdated(PathBuf),

@@ -226,7 +226,7 @@ fn create(
     }
     if saved.durable_index > LogIndex::ZERO {
         let text = format!(
-            "the partition directory {} is missing, although it contained acknowledged data",
+            "the partition directory {} is missing, although this broker had stored acknowledged data in it",
             directory.display()
         );
         return Err(io::Error::new(io::ErrorKind::NotFound, text).into());

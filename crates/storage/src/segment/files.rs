@@ -210,7 +210,8 @@ impl SegmentFiles {
         self.mapped.lock().take();
         drop(handles);
         let log = path.display();
-        tracing::warn!(%log, lost_bytes, "Part of a segment cannot be read; the readable part was copied, the rest can be repaired from another replica. Check the disk");
+        tracing::warn!(%log, lost_bytes, "Part of a segment cannot be read, so the file was replaced with a \
+            copy of its readable data. The lost data can be repaired from another replica. Check the disk");
         self.disk.sync_dir(&self.directory)
     }
 

@@ -120,7 +120,8 @@ pub fn check_brokers_read_schemas(image: &MetadataImage) -> Result<(), RegistryE
     match image.broker_below(REGISTRY_LEVEL) {
         None => Ok(()),
         Some(broker) => Err(RegistryError::not_permitted(format!(
-            "Broker {} is too old to read schemas: upgrade it, or unregister it if it is gone.",
+            "Broker {} is too old to read schemas: upgrade it to a newer Ottla version. If that broker no \
+             longer exists, unregister it.",
             broker.id
         ))),
     }

@@ -15,7 +15,8 @@ pub(super) enum NoBroker {
     OtherSecret,
     #[error(
         "the other broker's certificate is for {0}, which is neither the principal of this broker's \
-         certificate nor in super.users"
+         certificate nor in super.users. If that broker belongs to this cluster, add its principal to \
+         super.users"
     )]
     Principal(Principal),
     #[error(
