@@ -30,7 +30,8 @@ impl ConfirmArgs {
             }
         }
         if !readers.is_complete {
-            eprintln!("some groups could not be checked, and the deletion may affect them");
+            eprintln!("some groups could not be checked, so they may still be reading what you are about to \
+                 delete");
         }
     }
 

@@ -87,8 +87,8 @@ impl MergedSettings {
             Ok(provided) => {
                 if provided.has_unknown {
                     report.warn(format!(
-                        "{name} ({source}) has a placeholder whose provider is not in config.providers, so \
-                         the placeholder is not replaced, as in Kafka"
+                        "{name} ({source}) has a placeholder whose provider is not in config.providers, so the \
+                         placeholder is not replaced, as in Kafka: add the provider to config.providers"
                     ));
                 }
                 key.parse(&provided.text).map_err(InvalidValueReason::Parse)

@@ -106,9 +106,9 @@ pub(crate) async fn finish_pending(
             Ok(Some(entry)) => {
                 queue.ledger.append(&[entry]).await?;
                 queue.notify(LetterNotice::Failure(format!(
-                    "{letters} from an earlier redrive will be marked as uncertain and \
-                     will not be sent again, because the source records, or records that the \
-                     redrive may have written to {target}, have been deleted"
+                    "{letters} from an earlier redrive will be marked as uncertain and will not be sent again. \
+                     Ottla cannot check what that redrive wrote to {target}, because records have since been \
+                     deleted from the source or the target"
                 )));
                 failed += count;
             }

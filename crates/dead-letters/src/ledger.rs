@@ -67,8 +67,8 @@ impl Ledger {
             if ledger.entries_read < end.0 {
                 let topic = &ledger.reader.partition.topic;
                 notify(LetterNotice::Warning(format!(
-                    "records were deleted from topic {topic}, so dead letters that were already \
-                     redriven or discarded may be listed as open again"
+                    "records were deleted from topic {topic}, which tracks the dead letters that were already \
+                     redriven or discarded; those dead letters may be listed as open again"
                 )));
             }
         }

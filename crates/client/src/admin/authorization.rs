@@ -25,8 +25,8 @@ pub(super) fn check(
             Some("delegation tokens are not enabled: set delegation.token.secret.key on the brokers".to_owned())
         }
         ErrorCode::DelegationTokenRequestNotAllowed => Some(
-            "authenticate with a password or a certificate: anonymous clients and clients that use a \
-             delegation token cannot manage delegation tokens"
+            "anonymous clients and clients that use a delegation token cannot manage delegation tokens: \
+             authenticate with a password or a certificate"
                 .to_owned(),
         ),
         _ => message.map(|text| text.to_string()),

@@ -36,8 +36,9 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::List,
         Some("classic,consumer,streams"),
         SettingValidator::SomeOf(&["classic", "consumer", "share", "streams"]),
-        "The group protocols that this broker enables. A protocol also requires its feature to be finalized in the \
-         cluster. The classic protocol is always enabled, and share groups depend only on the share.version feature.",
+        "The group protocols that this broker enables. The consumer protocol also requires the cluster feature \
+         group.version, and the streams protocol requires streams.version. This setting does not affect classic \
+         groups, which are always enabled, or share groups, which require only share.version.",
     ),
     SettingDefinition::new(
         "group.consumer.session.timeout.ms",
@@ -130,8 +131,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Int,
         Some("600000"),
         SettingValidator::AtLeast(10_000),
-        "How often regular expression subscriptions are evaluated again even if no topic was created, so that changed \
-         permissions take effect.",
+        "How often regular expression subscriptions are re-evaluated so that ACL changes take effect. They are \
+         also re-evaluated when a topic is created.",
     ),
     SettingDefinition::new(
         "group.streams.session.timeout.ms",
@@ -245,7 +246,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Int,
         Some("60000"),
         SettingValidator::AtLeast(1),
-        "How often members of a streams group report the offsets that the state of their tasks has reached.",
+        "How often members of a streams group report the changelog offsets of their tasks.",
     ),
     SettingDefinition::new(
         "group.streams.min.task.offset.interval.ms",
@@ -259,7 +260,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Long,
         Some("10000"),
         SettingValidator::AtLeast(0),
-        "The maximum number of records by which a task's state can lag and still be considered caught up.",
+        "The maximum number of records by which a task's state can lag behind its changelog and still be \
+         considered caught up.",
     ),
     SettingDefinition::new(
         "offset.metadata.max.bytes",

@@ -11,9 +11,9 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::String,
         Some("fsync"),
         SettingValidator::OneOf(&["fsync", "async"]),
-        "When a replica counts a record as stored. With fsync, the record must be synced to disk, so it survives a \
-         power failure. With async, it only has to be in the page cache, so it survives a crash of the broker process \
-         but not a power failure.",
+        "Determines when a replica counts a record as stored. With fsync, the record must be synced to disk, so \
+         it survives a power failure. With async, it only has to be in the page cache, so it survives a crash of \
+         the broker process but not a power failure.",
     ),
     SettingDefinition::new(
         "ottla.scrub.bytes.per.second",
@@ -156,7 +156,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Long,
         FOREVER,
         SettingValidator::Any,
-        "The value that is used for log.flush.interval.ms if that setting is not set.",
+        "The time after which a written record is synced to disk. It is used only if log.flush.interval.ms is \
+         not set.",
     ),
     SettingDefinition::new(
         "log.message.timestamp.type",
@@ -198,10 +199,10 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Int,
         Some("1"),
         SettingValidator::AtLeast(1),
-        "The number of replicas that must store a record before a write with acks=all succeeds. A value above the \
-         replication factor means all replicas. Writes wait for a majority even if this value is lower. The exception \
-         is a partition with two replicas and a witness: while its follower is unavailable, the leader alone stores \
-         records unless this value is 2.",
+        "The number of replicas that must store a record before a write with acks=all succeeds. A value above \
+         the replication factor means all replicas. If a partition has two replicas and a witness (a third \
+         broker that only votes), the value 1 lets the leader accept writes alone while the follower is \
+         unavailable. In all other cases, writes also wait for a majority of the replicas.",
     ),
     SettingDefinition::new(
         "compression.type",
@@ -338,7 +339,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Long,
         Some("-1"),
         SettingValidator::AtLeast(-1),
-        "How many bytes must be written after a closed segment before it is copied to the object store. The value 0 \
-         means immediately, and -1 means that local.retention.bytes applies.",
+        "A closed segment is copied to the object store once this many newer bytes have been written to its \
+         partition. The value 0 means immediately, and -1 means that local.retention.bytes applies.",
     ),
 ];

@@ -31,16 +31,17 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::String,
         None,
         SettingValidator::Any,
-        "The listener whose TLS certificates, if it has any, brokers use to authenticate each other. The connections \
-         between brokers always go to ottla.peer.listener.",
+        "If the listener named here uses TLS, brokers authenticate each other with its certificates. Unlike in \
+         Kafka, this listener carries no inter-broker traffic: brokers always connect to ottla.peer.listener.",
     ),
     SettingDefinition::new(
         "security.inter.broker.protocol",
         SettingType::String,
         Some("PLAINTEXT"),
         SettingValidator::OneOfAnyCase(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]),
-        "Selects the inter-broker listener by name if inter.broker.listener.name is not set. A value other than \
-         PLAINTEXT must match a listener. The connections between brokers always go to ottla.peer.listener.",
+        "If inter.broker.listener.name is not set, this value is used as that listener name. A value other than \
+         PLAINTEXT must match a listener. The listener only supplies TLS certificates: brokers always connect to \
+         ottla.peer.listener.",
     ),
     SettingDefinition::new(
         "controller.listener.names",
@@ -62,9 +63,9 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Long,
         Some("268435456"),
         SettingValidator::Any,
-        "The memory for requests, shared by all connections. When it is exhausted, the broker stops reading requests \
-         until memory is free. A value of 0 or less selects the default; it does not remove the limit as it does in \
-         Kafka.",
+        "The memory for requests, shared by all connections. When it is exhausted, the broker stops reading \
+         requests until memory is free. A value of 0 or less selects the default limit, whereas in Kafka it \
+         means no limit.",
     ),
     SettingDefinition::new(
         "ottla.worker.threads",
@@ -137,8 +138,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Int,
         Some("11"),
         SettingValidator::AtLeast(1),
-        "The number of time windows for client quotas. An idle client can save its unused quota for this number of \
-         windows minus one, and use it later in a burst.",
+        "The number of time windows for client quotas. With N windows, an idle client can save up the unused \
+         quota of N - 1 windows and spend it later in a burst.",
     ),
     SettingDefinition::new(
         "quota.window.size.seconds",

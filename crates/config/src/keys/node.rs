@@ -15,7 +15,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Int,
         Some("-1"),
         SettingValidator::Any,
-        "An older name for node.id. If both are set, the value -1 means that node.id is used.",
+        "An older name for node.id. If both are set, they must have the same value.",
     ),
     SettingDefinition::new(
         "process.roles",
@@ -53,9 +53,9 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::List,
         Some(""),
         SettingValidator::Any,
-        "The ids of log directories, other than the first, whose disks are permanently lost. The broker copies their \
-         replicas again from other brokers. A broker fails to start if a directory that held replicas is missing and \
-         is not listed here.",
+        "The ids of log directories whose disks are permanently lost. The broker copies their replicas again \
+         from other brokers. This setting does not apply to the first directory in log.dirs. A broker fails to \
+         start if a directory that held replicas is missing and is not listed here.",
     ),
     SettingDefinition::new(
         "log.dir",
@@ -69,10 +69,10 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::String,
         Some("127.0.0.1:9680"),
         SettingValidator::NotEmpty,
-        "The addresses of the HTTP port, as a comma-separated list of host:port. The value none disables the port. It \
-         serves the console, the HTTP gateway, the schema registry, /metrics, /livez and /readyz. Clients can read and \
-         write records through this port, so protect it as you would a Kafka listener. An address that starts with \
-         https:// uses TLS, configured by listener.name.http.ssl.* or ssl.*.",
+        "The addresses of the HTTP port, as a comma-separated list of host:port. The value none disables the \
+         port. The port serves the console, the HTTP gateway, the schema registry, /metrics, /livez and /readyz. \
+         Clients can read and write records through this port, so protect it as you would a Kafka listener. An \
+         address that starts with https:// uses TLS, configured by listener.name.http.ssl.* or ssl.*.",
     ),
     SettingDefinition::new(
         "ottla.http.hosts",
@@ -146,9 +146,10 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::String,
         Some("auto"),
         SettingValidator::OneOf(&["auto", "none"]),
-        "Whether /metrics requires authentication. With auto, it does as soon as the cluster stores a user with a \
-         password: clients must use HTTP Basic authentication and need the DESCRIBE permission on the cluster. With \
-         none, anyone can read the metrics. /livez and /readyz never require authentication.",
+        "Whether /metrics requires authentication. With auto, authentication is required once the cluster has a \
+         user with a password. Clients must then use HTTP Basic authentication and need the DESCRIBE permission \
+         on the cluster. With none, anyone can read the metrics. /livez and /readyz never require \
+         authentication.",
     ),
     SettingDefinition::new(
         "ottla.metrics.topics.max",
@@ -172,8 +173,9 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Long,
         Some("1000"),
         SettingValidator::AtLeast(0),
-        "Requests that take longer than this are logged, at most ten every ten seconds. Time that the client asked the \
-         broker to wait, as in a fetch, is not counted. Set this to 0 to disable the logging.",
+        "Requests that take longer than this are logged. At most ten requests are logged every ten seconds. Time \
+         that the client asked the broker to wait, as in a fetch, is not counted. Set this to 0 to disable the \
+         logging.",
     ),
     SettingDefinition::new(
         "ottla.traces.endpoint",
@@ -240,8 +242,9 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Long,
         Some("67108864"),
         SettingValidator::AtLeast(1024),
-        "The maximum rate at which a broker sends data to replicas that the balancer adds. A partition that is written \
-         to at more than half this rate is moved only to empty a leaving broker.",
+        "The maximum rate at which a broker sends data to replicas that the balancer adds. If a partition's \
+         produce rate exceeds half this rate, the balancer moves the partition only when its broker is being \
+         drained.",
     ),
     SettingDefinition::new(
         "ottla.balance.moves.max",
@@ -286,25 +289,27 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::List,
         None,
         SettingValidator::Any,
-        "The peer addresses of the brokers in the cluster. A broker that has no data joins their cluster. If none of \
-         them belongs to a cluster yet, they form a new one together.",
+        "The inter-broker addresses of the brokers in the cluster. A broker that starts without data contacts \
+         these brokers to join the cluster. If none of the listed brokers belongs to a cluster yet, they form a \
+         new one together.",
     ),
     SettingDefinition::new(
         "ottla.peer.security",
         SettingType::String,
         Some("auto"),
         SettingValidator::OneOf(&["auto", "both", "plaintext"]),
-        "Whether connections between brokers are encrypted and authenticated. With auto, they are if ottla.peer.secret \
-         is set or the inter-broker listener uses TLS. The value both also accepts plaintext connections; use it while \
-         you enable encryption on a running cluster. The value plaintext disables encryption and authentication.",
+        "Whether connections between brokers are encrypted and authenticated. The value auto secures them if \
+         ottla.peer.secret is set or the inter-broker listener uses TLS. The value named both accepts secured \
+         and plaintext connections; use it while you enable encryption on a running cluster. The value plaintext \
+         disables encryption and authentication.",
     ),
     SettingDefinition::new(
         "ottla.peer.secret",
         SettingType::Password,
         None,
         SettingValidator::Any,
-        "The shared secret that brokers use to authenticate each other. It must be the same on all brokers and have at \
-         least 32 random characters. To rotate it, list the old and new secrets separated by a comma: a broker uses \
-         the first and accepts any of them.",
+        "The shared secret that brokers use to authenticate each other. It must be the same on all brokers and \
+         have at least 32 random characters. To rotate it, list the old and new secrets separated by a comma: a \
+         broker authenticates itself with the first secret, and accepts any listed secret from other brokers.",
     ),
 ];

@@ -144,8 +144,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         Some("none"),
         SettingValidator::OneOfAnyCase(&["required", "requested", "none"]),
         "Whether clients must present a certificate (mutual TLS): required, requested or none. With requested, a \
-         certificate is optional, but is verified if the client presents one. A SASL_SSL listener uses this setting \
-         only if it is set with that listener's prefix.",
+         certificate is optional, but is verified if the client presents one. For a SASL_SSL listener, this \
+         setting takes effect only in the form listener.name.LISTENER.ssl.client.auth.",
     ),
     of_listeners(
         "ssl.enabled.protocols",
@@ -383,7 +383,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Password,
         None,
         SettingValidator::Any,
-        "The password of ottla.founding.user. Remove both settings after the cluster has been formed.",
+        "The password of ottla.founding.user. Remove this setting and ottla.founding.user after the cluster has \
+         been formed.",
     ),
     SettingDefinition::new(
         "delegation.token.secret.key",
@@ -420,8 +421,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::String,
         Some("enforce"),
         SettingValidator::OneOfAnyCase(&["enforce", "log"]),
-        "Whether ACLs are enforced (enforce) or only tested (log). In log mode, no request is denied, and the audit \
-         log shows which requests would have been.",
+        "Whether ACLs are enforced (enforce) or only tested (log). In log mode, no request is denied, and the \
+         audit log shows which requests the ACLs would have denied.",
     ),
     SettingDefinition::new(
         "ottla.audit",

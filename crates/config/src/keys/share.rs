@@ -201,7 +201,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Int,
         Some("300000"),
         SettingValidator::AtLeast(1),
-        "The age at which the snapshot of a share partition is written again, so that older records can be deleted.",
+        "The age at which a share partition's state snapshot is rewritten, so that older records in \
+         __share_group_state can be deleted.",
     ),
     SettingDefinition::new(
         "share.coordinator.snapshot.update.records.per.snapshot",

@@ -23,8 +23,9 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Long,
         Some("3600000"),
         SettingValidator::AtLeast(1),
-        "How long a record of a tiered topic can wait before its segment is closed and copied to the object store. \
-         This limits what a restore from the object store loses.",
+        "How long a record of a tiered topic can wait before its segment is closed and copied to the object \
+         store. This limits how much recent data is lost if you have to restore the cluster from the object \
+         store.",
     ),
     SettingDefinition::new(
         "ottla.remote.delete.delay.ms",

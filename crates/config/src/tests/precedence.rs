@@ -120,8 +120,8 @@ fn a_placeholder_without_its_provider_is_used_literally_as_by_kafka() {
         (built.config.rack.unwrap_or_default(), built.warnings)
     };
     assert_eq!(rack("broker.rack=${x}"), ("${x}".to_owned(), Vec::new()));
-    let warning = "broker.rack (flag --set) has a placeholder whose provider is not in config.providers, so the placeholder \
-         is not replaced, as in Kafka";
+    let warning = "broker.rack (flag --set) has a placeholder whose provider is not in config.providers, so the \
+         placeholder is not replaced, as in Kafka: add the provider to config.providers";
     assert_eq!(
         rack("broker.rack=${env:RACK}"),
         ("${env:RACK}".to_owned(), vec![warning.to_owned()])

@@ -456,10 +456,12 @@ fn tokens_that_nobody_checks_have_to_be_allowed() {
         [
             "sasl.oauthbearer.jwks.endpoint.url= (default): OAUTHBEARER requires the authorization server's \
              public keys (JWKS): specify their https: or file: URL",
-            "sasl.oauthbearer.expected.audience= (default): OAUTHBEARER requires this setting; to accept tokens \
-             without this check, set sasl.oauthbearer.allow.unverified.audience=true",
-            "sasl.oauthbearer.expected.issuer= (default): OAUTHBEARER requires this setting; to accept tokens \
-             without this check, set sasl.oauthbearer.allow.unverified.issuer=true",
+            "sasl.oauthbearer.expected.audience= (default): OAUTHBEARER requires this setting; to accept access \
+             tokens without verifying the corresponding claim, set \
+             sasl.oauthbearer.allow.unverified.audience=true",
+            "sasl.oauthbearer.expected.issuer= (default): OAUTHBEARER requires this setting; to accept access \
+             tokens without verifying the corresponding claim, set \
+             sasl.oauthbearer.allow.unverified.issuer=true",
         ]
     );
     let (listener, warnings) = listener(

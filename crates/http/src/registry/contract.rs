@@ -144,8 +144,8 @@ impl ContractRules {
             } else if !names.insert(&rule.name) {
                 "has the same name as another rule"
             } else if migrates != (at < self.migration_rules.len()) {
-                "has an invalid mode: migration rules must use UPGRADE, DOWNGRADE or UPDOWN, and \
-                 other rules must not"
+                "has an invalid mode: migration rules must use UPGRADE, DOWNGRADE or UPDOWN, and other rules \
+                 must not use these modes"
             } else {
                 continue;
             };

@@ -97,8 +97,8 @@ pub(super) async fn set_mode(call: Arc<RegistryCall>) -> Answer {
         .and_then(RegistryMode::from_name);
     let mode = mode.filter(|mode| *mode != RegistryMode::Forward || scope.as_str().is_empty());
     let mode = mode.ok_or_else(|| {
-        let message = "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT, \
-                       and FORWARD for the whole registry.";
+        let message = "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT. FORWARD \
+             is valid only for the whole registry.";
         RegistryError::new(RegistryErrorCode::InvalidMode, message)
     })?;
     alter(

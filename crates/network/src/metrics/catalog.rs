@@ -68,10 +68,10 @@ const REQUESTS: &[MetricDefinition] = &[
         "ottla_slow_requests_total",
         "Requests that took longer than ottla.slow.request.ms, whether or not they were logged.",
     ),
-    gauge("ottla_traces_waiting_spans", "Spans waiting to be sent to ottla.traces.endpoint (limit 4,096)."),
+    gauge("ottla_traces_waiting_spans", "Trace spans queued for ottla.traces.endpoint (limit 4,096)."),
     counter(
         "ottla_traces_dropped_spans_total",
-        "Spans dropped because the queue was full or the collector did not accept them.",
+        "Trace spans dropped because the queue was full or the collector did not accept them.",
     ),
     gauge("ottla_connections", "Open client connections."),
     counter(
@@ -169,10 +169,10 @@ const PARTITIONS: &[MetricDefinition] = &[
         "ottla_reassigning_partitions",
         "Partitions led by this broker that are being reassigned.",
     ),
-    gauge("ottla_online_witnesses", "Online witnesses on this broker."),
+    gauge("ottla_online_witnesses", "Online witnesses (replicas that only vote) on this broker."),
     gauge(
         "ottla_offline_witnesses",
-        "Witnesses on this broker that are offline because their log is unusable.",
+        "Witnesses (replicas that only vote) on this broker that are offline because their log is unusable.",
     ),
 ];
 
@@ -209,12 +209,12 @@ const CONTROLLER: &[MetricDefinition] = &[
 const TOPICS: &[MetricDefinition] = &[
     counter(
         "ottla_topic_produced_records_total",
-        "Records that this broker received for appending as the partition leader.",
+        "Records that producers sent to partitions led by this broker.",
     )
     .by(&["topic"]),
     counter(
         "ottla_topic_produced_bytes_total",
-        "Bytes of records that this broker received for appending as the partition leader.",
+        "Bytes of records that producers sent to partitions led by this broker.",
     )
     .by(&["topic"]),
     counter(
@@ -229,16 +229,16 @@ const TOPICS: &[MetricDefinition] = &[
     .by(&["topic"]),
     gauge(
         "ottla_topic_omitted_topics",
-        "Topics with replicas on this broker that have no per-topic metrics because of ottla.metrics.topics.max.",
+        "Topics on this broker that have no per-topic metrics because the limit ottla.metrics.topics.max was reached.",
     ),
 ];
 
 const COORDINATORS: &[MetricDefinition] = &[
     gauge(
         "ottla_group_lag_records",
-        "Consumer lag: the number of records after the group's committed offset. The group's coordinator reports it \
-         only for partitions that have a committed offset and an in-sync replica on the coordinator, so a sum can be \
-         too low.",
+        "Consumer lag: the number of records after the group's committed offset. A partition is reported only if \
+         it has a committed offset and the group's coordinator hosts one of its in-sync replicas. The sum can \
+         therefore understate the group's lag.",
     )
     .by(&["group", "topic", "partition"]),
     gauge(
@@ -249,7 +249,8 @@ const COORDINATORS: &[MetricDefinition] = &[
     .by(&["group", "topic", "partition"]),
     gauge(
         "ottla_group_lag_omitted_partitions",
-        "Partitions left out of the lag metrics by ottla.group.lag.listed.max, which keeps the largest lags.",
+        "Partitions left out of the lag metrics because the limit ottla.group.lag.listed.max was reached. The \
+         smallest lags are left out first.",
     ),
     gauge(
         "ottla_groups",
@@ -271,7 +272,7 @@ const COORDINATORS: &[MetricDefinition] = &[
     ),
     gauge(
         "ottla_transaction_verified_producers",
-        "Producers with a verified open transaction, counted once for each partition that this broker leads.",
+        "Producers whose open transaction the coordinator has verified, summed over the partitions that this broker leads.",
     ),
     gauge(
         "ottla_transaction_producer_connections",
@@ -285,11 +286,11 @@ const COORDINATORS: &[MetricDefinition] = &[
 
 const SHARE_GROUPS: &[MetricDefinition] = &[
     gauge("ottla_share_records", "Unfinished records that this broker tracks for a share group. The state is acquired, waiting (for a consumer, a backoff or an earlier record with the same key) or archiving (the dead letter is being written).").by(&["group", "state"]),
-    counter("ottla_share_deliveries_total", "Record deliveries by result: accepted, released, rejected, expired, disconnected or closed.").by(&["group", "result"]),
-    counter("ottla_share_given_up_records_total", "Records that were rejected or reached the delivery limit.").by(&["group"]),
-    gauge("ottla_share_open_breakers", "Partitions whose circuit breaker is open.").by(&["group"]),
+    counter("ottla_share_deliveries_total", "Deliveries of records to a share group, by result: accepted, released, rejected, expired, disconnected or closed.").by(&["group", "result"]),
+    counter("ottla_share_given_up_records_total", "Records that a share consumer rejected or that reached the delivery limit.").by(&["group"]),
+    gauge("ottla_share_open_breakers", "Partitions where a share group gets only trial deliveries because too many deliveries failed (the circuit breaker is open).").by(&["group"]),
     counter("ottla_share_dead_letter_failures_total", "Failed attempts to write dead letters. The broker retries them and logs the cause."),
-    gauge("ottla_share_partitions", "Share partitions in memory. There is one for each group and each partition led by this broker that the group fetched from recently."),
+    gauge("ottla_share_partitions", "Share partitions in memory. Each holds one share group's state for a partition that the group recently fetched from this broker."),
     gauge("ottla_share_sessions", "Open share sessions (limit group.share.max.share.sessions)."),
     gauge("ottla_share_session_partitions", "Partitions in all share sessions."),
     gauge("ottla_share_coordinator_partitions", "Partitions of __share_group_state that have a replica on this broker."),
@@ -314,7 +315,7 @@ const CLIENTS: &[MetricDefinition] = &[
     ),
     counter(
         "ottla_client_omitted_samples_total",
-        "Pushed values dropped because of ottla.telemetry.series.max.",
+        "Client metric values dropped because the limit ottla.telemetry.series.max was reached.",
     ),
     gauge(
         "ottla_client_instances",
@@ -358,7 +359,7 @@ const DISK: &[MetricDefinition] = &[
     histogram("ottla_log_flush_seconds", "Duration of flush rounds."),
     counter(
         "ottla_log_flush_micros_total",
-        "Old form of ottla_log_flush_seconds_sum, in microseconds.",
+        "Total flush time in microseconds. Superseded by ottla_log_flush_seconds_sum.",
     ),
     counter(
         "ottla_log_scrubbed_bytes_total",
@@ -366,7 +367,7 @@ const DISK: &[MetricDefinition] = &[
     ),
     counter(
         "ottla_log_repaired_batches_total",
-        "Batches replaced with data from other replicas: corrupt batches and those that follow them.",
+        "Batches copied from other replicas to repair a log. A repair replaces a corrupt batch and the batches after it.",
     ),
     gauge(
         "ottla_log_partition_producers_max",
@@ -406,7 +407,7 @@ const COMPACTION: &[MetricDefinition] = &[
     ),
     gauge(
         "ottla_log_cleaner_dirtiest_percent",
-        "Old form of ottla_log_cleaner_dirtiest_ratio, from 0 to 100.",
+        "Highest uncompacted percentage of any compacted log. Superseded by ottla_log_cleaner_dirtiest_ratio.",
     ),
 ];
 
@@ -426,7 +427,7 @@ const HTTP: &[MetricDefinition] = &[
     ),
     gauge(
         "ottla_http_relayed_connections",
-        "Connections to this broker that the HTTP ports of all brokers hold for their users (limit 4,096).",
+        "Kafka connections to this broker that brokers hold open on behalf of HTTP clients (limit 4,096).",
     ),
     gauge(
         "ottla_http_body_bytes",
@@ -463,7 +464,7 @@ const HTTP: &[MetricDefinition] = &[
     ),
     gauge(
         "ottla_schema_cache_bytes",
-        "Text size of the parsed schemas in this broker's cache (limit 16 MiB).",
+        "Size of this broker's cache of parsed schemas, measured as schema text (limit 16 MiB).",
     ),
     counter(
         "ottla_schema_refused_batches_total",
@@ -479,7 +480,7 @@ const TIERING: &[MetricDefinition] = &[
     gauge(
         "ottla_remote_size_bytes",
         "Size of the segments in the object store for the partitions that this broker leads. A cloned topic also \
-         counts the segments that it shares.",
+         counts the segments that it shares with its source topic.",
     ),
     gauge(
         "ottla_remote_copy_lag_bytes",

@@ -99,9 +99,9 @@ impl SocketServer {
     async fn serve_relayed(self: Arc<Self>, mut stream: impl RequestStream) {
         let Ok(_place) = self.relayed_places.try_acquire() else {
             tracing::warn!(target: LOGGER, limit = RELAYED_CONNECTIONS_MAX,
-                "A request to the web console or HTTP API may fail: serving it needs a Kafka connection to \
-                 this broker, and the fixed limit of {RELAYED_CONNECTIONS_MAX} connections for HTTP \
-                 clients has been reached; reduce the number of concurrent HTTP clients");
+                "A request to the web console or HTTP API may fail: this broker has reached its fixed limit of \
+                 {RELAYED_CONNECTIONS_MAX} internal connections for HTTP clients; reduce the number of \
+                 concurrent HTTP clients");
             return;
         };
         let introduced = timeout(INTRODUCTION_TIMEOUT, read_introduction(&mut stream)).await;
@@ -109,8 +109,8 @@ impl SocketServer {
             Ok(peer) => peer,
             Err(error) => {
                 tracing::debug!(target: LOGGER, %error,
-                    "A request to the web console or HTTP API may fail: the broker that forwarded it did \
-                     not send a valid user identity in time, so its connection was closed");
+                    "A request to the web console or HTTP API may fail: this broker closed the connection from \
+                     the forwarding broker, which did not send a valid user identity in time");
                 return;
             }
         };

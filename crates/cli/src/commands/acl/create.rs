@@ -162,8 +162,8 @@ impl CreateAclsArgs {
         });
         if operations.is_empty() {
             Err(format!(
-                "--producer and --consumer grant no permission on the {} resource in this command: \
-                 use --operation",
+                "--producer and --consumer grant no permission on the {} resource that you named: use \
+                 --operation to specify its operations",
                 type_word(resource_type)
             ))
         } else {

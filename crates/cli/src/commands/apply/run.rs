@@ -81,7 +81,8 @@ impl ApplyArgs {
         let wanted = files::read(&self.paths)?;
         if !self.prune.is_empty() && wanted == ClusterDefinitions::default() {
             return Err(CommandError::Usage(
-                "the files define nothing, so --prune would delete everything".to_owned(),
+                "--prune is rejected because the files define nothing, so it would delete everything of the \
+                 selected kinds: check that you named the right files".to_owned(),
             ));
         }
         let client = self.connect.client_without_settings().await?;

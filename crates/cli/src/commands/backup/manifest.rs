@@ -12,7 +12,7 @@ use crate::topic_configs::ConfigValues;
 
 /// Introduces [`BackupManifest::omitted_partitions`].
 pub(in crate::commands) const OMITTED_RECORDS: &str =
-    "the backup ends at an open transaction in these partitions, and lacks the later records";
+    "in these partitions, the backup stops at the first open transaction and lacks the later records";
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub(in crate::commands) struct BackupManifest {

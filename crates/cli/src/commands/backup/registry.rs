@@ -134,7 +134,8 @@ async fn open(
         .and_then(|it| HostPort::parse(it.as_str()).ok());
     let is_private = is_encrypted(&id_url) || address.is_some_and(|it| it.is_loopback());
     if security.authorization.is_some() && !is_private && !is_named {
-        let why = "credentials are not sent without TLS unless --registry names the URL";
+        let why = "credentials are not sent without TLS by default; to send them anyway, pass this URL with \
+             --registry";
         return Err(failed(why.to_owned()));
     }
     let anonymous = fetch(&id_url, None, security.tls.as_ref()).await;
@@ -152,7 +153,8 @@ async fn open(
     } else {
         let cluster = escaped(cluster_id);
         Err(failed(format!(
-            "this is not the registry of cluster {cluster}"
+            "this is not the registry of cluster {cluster}: set --registry to the URL of a broker in that \
+             cluster"
         )))
     }
 }

@@ -55,7 +55,7 @@ pub(crate) struct BackupArgs {
     #[arg(long, value_name = "PART,…", value_delimiter = ',')]
     skip: Vec<BackupPart>,
 
-    /// The URL of any broker's HTTP port, for the schemas [default: the address that the brokers report]
+    /// The URL of any broker's HTTP port, used to reach the schema registry [default: the address that the brokers report]
     #[arg(long, value_name = "URL")]
     registry: Option<String>,
 
@@ -250,8 +250,8 @@ async fn read_schemas(client: &Client, url: Option<&str>) -> Result<Option<Strin
         Err(why) => {
             eprintln!("ottla: schemas are not in the backup: {why}");
             eprintln!(
-                "ottla: name the HTTP port of an Ottla broker with --registry, or save the \
-                 schemas separately and use --skip schemas"
+                "ottla: to include the schemas, set --registry to the URL of an Ottla broker's HTTP port; \
+                 otherwise, save them separately and use --skip schemas"
             );
             Ok(None)
         }

@@ -209,15 +209,15 @@ fn lines(
     }];
     if placement.fixed_partitions > 0 {
         lines.push(format!(
-            "the balancer skips {} assigned manually or by an older version, unless \
-             ottla.balance.all.partitions=true",
+            "the balancer skips {} assigned manually or by an older version of Ottla; to balance all partitions, \
+             set ottla.balance.all.partitions=true",
             counted(placement.fixed_partitions, "partition")
         ));
     }
     let brokers = shares.iter().map(|(node, it)| {
         let state = match (it.is_leaving, it.replicas) {
             (false, _) => "",
-            (true, 0) => "empty: `ottla cluster decommission` unregisters it",
+            (true, 0) => "empty: run `ottla cluster decommission` to unregister this broker",
             (true, _) => "leaving",
         };
         vec![

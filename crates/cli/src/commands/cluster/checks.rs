@@ -114,8 +114,8 @@ fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
                  tolerates no more failures than it would with {}",
                 voters - 1
             ),
-            "if a broker's disk was just replaced, wait; otherwise add a voter with `ottla \
-             cluster add-voter`",
+            "add a voter with `ottla cluster add-voter`; if a broker's disk was just replaced, wait and check \
+             again first",
         )
     });
     missing.or(even).into_iter().collect()

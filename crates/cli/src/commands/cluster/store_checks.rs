@@ -39,8 +39,8 @@ fn overdue(survey: &ClusterSurvey) -> Option<CheckFinding> {
     let reason = format!(
         "a restore from the object store would lose up to {minutes} min of records in these partitions"
     );
-    let next = "if the store reports no errors, look for a transaction that has been open for a long time, or \
-                for a slow connection to the store";
+    let next = "if no object store errors are reported, check whether a long-running transaction or a slow \
+         connection delays the uploads";
     Warning
         .finding("store-lag", reason, next)
         .about(partitions().map(|(name, _)| name.clone()).collect())
@@ -52,9 +52,9 @@ fn unexplained(survey: &ClusterSurvey) -> Option<CheckFinding> {
         .values()
         .flat_map(|report| &report.unexplained);
     let reason =
-        "the object store has segments that this cluster does not use and will not delete, in";
-    let next = "if this cluster was started from an old copy of its log directories, stop it; otherwise, check \
-                the store with `ottla dump URL`";
+        "these directories in the object store have segments that this cluster does not use and will not delete";
+    let next = "if this cluster was started from an old copy of its log directories, stop the cluster; \
+         otherwise, inspect the object store with `ottla dump URL`";
     Note.finding("store-unexplained", reason, next)
         .about(directories.cloned().collect())
 }
@@ -68,8 +68,8 @@ fn compacted(survey: &ClusterSurvey) -> Option<CheckFinding> {
         .iter()
         .filter(|topic| !topic.is_internal && survey.limits_of(&topic.name).is_compacted);
     let reason =
-        "compacted topics are not copied to the object store, so a restore would leave these empty";
-    let next = "back them up regularly with `ottla backup FILE --data`";
+        "compacted topics are not copied to the object store, so a restore would leave these topics empty";
+    let next = "back up compacted topics regularly with `ottla backup FILE --data`";
     Note.finding("store-lacks-compacted", reason, next)
         .about(topics.map(|topic| topic.name.to_string()).collect())
 }

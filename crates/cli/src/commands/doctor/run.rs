@@ -43,7 +43,7 @@ pub(crate) struct DoctorArgs {
     #[arg(long, value_name = "PID")]
     pid: Option<u32>,
 
-    /// Check only this machine
+    /// Check only this machine, without connecting to the cluster
     #[arg(long)]
     no_cluster: bool,
 

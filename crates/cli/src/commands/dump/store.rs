@@ -81,7 +81,8 @@ impl DumpSession<'_> {
             let reason = if is_deleted {
                 "this topic has been deleted; its segments stay until the delay has passed and no clone needs them"
             } else {
-                "the saved metadata does not have this topic, so a restore keeps its objects but does not use them"
+                "this topic would not be restored, because it is missing from the metadata in the object store; \
+                 a restore does not delete its objects"
             };
             self.print(
                 &format!("{directory}: {reason}"),

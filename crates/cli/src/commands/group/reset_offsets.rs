@@ -74,7 +74,7 @@ pub(crate) struct ResetOffsetsArgs {
     #[arg(long, value_name = "FILE", groups = ["which", "where"])]
     from_file: Option<PathBuf>,
 
-    /// Commit the new offsets
+    /// Commit the new offsets instead of only printing them
     #[arg(long)]
     execute: bool,
 

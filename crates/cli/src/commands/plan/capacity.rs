@@ -134,8 +134,8 @@ fn lines(forecast: &CapacityForecast) -> Vec<String> {
         .any(|it| it.bytes_at_retention.is_infinite());
     lines.push(match forecast.brokers_needed {
         Some(needed) => format!(
-            "This load needs {} with disks of the current average size, at most 80 % full. \
-             The cluster has {}.",
+            "This load needs {} to keep the disks at most 80 % full, assuming the current average disk size. The \
+             cluster has {}.",
             counted(needed, "broker"),
             forecast.brokers.len()
         ),

@@ -138,9 +138,9 @@ impl TopicLoader {
             let delivered = delivery.wait().await.map_err(CommandError::failed)?;
             if let Some(offset) = delivered.offset.filter(|offset| offset.0 != expected) {
                 return Err(CommandError::failed(format!(
-                    "a record restored to {} was assigned offset {offset} instead of \
-                     {expected}, because another producer is writing to the topic: stop that \
-                     producer, and delete the topic",
+                    "a record restored to {} was assigned offset {offset} instead of {expected}, because another \
+                     producer is writing to the topic: stop that producer, delete the topic, and restore it \
+                     again",
                     delivered.partition
                 )));
             }

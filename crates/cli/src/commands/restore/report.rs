@@ -22,8 +22,7 @@ pub(super) fn warnings(plan: &RestorePlan) {
     let unknown: Vec<String> = unknown.map(|it| it.topic.name.clone()).collect();
     for (what, names) in [
         (
-            "record offsets are renumbered from 0, and group offsets are adjusted to \
-             match, in these partitions",
+            "record offsets are renumbered from 0, and group offsets are adjusted to match, in these partitions",
             &renumbered(plan),
         ),
         (
@@ -36,8 +35,8 @@ pub(super) fn warnings(plan: &RestorePlan) {
             &manifest.secret_configs,
         ),
         (
-            "the backup has no records, so these groups may skip new records until you \
-             run `ottla group reset-offsets`",
+            "the backup has committed offsets but no records, so these groups may skip new records until you run \
+             `ottla group reset-offsets`",
             &ahead,
         ),
         (OMITTED_RECORDS, &manifest.omitted_partitions()),
@@ -46,12 +45,12 @@ pub(super) fn warnings(plan: &RestorePlan) {
             &plan.rules.replaced_defaults(),
         ),
         (
-            "the old cluster's defaults are set on these topics",
+            "the old cluster's defaults are set as topic-level configs on these topics",
             &listed(&by_topic(plan, |it| &it.preserved)),
         ),
         (
-            "the retention or cleanup policy of these topics is skipped or not in the backup, \
-             so check that this cluster's defaults suit them",
+            "check that this cluster's default retention and cleanup policy suit these topics, because their own \
+             settings are skipped or not in the backup",
             &unknown,
         ),
     ] {
@@ -66,20 +65,20 @@ pub(super) fn warnings(plan: &RestorePlan) {
     if plan.progress.records_deleted > 0 {
         let records = counted(plan.progress.records_deleted, "record");
         eprintln!(
-            "ottla: the cluster has deleted {records} since an earlier run; use --topic with \
-             --as to restore a topic again"
+            "ottla: the cluster has deleted {records} that an earlier run restored; to restore a topic again \
+             under a new name, use --topic with --as"
         );
     }
     // Each topic is named, because the user needs the values to set them again.
     for (what, topics) in [
         (
-            "some restored records are already past these limits, so the cluster can delete \
-             them at once; to keep them, restore with --keep-expired",
+            "some restored records are already past these retention limits, so the cluster can delete them \
+             immediately; to keep the records, restore with --keep-expired",
             by_topic(plan, |it| &it.exceeded),
         ),
         (
-            "these configs could delete restored records at once, so they are turned off; set \
-             the limits that you need with `ottla config alter topic`",
+            "these topic configs could delete restored records immediately, so they are turned off; set the \
+             limits that you need with `ottla config alter topic`",
             by_topic(plan, |it| &it.lifted),
         ),
     ] {

@@ -52,7 +52,7 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     resume: bool,
 
-    /// Restore only these topics, with their schemas and group offsets; each must be missing or empty
+    /// Restore only these topics, with their schemas and group offsets; a topic that already exists must be empty
     #[arg(short, long, value_name = "TOPIC,…", value_delimiter = ',')]
     topic: Vec<String>,
 
@@ -64,7 +64,7 @@ pub(crate) struct RestoreArgs {
     #[arg(long)]
     keep_expired: bool,
 
-    /// The URL of any broker's HTTP port, for the schemas [default: the address that the brokers report]
+    /// The URL of any broker's HTTP port, used to reach the schema registry [default: the address that the brokers report]
     #[arg(long, value_name = "URL")]
     registry: Option<String>,
 
@@ -72,7 +72,7 @@ pub(crate) struct RestoreArgs {
     #[arg(long, value_name = "PART,…", value_delimiter = ',')]
     skip: Vec<BackupPart>,
 
-    /// Configs to skip wherever they are set, such as those that only the source cluster supports
+    /// Names of configs not to restore on any resource, such as configs that only the source cluster supports
     #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
     skip_config: Vec<String>,
 
@@ -125,7 +125,8 @@ impl RestoreArgs {
         let usage = |why: &str| CommandError::Usage(format!("--as: {}", escaped(why)));
         let renamed = match (self.new_name.as_deref(), &self.topic[..]) {
             (None, _) => None,
-            (Some(new), _) if is_internal(new) => return Err(usage("that is an internal topic")),
+            (Some(new), _) if is_internal(new) => return Err(usage("the new name must not be that of an internal \
+                 topic")),
             (Some(new), [old]) => {
                 TopicName::parse(new).map_err(|error| usage(&error.to_string()))?;
                 Some((old.as_str(), new))

@@ -81,9 +81,9 @@ pub(super) async fn progress(
 ) -> Result<RestoreProgress, CommandError> {
     let foreign = |what: String| {
         CommandError::rejected(&[format!(
-            "{what}, so the topic was not created by this restore or has been modified \
-             since: use --topic to restore only other topics, or --topic with --as to restore \
-             this one under another name"
+            "cannot resume the restore: {what}. The topic was not created by this restore or has been modified \
+             since. To restore it under another name, use --topic with --as; to skip it, list the other topics \
+             with --topic"
         )])
     };
     let wanted: BTreeSet<&str> = manifest.topics.iter().map(|it| it.name.as_str()).collect();

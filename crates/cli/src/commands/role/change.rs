@@ -48,7 +48,7 @@ struct MembersArgs {
     #[arg(value_name = "ROLE", value_parser = parse_role)]
     role: String,
 
-    /// User names, with or without the User: prefix, or groups from OAuth access tokens, as Group:NAME
+    /// The role's members: users (NAME or User:NAME) or groups from OAuth access tokens (Group:NAME)
     #[arg(required = true, value_name = "USER", value_parser = parse_principal)]
     users: Vec<Principal>,
 

@@ -35,7 +35,8 @@ pub(super) fn advise(found: &TopicAnalysis, offsets: &[u64]) -> Vec<CheckFinding
                  choose a key with more distinct values"
             }
             None => {
-                "check the producers' partitioner; partitions that were added later also have fewer records"
+                "check the producers' partitioner; another possible cause is that some partitions were added \
+                 later and so have fewer records"
             }
         };
         advice.push(Note.finding(

@@ -38,7 +38,7 @@ pub(crate) struct CloneTopicArgs {
     #[arg(long, value_name = "OFFSET,…", value_delimiter = ',', value_parser = clap::value_parser!(i64).range(0..), conflicts_with = "time")]
     offset: Vec<i64>,
 
-    /// Clone only the records that precede the first record with this timestamp or a later one
+    /// Clone each partition up to, but not including, its first record at or after this time
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = |text: &str| parse_timestamp(text, clock::system().now_ms()))]
     time: Option<i64>,
 

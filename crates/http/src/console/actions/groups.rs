@@ -86,7 +86,8 @@ impl ConsoleAction for ResetOffsetsAction {
     async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
         let (_, plan) = self.plan(visit).await?;
         Ok(html! {
-            p { "The group " (named(&self.group)) " will get new offsets in " (counted(plan.len(), "partition")) ". This preview is recalculated when you confirm:" }
+            p { "The group " (named(&self.group)) " will get new offsets in " (counted(plan.len(), "partition")) ". \
+                 The offsets are recalculated when you confirm, so they may differ from this preview:" }
             .card.scrolls tabindex="0" role="region" aria-label="new offsets" { table {
                 thead { tr {
                     th scope="col" { "Topic" }

@@ -192,7 +192,8 @@ impl ConsoleAction for DeleteTopicAction {
         Ok(html! {
             p { "The topic " (named(&self.0)) " will be deleted, including all records in its " (partitions) ". This cannot be undone." }
             @if let Some(groups) = readers.describe(&self.0) { (warning(&format!("This topic is read by {groups}."))) }
-            @if !readers.is_complete { (warning("Some groups could not be checked, and the deletion may affect them.")) }
+            @if !readers.is_complete { (warning("Some groups could not be checked, so they may still be reading \
+                 this topic.")) }
         })
     }
 

@@ -239,7 +239,7 @@ fn ending(search: &RecordSearch, outcome: &SearchOutcome, link: &str) -> Markup 
             @else if !outcome.is_page_full { " The search paused after reaching its size limit \
                  (ottla.http.search.bytes.max) or time limit (40 seconds)." }
         }
-        @if link.len() > LINK_BYTES_MAX { (warning("The search cannot continue across this many \
+        @if link.len() > LINK_BYTES_MAX { (warning("The search cannot continue, because it covers too many \
              partitions. Choose one partition, or enter a start time.")) }
         @else if !outcome.unread.is_empty() { p.buttons { a.button href=(link) { (label) } } }
     }

@@ -56,7 +56,8 @@ impl ShowLetterArgs {
         let record = queue.record_of(&letter).await?;
         if record.is_none() {
             eprintln!(
-                "warning: the record was not copied into the dead letter, and is no longer in its topic"
+                "warning: cannot show the original record: it is no longer in its topic, and the dead letter has \
+                 no copy of it"
             );
         }
         let mut output = Output::new();
