@@ -21,7 +21,7 @@ them have the same meaning and default as in Kafka; the exceptions are under
 
 ## How to change a broker setting
 
-You can give a setting in five places. Each one overrides those above it in this table.
+You can set a broker setting in five places. The table lists them from the lowest precedence to the highest.
 
 | Place | Example |
 |---|---|
@@ -31,18 +31,20 @@ You can give a setting in five places. Each one overrides those above it in this
 | Dynamic setting for all brokers | `ottla config alter broker --default --set log.retention.ms=86400000` |
 | Dynamic setting for one broker | `ottla config alter broker 1 --set log.retention.ms=86400000` |
 
-A setting whose update mode is `cluster-wide` can be changed dynamically, for all brokers or for one, and the change
-takes effect immediately. To change a `read-only` setting, edit the file, the environment or the flags, and restart the
-broker.
+The tables of broker settings give each setting's update mode. A `cluster-wide` setting can be changed dynamically, for
+all brokers or for one, and the change takes effect immediately. To change a `read-only` setting, edit the configuration
+file, environment variable or flag that sets it, and restart the broker.
 
-If you give a Kafka setting that is not listed on this page, the broker ignores it and logs a note or a warning. If you
-give a name that neither Ottla nor Kafka knows, the broker fails to start. An unknown environment variable causes only
-a warning.
+If you give a Kafka setting that is not listed on this page, the broker ignores it and logs a note or a warning. If
+neither Ottla nor Kafka knows a setting's name, the result depends on where you set it. In the configuration file or a
+flag, the unknown name prevents the broker from starting. In an environment variable, it causes only a warning.
 
 ### Settings for one listener
 
-You can set `connections.max.reauth.ms` and most settings that start with `ssl.`, `sasl.` or `ottla.ssl.` for a single
-listener by adding a prefix. The prefixed setting overrides the general one, regardless of where either is set.
+To apply a setting to only one listener, put `listener.name.NAME.` in front of the setting, where `NAME` is the
+listener's name in lowercase. This works for `connections.max.reauth.ms` and for most settings that start with `ssl.`,
+`sasl.` or `ottla.ssl.`. On that listener, the prefixed setting always overrides the unprefixed one. For example, a
+prefixed setting in the configuration file overrides an unprefixed setting on the command line.
 
 | Setting | Applies to |
 |---|---|
@@ -106,7 +108,7 @@ const TOPICS_HEAD: &str = "
 
 To configure a new topic, use `ottla topic create orders --config retention.ms=86400000`. To change an existing topic,
 use `ottla config alter topic orders --set retention.ms=86400000`; the change takes effect immediately. If a topic does
-not set a value, it inherits the broker setting shown in the third column.
+not set a value, it inherits the value of the setting in the *Broker setting* column below.
 
 ";
 
@@ -114,8 +116,8 @@ const GROUPS_HEAD: &str = "
 ## Groups
 
 These settings apply to [consumer and streams groups](groups.md) and to [share groups](queues.md). Change them with
-`ottla config alter group`. If there is a broker setting with the same name prefixed by `group.`, it provides the
-default.
+`ottla config alter group`. A group setting `NAME` takes its default from the broker setting `group.NAME`, if that
+exists. For example, `consumer.session.timeout.ms` defaults to the broker's `group.consumer.session.timeout.ms`.
 
 ";
 
