@@ -30,8 +30,10 @@ impl ConfirmArgs {
             }
         }
         if !readers.is_complete {
-            eprintln!("some groups could not be checked, so they may still be reading what you are about to \
-                 delete");
+            eprintln!(
+                "some groups could not be checked, so they may still be reading what you are about to \
+                 delete"
+            );
         }
     }
 

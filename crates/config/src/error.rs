@@ -237,8 +237,10 @@ pub enum SaslProblem {
     NoTokenKeys,
     #[error("the URL must begin with https:, http: or file:")]
     TokenKeysUrl,
-    #[error("OAUTHBEARER requires this setting; to accept access tokens without verifying the corresponding \
-         claim, set {0}=true")]
+    #[error(
+        "OAUTHBEARER requires this setting; to accept access tokens without verifying the corresponding \
+         claim, set {0}=true"
+    )]
     Unverified(&'static str),
     #[error(transparent)]
     TrustStore(#[from] TlsOptionError),

@@ -457,9 +457,7 @@ pub enum RetentionError {
     Io(#[from] std::io::Error),
     #[error(transparent)]
     LogStart(#[from] DeleteRecordsError),
-    #[error(
-        "cannot delete old segments while this broker's replica of the partition is offline"
-    )]
+    #[error("cannot delete old segments while this broker's replica of the partition is offline")]
     Stopped,
 }
 

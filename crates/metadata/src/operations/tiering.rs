@@ -118,8 +118,11 @@ impl DescribeObjectUse {
 /// An error if a registered broker would stop at the records and frames of [`TIERING_LEVEL`].
 pub fn check_brokers_read_tiering(image: &MetadataImage) -> Result<(), MetadataError> {
     image.broker_below(TIERING_LEVEL).map_or(Ok(()), |broker| {
-        let text = format!("broker {} is too old for tiered storage and clones: upgrade it to a newer Ottla \
-            version. If that broker no longer exists, unregister it", broker.id);
+        let text = format!(
+            "broker {} is too old for tiered storage and clones: upgrade it to a newer Ottla \
+            version. If that broker no longer exists, unregister it",
+            broker.id
+        );
         Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
     })
 }

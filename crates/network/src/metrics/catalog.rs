@@ -169,7 +169,10 @@ const PARTITIONS: &[MetricDefinition] = &[
         "ottla_reassigning_partitions",
         "Partitions led by this broker that are being reassigned.",
     ),
-    gauge("ottla_online_witnesses", "Online witnesses (replicas that only vote) on this broker."),
+    gauge(
+        "ottla_online_witnesses",
+        "Online witnesses (replicas that only vote) on this broker.",
+    ),
     gauge(
         "ottla_offline_witnesses",
         "Witnesses (replicas that only vote) on this broker that are offline because their log is unusable.",

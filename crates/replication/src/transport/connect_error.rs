@@ -42,8 +42,10 @@ pub(super) enum PeerConnectError {
          was restored. Restart the broker with an empty directory to copy the data from the other brokers"
     )]
     OwnDirectoryOutdated,
-    #[error("the other broker's log directory is out of date, because an older copy was restored. Stop that \
-        broker, and start it with an empty log directory")]
+    #[error(
+        "the other broker's log directory is out of date, because an older copy was restored. Stop that \
+        broker, and start it with an empty log directory"
+    )]
     PeerDirectoryOutdated,
     #[error(
         "the other broker has directory ID {found}, not {expected}, because its disk was wiped or replaced; \

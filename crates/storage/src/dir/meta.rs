@@ -141,9 +141,7 @@ impl DirectoryMeta {
                 .ok_or("cluster.id is missing")?
                 .to_owned(),
             node_id: node_id.ok_or("node.id is missing or invalid")?,
-            starts: starts.ok_or(
-                "ottla.starts is not a valid number",
-            )?,
+            starts: starts.ok_or("ottla.starts is not a valid number")?,
             bootstrap: value(BOOTSTRAP_KEY).map(str::to_owned),
             format,
         })

@@ -11,8 +11,7 @@ use crate::quantities::counted;
 use crate::topic_configs::ConfigValues;
 
 /// Introduces [`BackupManifest::omitted_partitions`].
-pub(in crate::commands) const OMITTED_RECORDS: &str =
-    "in these partitions, the backup stops at the first open transaction and lacks the later records";
+pub(in crate::commands) const OMITTED_RECORDS: &str = "in these partitions, the backup stops at the first open transaction and lacks the later records";
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub(in crate::commands) struct BackupManifest {

@@ -51,8 +51,7 @@ fn unexplained(survey: &ClusterSurvey) -> Option<CheckFinding> {
         .stores
         .values()
         .flat_map(|report| &report.unexplained);
-    let reason =
-        "these directories in the object store have segments that this cluster does not use and will not delete";
+    let reason = "these directories in the object store have segments that this cluster does not use and will not delete";
     let next = "if this cluster was started from an old copy of its log directories, stop the cluster; \
          otherwise, inspect the object store with `ottla dump URL`";
     Note.finding("store-unexplained", reason, next)
@@ -67,8 +66,7 @@ fn compacted(survey: &ClusterSurvey) -> Option<CheckFinding> {
         .topics
         .iter()
         .filter(|topic| !topic.is_internal && survey.limits_of(&topic.name).is_compacted);
-    let reason =
-        "compacted topics are not copied to the object store, so a restore would leave these topics empty";
+    let reason = "compacted topics are not copied to the object store, so a restore would leave these topics empty";
     let next = "back up compacted topics regularly with `ottla backup FILE --data`";
     Note.finding("store-lacks-compacted", reason, next)
         .about(topics.map(|topic| topic.name.to_string()).collect())

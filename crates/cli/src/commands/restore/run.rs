@@ -125,8 +125,12 @@ impl RestoreArgs {
         let usage = |why: &str| CommandError::Usage(format!("--as: {}", escaped(why)));
         let renamed = match (self.new_name.as_deref(), &self.topic[..]) {
             (None, _) => None,
-            (Some(new), _) if is_internal(new) => return Err(usage("the new name must not be that of an internal \
-                 topic")),
+            (Some(new), _) if is_internal(new) => {
+                return Err(usage(
+                    "the new name must not be that of an internal \
+                 topic",
+                ));
+            }
             (Some(new), [old]) => {
                 TopicName::parse(new).map_err(|error| usage(&error.to_string()))?;
                 Some((old.as_str(), new))
