@@ -157,7 +157,7 @@ fn lost(_: &BrokerProcess) {
     let id = log
         .split("ottla.lost.log.dirs=")
         .nth(1)
-        .and_then(|rest| rest.split(':').next());
+        .and_then(|rest| rest.split(' ').next());
     first.set_config("ottla.lost.log.dirs", id.unwrap_or_else(|| panic!("{log}")));
     first.start_again().expect("it starts");
     until("the replicas are back", SETTLED_WITHIN, || {

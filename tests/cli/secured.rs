@@ -189,7 +189,7 @@ fn rejections(_: &BrokerProcess) {
                 ("security.protocol", "SSL"),
                 ("bootstrap.servers", &other_host),
             ],
-            "not for 127.0.0.2 but for localhost",
+            "not valid for 127.0.0.2 (it is valid for localhost",
         ),
         (
             &[("bootstrap.servers", &plaintext)],

@@ -192,7 +192,8 @@ fn commands(command: &mut Vec<String>, offers: &mut BTreeSet<ReleasedFeature>) {
         let flags = line.split([' ', ',', '=']).take_while(|word| {
             word.is_empty() || word.starts_with('-') && !word.starts_with("---")
         });
-        for flag in flags.filter(|flag| flag.len() > 1) {
+        // A line of a description can begin with the end of a quoted command.
+        for flag in flags.filter(|flag| flag.len() > 1 && !flag.contains('`')) {
             offers.insert(ReleasedFeature::new(FeatureKind::Flag, &name, flag));
         }
         if let Some((_, variable)) = line.split_once("[env: ") {
