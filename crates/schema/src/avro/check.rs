@@ -78,8 +78,6 @@ pub(super) struct AvroWalker<'a> {
     trail: Vec<AvroTrace>,
 }
 
-// The crate is optimized for size, which would otherwise leave several calls for each field. In an
-// unoptimized build, inlining would make the recursion overflow the stack.
 impl<'a> AvroWalker<'a> {
     pub(super) fn new(layout: &'a AvroLayout, payload: &'a [u8]) -> AvroWalker<'a> {
         AvroWalker {
@@ -89,7 +87,7 @@ impl<'a> AvroWalker<'a> {
         }
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
+    #[inline]
     fn value(&mut self, id: AvroTypeId, depth: usize) -> Result<(), AvroFlaw> {
         let result = match self.layout.steps[id.0] {
             AvroStep::Skip(count) => self.take(count).map(drop),
@@ -109,7 +107,7 @@ impl<'a> AvroWalker<'a> {
         self.traced(result, AvroTrace::Type(id))
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
+    #[inline]
     fn traced(&mut self, result: Result<(), AvroFlaw>, trace: AvroTrace) -> Result<(), AvroFlaw> {
         result.inspect_err(|_| self.trail.push(trace))
     }
@@ -163,17 +161,14 @@ impl<'a> AvroWalker<'a> {
         }
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn take(&mut self, count: usize) -> Result<&'a [u8], AvroFlaw> {
         self.rest.split_off(..count).ok_or(AvroFlaw::End)
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
     fn byte(&mut self) -> Result<u8, AvroFlaw> {
         self.rest.split_off_first().copied().ok_or(AvroFlaw::End)
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
     fn boolean(&mut self) -> Result<(), AvroFlaw> {
         match self.byte()? {
             0 | 1 => Ok(()),
@@ -181,7 +176,7 @@ impl<'a> AvroWalker<'a> {
         }
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
+    #[inline]
     fn zigzag<const BITS: u32>(&mut self, too_long: AvroFlaw) -> Result<i64, AvroFlaw> {
         let (mut bits, mut shift) = (0_u64, 0);
         loop {
@@ -197,34 +192,28 @@ impl<'a> AvroWalker<'a> {
         }
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
     fn int(&mut self) -> Result<i64, AvroFlaw> {
         self.zigzag::<32>(AvroFlaw::Int)
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn long(&mut self) -> Result<i64, AvroFlaw> {
         self.zigzag::<64>(AvroFlaw::Long)
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn index(&mut self, count: usize, flaw: AvroFlaw) -> Result<usize, AvroFlaw> {
         let index = usize::try_from(self.int()?).ok();
         index.filter(|&index| index < count).ok_or(flaw)
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
     fn length(&mut self) -> Result<usize, AvroFlaw> {
         usize::try_from(self.long()?).map_err(|_| AvroFlaw::Length)
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn bytes(&mut self) -> Result<&'a [u8], AvroFlaw> {
         let length = self.length()?;
         self.take(length)
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
     fn string(&mut self) -> Result<(), AvroFlaw> {
         let bytes = self.bytes()?;
         if bytes.is_ascii() || str::from_utf8(bytes).is_ok() {
