@@ -25,6 +25,8 @@ use crate::partition::Partition;
 const PIECE_BYTES: u64 = 1 << 20;
 /// How long a log is skipped after its compaction failed.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
+/// How long a log is skipped while another task, such as the creation of a clone, holds its segments.
+const BUSY_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Upper limit for `threads`.
 const THREADS_MAX: usize = 64;
 
@@ -246,6 +248,13 @@ impl Cleaner {
     fn failed(&self, partition: &Partition, error: &io::Error) {
         let log = partition.log().identity();
         if partition.log().is_closed() {
+            return;
+        }
+        if error.kind() == io::ErrorKind::ResourceBusy {
+            self.busy
+                .lock()
+                .skipped
+                .insert(log, Instant::now() + BUSY_RETRY_DELAY);
             return;
         }
         self.stats.failures.fetch_add(1, Ordering::Relaxed);
