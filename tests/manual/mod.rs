@@ -16,7 +16,7 @@ use std::io;
 use std::path::Path;
 
 use libtest_mimic::Completion;
-use ottla_tests::{Suite, folders};
+use ottla_tests::{Requirement, Suite, folders};
 use page::ManualPage;
 
 pub(crate) fn suite() -> Suite {
@@ -25,7 +25,8 @@ pub(crate) fn suite() -> Suite {
     links::add(&mut suite);
     let pages = pages().expect("the manual can be read");
     for page in pages.into_iter().filter(ManualPage::has_commands) {
-        suite.with_outcome(&[], &page.name.clone(), move || {
+        let needs = Vec::from_iter(page.runs("curl").then_some(Requirement::Program("curl")));
+        suite.with_outcome(&needs, &page.name.clone(), move || {
             script::run(&page)?;
             Ok(Completion::Completed)
         });

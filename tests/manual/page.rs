@@ -21,6 +21,11 @@ impl ManualPage {
         self.text.lines().any(|line| closing_of(line).is_some())
     }
 
+    /// Whether the commands of the page use this program.
+    pub(crate) fn runs(&self, program: &str) -> bool {
+        commands(&self.text).contains(&format!("{program} "))
+    }
+
     /// The script, with free ports.
     pub(crate) fn script(&self) -> String {
         with_other_ports(&commands(&self.text), ports::free_port)

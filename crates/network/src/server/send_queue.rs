@@ -218,12 +218,12 @@ mod tests {
             _: &mut Context<'_>,
             slices: &[IoSlice<'_>],
         ) -> Poll<io::Result<usize>> {
-            let offered: Vec<u8> = slices
-                .iter()
-                .flat_map(|slice| slice.iter().copied())
-                .collect();
-            let taken = offered.len().min(self.per_write);
-            self.taken.extend(&offered[..taken]);
+            let mut taken = 0;
+            for slice in slices {
+                let length = slice.len().min(self.per_write - taken);
+                self.taken.extend_from_slice(&slice[..length]);
+                taken += length;
+            }
             self.writes += 1;
             Poll::Ready(Ok(taken))
         }
