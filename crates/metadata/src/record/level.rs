@@ -11,9 +11,13 @@
 //! | 2 | none: older programs skip the tags of witnesses and of the balancer's moves, but would not act on them |
 //! | 3 | those of the schema registry |
 //! | 4 | those of the object store and of clones, whose logs have new kinds of frames too |
+//! | 5 | those of disaster recovery, which an older program would skip or not act on |
 
 /// The newest record level that this program reads.
-pub const RECORD_LEVEL: i16 = TIERING_LEVEL;
+pub const RECORD_LEVEL: i16 = RECOVERY_LEVEL;
+
+/// The level of forced reconfigurations, of new cluster IDs, and of the object store's proof of ownership.
+pub const RECOVERY_LEVEL: i16 = 5;
 
 /// The level of tiered storage and clones.
 pub const TIERING_LEVEL: i16 = 4;

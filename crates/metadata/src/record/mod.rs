@@ -39,7 +39,9 @@ pub use config::ConfigRecord;
 pub use delegation_token::DelegationTokenRecord;
 pub use feature_level::FeatureLevelRecord;
 pub use frame::{MetadataDecodeError, MetadataRecord, OWN_TAG_MIN, decode, encode};
-pub use level::{PLACEMENT_LEVEL, RECORD_LEVEL, REGISTRY_LEVEL, SECURITY_LEVEL, TIERING_LEVEL};
+pub use level::{
+    PLACEMENT_LEVEL, RECORD_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL, SECURITY_LEVEL, TIERING_LEVEL,
+};
 pub use partition::PartitionRecord;
 pub use producer_ids::ProducerIdsRecord;
 pub use register_broker::{BrokerEndpoint, FeatureRange, RegisterBrokerRecord, VoterPolicy};

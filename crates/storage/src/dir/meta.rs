@@ -24,6 +24,7 @@
 //! | 3 | records of level 1 in the metadata log: the cluster's secret, and users with passwords |
 //! | 4 | logs in further directories ([`super::roster`]) |
 //! | 5 | remote lists and clones. Only a broker's first directory has it, and always with a roster |
+//! | 6 | records of level 5 in the metadata log: disaster recovery. Like 5, it comes with a roster |
 
 use std::io;
 use std::path::Path;
@@ -39,7 +40,7 @@ const CRC_KEY: &str = "ottla.crc32c=";
 const STARTS_KEY: &str = "ottla.starts";
 const BOOTSTRAP_KEY: &str = "ottla.founding";
 /// Newest format that this program supports.
-const FORMAT: u32 = 5;
+const FORMAT: u32 = 6;
 
 /// Identity of a log directory, stored in its `meta.properties`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,7 +68,9 @@ impl DirectoryMeta {
     /// Format of each directory of a broker that has had several.
     pub(crate) const ONE_OF_SEVERAL: u32 = 4;
     /// Format of the first directory of a broker whose cluster has an object store or clones.
-    pub(crate) const WITH_TIERING: u32 = 5;
+    pub const WITH_TIERING: u32 = 5;
+    /// Format of the first directory of a broker whose cluster has recorded a disaster recovery.
+    pub const WITH_RECOVERY: u32 = 6;
 
     /// Reads the directory's identity; `None` if it has none yet.
     ///

@@ -196,17 +196,17 @@ impl LogDirSet {
         Ok(interrupted)
     }
 
-    /// Has programs without tiered storage reject the directories. Blocks.
+    /// Makes programs that do not support `format` reject the directories. Blocks.
     ///
     /// # Errors
     /// The disk fails.
-    pub fn raise_format_for_tiering(&self) -> io::Result<()> {
+    pub fn raise_format(&self, format: u32) -> io::Result<()> {
         let (_state, first) = (self.state.lock(), &self.first().shared);
         // From format 4 on, the first directory is known by it.
         if roster::read(first)?.is_none() {
             roster::write(first, &[])?;
         }
-        first.raise_format(DirectoryMeta::WITH_TIERING)
+        first.raise_format(format)
     }
 
     fn write_roster(&self, may_have_logs: impl Fn(&LogDir) -> io::Result<bool>) -> io::Result<()> {
