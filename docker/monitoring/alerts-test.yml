@@ -83,6 +83,32 @@ tests:
               runbook: docs/alerts.md#ottlaofflinereplicas
   - interval: 1m
     input_series:
+      - { series: 'ottla_log_directory_offline{instance="b1", directory="/d"}', values: 1+0x30 }
+      - { series: 'ottla_log_directory_offline{instance="b1", directory="/e"}', values: 0+0x30 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: OttlaDiskFailed }
+      - eval_time: 25m
+        alertname: OttlaDiskFailed
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b1, directory: /d }
+            exp_annotations:
+              summary: "/d on b1 has failed, and its replicas are offline."
+              runbook: docs/alerts.md#ottladiskfailed
+  - interval: 1m
+    input_series:
+      - { series: 'ottla_log_directory_stalled_seconds{instance="b1", directory="/d"}', values: 5+60x30 }
+      - { series: 'ottla_log_directory_stalled_seconds{instance="b1", directory="/e"}', values: 0+0x30 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: OttlaDiskStalled }
+      - eval_time: 25m
+        alertname: OttlaDiskStalled
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b1, directory: /d }
+            exp_annotations:
+              summary: "Writes to /d on b1 do not return."
+              runbook: docs/alerts.md#ottladiskstalled
+  - interval: 1m
+    input_series:
       - { series: 'ottla_log_directory_full{instance="b1"}', values: 2+0x30 }
       - { series: 'ottla_log_directory_full{instance="b2"}', values: 0+0x30 }
     alert_rule_test:

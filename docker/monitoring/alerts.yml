@@ -44,6 +44,20 @@ groups:
         annotations:
           summary: "{{ $value }} replicas or witnesses on {{ $labels.instance }} are offline."
           runbook: docs/alerts.md#ottlaofflinereplicas
+      - alert: OttlaDiskFailed
+        expr: ottla_log_directory_offline > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} has failed, and its replicas are offline."
+          runbook: docs/alerts.md#ottladiskfailed
+      - alert: OttlaDiskStalled
+        expr: ottla_log_directory_stalled_seconds > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Writes to {{ $labels.directory }} on {{ $labels.instance }} do not return."
+          runbook: docs/alerts.md#ottladiskstalled
       - alert: OttlaDiskFull
         expr: ottla_log_directory_full > 0
         for: 1m

@@ -6,6 +6,7 @@ mod authorized_broker;
 mod backup;
 mod backup_faults;
 mod backup_settings;
+mod bad_disks;
 mod balance;
 mod clones;
 mod cluster;
@@ -57,6 +58,7 @@ pub(crate) fn suite() -> Suite {
     balance::add(&mut suite);
     witnesses::add(&mut suite);
     log_dirs::add(&mut suite);
+    bad_disks::add(&mut suite);
     diagnosis::add(&mut suite);
     analyze::add(&mut suite);
     plan::add(&mut suite);

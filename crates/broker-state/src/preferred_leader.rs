@@ -2,7 +2,8 @@
 //!
 //! After failures other replicas lead, and some brokers lead more than their share. Each leader transfers leadership
 //! to the preferred replica, periodically (`auto.leader.rebalance.enable`) or when a client requests it
-//! (ElectLeaders). [`plan_election`] is a pure function.
+//! (ElectLeaders). [`plan_election`] is a pure function. The periodic check passes over a preferred replica whose disk is
+//! slow, or was slow or stalled a short while ago.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -122,8 +123,12 @@ impl LeaderBalancer {
         loop {
             ticks.tick().await;
             let image = self.metadata_cache.current();
-            let partitions =
+            let mut partitions =
                 led_instead_of_preferred(&image, self.node_id, |group| self.peers.leader(group));
+            partitions.retain(|partition| {
+                let condition = |it: &NodeId| self.peers.replica_condition(*it, partition.group_id);
+                partition.replicas.first().and_then(condition).is_none()
+            });
             if !partitions.is_empty() {
                 tracing::info!(
                     target: LOGGER,

@@ -166,11 +166,13 @@ async fn expire_producers(directory: LogDir, every: Duration) {
 async fn maintain_directory(directory: LogDir) {
     let mut ticks = interval(LOG_DIR_MAINTENANCE_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
+    while !directory.has_failed() {
         ticks.tick().await;
         let log_dir = directory.clone();
         let outcome = blocking(move || log_dir.maintain()).await;
-        if let Ok(Err(error)) = outcome {
+        if let Ok(Err(error)) = outcome
+            && !directory.has_failed()
+        {
             let directory = directory.path().display();
             tracing::warn!(%directory, %error,
                 "Log directory maintenance failed (removing deleted files, checking free space or syncing \

@@ -17,6 +17,9 @@ pub(crate) enum CommandError {
     Failed(String),
     /// Parts of the command failed, and have been reported already. Exit status 1.
     PartlyFailed,
+    /// A broker has stopped after a write or sync failed, and has logged why. Exit status 74 (`EX_IOERR`), after which
+    /// the systemd unit does not restart it.
+    DiskFailed,
     /// The reader of the output has closed it, so there is nobody to report to. Exit status 0.
     OutputClosed,
 }
@@ -39,6 +42,7 @@ impl CommandError {
         match self {
             CommandError::OutputClosed => ExitCode::SUCCESS,
             CommandError::PartlyFailed => ExitCode::from(1),
+            CommandError::DiskFailed => ExitCode::from(74),
             CommandError::Failed(text) => {
                 eprintln!("ottla: {text}");
                 ExitCode::from(1)

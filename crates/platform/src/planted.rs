@@ -40,6 +40,8 @@ pub enum PlantedBug {
     IgnoreClones,
     /// The objects of a topic are deleted because the cluster does not know the topic.
     SweepUnknownTopics,
+    /// A leader whose disk is stalled keeps announcing its leadership.
+    StalledLeaderAnnounces,
 }
 
 impl PlantedBug {
@@ -62,7 +64,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 17] = [
+        pub const ALL: [PlantedBug; 18] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -80,6 +82,7 @@ mod sim {
             PlantedBug::SweepNewerObjects,
             PlantedBug::IgnoreClones,
             PlantedBug::SweepUnknownTopics,
+            PlantedBug::StalledLeaderAnnounces,
         ];
 
         /// Whether it is active.
@@ -112,6 +115,7 @@ mod sim {
                 PlantedBug::SweepNewerObjects => "sweep-newer-objects",
                 PlantedBug::IgnoreClones => "ignore-clones",
                 PlantedBug::SweepUnknownTopics => "sweep-unknown-topics",
+                PlantedBug::StalledLeaderAnnounces => "stalled-leader-announces",
             }
         }
     }

@@ -21,6 +21,7 @@
 pub mod api;
 pub mod client_codec;
 pub mod compatibility;
+pub mod disk_report;
 pub mod error;
 pub mod fetch;
 pub mod fields;

@@ -153,7 +153,7 @@ impl RaftGroups {
             max_in_snapshot_log_to_keep: 0,
             purge_batch_size: 1,
             heartbeat_interval: 100,
-            // Without timers this is only how long a vote may take, with the sync of the voter's disk.
+            // Without timers this only limits pre-votes and leadership transfers. A vote may take longer.
             election_timeout_min: LEASE_MS - 1,
             election_timeout_max: LEASE_MS,
             ..Config::default()

@@ -51,9 +51,6 @@ impl Partition {
 
     /// Starts an election, if a pre-vote shows that the others would vote for this replica.
     pub(crate) async fn start_election(&self) {
-        if self.is_transfer_stuck() {
-            self.step_down().await;
-        }
         if let Err(reason) = self.raft.trigger().elect(true).await {
             tracing::debug!(partition = %self.log().name(), %reason, "Could not start a leader election");
         }

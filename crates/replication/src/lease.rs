@@ -8,6 +8,7 @@
 //! openraft's does not.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ottla_protocol::LeaderEpoch;
@@ -17,7 +18,10 @@ use crate::types::RaftNodeId;
 
 /// When each member last acknowledged the leader, for the newest term only.
 #[derive(Debug, Default)]
-pub(crate) struct LeaseTracker(Mutex<TermAcks>);
+pub(crate) struct LeaseTracker {
+    acks: Mutex<TermAcks>,
+    is_given_up: AtomicBool,
+}
 
 #[derive(Debug, Default)]
 struct TermAcks {
@@ -26,9 +30,18 @@ struct TermAcks {
 }
 
 impl LeaseTracker {
+    /// Sets whether the leader lets its lease expire, so that the followers can elect another one.
+    pub(crate) fn set_given_up(&self, is_given_up: bool) {
+        self.is_given_up.store(is_given_up, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_given_up(&self) -> bool {
+        self.is_given_up.load(Ordering::Relaxed)
+    }
+
     /// A member has accepted a request that the leader of `term` sent at `sent`.
     pub(crate) fn record_ack(&self, member: RaftNodeId, term: LeaderEpoch, sent: Duration) {
-        let mut now = self.0.lock();
+        let mut now = self.acks.lock();
         if term > now.term {
             *now = TermAcks {
                 term,
@@ -49,7 +62,7 @@ impl LeaseTracker {
         leader: RaftNodeId,
         voters: &[BTreeSet<RaftNodeId>],
     ) -> Option<Duration> {
-        let now = self.0.lock();
+        let now = self.acks.lock();
         let of_set = |set: &BTreeSet<RaftNodeId>| {
             let others = set.iter().filter(|member| **member != leader);
             let mut times: Vec<Option<Duration>> = others

@@ -4,6 +4,9 @@
 //! only the first of several batches. Proposals to a leader whose lease is old therefore wait, in order,
 //! until a heartbeat has renewed it.
 //!
+//! The heartbeat does not wait for the followers' disks, so renewals keep up with slow syncs. A leader whose own
+//! disk is stalled gives its lease up, and rejects proposals as if it could not reach its followers.
+//!
 //! A fresh lease also proves that no other replica leads: while it lasts, no majority votes for another
 //! one, unless this leader transfers its leadership.
 
@@ -56,7 +59,8 @@ impl Partition {
             .majority_acked_since(term, me, voters);
         let heard_by_openraft = now.last_quorum_acked.map(|it| it.into_inner());
         let boottime = self.state.clock.boottime();
-        heard.is_some_and(|it| boottime.saturating_sub(it) < LEASE / 2)
+        !self.state.lease_tracker.is_given_up()
+            && heard.is_some_and(|it| boottime.saturating_sub(it) < LEASE / 2)
             && heard_by_openraft.is_some_and(|it| it.elapsed() < LEASE / 2)
     }
 
@@ -90,7 +94,8 @@ impl Partition {
         let deadline = Instant::now() + RENEWAL_TIMEOUT;
         let mut last_heartbeat = None;
         while !self.is_lease_fresh() && self.is_leader() && Instant::now() < deadline {
-            if last_heartbeat.is_none_or(|at: Instant| at.elapsed() > LEASE / 4) {
+            let is_due = last_heartbeat.is_none_or(|at: Instant| at.elapsed() > LEASE / 4);
+            if is_due && !self.state.lease_tracker.is_given_up() {
                 last_heartbeat = Some(Instant::now());
                 if self.raft.trigger().heartbeat().await.is_err() {
                     break;

@@ -127,9 +127,12 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let (done, saved) = oneshot::channel();
         let done = Box::new(move |result| drop(done.send(result)));
+        let (election, started) = (&self.0.election, self.0.clock.monotonic());
+        election.begin_saving_vote();
         self.0.log.save_vote(encode_vote(vote), done);
         saved.await.map_err(io::Error::other)??;
         self.0.leadership.vote_saved(vote);
+        election.end_saving_vote(started, self.0.clock.monotonic());
         Ok(())
     }
 

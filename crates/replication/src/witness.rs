@@ -20,7 +20,7 @@ use crate::entry::{LogEntry, Payload};
 use crate::replica::ReplicaState;
 
 /// How long the other replica may keep a commit waiting before the witness stands in for it.
-const PATIENCE: Duration = Duration::from_secs(2);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
 /// How often entries that are held back are checked. Those that arrive meanwhile are sent together.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

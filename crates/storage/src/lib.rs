@@ -35,8 +35,8 @@ pub use append_outcome::{
 pub use compaction::CompactionNeed;
 pub use config::{FlushPolicy, LogConfig, Retention, TieringConfig};
 pub use dir::{
-    DirectoryMeta, IoDriver, LogDir, LogDirError, LogDirOptions, LogDirSet, LogDirSetError,
-    LogDirStats, OnFailure, PartitionDirectory, VolumeSpace,
+    DirectoryMeta, DiskCondition, DiskProbe, IoDriver, LogDir, LogDirError, LogDirOptions,
+    LogDirSet, LogDirSetError, LogDirStats, OnFailure, PartitionDirectory, VolumeSpace,
 };
 pub use entry::{EntryKind, EntryMeta};
 pub use epochs::{EpochEnd, EpochStart};

@@ -4,7 +4,7 @@
 //! opens, configures and deletes replicas. Changes of one topic are applied in order, those of different topics
 //! concurrently. A replica that cannot be opened is offline, with one log line; the others are not affected. If the
 //! only reason was a full disk, it is opened when there is free space again, as is a replica whose group stopped
-//! because a full disk left its log half changed.
+//! because a full disk left its log half changed. The replicas of a log directory that fails are closed, and stay offline.
 //!
 //! - [`replica_manager`]: the replicas, and the changes to each;
 //! - [`plan_task`]: the task;

@@ -1,5 +1,6 @@
 //! The table of replicas, and the changes to each.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
@@ -36,6 +37,13 @@ pub struct OpenReplica {
     pub settings: Arc<TopicSettings>,
 }
 
+impl OpenReplica {
+    /// If so, the replica is offline at once, and is closed by the next repair.
+    fn has_failed_directory(&self) -> bool {
+        self.partition.log().directory().has_failed()
+    }
+}
+
 /// Why there is no usable replica.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ReplicaUnavailable {
@@ -65,7 +73,7 @@ enum HostedState {
 impl AssignedReplica {
     fn open(&self) -> Option<&OpenReplica> {
         match &self.state {
-            HostedState::Open(replica) => Some(replica),
+            HostedState::Open(replica) => Some(replica).filter(|it| !it.has_failed_directory()),
             HostedState::Offline | HostedState::AwaitingSpace | HostedState::Moving => None,
         }
     }
@@ -73,7 +81,9 @@ impl AssignedReplica {
     /// Whether only its opening is missing: it could not be opened yet, or its group stopped.
     fn needs_opening(&self) -> bool {
         match &self.state {
-            HostedState::Open(replica) => replica.partition.stop_reason().is_some(),
+            HostedState::Open(replica) => {
+                replica.partition.stop_reason().is_some() && !replica.has_failed_directory()
+            }
             HostedState::Offline | HostedState::Moving => false,
             HostedState::AwaitingSpace => true,
         }
@@ -170,6 +180,15 @@ impl ReplicaManager {
         (open, hosted.len() - open)
     }
 
+    /// The groups of the replicas that are offline.
+    pub fn offline_groups(&self) -> BTreeSet<u64> {
+        let hosted = self.hosted.read();
+        let is_offline =
+            |it: &&AssignedReplica| it.open().is_none() && !matches!(it.state, HostedState::Moving);
+        let offline = hosted.values().filter(is_offline);
+        offline.map(|it| it.described.group_id).collect()
+    }
+
     /// How many partitions are led by this broker.
     pub fn leader_count(&self) -> usize {
         let hosted = self.hosted.read();
@@ -227,7 +246,10 @@ impl ReplicaManager {
 
     async fn close_one(&self, (topic_id, partition): PartitionId, replica: Partition) {
         let _permit = self.opening_permit().await;
-        if let Err(error) = self.groups.close(replica).await {
+        let is_expected = replica.log().directory().has_failed();
+        if let Err(error) = self.groups.close(replica).await
+            && !is_expected
+        {
             tracing::error!(target: LOGGER, topic = %topic_id, partition, %error,
                 "Could not close the log cleanly; it will be checked when it is next opened, which can \
                  make startup slower");
@@ -339,6 +361,7 @@ impl ReplicaManager {
     /// a later pass when nothing uses them any more. The first that still cannot be opened ends the pass and is
     /// returned: the next pass starts after it.
     pub(super) async fn repair(&self, after: Option<PartitionId>) -> Option<PartitionId> {
+        self.close_in_failed_directories().await;
         for id in self.to_reopen(after) {
             let (topic_id, partition) = id;
             if let Ok(replica) = self.find(topic_id, partition) {
@@ -350,9 +373,31 @@ impl ReplicaManager {
         None
     }
 
+    /// Closes the replicas whose log directory has failed. They stay offline until the broker restarts.
+    async fn close_in_failed_directories(&self) {
+        if !self.groups.dirs().iter().any(|dir| dir.has_failed()) {
+            return;
+        }
+        let mut closing = Vec::new();
+        for (id, hosted) in self.hosted.write().iter_mut() {
+            if let HostedState::Open(replica) = &hosted.state
+                && replica.has_failed_directory()
+            {
+                let (topic, partition) = (&hosted.described.id.topic, id.1);
+                tracing::error!(target: LOGGER, %topic, partition, "The partition is offline: its log directory has failed");
+                closing.push(self.close_one(*id, replica.partition.clone()));
+                hosted.state = HostedState::Offline;
+            }
+        }
+        if !closing.is_empty() {
+            self.changes.send_modify(|moves| *moves += 1);
+            join_all(closing).await;
+        }
+    }
+
     /// The replicas to be opened, in order, starting after this one.
     fn to_reopen(&self, after: Option<PartitionId>) -> Vec<PartitionId> {
-        if self.groups.dirs().iter().any(|dir| dir.failure().is_some()) {
+        if self.groups.dirs().first().has_failed() {
             return Vec::new();
         }
         let hosted = self.hosted.read();

@@ -138,7 +138,7 @@ impl ClusterComponents {
         )
         .await?;
         let interrupted = blocking(move || directories.enroll()).await??;
-        for directory in storage.directories.iter() {
+        for directory in storage.directories.usable() {
             strays::rename_stray_logs(directory, &metadata_cache.current(), node_id).await?;
         }
         planner.start(&metadata_cache).await;

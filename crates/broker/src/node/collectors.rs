@@ -11,7 +11,7 @@ use ottla_broker_state::metadata_runner::METADATA_GROUP_ID;
 use ottla_network::metrics::{HistogramSnapshot, MetricsPage, write_kafka_names};
 use ottla_network::server::SocketServer;
 use ottla_replication::CleanerStats;
-use ottla_storage::{LogDir, LogDirSet, LogDirStats, VolumeSpace};
+use ottla_storage::{DiskCondition, LogDir, LogDirSet, LogDirStats, VolumeSpace};
 use parking_lot::Mutex;
 
 use super::topic_metrics::TopicMetrics;
@@ -52,6 +52,7 @@ pub(super) fn register(
             page.sample("ottla_connections_unauthenticated", unauthenticated);
         }
         collect_log_directories(&directories, page);
+        collect_disk_conditions(&directories, page);
         collect_cleaner(&cleaner, page);
         observer.write_metrics(page);
         if has_kafka_names {
@@ -250,6 +251,26 @@ fn collect_log_directories(directories: &LogDirSet, page: &mut MetricsPage) {
         "ottla_log_directory_full",
         u8::from(directories.iter().any(LogDir::is_full)),
     );
+}
+
+fn collect_disk_conditions(directories: &LogDirSet, page: &mut MetricsPage) {
+    let mut gauge = |name, value: fn(DiskCondition) -> f64| {
+        let mut family = page.family(name);
+        for directory in directories.iter() {
+            let path = directory.path().to_string_lossy();
+            family.sample(&[("directory", &path)], value(directory.condition()));
+        }
+    };
+    gauge("ottla_log_directory_offline", |it| {
+        f64::from(it == DiskCondition::Failed)
+    });
+    gauge("ottla_log_directory_slow", |it| {
+        f64::from(matches!(it, DiskCondition::Slow { .. }))
+    });
+    gauge("ottla_log_directory_stalled_seconds", |it| match it {
+        DiskCondition::Stalled { waited } => waited.as_secs_f64(),
+        DiskCondition::Healthy | DiskCondition::Slow { .. } | DiskCondition::Failed => 0.0,
+    });
 }
 
 /// The duration of flush rounds; each bucket's bound is twice that of the one before.

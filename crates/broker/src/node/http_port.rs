@@ -64,6 +64,8 @@ impl HttpPort {
         {
             let tls = keys.tls(HTTP_LISTENER).filter(|_| configured.is_encrypted);
             port.addresses.push((address, tls.is_some()));
+            // Probes and metrics must get through while a stalled disk blocks the main runtime.
+            let listener = listener.move_to(&runtime.handle())?;
             let mut stopped = stop.subscribe();
             let stopped = async move { _ = stopped.changed().await };
             serving.push(runtime.handle().spawn(http_port::serve(

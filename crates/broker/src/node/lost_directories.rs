@@ -3,14 +3,20 @@
 //! Their replicas have voted and acknowledged records, so none of them may simply start empty. Most likely a disk is not
 //! mounted, and the broker does not start. If the operator says that it is lost, the replicas are reported as lost, and
 //! are rebuilt by their groups.
+//!
+//! A directory whose failure was recorded is offline instead of missing. The broker starts without it, and the replicas
+//! that it may hold stay offline.
+
+use std::collections::BTreeSet;
 
 use ottla_broker_state::metadata_cache::MetadataCache;
 use ottla_broker_state::metadata_runner::MetadataHandle;
 use ottla_config::Config;
-use ottla_metadata::image::LOST_DIRECTORY;
+use ottla_metadata::image::{LOST_DIRECTORY, MetadataImage, TopicImage};
 use ottla_metadata::operations::{PARTITIONS_PER_REQUEST_MAX, ReportLostReplicas};
 use ottla_platform::work::blocking;
-use ottla_storage::{LogDirSet, PartitionIdentity};
+use ottla_protocol::NodeId;
+use ottla_storage::{LogDirSet, LogDirSetError, PartitionIdentity};
 
 use super::bootstrap::retry_until_committed;
 use super::startup_context::StartError;
@@ -23,7 +29,8 @@ pub(super) async fn report_lost_replicas(
     metadata: &MetadataHandle,
 ) -> Result<(), StartError> {
     let missing = directories.missing();
-    if missing.is_empty() {
+    let offline = || directories.iter().find(|it| it.has_failed());
+    if missing.is_empty() && offline().is_none() {
         return Ok(());
     }
     let (listing, image, broker) = (
@@ -31,21 +38,22 @@ pub(super) async fn report_lost_replicas(
         metadata_cache.current(),
         config.node_id,
     );
-    let found = blocking(move || listing.identities()).await??;
-    let own_id = directories.first().meta().directory_id;
-    let mut lost = Vec::new();
-    for topic in image.topics() {
-        for (placed, partition) in topic.partitions.iter().zip(0..) {
-            let identity = PartitionIdentity {
-                topic_id: topic.id.0,
-                partition,
-                group_id: placed.group_id,
-            };
-            if placed.directory(broker) == Some(own_id) && !found.contains(&identity) {
-                lost.push((topic, partition));
-            }
-        }
+    let assigned: BTreeSet<_> = assigned_logs(&image, broker).map(|(_, log)| log).collect();
+    let found = blocking(move || {
+        listing.set_assigned_logs(&assigned)?;
+        listing.identities()
+    });
+    let found = found.await??;
+    if missing.is_empty() {
+        return Ok(());
     }
+    let own_id = directories.first().meta().directory_id;
+    let is_lost = |(topic, log): &(&TopicImage, PartitionIdentity)| {
+        let placed = topic.partition(log.partition);
+        placed.and_then(|it| it.directory(broker)) == Some(own_id) && !found.contains(log)
+    };
+    let lost = assigned_logs(&image, broker).filter(is_lost);
+    let lost: Vec<_> = lost.map(|(topic, log)| (topic, log.partition)).collect();
     let Some((topic, partition)) = lost.first() else {
         return Ok(());
     };
@@ -55,6 +63,10 @@ pub(super) async fn report_lost_replicas(
             replicas: lost.len(),
             example: format!("{}-{partition}", topic.name),
         });
+    }
+    if let Some(offline) = offline() {
+        let (path, id) = (offline.path().to_owned(), offline.id());
+        return Err(LogDirSetError::LostWhileOffline { path, id }.into());
     }
     let lost: Vec<_> = lost
         .iter()
@@ -90,4 +102,23 @@ pub(super) async fn report_lost_replicas(
          brokers if another replica exists"
     );
     Ok(())
+}
+
+/// The logs of the partitions that have a replica on this broker.
+fn assigned_logs(
+    image: &MetadataImage,
+    broker: NodeId,
+) -> impl Iterator<Item = (&TopicImage, PartitionIdentity)> {
+    image.topics().flat_map(move |topic| {
+        let partitions = topic.partitions.iter().zip(0..);
+        let own = partitions.filter(move |(placed, _)| placed.directory(broker).is_some());
+        own.map(move |(placed, partition)| {
+            let identity = PartitionIdentity {
+                topic_id: topic.id.0,
+                partition,
+                group_id: placed.group_id,
+            };
+            (&**topic, identity)
+        })
+    })
 }

@@ -13,6 +13,7 @@
 //! - [`bootstrap`]: the identity of the log directory, and the registration in the cluster;
 //! - [`founding_user`]: the user that a new cluster begins with;
 //! - [`lost_directories`]: further log directories that are missing;
+//! - [`disk_status`]: makes offline replicas and stalled disks known;
 //! - [`strays`]: logs of partitions that the broker does not host any more;
 //! - [`controlled_shutdown`]: controlled shutdown: leadership moves to other brokers;
 //! - [`stop`]: the shutdown sequence;
@@ -33,6 +34,7 @@ mod controlled_shutdown;
 mod coordinators;
 #[cfg(test)]
 mod cordon_tests;
+mod disk_status;
 mod founding_user;
 mod http_port;
 mod listener_keys;

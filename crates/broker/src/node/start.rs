@@ -233,6 +233,7 @@ async fn join_cluster(
         witnesses.close().await;
         Ok(())
     });
+    super::disk_status::start(&context.health, &cluster, subsystems);
     subsystems.started("metadata", metadata_tasks.stop().map(Ok));
     Ok(cluster)
 }

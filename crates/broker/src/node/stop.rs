@@ -27,12 +27,7 @@ impl Node {
 
     async fn stop(mut self) -> io::Result<()> {
         self.health.set_not_ready("stopping");
-        if self
-            .storage
-            .directories
-            .iter()
-            .any(|it| it.failure().is_some())
-        {
+        if self.storage.directories.first().has_failed() {
             // A transfer of leadership would need a vote of this broker, which it cannot write: the others elect
             // leaders as soon as its heartbeats stop.
             self.subsystems.stop_first(PEERS).await?;

@@ -76,7 +76,7 @@ impl NodeStorage {
         let others = others.collect();
         let opening = blocking(move || {
             let directory = LogDir::open(Arc::clone(&disk), &config.data_dir, options)?;
-            let directories = LogDirSet::open(directory, others)?;
+            let directories = LogDirSet::open(directory, others, &config.lost_dirs)?;
             // The start is only counted once the directory is locked against other processes.
             meta.starts += 1;
             meta.write(&*disk, &config.data_dir)?;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use ottla_protocol::disk_report::{DISK_REPORT_TAG, DiskReport};
 use ottla_protocol::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsResult};
 use ottla_protocol::messages::{DescribeLogDirsRequest, TopicName};
 use ottla_protocol::store_report::{STORE_REPORT_TAG, StoreReport};
@@ -20,6 +21,8 @@ pub struct LogDirDescription {
     pub path: String,
     /// Why it cannot be used.
     pub error: Option<ErrorCode>,
+    /// What is wrong with its disk; only Ottla reports that.
+    pub disk: Option<DiskReport>,
     /// The size of its volume; `None` if the broker does not report it.
     pub total_bytes: Option<u64>,
     pub usable_bytes: Option<u64>,
@@ -80,9 +83,14 @@ impl Admin<'_> {
         node: NodeId,
         topics: Option<Vec<DescribableLogDirTopic>>,
     ) -> Result<Vec<LogDirDescription>, ClientError> {
-        let build = |_| {
+        let build = |version| {
             let mut request = DescribeLogDirsRequest::default();
             request.0.topics.clone_from(&topics);
+            // Earlier versions have no tagged fields.
+            if version >= 2 {
+                let tagged = &mut request.0.unknown_tagged_fields;
+                tagged.insert(DISK_REPORT_TAG, bytes::Bytes::new());
+            }
             request
         };
         let response = self.client.send_to_node(node, build).await?;
@@ -106,7 +114,9 @@ fn description(result: &DescribeLogDirsResult) -> LogDirDescription {
             replica_bytes.insert(partition, replica.partition_size.try_into().unwrap_or(0));
         }
     }
+    let disk = result.unknown_tagged_fields.get(&DISK_REPORT_TAG);
     LogDirDescription {
+        disk: disk.and_then(|json| serde_json::from_slice(json).ok()),
         path: result.log_dir.to_string(),
         error: Some(ErrorCode::from_code(result.error_code)).filter(|code| code.is_error()),
         total_bytes: result.total_bytes.try_into().ok(),

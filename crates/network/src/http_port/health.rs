@@ -6,9 +6,17 @@
 use parking_lot::RwLock;
 
 /// The broker's health. Shared by `Arc`; no other work is done while the lock is held.
-#[derive(Debug)]
 pub struct Health {
     state: RwLock<HealthState>,
+    readiness_checks: RwLock<Vec<ReadinessCheck>>,
+}
+
+type ReadinessCheck = Box<dyn Fn() -> Option<String> + Send + Sync>;
+
+impl std::fmt::Debug for Health {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.state.fmt(f)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -25,7 +33,14 @@ impl Health {
             state: RwLock::new(HealthState::NotReady {
                 reason: "starting".to_owned(),
             }),
+            readiness_checks: RwLock::default(),
         }
+    }
+
+    /// Adds a check that each probe runs while the broker is otherwise ready. It returns why the broker is not ready,
+    /// and must not block.
+    pub fn add_readiness_check(&self, check: impl Fn() -> Option<String> + Send + Sync + 'static) {
+        self.readiness_checks.write().push(Box::new(check));
     }
 
     /// Marks the broker as ready.
@@ -64,10 +79,12 @@ impl Health {
 
     /// `Ok`, or why clients are not served.
     pub(super) fn readiness(&self) -> Result<(), String> {
-        match &*self.state.read() {
-            HealthState::Ready => Ok(()),
-            HealthState::NotReady { reason } | HealthState::Dead { reason } => Err(reason.clone()),
+        if let HealthState::NotReady { reason } | HealthState::Dead { reason } = &*self.state.read()
+        {
+            return Err(reason.clone());
         }
+        let checks = self.readiness_checks.read();
+        checks.iter().find_map(|check| check()).map_or(Ok(()), Err)
     }
 }
 

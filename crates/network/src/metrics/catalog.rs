@@ -2,6 +2,8 @@
 //!
 //! /metrics has no others, and docs/metrics.md is generated from them.
 
+mod disk;
+
 use super::page::MetricType;
 
 /// What is always the same about a metric.
@@ -32,7 +34,7 @@ pub const SECTIONS: [(&str, &[MetricDefinition]); 13] = [
     ("Share groups", SHARE_GROUPS),
     ("Client metrics", CLIENTS),
     ("HTTP port and schema registry", HTTP),
-    ("Disk", DISK),
+    ("Disk", disk::DISK),
     ("Compaction", COMPACTION),
     ("Tiered storage", TIERING),
     ("Process", PROCESS),
@@ -323,70 +325,6 @@ const CLIENTS: &[MetricDefinition] = &[
     gauge(
         "ottla_client_instances",
         "Connections on which a client has requested its metrics subscriptions.",
-    ),
-];
-
-const DISK: &[MetricDefinition] = &[
-    gauge(
-        "ottla_log_directory_usable_bytes",
-        "Free space on the volume that holds a log directory.",
-    )
-    .by(&["directory"]),
-    gauge(
-        "ottla_log_directory_size_bytes",
-        "Total size of the volume that holds a log directory.",
-    )
-    .by(&["directory"]),
-    gauge(
-        "ottla_log_moves",
-        "Logs that are being moved to another log directory or are queued to be moved.",
-    ),
-    gauge(
-        "ottla_log_directory_full",
-        "1 if produce requests are rejected because the disk is full, otherwise 0.",
-    ),
-    gauge("ottla_log_bytes", "Size of all open logs."),
-    counter(
-        "ottla_log_written_bytes_total",
-        "Bytes written to segments.",
-    ),
-    counter(
-        "ottla_log_written_batches_total",
-        "Record batches written to segments.",
-    ),
-    counter("ottla_log_writes_total", "Write calls to segments."),
-    counter(
-        "ottla_log_flush_rounds_total",
-        "Flush rounds. Each round syncs to disk everything written since the previous round.",
-    ),
-    histogram("ottla_log_flush_seconds", "Duration of flush rounds."),
-    counter(
-        "ottla_log_flush_micros_total",
-        "Total flush time in microseconds. Superseded by ottla_log_flush_seconds_sum.",
-    ),
-    counter(
-        "ottla_log_scrubbed_bytes_total",
-        "Bytes of logs read in the background to check for corruption.",
-    ),
-    counter(
-        "ottla_log_repaired_batches_total",
-        "Batches copied from other replicas to repair a log. A repair replaces a corrupt batch and the batches after it.",
-    ),
-    gauge(
-        "ottla_log_partition_producers_max",
-        "Highest number of idempotent producers in any one partition.",
-    ),
-    counter(
-        "ottla_log_evicted_producers_total",
-        "Producers whose state was evicted before it expired because a partition had too many producers.",
-    ),
-    counter(
-        "ottla_logging_lost_lines_total",
-        "Log messages that the broker could not write to standard error.",
-    ),
-    gauge(
-        "ottla_logging_waiting_bytes",
-        "Bytes of log messages waiting to be written to standard error.",
     ),
 ];
 

@@ -147,6 +147,11 @@ pub trait Disk: Send + Sync + Debug {
     /// # Errors
     /// `WouldBlock` if another process (or handle) holds it.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn DirLock>>;
+
+    /// A text that changes when the machine reboots, which empties the page cache; `None` if it is not known.
+    fn boot_id(&self) -> Option<String> {
+        None
+    }
 }
 
 /// Syncs a whole file system at once: cheaper than many files one by one.

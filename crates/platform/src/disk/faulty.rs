@@ -82,6 +82,10 @@ impl Disk for FaultyDisk {
     fn lock(&self, path: &Path) -> io::Result<Box<dyn DirLock>> {
         RealDisk.lock(path)
     }
+
+    fn boot_id(&self) -> Option<String> {
+        RealDisk.boot_id()
+    }
 }
 
 #[derive(Debug)]

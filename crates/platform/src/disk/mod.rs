@@ -20,4 +20,4 @@ pub use api::{
     DirEntry, DirLock, Disk, DiskFile, FileSystemSync, Mapping, OpenMode, is_out_of_descriptors,
     is_resource_exhausted, is_unreadable, read_zeroing_unreadable,
 };
-pub use real::{RealDisk, system};
+pub use real::{RealDisk, has_failed_write, system};

@@ -5,6 +5,7 @@ use std::io::{self, IoSlice};
 use std::os::fd::AsFd;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use rustix::io::retry_on_intr;
 use super::mapped::MappedFile;
 use super::{
     DirEntry, DirLock, Disk, DiskFile, FileSystemSync, Mapping, OpenMode, is_out_of_descriptors,
-    page_cache,
+    is_resource_exhausted, page_cache,
 };
 
 /// The operating system's file systems.
@@ -32,6 +33,21 @@ pub fn system() -> Arc<dyn Disk> {
 pub fn system() -> Arc<dyn Disk> {
     let faults = crate::faults::Faults::of_process();
     Arc::new(super::faulty::FaultyDisk { faults })
+}
+
+static HAS_FAILED_WRITE: AtomicBool = AtomicBool::new(false);
+
+/// Whether a write or a sync of this process has failed, other than for lack of space. The page cache may then
+/// hold data that is not on the disk, which another process would take for written.
+pub fn has_failed_write() -> bool {
+    HAS_FAILED_WRITE.load(Ordering::Relaxed)
+}
+
+fn note_write_error(error: io::Error) -> io::Error {
+    if !is_resource_exhausted(&error) {
+        HAS_FAILED_WRITE.store(true, Ordering::Relaxed);
+    }
+    error
 }
 
 /// Slices per system call that every Unix accepts.
@@ -143,6 +159,11 @@ impl Disk for RealDisk {
         retry_on_intr(|| rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive))?;
         Ok(Box::new(FileLock { _file: file }))
     }
+
+    fn boot_id(&self) -> Option<String> {
+        let id = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+        Some(id.trim().to_owned())
+    }
 }
 
 /// Adds the path, and for missing permissions the user and the directory, since the operating system
@@ -192,9 +213,9 @@ fn open_to_sync(path: &Path) -> io::Result<File> {
 
 /// The error of a sync. It must not look like exhaustion of a resource: the written data is lost.
 fn data_loss_error(error: &io::Error) -> io::Error {
-    io::Error::other(format!(
+    note_write_error(io::Error::other(format!(
         "syncing to disk failed, so written data may be lost: {error}"
-    ))
+    )))
 }
 
 /// Held as long as the descriptor is open.
@@ -219,7 +240,7 @@ impl DiskFile for RealFile {
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, offset)
+        self.0.write_all_at(bytes, offset).map_err(note_write_error)
     }
 
     fn write_vectored_at(&self, slices: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
@@ -233,14 +254,14 @@ impl DiskFile for RealFile {
                     IoSlice::advance_slices(&mut left, written);
                 }
                 Err(rustix::io::Errno::INTR) => {}
-                Err(error) => return Err(error.into()),
+                Err(error) => return Err(note_write_error(error.into())),
             }
         }
         Ok(())
     }
 
     fn allocate(&self, offset: u64, len: u64) -> io::Result<()> {
-        allocate(&self.0, offset, len)
+        allocate(&self.0, offset, len).map_err(note_write_error)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

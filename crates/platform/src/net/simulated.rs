@@ -44,6 +44,14 @@ impl Listener {
         self.inner.local_addr()
     }
 
+    /// Changes nothing: a simulated host has only one runtime.
+    ///
+    /// # Errors
+    /// None.
+    pub fn move_to(self, _runtime: &tokio::runtime::Handle) -> io::Result<Listener> {
+        Ok(self)
+    }
+
     /// The next connection and the address of its peer.
     ///
     /// # Errors

@@ -7,6 +7,7 @@ use std::task::{Context, Poll};
 use rustix::io::Errno;
 use rustix::net::sockopt;
 use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
+use tokio::runtime::Handle;
 
 use super::ListenOptions;
 use crate::process;
@@ -43,6 +44,17 @@ impl Listener {
     /// The system call fails.
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
         self.inner.local_addr()
+    }
+
+    /// Has another runtime watch the listener, so that it accepts connections while the first one is blocked.
+    ///
+    /// # Errors
+    /// The system call fails.
+    pub fn move_to(self, runtime: &Handle) -> io::Result<Listener> {
+        let detached = self.inner.into_std()?;
+        let _entered = runtime.enter();
+        let inner = TcpListener::from_std(detached)?;
+        Ok(Listener { inner })
     }
 
     /// The next connection and the address of its peer. IPv4 addresses are returned as such, even if the

@@ -31,6 +31,8 @@ pub struct SimFaults {
     pub power_cut_at: Option<u64>,
     /// Syncs fail (and lose the data) once this many have succeeded.
     pub sync_fails_after: Option<u64>,
+    /// The next sync fails and loses the data, and later ones succeed.
+    pub sync_fails_once: bool,
     /// Writes fail with an I/O error once this many have succeeded.
     pub write_fails_after: Option<u64>,
     /// Total size of all files.
@@ -240,13 +242,13 @@ impl SimDiskState {
             self.is_off = true;
             return Err(power_failed());
         }
-        match &mut self.faults.sync_fails_after {
-            Some(0) => {
-                lost(&mut self.tree);
-                return Err(io::Error::other("simulated sync error"));
-            }
-            Some(left) => *left -= 1,
-            None => {}
+        let fails_once = std::mem::take(&mut self.faults.sync_fails_once);
+        if fails_once || self.faults.sync_fails_after == Some(0) {
+            lost(&mut self.tree);
+            return Err(io::Error::other("simulated sync error"));
+        }
+        if let Some(left) = &mut self.faults.sync_fails_after {
+            *left -= 1;
         }
         kept(&mut self.tree);
         Ok(())

@@ -3,8 +3,8 @@
 //! A group is leaderless while its leader is unknown, dead, or has not announced its leadership. The most
 //! preferred of its live replicas starts an election at once, the next one a step later, and so on,
 //! repeatedly until there is a leader. Raft decides who wins; the delays only keep the replicas of a group
-//! from competing. An election that begins voids the one before, so the delays double with each term that ends
-//! without a leader: on slow disks none would be finished otherwise.
+//! from competing. An election that begins voids the one before, so a replica starts none while one is pending,
+//! and the delays double with each term that ends without a leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,6 +22,9 @@ const DOUBLINGS_MAX: i32 = 4;
 const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_millis(600);
 /// Elections started in one pass; others wait for the next.
 pub(super) const ELECTIONS_PER_PASS_MAX: usize = 200;
+/// No further elections are started while so many are pending. Their vote requests wait for the voters' disks, and
+/// must leave room for heartbeats on the same connections.
+const PENDING_ELECTIONS_MAX: usize = 400;
 /// Each time there are so many more leaderless groups, both delays grow by their initial value: when many
 /// topics are created or a broker dies, elections take longer, and starting them again too early only
 /// delays them.
@@ -51,6 +54,8 @@ pub(super) enum CampaignState {
     /// As above, but this replica must not vote, not even for itself: it may still be bound by a lease that it
     /// granted to another leader, or its last vote may be lost.
     MustNotVote,
+    /// As above, but an election is under way and may yet succeed.
+    ElectionPending,
 }
 
 /// Tracks since when groups have been leaderless.
@@ -86,6 +91,11 @@ impl ElectionPlanner {
         let mut before = std::mem::take(&mut self.leaderless);
         let crowd = 1 + u32::try_from(before.len() / LEADERLESS_PER_DELAY).unwrap_or(u32::MAX - 1);
         let (step, again) = (RANK_DELAY * crowd, RETRY_DELAY * crowd);
+        let views = Vec::from_iter(views);
+        let is_pending = |view: &&GroupElectionState| view.state == CampaignState::ElectionPending;
+        let pending = views.iter().filter(is_pending).count();
+        let elections_max =
+            ELECTIONS_PER_PASS_MAX.min(PENDING_ELECTIONS_MAX.saturating_sub(pending));
         let mut stand = Vec::new();
         for view in views {
             let mut orphan = before.remove(&view.group).unwrap_or(LeaderlessGroup {
@@ -102,7 +112,7 @@ impl ElectionPlanner {
             }
             let grace_period = match view.state {
                 CampaignState::Led | CampaignState::LedLocally => continue,
-                CampaignState::MustNotVote => {
+                CampaignState::MustNotVote | CampaignState::ElectionPending => {
                     self.leaderless.insert(view.group, orphan);
                     continue;
                 }
@@ -120,7 +130,7 @@ impl ElectionPlanner {
                 None => orphan.since + grace_period + step * rank,
                 Some(stood) => stood + (again + step / 3 * rank) * patience,
             };
-            if now >= due && stand.len() < ELECTIONS_PER_PASS_MAX {
+            if now >= due && stand.len() < elections_max {
                 orphan.last_campaign = Some(now);
                 stand.push(view.group);
             }
@@ -214,6 +224,22 @@ mod tests {
         assert_eq!(plan(0, CampaignState::MustNotVote), NOBODY);
         assert_eq!(plan(5000, CampaignState::MustNotVote), NOBODY);
         assert_eq!(plan(5050, CampaignState::Leaderless), [9]);
+    }
+
+    #[test]
+    fn a_pending_election_is_not_interrupted_and_limits_the_number_of_new_ones() {
+        let mut elections = ElectionPlanner::default();
+        let mut plan = |at, pending: u64| {
+            let state = |group| match group < pending {
+                true => CampaignState::ElectionPending,
+                false => CampaignState::Leaderless,
+            };
+            let views = (0..1_000).map(|group| view(group, state(group)));
+            elections.plan(ms(at), NodeId(1), views, |_| true)
+        };
+        assert_eq!(plan(0, 398), [398, 399]);
+        assert_eq!(plan(60_000, 400), NOBODY);
+        assert_eq!(plan(60_050, 0)[..2], [0, 1]);
     }
 
     #[test]

@@ -10,6 +10,7 @@ use ottla_protocol::types::NodeId;
 use tokio::time::{sleep, sleep_until, timeout};
 
 use super::commit_announcer::CommitAnnouncer;
+use super::disk_monitor::DiskMonitor;
 use super::elections::{CampaignState, ElectionPlanner, GroupElectionState};
 use super::handle::Cluster;
 use super::in_sync::InSyncTracker;
@@ -37,6 +38,7 @@ struct GroupMonitor {
     /// The groups that are not idle.
     active: BTreeSet<u64>,
     alive: BTreeSet<NodeId>,
+    disks: DiskMonitor,
     elections: ElectionPlanner,
     in_sync: InSyncTracker,
     commit_announcer: CommitAnnouncer,
@@ -74,6 +76,7 @@ impl GroupMonitor {
             liveness.check_delay(now);
             liveness.alive(now)
         };
+        self.disks.run_pass(cluster, now);
         let alive_changed = alive != self.alive;
         if !alive.is_subset(&self.alive) {
             self.return_pass = self.passes;
@@ -150,7 +153,8 @@ impl GroupMonitor {
                 CampaignState::LedLocally => self.is_settled(cluster, *group, replica),
                 CampaignState::Unannounced
                 | CampaignState::Leaderless
-                | CampaignState::MustNotVote => false,
+                | CampaignState::MustNotVote
+                | CampaignState::ElectionPending => false,
             };
             if is_done && cluster.is_leadership_confirmed(*group, replica, now) {
                 self.active.remove(group);
@@ -188,6 +192,9 @@ async fn campaign(replica: HostedReplica) {
             .partition
             .bootstrap(&replica.bootstrap_replicas)
             .await;
+    } else if replica.partition.is_transfer_stuck() {
+        // The successor may only be slow, so the election is left to a later pass.
+        replica.partition.step_down().await;
     } else {
         replica.partition.start_election().await;
     }
@@ -206,7 +213,8 @@ async fn run_membership_change(
 }
 
 impl Cluster {
-    /// Announces which of these groups are led here: those whose leader still reaches a majority.
+    /// Announces which of these groups are led here: those whose leader still reaches a majority, and has a
+    /// working disk.
     fn announce_leadership(
         &self,
         replicas: &[(u64, HostedReplica)],
@@ -215,13 +223,16 @@ impl Cluster {
     ) {
         let claims = replicas.iter().map(|(group, replica)| {
             let partition = &replica.partition;
+            let gives_up = self.must_give_up(*group, replica);
+            partition.state.lease_tracker.set_given_up(gives_up);
             if !partition.is_leader() {
                 return (*group, None);
             }
             // A leader whose successor did not take over rejects records until there is a new leader.
             // Without an announcement, the other replicas start an election.
-            let heard =
-                self.reaches_majority(&replica.electorate(), now) && !partition.is_transfer_stuck();
+            let heard = self.reaches_majority(&replica.electorate(), now)
+                && !partition.is_transfer_stuck()
+                && !gives_up;
             partition.state.leadership.set_majority_lost(!heard);
             let leader = heard.then(|| self.local_leader(*group, replica, sync, now));
             (*group, leader)
@@ -247,6 +258,7 @@ impl Cluster {
             let keeps_up = || {
                 sync.is_in_sync(group, *node, now, self.timing.replica_lag_max)
                     && !gate.has_passed_over(*node, epoch)
+                    && !self.is_unusable(*node, group)
             };
             alive(node) && (*node == me || keeps_up())
         });
@@ -362,16 +374,21 @@ impl Cluster {
         let views = replicas.iter().filter_map(|(group, replica)| {
             let standing = self.campaign_state(*group, replica, now);
             let is_led = matches!(standing, CampaignState::Led | CampaignState::LedLocally);
-            let candidates = (!is_led).then(|| replica.candidates())?;
+            let mut candidates = (!is_led).then(|| replica.candidates())?;
+            candidates.retain(|it| *it == self.me() || !self.is_unusable(*it, *group));
+            candidates.sort_by_cached_key(|it| self.replica_condition(*it, *group).is_some());
             let partition = &replica.partition;
-            let must_not_vote =
-                partition.may_be_bound_by_lease() || partition.log().vote_may_be_stale();
+            let must_not_vote = partition.may_be_bound_by_lease()
+                || partition.log().vote_may_be_stale()
+                || self.has_unusable_disk(*group);
             replica
                 .may_campaign(self.me())
                 .then_some(GroupElectionState {
                     group: *group,
                     state: if must_not_vote {
                         CampaignState::MustNotVote
+                    } else if partition.state.is_election_pending() {
+                        CampaignState::ElectionPending
                     } else {
                         standing
                     },
@@ -394,8 +411,10 @@ impl Cluster {
                 CampaignState::LedLocally
             };
         }
+        let has_given_up = self.is_unusable(leader, group)
+            && !self.has_announced_leadership(group, replica, leader);
         let liveness = self.liveness.lock();
-        if liveness.is_dead(leader, now) {
+        if liveness.is_dead(leader, now) || has_given_up {
             return CampaignState::Leaderless;
         }
         if liveness.is_alive(leader, now) && !self.has_announced_leadership(group, replica, leader)

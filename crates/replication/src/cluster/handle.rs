@@ -8,7 +8,8 @@ use bytes::Bytes;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::{HashMap, HashSet};
 use ottla_protocol::types::NodeId;
-use parking_lot::Mutex;
+use ottla_storage::DiskProbe;
+use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -18,6 +19,7 @@ use uuid::Uuid;
 use super::announcements::LeadershipAnnouncements;
 use super::liveness::Liveness;
 use super::registry::{AssignmentValidity, HostedReplica, ReplicaRegistry};
+use super::replica_conditions::ReplicaConditions;
 use crate::active_groups::{ActiveGroups, GroupNotifier};
 use crate::group_leaders::GroupLeaders;
 use crate::members::ReplicaKey;
@@ -72,6 +74,8 @@ pub struct Cluster {
     pub(super) clock: Arc<dyn Clock>,
     started: Instant,
     pub(super) control_runtime: Handle,
+    /// Runs the groups.
+    pub(super) main_runtime: Handle,
     pub(super) metadata_handler: Option<Arc<dyn PeerRequestHandler>>,
     pub(super) registry: ReplicaRegistry,
     pub(super) leaders: Arc<GroupLeaders>,
@@ -86,6 +90,10 @@ pub struct Cluster {
     pub(super) active_groups: Arc<ActiveGroups>,
     /// Groups whose membership is being changed.
     pub(super) changing_members: Mutex<HashSet<u64>>,
+    /// The directories that have had a replica. The list only grows.
+    pub(super) disks: Mutex<Vec<DiskProbe>>,
+    /// Lock order: nothing else is locked while it is held.
+    pub(super) conditions: RwLock<ReplicaConditions>,
     pub(super) tasks: Mutex<ClusterTasks>,
     /// The number of passes in which the group monitor has checked members and leaders.
     #[cfg(test)]
@@ -127,6 +135,9 @@ impl Cluster {
             received_versions: Mutex::default(),
             active_groups: attention,
             changing_members: Mutex::default(),
+            main_runtime: Handle::current(),
+            disks: Mutex::default(),
+            conditions: RwLock::default(),
             tasks: Mutex::default(),
             #[cfg(test)]
             completed_checks: Mutex::default(),
@@ -238,6 +249,7 @@ impl Cluster {
     /// Monitors a group from now on.
     pub(crate) fn add_group(&self, group: u64, replica: HostedReplica) {
         let may_found = !replica.bootstrap_replicas.is_empty();
+        self.watch_disk(replica.partition.log().directory());
         self.registry.insert(group, replica);
         self.active_groups.wake(group);
         if may_found {

@@ -11,6 +11,8 @@
 //! - [`heartbeat`]: the encoding of heartbeats;
 //! - [`liveness`]: which brokers are alive (pure);
 //! - [`elections`]: when to start elections (pure);
+//! - [`replica_conditions`]: which replicas are offline or on a bad disk (pure);
+//! - [`disk_monitor`]: what a bad disk means for the replicas on it;
 //! - [`frame_repair`]: repairing a log from other replicas;
 //! - [`commit_announcer`]: announcing the last commit index to followers;
 //! - [`leadership_log`]: log lines about the partitions that this broker has begun to lead;
@@ -21,6 +23,7 @@
 mod announcements;
 mod commit_announcer;
 mod compaction_progress;
+mod disk_monitor;
 mod elections;
 mod frame_repair;
 mod group_monitor;
@@ -31,6 +34,7 @@ mod leadership_log;
 mod liveness;
 mod outline;
 mod registry;
+mod replica_conditions;
 mod service;
 mod supervisor;
 #[cfg(test)]
@@ -39,6 +43,7 @@ mod tests;
 pub use handle::{Cluster, ClusterOptions, ClusterTiming};
 pub use registry::AssignmentValidity;
 pub(crate) use registry::HostedReplica;
+pub use replica_conditions::ReplicaCondition;
 
 pub use crate::group_leaders::{GroupLeader, GroupLeaders};
 pub(crate) use frame_repair::NoFrames;

@@ -7,6 +7,7 @@ use futures::FutureExt;
 use ottla_protocol::types::NodeId;
 
 use super::handle::Cluster;
+use super::replica_conditions::REPORT_GROUP;
 use super::{compaction_progress, frame_repair, heartbeat, outline};
 use crate::group_leaders::{GroupLeader, GroupLeaders};
 use crate::raft_rpc;
@@ -19,6 +20,9 @@ use crate::witness::replica_group;
 impl PeerRequestHandler for Cluster {
     fn handle(&self, from: &RemoteBroker, call: IncomingRequest) -> ResponseFuture {
         match call.kind {
+            PeerRequestKind::Heartbeat if call.group == REPORT_GROUP => {
+                ready(self.handle_report(from, &call.body))
+            }
             PeerRequestKind::Heartbeat => ready(self.handle_heartbeat(from, call)),
             PeerRequestKind::Metadata | PeerRequestKind::Transactions | PeerRequestKind::Share => {
                 match &self.metadata_handler {
@@ -54,6 +58,12 @@ impl PeerRequestHandler for Cluster {
                 let Some(replica) = self.registry.get(call.group) else {
                     return ready(Err(PeerError::UnknownGroup));
                 };
+                // A request that waits for a stalled disk would hold up other groups on the same connection.
+                let interrupts = call.kind == PeerRequestKind::PreVote
+                    && replica.partition.state.is_election_pending();
+                if interrupts || self.has_unusable_disk(call.group) {
+                    return ready(Err(PeerError::Unavailable));
+                }
                 let answer = raft_rpc::handle_raft_request(replica.partition, call.kind, call.body);
                 answer.unwrap_or_else(|| ready(Err(PeerError::Unsupported)))
             }
@@ -94,6 +104,7 @@ impl Cluster {
         call: IncomingRequest,
     ) -> Result<bytes::Bytes, PeerError> {
         let news = heartbeat::decode(call.body, from.node).ok_or(PeerError::Malformed)?;
+        self.forget_outdated_report(from);
         let mut heard = self.received_versions.lock();
         let known = heard
             .get(&from.node)

@@ -12,6 +12,7 @@ use uuid::Uuid;
 use super::group_monitor::monitor_groups;
 use super::handle::{Cluster, ClusterOptions};
 use super::heartbeat;
+use super::replica_conditions::REPORT_GROUP;
 use crate::transport::{Channel, PeerBroker, PeerConnection, PeerConnectionError, PeerRequestKind};
 
 impl Cluster {
@@ -70,6 +71,8 @@ struct HeartbeatState {
     incarnation: Uuid,
     /// The version of our announcements that the peer has.
     acked_version: u64,
+    /// The same for the conditions of our replicas.
+    reported_version: u64,
     /// When it last responded, or when the heartbeats began.
     acked_at: Instant,
 }
@@ -79,6 +82,7 @@ async fn send_heartbeats(cluster: Arc<Cluster>, node: NodeId) {
     let mut heartbeats = HeartbeatState {
         incarnation: Uuid::nil(),
         acked_version: 0,
+        reported_version: 0,
         acked_at: Instant::now(),
     };
     let mut news = cluster.announcement_changes.subscribe();
@@ -118,6 +122,7 @@ impl Cluster {
         };
         if heartbeats.incarnation != remote.incarnation {
             (heartbeats.incarnation, heartbeats.acked_version) = (remote.incarnation, 0);
+            heartbeats.reported_version = 0;
         }
         let sent = self.clock.boottime();
         let body = heartbeat::encode(
@@ -134,11 +139,30 @@ impl Cluster {
                 self.liveness.lock().heartbeat_answered(node, sent);
                 heartbeats.acked_version = heartbeat::decode_response(echo).unwrap_or(0);
                 heartbeats.acked_at = Instant::now();
+                self.send_report(link, heartbeats).await;
             }
             Ok(Err(PeerConnectionError::Disconnected)) => self.connection_lost(node, heartbeats),
             Ok(Err(PeerConnectionError::Rejected(_))) => {}
             // Requests on these connections fail now instead of running into their own timeouts.
             Err(_late) => self.endpoint.reset(node),
+        }
+    }
+
+    /// Sends the conditions of this broker's replicas, if they have changed.
+    async fn send_report(&self, link: &PeerConnection, heartbeats: &mut HeartbeatState) {
+        let report = self
+            .conditions
+            .read()
+            .report_since(heartbeats.reported_version);
+        let Some((version, body)) = report else {
+            return;
+        };
+        let asked = link.request(PeerRequestKind::Heartbeat, REPORT_GROUP, vec![body]);
+        // An older broker rejects the report, and would do so again.
+        if let Ok(Ok(_) | Err(PeerConnectionError::Rejected(_))) =
+            timeout(self.timing.peer_timeout, asked).await
+        {
+            heartbeats.reported_version = version;
         }
     }
 }

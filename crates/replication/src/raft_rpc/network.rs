@@ -40,6 +40,8 @@ const IN_FLIGHT_MAX: usize = 16;
 /// How long a live peer may take to write and sync entries or a snapshot. A dead one is noticed much
 /// earlier, and its connections are closed.
 const DATA_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a live peer may take to sync its vote. openraft counts a late vote while its election lasts.
+const VOTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a follower may wait for a new commit index if there are no entries to send.
 const COMMIT_DELAY_MAX: Duration = Duration::from_millis(5);
@@ -59,7 +61,6 @@ pub(crate) struct RaftPeerClient {
     throttle: Option<ReplicationThrottle>,
     lease_tracker: Arc<LeaseTracker>,
     clock: Arc<dyn Clock>,
-    /// For a group with a witness.
     state: Weak<ReplicaState>,
     is_dead: IsDead,
     target: NodeId,
@@ -201,12 +202,10 @@ impl RaftPeerClient {
         &self,
         kind: PeerRequestKind,
         request: &PeerVoteRequest,
-        option: &RPCOption,
+        within: Duration,
     ) -> Rpc<VoteResponse<TypeConfig>> {
         let body = vec![wire::encode_vote_request(request)];
-        let response = self
-            .request(Channel::Control, kind, body, option.hard_ttl())
-            .await?;
+        let response = self.request(Channel::Control, kind, body, within).await?;
         wire::decode_vote_response(response).map_err(malformed)
     }
 }
@@ -383,9 +382,13 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
-        self.request_vote(PeerRequestKind::Vote, &request.into(), &option)
+        let _pending = self
+            .state
+            .upgrade()
+            .map(|it| it.election.track_vote_request());
+        self.request_vote(PeerRequestKind::Vote, &request.into(), VOTE_TIMEOUT)
             .await
     }
 
@@ -394,7 +397,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
-        self.request_vote(PeerRequestKind::PreVote, &request.into(), &option)
+        self.request_vote(PeerRequestKind::PreVote, &request.into(), option.hard_ttl())
             .await
     }
 

@@ -4,6 +4,7 @@
 //! - [`state`]: all parts of a replica;
 //! - [`observers`]: who is notified when something happens to it;
 //! - [`leadership_state`]: who leads the group, and whether this replica can serve as the leader;
+//! - [`election_progress`]: whether an election is still under way;
 //! - [`group_membership`]: the group's members, and the role of this replica among them;
 //! - [`catch_up`]: whether a replica that started empty has all that was committed before;
 //! - [`commit_tracker`]: the high watermark, and the appends that wait for it;
@@ -16,6 +17,7 @@
 mod catch_up;
 mod commit_tracker;
 mod compacted_offset;
+mod election_progress;
 mod group_membership;
 mod leadership_state;
 mod lease_queue;

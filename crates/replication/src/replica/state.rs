@@ -11,6 +11,7 @@ use uuid::Uuid;
 use super::catch_up::CatchUp;
 use super::commit_tracker::CommitTracker;
 use super::compacted_offset::CompactedOffset;
+use super::election_progress::ElectionProgress;
 use super::group_membership::GroupMembership;
 use super::leadership_state::LeadershipState;
 use super::lease_queue::LeaseQueue;
@@ -41,6 +42,7 @@ pub(crate) struct ReplicaState {
     pub(crate) membership: GroupMembership,
     pub(crate) catch_up: CatchUp,
     pub(crate) leadership: LeadershipState,
+    pub(crate) election: Arc<ElectionProgress>,
     /// When followers last acknowledged this leader.
     pub(crate) lease_tracker: Arc<LeaseTracker>,
     pub(crate) lease_queue: LeaseQueue,
@@ -84,6 +86,7 @@ impl ReplicaState {
                 Arc::clone(&clock),
                 Arc::clone(&observers),
             ),
+            election: Arc::default(),
             lease_tracker: Arc::default(),
             lease_queue: LeaseQueue::default(),
             throttle: Arc::default(),

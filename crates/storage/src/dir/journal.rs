@@ -81,7 +81,8 @@ pub(crate) struct JournaledState {
 pub(crate) struct StateJournal {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
-    file: Arc<dyn DiskFile>,
+    /// `None` in a directory that is offline.
+    file: Option<Arc<dyn DiskFile>>,
     len: u64,
     saved: BTreeMap<PartitionIdentity, JournaledState>,
     generation: u64,
@@ -129,15 +130,27 @@ impl StateJournal {
         let journal = StateJournal {
             len,
             synced_len: len,
-            disk,
-            directory: directory.to_owned(),
-            file,
+            file: Some(file),
             saved,
             generation,
-            pending: BytesMut::new(),
-            needs_rewrite: false,
+            ..StateJournal::without_file(disk, directory)
         };
         Ok((journal, !in_doubt.is_empty()))
+    }
+
+    /// An empty journal that cannot be written.
+    pub(super) fn without_file(disk: Arc<dyn Disk>, directory: &Path) -> StateJournal {
+        StateJournal {
+            disk,
+            directory: directory.to_owned(),
+            file: None,
+            len: 0,
+            saved: BTreeMap::new(),
+            generation: 0,
+            pending: BytesMut::new(),
+            synced_len: 0,
+            needs_rewrite: false,
+        }
     }
 
     pub(crate) fn generation(&self) -> u64 {
@@ -188,7 +201,8 @@ impl StateJournal {
         if self.pending.is_empty() {
             return Ok(());
         }
-        if let Err(error) = self.file.write_all_at(&self.pending, self.len) {
+        let file = self.file.as_ref().ok_or(io::ErrorKind::NotConnected)?;
+        if let Err(error) = file.write_all_at(&self.pending, self.len) {
             if self.pending.len() > PENDING_BYTES_MAX {
                 // all of the state is in memory too
                 self.pending.clear();
@@ -202,8 +216,8 @@ impl StateJournal {
     }
 
     fn rewrite(&mut self) -> io::Result<()> {
-        self.file = rewrite(&*self.disk, &self.directory, self.generation, &self.saved)?;
-        self.len = self.file.len()?;
+        let file = rewrite(&*self.disk, &self.directory, self.generation, &self.saved)?;
+        self.len = self.file.insert(file).len()?;
         self.synced_len = self.len;
         self.needs_rewrite = false;
         self.pending.clear();
@@ -213,13 +227,14 @@ impl StateJournal {
     /// The file and its length, if part of it may not be synced. Report the sync to
     /// [`StateJournal::record_synced`].
     pub(crate) fn unsynced(&self) -> Option<(Arc<dyn DiskFile>, u64)> {
-        (self.synced_len < self.len).then(|| (Arc::clone(&self.file), self.len))
+        let file = self.file.as_ref().filter(|_| self.synced_len < self.len)?;
+        Some((Arc::clone(file), self.len))
     }
 
     /// The file was synced when it had this length.
     pub(crate) fn record_synced(&mut self, file: &Arc<dyn DiskFile>, len: u64) {
         // it may have been rewritten meanwhile
-        if Arc::ptr_eq(&self.file, file) {
+        if self.file.as_ref().is_some_and(|it| Arc::ptr_eq(it, file)) {
             self.synced_len = self.synced_len.max(len);
         }
     }

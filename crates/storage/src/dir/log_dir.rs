@@ -2,27 +2,22 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use ottla_platform::disk::{DirLock, Disk, OpenMode};
 use ottla_platform::planted::PlantedBug;
-use ottla_platform::process::address_space_bytes;
 use ottla_platform::work::{Worker, WorkerAction};
 use parking_lot::Mutex;
 
 use super::folders::DirectoryKind;
-use super::group_sync::GroupSync;
 use super::journal::StateJournal;
-use super::options::LogDirCounters;
 use super::shared::{DirShared, LogSlot};
 use super::strays;
-use super::sync_strategy::SyncStrategy;
 use super::trash::Trash;
 use super::{DirectoryMeta, IoDriver, LogDirError, LogDirOptions, LogDirStats};
 use crate::PartitionIdentity;
 use crate::log::Log;
-use crate::segment::MappingCache;
 use crate::write_path::{WorkQueue, flusher, writer};
 
 /// Locked while the directory is open.
@@ -96,53 +91,33 @@ impl LogDir {
                  acknowledges records until the partition's other voters have responded; check the disk"
             );
         }
-        let shared = Arc::new(DirShared {
-            disk,
-            path: directory.to_owned(),
-            format: Mutex::new(meta.format),
-            meta,
-            clock: options.clock,
-            io_driver: options.io_driver,
-            reserve_bytes: options.reserve_bytes,
+        let shared = DirShared {
             was_clean_shutdown: was_clean,
             synced_at_start,
-            generation: journal.generation(),
-            journal: Mutex::new(journal),
             filesystem_sync: whole,
-            sync_choice: SyncStrategy::default(),
-            logs: Mutex::default(),
-            descriptor_shortage_lock: Mutex::default(),
-            manual_run_lock: Mutex::default(),
-            inline_writes: writer::InlineWriteBackoff::default(),
-            writer: WorkQueue::default(),
-            flusher: WorkQueue::default(),
-            timers: Mutex::default(),
-            group_sync: GroupSync::default(),
-            mappings: MappingCache::new(options.mapped_files_max, address_space_bytes() / 4),
-            trash: Mutex::default(),
-            unsynced: Mutex::default(),
-            counters: LogDirCounters::default(),
-            volume: Mutex::default(),
-            full: AtomicBool::new(false),
-            failure: OnceLock::new(),
-            on_failure: options.on_failure,
-        });
+            ..DirShared::new(disk, directory, meta, options, journal)
+        };
         shared.check_space()?;
         gather_trash(&shared)?;
         strays::forget_removed(&shared)?;
-        let dir = LogDir {
-            owner: Arc::new(Owner {
-                shared: Arc::clone(&shared),
-                workers: Mutex::default(),
-                lock: Mutex::new(Some(lock)),
-            }),
-            shared,
-        };
+        let dir = LogDir::from_shared(shared, Some(lock));
         if dir.shared.io_driver == IoDriver::Workers {
             dir.start("log-writer", &dir.shared.writer, writer::run_worker)?;
             dir.start("log-flusher", &dir.shared.flusher, flusher::run_worker)?;
         }
         Ok(dir)
+    }
+
+    pub(super) fn from_shared(shared: DirShared, lock: Option<Box<dyn DirLock>>) -> LogDir {
+        let shared = Arc::new(shared);
+        LogDir {
+            owner: Arc::new(Owner {
+                shared: Arc::clone(&shared),
+                workers: Mutex::default(),
+                lock: Mutex::new(lock),
+            }),
+            shared,
+        }
     }
 
     fn start(
@@ -205,6 +180,7 @@ impl LogDir {
     /// # Errors
     /// The disk fails.
     pub fn volume(&self) -> io::Result<VolumeSpace> {
+        self.shared.check()?;
         let DirShared { disk, path, .. } = &*self.shared;
         Ok(VolumeSpace {
             total_bytes: disk.total_bytes(path)?,
@@ -214,7 +190,7 @@ impl LogDir {
 
     /// The same as of the last [`LogDir::maintain`]; does not block.
     pub fn last_volume(&self) -> Option<VolumeSpace> {
-        *self.shared.volume.lock()
+        self.shared.volume.lock().filter(|_| !self.has_failed())
     }
 
     /// The first fatal error; all calls fail afterwards.
@@ -222,9 +198,13 @@ impl LogDir {
         self.shared.failure.get().cloned()
     }
 
+    pub fn has_failed(&self) -> bool {
+        self.shared.failure.get().is_some()
+    }
+
     /// Whether proposals are rejected for lack of space.
     pub fn is_full(&self) -> bool {
-        self.shared.full.load(Ordering::Relaxed)
+        self.shared.full.load(Ordering::Relaxed) && !self.has_failed()
     }
 
     /// Under [`IoDriver::Manual`]: writes what is queued, then runs one flush round. Returns whether

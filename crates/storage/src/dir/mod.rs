@@ -4,14 +4,19 @@
 //! In reading order: identity, options and counters, the directory, names of its directories, its
 //! shared state, the state journal, queues, writer, flusher, how several files are synced, syncs
 //! shared by blocking calls, delayed deletion, stray partition directories; the directories of a
-//! broker, the list of them that it keeps, and the copies of logs that move between them.
+//! broker, the list of them that it keeps, and the copies of logs that move between them; the
+//! condition of a disk, the record of a failure, opening the further directories, and offline ones.
 
+mod condition;
+mod failure_record;
 mod folders;
+mod further;
 mod futures;
 mod group_sync;
 mod journal;
 mod log_dir;
 mod meta;
+mod offline;
 mod options;
 mod roster;
 mod set;
@@ -20,6 +25,7 @@ mod strays;
 mod sync_strategy;
 mod trash;
 
+pub use condition::{DiskCondition, DiskProbe};
 pub(crate) use folders::{DELETED_DIRECTORY, marked_directory_name};
 pub(crate) use futures::FutureDirectory;
 pub(crate) use journal::JournaledState;

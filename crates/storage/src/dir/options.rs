@@ -18,7 +18,8 @@ pub enum IoDriver {
     Manual,
 }
 
-/// Called once, with the first error that makes a directory unusable.
+/// Called once, with the first error that makes a directory unusable. For a broker's further directories, it is called
+/// only if the failure cannot be recorded in the first one.
 pub type OnFailure = Box<dyn Fn(&str) + Send + Sync>;
 
 /// How to open a log directory.

@@ -1,5 +1,8 @@
 //! The log directories of a broker. The first one has its identity and the cluster's metadata; each other log is in one
 //! of them, and is found by looking.
+//!
+//! A further directory may fail, or be offline from the start. Invariant: no log is created while a failed directory may
+//! hold it, because the replica would have forgotten its votes and the records that it has acknowledged.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -10,7 +13,10 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
+use super::failure_record::FailureRecord;
+use super::further::FurtherDirectories;
 use super::futures::{self, FutureDirectory};
+use super::offline::LogsAtStart;
 use super::roster::{self, RosterEntry};
 use super::{DirectoryMeta, LogDir, LogDirError, LogDirOptions, LogSlot};
 use crate::{PartitionIdentity, base64};
@@ -31,6 +37,8 @@ struct LogDirSetState {
     missing: Vec<Uuid>,
     /// Whether the roster is that of these directories.
     is_enrolled: bool,
+    /// The records of failed directories that the broker no longer has.
+    obsolete_records: Vec<FailureRecord>,
 }
 
 /// Why the directories cannot be used together.
@@ -57,6 +65,12 @@ pub enum LogDirSetError {
         .0.display()
     )]
     Outdated(PathBuf),
+    #[error(
+        "cannot tell which replicas were in the lost log directories, because {} is offline too: bring that \
+         directory back first, or replace its disk and add {id} to ottla.lost.log.dirs",
+        path.display()
+    )]
+    LostWhileOffline { path: PathBuf, id: String },
 }
 
 impl From<LogDir> for LogDirSet {
@@ -78,29 +92,31 @@ impl Deref for LogDirSet {
 
 impl LogDirSet {
     /// Opens further directories beside the first one; an empty one gets the id beside its path. None of them may get
-    /// a log before [`LogDirSet::enroll`]. Blocks.
+    /// a log before [`LogDirSet::enroll`]. A directory that has failed earlier may be offline, unless it is gone and its
+    /// ID is among the `lost` ones. Blocks.
     ///
     /// # Errors
     /// See [`LogDirSetError`].
     pub fn open(
         first: LogDir,
         others: Vec<(PathBuf, Uuid, LogDirOptions)>,
+        lost: &[String],
     ) -> Result<LogDirSet, LogDirSetError> {
         let known = roster::read(&first.shared).map_err(|error| failed(first.path(), error))?;
         if known.is_none() && first.meta().format >= DirectoryMeta::ONE_OF_SEVERAL {
             return Err(LogDirSetError::NotFirst(first.path().to_owned()));
         }
-        let mut known = known.unwrap_or_default();
+        let known = known.unwrap_or_default();
         let is_enrolled = known.is_empty() && others.is_empty();
-        let mut dirs = vec![first];
-        for (path, new_id, options) in others {
-            dirs.push(open_other(&dirs[0], &path, new_id, options, &mut known)?);
-        }
-        let missing = known.iter().filter(|it| it.may_have_logs).map(|it| it.id);
+        let mut further = FurtherDirectories::new(&first, known, lost)?;
+        let mut dirs = vec![first.clone()];
+        dirs.extend(further.open_all(others)?);
+        let missing = further.known.iter().filter(|it| it.may_have_logs);
         let state = LogDirSetState {
             cordoned: BTreeSet::new(),
-            missing: missing.collect(),
+            missing: missing.map(|it| it.id).collect(),
             is_enrolled,
+            obsolete_records: further.records,
         };
         Ok(LogDirSet {
             dirs: dirs.into(),
@@ -113,6 +129,25 @@ impl LogDirSet {
         &self.dirs[0]
     }
 
+    /// The directories that have not failed.
+    pub fn usable(&self) -> impl Iterator<Item = &LogDir> {
+        self.iter().filter(|dir| !dir.has_failed())
+    }
+
+    /// Tells the directories that are offline from the start which logs they may hold: those of the `assigned` ones that
+    /// no usable directory has. Until then they may hold any, and no log can be created. Blocks.
+    ///
+    /// # Errors
+    /// A disk fails.
+    pub fn set_assigned_logs(&self, assigned: &BTreeSet<PartitionIdentity>) -> io::Result<()> {
+        let absent = assigned - &self.originals()?;
+        for dir in self[1..].iter().filter(|dir| dir.has_failed()) {
+            let logs = || LogsAtStart::of(absent.clone());
+            dir.shared.logs_at_start.get_or_init(logs);
+        }
+        Ok(())
+    }
+
     /// The ids, as `meta.properties` has them, of the directories that may have had logs and are not here.
     pub fn missing(&self) -> Vec<String> {
         self.state
@@ -123,7 +158,7 @@ impl LogDirSet {
             .collect()
     }
 
-    /// The logs in all directories. Blocks.
+    /// The logs in all usable directories. Blocks.
     ///
     /// # Errors
     /// A disk fails.
@@ -139,7 +174,7 @@ impl LogDirSet {
 
     fn originals(&self) -> io::Result<BTreeSet<PartitionIdentity>> {
         let mut found = BTreeSet::new();
-        for dir in self.iter() {
+        for dir in self.usable() {
             found.extend(
                 dir.partition_directories()?
                     .iter()
@@ -152,7 +187,7 @@ impl LogDirSet {
     /// Each with the position of its directory.
     fn futures(&self) -> io::Result<Vec<(usize, FutureDirectory)>> {
         let mut all = Vec::new();
-        for (at, dir) in self.iter().enumerate() {
+        for (at, dir) in self.iter().enumerate().filter(|(_, it)| !it.has_failed()) {
             let directories = futures::list(&dir.shared)?.into_iter();
             all.extend(directories.map(|directory| {
                 (
@@ -180,6 +215,9 @@ impl LogDirSet {
             self.first().raise_format(DirectoryMeta::ONE_OF_SEVERAL)?;
             (state.missing, state.is_enrolled) = (Vec::new(), true);
         }
+        for record in std::mem::take(&mut state.obsolete_records) {
+            record.remove(&*self.first().shared.disk, self.first().path())?;
+        }
         let mut interrupted = Vec::new();
         for (at, future) in self.futures()? {
             let originals = self.originals()?;
@@ -188,7 +226,9 @@ impl LogDirSet {
                 .identity
                 .filter(|it| originals.contains(it));
             match future.complete_name()? {
-                Some(name) if self.holders(&name)?.is_empty() => future.promote(&name)?,
+                // The original may be in the failed directory, and would count if it is.
+                Some(_) if original.is_none() && self.iter().any(LogDir::has_failed) => {}
+                Some(name) if holders(self.usable(), &name)?.is_empty() => future.promote(&name)?,
                 Some(_) | None => future.discard()?,
             }
             interrupted.extend(original.map(|it| (it, at)));
@@ -239,9 +279,13 @@ impl LogDirSet {
     /// The directory that has this log, or is to get it: the one with the fewest. Blocks.
     ///
     /// # Errors
-    /// A disk fails, or two directories have the log.
+    /// A disk fails, two directories have the log, or a failed one may have it.
     pub fn locate(&self, name: &str, identity: PartitionIdentity) -> io::Result<LogDir> {
-        match self.holders(name)?[..] {
+        // A stalled directory is left alone unless it may have the log, so that it does not hold up other logs.
+        let is_searched =
+            |dir: &&LogDir| !dir.condition().is_stalled() || dir.may_hold(name, identity);
+        let searched: Vec<&LogDir> = self.usable().filter(is_searched).collect();
+        match holders(searched.iter().copied(), name)?[..] {
             [] => {}
             [holder] => return Ok(holder.clone()),
             [one, other, ..] => {
@@ -253,108 +297,79 @@ impl LogDirSet {
                 return Err(io::Error::new(io::ErrorKind::AlreadyExists, text));
             }
         }
+        let is_unreachable = |dir: &&LogDir| dir.has_failed() && dir.may_hold(name, identity);
+        if let Some(failed) = self.iter().find(is_unreachable) {
+            return Err(io::Error::other(format!(
+                "the log may be in the log directory {}, which has failed",
+                failed.path().display()
+            )));
+        }
         let state = self.state.lock();
         // opening it there reports that its directory is gone
-        let knows = |dir: &&LogDir| {
+        let knows = |dir: &&&LogDir| {
             let is_in_journal = dir.shared.journal.lock().get(&identity).is_some();
             is_in_journal || dir.shared.logs.lock().contains_key(&identity)
         };
-        if let Some(known) = self.iter().find(knows) {
-            return Ok(known.clone());
+        if let Some(known) = searched.iter().find(knows) {
+            return Ok((*known).clone());
         }
-        let ranked = self.iter().enumerate().min_by_key(|(at, dir)| {
+        let ranked = searched.into_iter().min_by_key(|dir| {
             let in_journal = dir.shared.journal.lock().log_count();
             let logs = in_journal.max(dir.shared.logs.lock().len());
-            (state.cordoned.contains(at), dir.is_full(), logs)
+            let position = self.position_of(dir);
+            let is_cordoned = position.is_some_and(|at| state.cordoned.contains(&at));
+            (
+                is_cordoned,
+                dir.condition().is_stalled(),
+                dir.is_full(),
+                logs,
+            )
         });
-        let chosen = ranked.map_or(self.first(), |(_, dir)| dir);
+        let chosen = ranked.unwrap_or(self.first());
         // so that it counts when the next one is placed
         chosen.shared.logs.lock().insert(identity, LogSlot::Closed);
         Ok(chosen.clone())
     }
 
-    fn holders(&self, name: &str) -> io::Result<Vec<&LogDir>> {
-        let mut holders = Vec::new();
-        for dir in self.iter() {
-            if dir.shared.disk.exists(&dir.path().join(name))? {
-                holders.push(dir);
-            }
-        }
-        Ok(holders)
-    }
-
     /// Closes all directories, see [`LogDir::close`]. One without logs may be missing at the next start. Blocks.
     ///
     /// # Errors
-    /// A disk fails.
+    /// A disk fails, other than that of a further directory which has failed before.
     pub fn close(&self) -> io::Result<()> {
-        let has_failed = self.iter().any(|dir| dir.failure().is_some());
+        let has_failed = self.iter().any(LogDir::has_failed);
         let noted = if self.len() > 1 && self.state.lock().is_enrolled && !has_failed {
             self.write_roster(has_logs)
         } else {
             Ok(())
         };
-        let closed: Vec<_> = self.iter().rev().map(LogDir::close).collect();
+        let close = |(at, dir): (usize, &LogDir)| {
+            let is_known_to_fail = at > 0 && dir.has_failed();
+            let closed = dir.close();
+            if is_known_to_fail { Ok(()) } else { closed }
+        };
+        let closed: Vec<_> = self.iter().enumerate().rev().map(close).collect();
         closed.into_iter().try_for_each(|it| it).and(noted)
     }
 }
 
-fn has_logs(dir: &LogDir) -> io::Result<bool> {
+/// Those of these directories that have an entry with this name.
+fn holders<'a>(dirs: impl Iterator<Item = &'a LogDir>, name: &str) -> io::Result<Vec<&'a LogDir>> {
+    let mut holders = Vec::new();
+    for dir in dirs {
+        if dir.shared.disk.exists(&dir.path().join(name))? {
+            holders.push(dir);
+        }
+    }
+    Ok(holders)
+}
+
+pub(super) fn has_logs(dir: &LogDir) -> io::Result<bool> {
     Ok(!dir.partition_directories()?.is_empty() || !futures::list(&dir.shared)?.is_empty())
 }
 
-fn failed(path: &Path, source: impl Into<LogDirError>) -> LogDirSetError {
+pub(super) fn failed(path: &Path, source: impl Into<LogDirError>) -> LogDirSetError {
     LogDirSetError::Directory {
         path: path.to_owned(),
         source: source.into(),
     }
-}
-
-/// Opens a further directory, counts the start, and takes it off `known`.
-fn open_other(
-    first: &LogDir,
-    path: &Path,
-    new_id: Uuid,
-    options: LogDirOptions,
-    known: &mut Vec<RosterEntry>,
-) -> Result<LogDir, LogDirSetError> {
-    let (disk, io_failed) = (&first.shared.disk, |error: io::Error| failed(path, error));
-    let foreign = || LogDirSetError::Foreign(path.to_owned());
-    let meta = match DirectoryMeta::read(&**disk, path).map_err(io_failed)? {
-        Some(meta) => meta,
-        None if LogDir::was_used(&**disk, path).map_err(io_failed)? => return Err(foreign()),
-        None => {
-            let meta = DirectoryMeta {
-                directory_id: new_id,
-                starts: 0,
-                bootstrap: None,
-                format: DirectoryMeta::ONE_OF_SEVERAL,
-                ..first.meta().clone()
-            };
-            meta.write(&**disk, path).map_err(io_failed)?;
-            meta
-        }
-    };
-    let entry = known.iter().position(|it| it.id == meta.directory_id);
-    let entry = entry.map(|at| known.swap_remove(at));
-    if entry.is_some_and(|entry| meta.starts < entry.starts) {
-        return Err(LogDirSetError::Outdated(path.to_owned()));
-    }
-    let has_directories = !super::strays::partition_directories(&**disk, path)
-        .map_err(io_failed)?
-        .is_empty();
-    if entry.is_none() && has_directories {
-        return Err(foreign());
-    }
-    let dir = LogDir::open(Arc::clone(disk), path, options).map_err(|error| failed(path, error))?;
-    if entry.is_none() && has_logs(&dir).map_err(io_failed)? {
-        return Err(foreign());
-    }
-    let counted = DirectoryMeta {
-        starts: meta.starts + 1,
-        format: DirectoryMeta::ONE_OF_SEVERAL,
-        ..meta
-    };
-    counted.write(&**disk, path).map_err(io_failed)?;
-    Ok(dir)
 }

@@ -13,13 +13,16 @@ use std::time::Duration;
 
 use ottla_platform::clock::Clock;
 use ottla_platform::disk::{Disk, DiskFile, FileSystemSync, is_resource_exhausted};
+use ottla_platform::process::address_space_bytes;
 use ottla_platform::work;
 use parking_lot::Mutex;
 
 use super::DirectoryMeta;
+use super::condition::SlowFlushes;
 use super::group_sync::GroupSync;
 use super::journal::StateJournal;
-use super::options::{IoDriver, LogDirCounters, OnFailure};
+use super::offline::LogsAtStart;
+use super::options::{IoDriver, LogDirCounters, LogDirOptions, OnFailure};
 use super::sync_strategy::{SyncMethod, SyncStrategy};
 use super::trash::Trash;
 use crate::PartitionIdentity;
@@ -81,9 +84,55 @@ pub(crate) struct DirShared {
     pub(crate) full: AtomicBool,
     pub(crate) failure: OnceLock<String>,
     pub(crate) on_failure: OnFailure,
+    pub(crate) slow_flushes: Mutex<SlowFlushes>,
+    /// Not set if they are unknown, nor for a broker's first directory.
+    pub(crate) logs_at_start: OnceLock<LogsAtStart>,
 }
 
 impl DirShared {
+    /// The state of a directory without logs, of which nothing is known to be synced.
+    pub(super) fn new(
+        disk: Arc<dyn Disk>,
+        path: &Path,
+        meta: DirectoryMeta,
+        options: LogDirOptions,
+        journal: StateJournal,
+    ) -> DirShared {
+        DirShared {
+            disk,
+            path: path.to_owned(),
+            format: Mutex::new(meta.format),
+            meta,
+            clock: options.clock,
+            io_driver: options.io_driver,
+            reserve_bytes: options.reserve_bytes,
+            was_clean_shutdown: false,
+            synced_at_start: false,
+            generation: journal.generation(),
+            journal: Mutex::new(journal),
+            filesystem_sync: None,
+            sync_choice: SyncStrategy::default(),
+            logs: Mutex::default(),
+            descriptor_shortage_lock: Mutex::default(),
+            manual_run_lock: Mutex::default(),
+            inline_writes: InlineWriteBackoff::default(),
+            writer: WorkQueue::default(),
+            flusher: WorkQueue::default(),
+            timers: Mutex::default(),
+            group_sync: GroupSync::default(),
+            mappings: MappingCache::new(options.mapped_files_max, address_space_bytes() / 4),
+            trash: Mutex::default(),
+            unsynced: Mutex::default(),
+            counters: LogDirCounters::default(),
+            volume: Mutex::default(),
+            full: AtomicBool::new(false),
+            failure: OnceLock::new(),
+            on_failure: options.on_failure,
+            slow_flushes: Mutex::default(),
+            logs_at_start: OnceLock::new(),
+        }
+    }
+
     /// Marks the directory as unusable: all pending and future calls fail.
     pub(crate) fn fail(&self, operation: &str, error: &io::Error) {
         let text = format!("{operation}: {error}");
@@ -154,8 +203,8 @@ impl DirShared {
     /// Checks the free space. Returns whether proposals are accepted.
     pub(crate) fn check_space(&self) -> io::Result<bool> {
         let free = self.disk.free_bytes(&self.path)?;
-        let has_stalled = self.writer.has_stalled() || self.flusher.has_stalled();
-        let full = free < self.reserve_bytes || has_stalled;
+        let lacks_space = self.writer.lacks_space() || self.flusher.lacks_space();
+        let full = free < self.reserve_bytes || lacks_space;
         if self.full.swap(full, Ordering::Relaxed) != full {
             let directory = self.path.display();
             if full {
@@ -176,7 +225,7 @@ impl DirShared {
     /// Whether more than half of the reserved space is left, and nothing waits for space.
     pub(crate) fn has_reserve(&self) -> bool {
         let free = self.disk.free_bytes(&self.path).unwrap_or(0);
-        free > self.reserve_bytes / 2 && !self.writer.has_stalled() && !self.flusher.has_stalled()
+        free > self.reserve_bytes / 2 && !self.writer.lacks_space() && !self.flusher.lacks_space()
     }
 
     /// Syncs files and then the names in directories. The first failure is final for the directory.
@@ -198,21 +247,32 @@ impl DirShared {
         if count == 0 {
             return Ok(());
         }
-        let started = self.clock.monotonic();
-        let method = match &self.filesystem_sync {
-            Some(_) => self.sync_choice.choose(count),
-            None => SyncMethod::PerFile,
+        let Some(whole) = &self.filesystem_sync else {
+            return self.sync_one_by_one(files, directories);
         };
-        match &self.filesystem_sync {
-            Some(whole) if method == SyncMethod::WholeFileSystem => {
-                if let Err(error) = whole.sync() {
-                    self.sync_after(&error, files, directories)?;
+        let mut started = self.clock.monotonic();
+        let mut synced = 0;
+        if self.sync_choice.choose(count) == SyncMethod::PerFile {
+            let mut took = Duration::ZERO;
+            while synced < count && !self.sync_choice.should_switch(synced, count - synced, took) {
+                match files.get(synced) {
+                    Some(file) => self.sync_one_by_one(std::slice::from_ref(file), &[])?,
+                    None => self.sync_one_by_one(&[], &[directories[synced - files.len()]])?,
                 }
+                synced += 1;
+                took = self.clock.monotonic().saturating_sub(started);
             }
-            _ => self.sync_one_by_one(files, directories)?,
+            self.sync_choice.record(SyncMethod::PerFile, synced, took);
+            started += took;
         }
-        let took = self.clock.monotonic().saturating_sub(started);
-        self.sync_choice.record(method, count, took);
+        if synced < count {
+            if let Err(error) = whole.sync() {
+                self.sync_after(&error, files, directories)?;
+            }
+            let took = self.clock.monotonic().saturating_sub(started);
+            self.sync_choice
+                .record(SyncMethod::WholeFileSystem, count - synced, took);
+        }
         Ok(())
     }
 
@@ -260,10 +320,14 @@ impl DirShared {
         files: &[Arc<dyn DiskFile>],
         directories: &[&Path],
     ) -> io::Result<()> {
-        files.iter().try_for_each(|file| file.sync_data())?;
+        // A flush round with many slow syncs is not a stall.
+        let progress = |()| self.flusher.record_progress_if_busy(self.clock.monotonic());
+        files
+            .iter()
+            .try_for_each(|file| file.sync_data().map(progress))?;
         directories
             .iter()
-            .try_for_each(|directory| self.sync_directory(directory))
+            .try_for_each(|directory| self.sync_directory(directory).map(progress))
     }
 
     fn sync_directory(&self, directory: &Path) -> io::Result<()> {

@@ -3,7 +3,8 @@
 //! One by one, each sync waits for the file's data, its inode and the disk's cache; a single sync
 //! is usually faster. But it also waits for everything that other programs have written to the file
 //! system. So an account is kept of the time that it loses, and makes up for later. Only a large loss
-//! has files synced one by one for a while: a short stall would have hit either method.
+//! has files synced one by one for a while: a short stall would have hit either method. If the
+//! files then turn out to be slow too, the disk is the cause, and one sync takes care of the rest.
 
 use std::time::Duration;
 
@@ -34,6 +35,8 @@ struct SyncAccount {
     per_file: Option<Duration>,
     /// Time spent on syncs of the whole file system since that was measured.
     since_measured: Duration,
+    /// The duration of the last sync of the whole file system.
+    last_whole: Duration,
     loss: Duration,
     /// Time still to be spent on syncing one by one.
     backoff: Duration,
@@ -61,6 +64,15 @@ impl SyncStrategy {
         }
     }
 
+    /// Whether the `remaining` files should be synced together, now that `synced` files have taken this long one by one.
+    pub(crate) fn should_switch(&self, synced: usize, remaining: usize, took: Duration) -> bool {
+        let count = |files| u32::try_from(files).unwrap_or(u32::MAX);
+        let each = took / count(synced).max(1);
+        remaining >= 2
+            && each > LOSS_MAX
+            && each.saturating_mul(count(remaining)) > self.0.lock().last_whole
+    }
+
     /// Books a sync.
     pub(crate) fn record(&self, method: SyncMethod, files: usize, took: Duration) {
         let files = u32::try_from(files).unwrap_or(u32::MAX).max(1);
@@ -68,6 +80,7 @@ impl SyncStrategy {
         match method {
             SyncMethod::WholeFileSystem => {
                 account.since_measured += took;
+                account.last_whole = took;
                 if account.per_file.is_some() {
                     account.loss = (account.loss + took).saturating_sub(account.one_by_one(files));
                 }
@@ -134,5 +147,18 @@ mod tests {
         count_whole_syncs(&choice, MS, 2 * MS, 4_000);
         let fast = count_whole_syncs(&choice, MS, 2 * MS, 1_000);
         assert!((950..1_000).contains(&fast), "{fast}");
+    }
+
+    #[test]
+    fn files_on_a_slow_disk_are_not_all_synced_one_by_one() {
+        let (strategy, ms) = (SyncStrategy::default(), Duration::from_millis);
+        strategy.record(SyncMethod::WholeFileSystem, 50, ms(600));
+        assert!(!strategy.should_switch(0, 50, ms(0)));
+        assert!(!strategy.should_switch(10, 500, ms(50)));
+        assert!(strategy.should_switch(1, 49, ms(600)));
+        assert!(!strategy.should_switch(1, 1, ms(700)));
+        // Another program keeps the file system busy.
+        strategy.record(SyncMethod::WholeFileSystem, 50, ms(9_000));
+        assert!(!strategy.should_switch(1, 49, ms(150)));
     }
 }

@@ -64,7 +64,7 @@ impl FlushWork {
         writes.awaiting_flush.extend(later);
         drop(inner);
         self.log.progress.notify_all();
-        dir.flusher.stall(self.log);
+        dir.flusher.wait_for_space(self.log);
     }
 
     /// Calls the callbacks after the round has succeeded or failed.

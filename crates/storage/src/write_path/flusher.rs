@@ -24,14 +24,14 @@ pub(crate) fn run_worker(dir: &DirShared) -> WorkerAction {
     let next = dir.timers.lock().iter().map(|(due, _)| *due).min();
     let now = dir.clock.monotonic();
     let timer = next.map(|due| due.saturating_sub(now));
-    let retry = dir.flusher.has_stalled().then_some(RETRY);
+    let retry = dir.flusher.lacks_space().then_some(RETRY);
     dir.flusher.next(timer.into_iter().chain(retry).min())
 }
 
 /// Flushes the queued logs. Returns whether there were any.
 pub(crate) fn flush_pending(dir: &DirShared) -> bool {
     fire_timers(dir);
-    if dir.flusher.has_stalled() {
+    if dir.flusher.lacks_space() {
         dir.flusher.retry();
     }
     let works: Vec<FlushWork> = dir
@@ -43,6 +43,7 @@ pub(crate) fn flush_pending(dir: &DirShared) -> bool {
     if works.is_empty() {
         return false;
     }
+    dir.flusher.record_progress(dir.clock.monotonic());
     let votes_are_saved = flush(dir, &works).unwrap_or_else(|error| {
         dir.fail("flush", &error);
         true
@@ -57,9 +58,10 @@ pub(crate) fn flush_pending(dir: &DirShared) -> bool {
             work.finish(dir)
         }
     }
+    dir.flusher.end_round(&*dir.clock);
     // files that were synced are no longer held open, so that writes that lacked descriptors can be
     // retried
-    if dir.writer.has_stalled() {
+    if dir.writer.lacks_space() {
         dir.writer.notify();
     }
     true
@@ -99,10 +101,12 @@ fn flush(dir: &DirShared, works: &[FlushWork]) -> io::Result<bool> {
     if let Some((file, len)) = &journal {
         dir.journal.lock().record_synced(file, *len);
     }
-    dir.counters.record_flush(
-        files.len() + directories.len(),
-        dir.clock.monotonic().saturating_sub(started),
-    );
+    let (synced, ended) = (files.len() + directories.len(), dir.clock.monotonic());
+    dir.counters
+        .record_flush(synced, ended.saturating_sub(started));
+    if synced > 0 {
+        dir.slow_flushes.lock().record(started, ended);
+    }
     Ok(is_written)
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_platform::clock::Clock;
 use ottla_platform::work::{Notifier, WorkerAction};
 use parking_lot::Mutex;
 
@@ -19,14 +20,19 @@ pub(crate) struct WorkQueue {
 struct WorkQueueState {
     ready: Vec<Arc<LogShared>>,
     /// Found no space; retried after a pause.
-    stalled: Vec<Arc<LogShared>>,
+    without_space: Vec<Arc<LogShared>>,
     stopped: bool,
+    /// While there is work: when it arrived or last made progress, on the monotonic clock.
+    progress_at: Option<Duration>,
 }
 
 impl WorkQueue {
     pub(crate) fn push(&self, log: Arc<LogShared>) {
         let is_first = {
             let mut state = self.state.lock();
+            state
+                .progress_at
+                .get_or_insert_with(|| log.dir.clock.monotonic());
             state.ready.push(log);
             state.ready.len() == 1
         };
@@ -36,23 +42,46 @@ impl WorkQueue {
     }
 
     /// Puts a log aside until the next [`WorkQueue::retry`].
-    pub(crate) fn stall(&self, log: Arc<LogShared>) {
-        self.state.lock().stalled.push(log);
+    pub(crate) fn wait_for_space(&self, log: Arc<LogShared>) {
+        self.state.lock().without_space.push(log);
     }
 
-    /// Makes stalled logs ready again.
+    /// Makes the logs that wait for space ready again.
     pub(crate) fn retry(&self) {
         let mut state = self.state.lock();
-        let stalled = std::mem::take(&mut state.stalled);
-        state.ready.extend(stalled);
+        let without_space = std::mem::take(&mut state.without_space);
+        state.ready.extend(without_space);
     }
 
-    pub(crate) fn has_stalled(&self) -> bool {
-        !self.state.lock().stalled.is_empty()
+    pub(crate) fn lacks_space(&self) -> bool {
+        !self.state.lock().without_space.is_empty()
     }
 
     pub(crate) fn take(&self) -> Vec<Arc<LogShared>> {
         std::mem::take(&mut self.state.lock().ready)
+    }
+
+    /// The thread has begun or completed a step of its work.
+    pub(crate) fn record_progress(&self, now: Duration) {
+        self.state.lock().progress_at = Some(now);
+    }
+
+    /// Like [`WorkQueue::record_progress`], for a step that another thread may have taken.
+    pub(crate) fn record_progress_if_busy(&self, now: Duration) {
+        if let Some(at) = &mut self.state.lock().progress_at {
+            *at = now;
+        }
+    }
+
+    /// The thread has finished the logs that it took.
+    pub(super) fn end_round(&self, clock: &dyn Clock) {
+        let mut state = self.state.lock();
+        state.progress_at = (!state.ready.is_empty()).then(|| clock.monotonic());
+    }
+
+    /// Since when the work has made no progress; `None` if there is no work.
+    pub(crate) fn waiting_since(&self) -> Option<Duration> {
+        self.state.lock().progress_at
     }
 
     /// What the thread does after an iteration: it waits until a log is ready, at most for this

@@ -16,6 +16,7 @@ use std::time::Duration;
 use ottla_platform::disk::{DiskFile, is_out_of_descriptors, is_resource_exhausted};
 use ottla_platform::work::{WorkerAction, may_block_here};
 use ottla_protocol::records::HEADER_LEN;
+use parking_lot::Mutex;
 use smallvec::SmallVec;
 
 use super::write_work::{SegmentRoll, WriteFrames, WriteIndex, WriteStep, WrittenFiles};
@@ -31,36 +32,59 @@ const STEP_BYTES_MAX: u64 = 16 << 20;
 pub(super) const RETRY: Duration = Duration::from_millis(100);
 /// If a write by the appending thread took longer than this ...
 const SLOW_WRITE: Duration = Duration::from_millis(2);
-/// ... all writes are left to the writer for this long.
+/// ... all writes are left to the writer for this long ...
 const SLOW_WRITE_PAUSE: Duration = Duration::from_secs(1);
+/// ... or for this many times as long as the write took, so that a slow disk rarely blocks the appending threads.
+const SLOW_WRITE_PAUSE_FACTOR: u32 = 100;
+const SLOW_WRITE_PAUSE_MAX: Duration = Duration::from_secs(300);
 
 /// Leaves all writes to the writer while the disk is slow.
 #[derive(Default)]
 pub(crate) struct InlineWriteBackoff {
     /// A time of the monotonic clock, in microseconds.
     until_micros: AtomicU64,
+    /// When each of the writes in progress began. There is at most one for each thread.
+    in_progress: Mutex<SmallVec<[Duration; 4]>>,
 }
 
 impl InlineWriteBackoff {
-    /// Whether an appending thread may write itself.
+    /// Whether an appending thread may write itself. A disk that holds up one thread gets no second one.
     pub(crate) fn allows(&self, now: Duration) -> bool {
-        now >= Duration::from_micros(self.until_micros.load(Ordering::Relaxed)) && may_block_here()
+        now >= Duration::from_micros(self.until_micros.load(Ordering::Relaxed))
+            && self.waiting_since().is_none_or(|it| now <= it + SLOW_WRITE)
+            && may_block_here()
     }
 
-    fn record_duration(&self, started: Duration, ended: Duration) {
-        if ended.saturating_sub(started) > SLOW_WRITE {
-            let until = (ended + SLOW_WRITE_PAUSE).as_micros() as u64;
-            self.until_micros.store(until, Ordering::Relaxed);
+    /// When the oldest write in progress began.
+    pub(crate) fn waiting_since(&self) -> Option<Duration> {
+        self.in_progress.lock().iter().copied().min()
+    }
+
+    fn begin(&self, started: Duration) {
+        self.in_progress.lock().push(started);
+    }
+
+    fn end(&self, started: Duration, ended: Duration) {
+        let took = ended.saturating_sub(started);
+        if took > SLOW_WRITE {
+            let pause = took.saturating_mul(SLOW_WRITE_PAUSE_FACTOR);
+            let until = ended + pause.clamp(SLOW_WRITE_PAUSE, SLOW_WRITE_PAUSE_MAX);
+            self.until_micros
+                .fetch_max(until.as_micros() as u64, Ordering::Relaxed);
+        }
+        let mut in_progress = self.in_progress.lock();
+        if let Some(at) = in_progress.iter().position(|it| *it == started) {
+            in_progress.swap_remove(at);
         }
     }
 }
 
 /// Writes a log's frames on the thread that has appended them, which holds its write lock.
 pub(crate) fn write_inline(dir: &DirShared, log: &Arc<LogShared>, begun: Duration) {
-    let is_stalled = write_log(dir, log);
-    dir.inline_writes
-        .record_duration(begun, dir.clock.monotonic());
-    if is_stalled {
+    dir.inline_writes.begin(begun);
+    let lacks_space = write_log(dir, log);
+    dir.inline_writes.end(begun, dir.clock.monotonic());
+    if lacks_space {
         dir.writer.notify();
     }
 }
@@ -68,21 +92,23 @@ pub(crate) fn write_inline(dir: &DirShared, log: &Arc<LogShared>, begun: Duratio
 /// One iteration of the writer's thread.
 pub(crate) fn run_worker(dir: &DirShared) -> WorkerAction {
     write_pending(dir);
-    let has_stalled = dir.writer.has_stalled();
-    dir.writer.next(has_stalled.then_some(RETRY))
+    let lacks_space = dir.writer.lacks_space();
+    dir.writer.next(lacks_space.then_some(RETRY))
 }
 
 /// Writes the frames of the queued logs. Returns whether there were any.
 pub(crate) fn write_pending(dir: &DirShared) -> bool {
-    if dir.writer.has_stalled() {
+    if dir.writer.lacks_space() {
         dir.writer.retry();
     }
     let logs = dir.writer.take();
     let any = !logs.is_empty();
     for log in logs {
+        dir.writer.record_progress(dir.clock.monotonic());
         let _writing = log.write_lock.lock();
         write_log(dir, &log);
     }
+    dir.writer.end_round(&*dir.clock);
     any
 }
 
@@ -110,7 +136,7 @@ fn write_log(dir: &DirShared, log: &Arc<LogShared>) -> bool {
                 dir.full.store(true, Ordering::Relaxed);
             }
             log.retry_write_later(work);
-            dir.writer.stall(Arc::clone(log));
+            dir.writer.wait_for_space(Arc::clone(log));
             return true;
         }
         Err(error) => {
@@ -239,11 +265,25 @@ mod tests {
     #[test]
     fn a_slow_disk_is_left_to_the_writer_for_a_while() {
         let (backoff, begun) = (InlineWriteBackoff::default(), Duration::from_secs(7));
-        backoff.record_duration(begun, begun + SLOW_WRITE);
+        backoff.end(begun, begun + SLOW_WRITE);
         assert!(backoff.allows(begun + SLOW_WRITE));
         let ended = begun + SLOW_WRITE + Duration::from_micros(1);
-        backoff.record_duration(begun, ended);
+        backoff.end(begun, ended);
         assert!(!backoff.allows(ended));
         assert!(backoff.allows(ended + SLOW_WRITE_PAUSE));
+    }
+
+    #[test]
+    fn a_write_that_hangs_is_not_joined_by_others_and_lengthens_the_pause() {
+        let (backoff, begun) = (InlineWriteBackoff::default(), Duration::from_secs(7));
+        backoff.begin(begun);
+        assert!(backoff.allows(begun + SLOW_WRITE));
+        let ended = begun + Duration::from_millis(600);
+        assert!(!backoff.allows(ended));
+        assert_eq!(backoff.waiting_since(), Some(begun));
+        backoff.end(begun, ended);
+        assert_eq!(backoff.waiting_since(), None);
+        assert!(!backoff.allows(ended + Duration::from_secs(59)));
+        assert!(backoff.allows(ended + Duration::from_secs(60)));
     }
 }

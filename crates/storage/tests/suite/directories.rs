@@ -1,12 +1,13 @@
 //! Several directories of one broker: where logs go, which directories are rejected, and moves between them.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_platform::disk::Disk;
 use ottla_storage::{
-    DirectoryMeta, IoDriver, Log, LogCopy, LogDirOptions, LogDirSet, LogDirSetError, LogIndex,
-    OnCorruption, PartitionIdentity, RaftOnly,
+    DirectoryMeta, DiskCondition, IoDriver, Log, LogCopy, LogDirOptions, LogDirSet, LogDirSetError,
+    LogIndex, OnCorruption, PartitionIdentity, RaftOnly,
 };
 use uuid::Uuid;
 
@@ -17,6 +18,15 @@ fn open_set(
     harness: &StorageHarness,
     others: &[&str],
     first_id: u128,
+) -> Result<LogDirSet, LogDirSetError> {
+    open_set_without(harness, others, first_id, &[])
+}
+
+fn open_set_without(
+    harness: &StorageHarness,
+    others: &[&str],
+    first_id: u128,
+    lost: &[String],
 ) -> Result<LogDirSet, LogDirSetError> {
     let other = |(path, id): (&&str, u128)| {
         let options = LogDirOptions {
@@ -31,6 +41,7 @@ fn open_set(
     LogDirSet::open(
         harness.dir.clone(),
         others.iter().zip(first_id..).map(other).collect(),
+        lost,
     )
 }
 
@@ -141,6 +152,100 @@ fn an_older_copy_of_a_directory_is_refused() {
         open_set(&harness, &["second"], 200),
         Err(LogDirSetError::Outdated(_))
     ));
+}
+
+/// Makes the directory of this log fail. Only its next sync fails, so that the failure can be recorded.
+fn fail_directory_of(harness: &StorageHarness, log: &Log) {
+    accepted(append(log, batch(1, 60, NOW)));
+    log.submit(Box::new(drop));
+    harness
+        .disk
+        .set_faults(|faults| faults.sync_fails_once = true);
+    while log.directory().run_pending() {}
+    assert_eq!(log.directory().condition(), DiskCondition::Failed);
+}
+
+/// The position of the directory that a log is in or would get.
+fn place(set: &LogDirSet, n: u64) -> Option<usize> {
+    set.position_of(&set.locate(&format!("topic-{n}"), identity(n)).ok()?)
+}
+
+#[test]
+fn no_log_is_created_in_place_of_one_that_a_failed_directory_may_hold() {
+    let harness = StorageHarness::new(1);
+    let set = enrolled(&harness, &["second"]);
+    (0..4).for_each(|n| write(&open_in(&set, n), 3));
+    drop(set);
+    // Log 1 is open when the directory fails, and log 3 is not open yet.
+    let harness = harness.after_kill();
+    let set = enrolled(&harness, &["second"]);
+    fail_directory_of(&harness, &open_in(&set, 1));
+    let (first, second) = (Some(0), Some(1));
+    assert_eq!(
+        [0, 1, 3, 4].map(|n| place(&set, n)),
+        [first, None, None, first]
+    );
+    set.close().unwrap();
+    drop(set);
+
+    harness
+        .disk
+        .rename(Path::new("second"), Path::new("away"))
+        .unwrap();
+    let mut harness = harness;
+    for listed in [&["second"][..], &[]] {
+        harness = harness.after_kill();
+        let set = enrolled(&harness, listed);
+        assert!(set.missing().is_empty() && set[1].has_failed());
+        assert_eq!([0, 1, 5].map(|n| place(&set, n)), [first, None, None]);
+        set.set_assigned_logs(&(0..4).map(identity).collect())
+            .unwrap();
+        assert_eq!([1, 3, 5].map(|n| place(&set, n)), [None, None, first]);
+    }
+
+    harness
+        .disk
+        .rename(Path::new("away"), Path::new("second"))
+        .unwrap();
+    let harness = harness.after_kill();
+    let set = enrolled(&harness, &["second"]);
+    assert_eq!([1, 3].map(|n| place(&set, n)), [second, second]);
+    assert_eq!(open_in(&set, 3).state().next_index, LogIndex(3));
+}
+
+#[test]
+fn a_failed_directory_that_is_declared_lost_is_missing_and_can_be_replaced() {
+    let harness = StorageHarness::new(1);
+    let set = enrolled(&harness, &["second"]);
+    set.set_cordoned([0].into());
+    fail_directory_of(&harness, &open_in(&set, 0));
+    let lost = [set[1].id()];
+    drop(set);
+    harness.disk.remove_dir_all(Path::new("second")).unwrap();
+    let harness = harness.after_kill();
+    let set = open_set_without(&harness, &["second"], 200, &lost).unwrap();
+    assert_eq!((set.missing(), set.usable().count()), (lost.into(), 2));
+    set.enroll().unwrap();
+    drop(set);
+    let set = open_set(&harness.after_kill(), &["second"], 300).unwrap();
+    assert!(set.missing().is_empty() && set.len() == 2);
+}
+
+#[test]
+fn a_directory_is_stalled_while_its_work_waits_and_gets_no_new_logs() {
+    let harness = StorageHarness::new(1);
+    let set = enrolled(&harness, &["second"]);
+    let logs = [0, 1, 2].map(|n| open_in(&set, n));
+    harness.clock.advance(Duration::from_secs(60));
+    accepted(append(&logs[1], batch(1, 60, NOW)));
+    logs[1].submit(Box::new(Result::unwrap));
+    assert_eq!(set[1].condition(), DiskCondition::Healthy);
+    harness.clock.advance(Duration::from_secs(5));
+    assert!(set[1].condition().is_stalled() && !set[0].condition().is_stalled());
+    assert_eq!([1, 3].map(|n| place(&set, n)), [Some(1), Some(0)]);
+    while set[1].run_pending() {}
+    harness.clock.advance(Duration::from_secs(60));
+    assert_eq!(set[1].condition(), DiskCondition::Healthy);
 }
 
 #[test]

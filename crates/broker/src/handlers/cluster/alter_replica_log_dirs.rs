@@ -53,7 +53,7 @@ fn check_directory(call: RequestContext<'_>, path: &str) -> Result<usize, ErrorC
     let directories = &call.broker.directories;
     let position = call.broker.config.log_dir_position(path);
     let position = position.ok_or(ErrorCode::LogDirNotFound)?;
-    if directories[position].failure().is_some() || directories[position].is_full() {
+    if directories[position].has_failed() || directories[position].is_full() {
         Err(ErrorCode::KafkaStorageError)
     } else if directories.is_cordoned(position) {
         Err(ErrorCode::InvalidReplicaAssignment)

@@ -5,6 +5,7 @@ use ottla_broker_state::leader;
 use ottla_metadata::image::{BrokerRegistration, MetadataImage, PartitionRegistration, TopicImage};
 use ottla_protocol::messages::{BrokerId, StrBytes};
 use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId};
+use ottla_replication::cluster::ReplicaCondition;
 
 /// A broker with the address that clients connect to.
 pub(super) struct BrokerEndpointView {
@@ -91,7 +92,8 @@ pub(super) fn partition(
     };
     let active_broker = |id: NodeId| {
         let broker = image.broker(id).filter(|broker| broker.is_active());
-        broker.filter(|_| call.broker.is_alive(id))
+        let condition = call.broker.peers.replica_condition(id, partition.group_id);
+        broker.filter(|_| call.broker.is_alive(id) && condition != Some(ReplicaCondition::Offline))
     };
     let replicas = &partition.replicas;
     let in_sync = |is_counted: &dyn Fn(NodeId) -> bool| {

@@ -1,7 +1,8 @@
 //! DescribeLogDirs: the partitions in each log directory with their sizes, those that are being moved there, and the
-//! free space of its volume.
+//! free space of its volume. A directory that has failed has only the error KAFKA_STORAGE_ERROR.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
@@ -9,6 +10,7 @@ use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::partitions::{LogMove, OpenReplica};
 use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::disk_report::{DISK_REPORT_TAG, DiskReport};
 use ottla_protocol::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
@@ -16,7 +18,7 @@ use ottla_protocol::messages::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, StrBytes, TopicName,
 };
 use ottla_protocol::store_report::STORE_REPORT_TAG;
-use ottla_storage::LogDir;
+use ottla_storage::{DiskCondition, LogDir};
 
 pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) -> Reply {
     let (access, allowed) = call.authorize(Operation::Describe, AclResource::Cluster);
@@ -38,6 +40,10 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
     {
         unknown_tagged_fields.insert(STORE_REPORT_TAG, json.into());
     }
+    let wants_reports = request
+        .0
+        .unknown_tagged_fields
+        .contains_key(&DISK_REPORT_TAG);
     access.later(async move {
         let described = blocking(move || {
             let results =
@@ -46,6 +52,12 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
                     .enumerate()
                     .map(|(at, topics)| DescribeLogDirsResult {
                         is_cordoned: directories.is_cordoned(at),
+                        unknown_tagged_fields: wants_reports
+                            .then(|| disk_report(&directories[at], directories.first()))
+                            .flatten()
+                            .map(|json| (DISK_REPORT_TAG, json.into()))
+                            .into_iter()
+                            .collect(),
                         ..describe(&directories[at], topics)
                     });
             results.collect()
@@ -58,7 +70,28 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
     })
 }
 
-/// Blocks: it queries the disk.
+/// What is wrong with a directory's disk, if anything is, as JSON.
+fn disk_report(directory: &LogDir, first: &LogDir) -> Option<Vec<u8>> {
+    let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    let report = match directory.condition() {
+        DiskCondition::Healthy => return None,
+        DiskCondition::Slow { flush_time } => DiskReport::Slow {
+            flush_ms: millis(flush_time),
+        },
+        DiskCondition::Stalled { waited } => DiskReport::Stalled {
+            waited_ms: millis(waited),
+        },
+        // The broker is exiting, and its first directory has no way back of its own.
+        DiskCondition::Failed if first.has_failed() => return None,
+        DiskCondition::Failed => DiskReport::Failed {
+            error: directory.failure()?,
+            advice: directory.recovery_advice(first),
+        },
+    };
+    serde_json::to_vec(&report).ok()
+}
+
+/// Blocks: it queries the disk, unless that is known not to respond.
 fn describe(directory: &LogDir, topics: Vec<DescribeLogDirsTopic>) -> DescribeLogDirsResult {
     let path = std::path::absolute(directory.path());
     let path = path.unwrap_or_else(|_| directory.path().to_owned());
@@ -66,15 +99,21 @@ fn describe(directory: &LogDir, topics: Vec<DescribeLogDirsTopic>) -> DescribeLo
         log_dir: StrBytes::from_string(path.display().to_string()),
         ..DescribeLogDirsResult::default()
     };
-    let volume = match directory.failure() {
-        None => directory.volume().map_err(|error| error.to_string()),
-        Some(failure) => Err(failure),
+    let volume = match directory.condition() {
+        DiskCondition::Failed => {
+            return DescribeLogDirsResult {
+                error_code: ErrorCode::KafkaStorageError.code(),
+                ..result
+            };
+        }
+        DiskCondition::Stalled { .. } => Ok(directory.last_volume()),
+        DiskCondition::Healthy | DiskCondition::Slow { .. } => directory.volume().map(Some),
     };
     match volume {
         Ok(volume) => DescribeLogDirsResult {
             topics,
-            total_bytes: size(volume.total_bytes),
-            usable_bytes: size(volume.usable_bytes),
+            total_bytes: volume.map_or(-1, |it| size(it.total_bytes)),
+            usable_bytes: volume.map_or(-1, |it| size(it.usable_bytes)),
             ..result
         },
         Err(error) => {

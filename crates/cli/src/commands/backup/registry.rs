@@ -64,7 +64,9 @@ pub(in crate::commands) async fn export(registry: &RegistryConnection) -> Result
 pub(in crate::commands) fn reason(error: CommandError) -> String {
     match error {
         CommandError::Usage(text) | CommandError::Failed(text) => text,
-        CommandError::PartlyFailed | CommandError::OutputClosed => "the request failed".to_owned(),
+        CommandError::PartlyFailed | CommandError::DiskFailed | CommandError::OutputClosed => {
+            "the request failed".to_owned()
+        }
     }
 }
 

@@ -37,6 +37,7 @@ pub(in crate::commands) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         quorum(survey),
         partitions(survey),
         placement(survey),
+        super::disk_checks::check(survey),
         disks(survey),
         super::store_checks::check(survey),
         unchecked(survey),
@@ -138,7 +139,8 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         }
     }
     let count = |names: &[String]| counted(names.len(), "partition");
-    let restart = "start the brokers that `ottla topic describe --internal` lists under REPLICAS but not IN SYNC";
+    let restart = "start the brokers that `ottla topic describe --internal` lists under REPLICAS but not IN SYNC; if \
+         they are running, check their disks";
     let moving: Vec<String> = survey.reassigning.iter().map(ToString::to_string).collect();
     let found = [
         Critical
@@ -227,14 +229,6 @@ fn disks(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     for &node in survey.log_dirs.keys() {
         for directory in survey.log_dirs_of(node) {
             let subject = format!("the log directory {} of broker {node}", directory.path);
-            if let Some(code) = directory.error {
-                let reason = format!("{subject} has failed ({})", code.name());
-                found.push(Critical.finding(
-                    "disk-failed",
-                    reason,
-                    "read the broker's log, and replace the disk",
-                ));
-            }
             if let Some((free, total)) = directory.usable_bytes.zip(directory.total_bytes) {
                 found.extend(free_space(&subject, free, total));
             }

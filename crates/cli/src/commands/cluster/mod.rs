@@ -5,6 +5,7 @@ mod balance;
 pub(super) mod checks;
 mod decommission;
 mod describe;
+mod disk_checks;
 mod features;
 mod health;
 mod leaders;

@@ -10,8 +10,8 @@ use crate::quantities::format_bytes;
 const CONNECTIONS_FILES: u64 = 4096;
 /// A broker tolerates an hour (`message.timestamp.after.max.ms`); tokens and certificates less.
 const CLOCK_AHEAD_MS_MAX: u64 = 5_000;
-/// A vote has to be synced within less than half a second.
-const SYNC_FOR_ELECTIONS_MS_MAX: f64 = 400.0;
+/// From here on, a broker treats its disk as stalled.
+const STALLED_SYNC_MS: f64 = 5_000.0;
 const SYNC_MS_MAX: f64 = 20.0;
 
 pub(super) fn diagnose(machine: &MachineFacts) -> Vec<CheckFinding> {
@@ -104,19 +104,17 @@ fn of_disk(disk: &DiskFacts) -> Vec<CheckFinding> {
             "run this command as the broker's OS user; if you already did, the broker cannot \
              write to the directory either",
         )),
-        (_, Some(ms @ SYNC_FOR_ELECTIONS_MS_MAX..)) => {
+        (_, Some(ms @ STALLED_SYNC_MS..)) => {
             found.push(Critical.finding(
                 "sync",
-                format!(
-                    "an fsync takes {ms:.0} ms, which is too slow for leader elections to succeed"
-                ),
+                format!("an fsync takes {ms:.0} ms, so a broker would treat the disk as stalled"),
                 faster,
             ));
         }
         (_, Some(ms @ SYNC_MS_MAX..)) => {
             found.push(Warning.finding(
                 "sync",
-                format!("an fsync takes {ms:.0} ms, which delays the acknowledgement of writes"),
+                format!("an fsync takes {ms:.0} ms, which delays writes and leader elections"),
                 faster,
             ));
         }
@@ -177,7 +175,11 @@ mod tests {
             ["Warning sync"]
         );
         assert_eq!(
-            checks(|_, it| it.sync_median_ms = Some(500.0)),
+            checks(|_, it| it.sync_median_ms = Some(600.0)),
+            ["Warning sync"]
+        );
+        assert_eq!(
+            checks(|_, it| it.sync_median_ms = Some(5_000.0)),
             ["Critical sync"]
         );
         assert_eq!(

@@ -12,7 +12,7 @@ use ottla_broker::node::{Node, NodeOptions};
 use ottla_broker_state::loggers::Loggers;
 use ottla_config::{BuiltConfig, Config, FileReader, Flags, PropertiesFile, Sources, template};
 use ottla_http::HttpService;
-use ottla_platform::{files, process};
+use ottla_platform::{disk, files, process};
 use tokio::runtime::Builder;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
 
@@ -25,6 +25,8 @@ use crate::version::version;
 
 /// The maximum size of a file with values for placeholders such as `${file:path:key}`.
 const PROVIDED_BYTES_MAX: u64 = 1 << 20;
+const FAILED_WRITE_ADVICE: &str = "ottla: a write to the disk failed, so the page cache may hold data that is not on \
+    the disk: reboot the machine or replace the disk before you start the broker again\n";
 
 /// Run a broker
 ///
@@ -127,8 +129,14 @@ impl ServeArgs {
             // Written like the log lines: a direct write to standard error could block for ever.
             lines.push(format!("ottla: {reason}\n").as_bytes());
         }
+        let failure = if served.is_err() && disk::has_failed_write() {
+            lines.push(FAILED_WRITE_ADVICE.as_bytes());
+            CommandError::DiskFailed
+        } else {
+            CommandError::PartlyFailed
+        };
         lines.finish();
-        served.map_err(|_logged| CommandError::PartlyFailed)
+        served.map_err(|_logged| failure)
     }
 
     fn sources(self) -> Result<Sources, CommandError> {

@@ -1,0 +1,24 @@
+//! What is wrong with the disk of a log directory, for which Kafka's protocol has only an error code. A DescribeLogDirs
+//! request with the tagged field [`DISK_REPORT_TAG`] gets it as JSON in the same field of each result whose disk has a
+//! problem. Kafka ignores the field.
+
+use serde::{Deserialize, Serialize};
+
+pub const DISK_REPORT_TAG: i32 = 10_001;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "condition", rename_all = "lowercase")]
+pub enum DiskReport {
+    Slow {
+        /// The duration of the last flush round.
+        flush_ms: u64,
+    },
+    Stalled {
+        waited_ms: u64,
+    },
+    Failed {
+        error: String,
+        /// How to get the directory back.
+        advice: String,
+    },
+}

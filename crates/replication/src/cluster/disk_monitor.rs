@@ -1,0 +1,334 @@
+//! Watches this broker's disks for the group monitor, and decides what a bad disk means for its replicas.
+//!
+//! | Disk | Leaders | Other replicas |
+//! |---|---|---|
+//! | failed | stop announcing themselves | reject requests |
+//! | stalled | stop announcing themselves and renewing their leases, if the other voters can elect a leader | the same |
+//! | slow | hand over only if they have a witness, see [`delays_commits`] | campaign last |
+//!
+//! Replicas also campaign last for a while after a stall or a slow period has ended. This runs on the control thread, and
+//! never waits for a disk.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_platform::planted::PlantedBug;
+use ottla_protocol::types::NodeId;
+use ottla_storage::{DiskCondition, DiskProbe, LogDir};
+use tokio::task::JoinHandle;
+
+use super::handle::Cluster;
+use super::registry::HostedReplica;
+use super::replica_conditions::{Conditions, ReplicaCondition, decode_report};
+use crate::transport::{PeerError, RemoteBroker};
+use crate::witness::{PATIENCE, replica_group};
+
+/// A stall counts once it has been seen for this long: after a pause of the whole process, every disk seems stalled.
+const STALL_CONFIRMED_AFTER: Duration = Duration::from_millis(200);
+/// How long replicas remain suspect after their disk has recovered.
+const SUSPECT_FOR: Duration = Duration::from_secs(300);
+/// The main runtime is blocked if it has not run a task for this long during a stall.
+const RUNTIME_BLOCKED_AFTER: Duration = Duration::from_secs(2);
+/// How often the replicas on a bad disk are listed again, and slow leaders try to hand over.
+const LISTING_INTERVAL: Duration = Duration::from_secs(1);
+const HAND_OVER_INTERVAL: Duration = Duration::from_secs(10);
+
+/// What is remembered of one disk. Pure.
+#[derive(Debug, Default)]
+struct DiskHistory {
+    stall_seen_at: Option<Duration>,
+    suspect_until: Duration,
+    is_slow: bool,
+    condition: Option<ReplicaCondition>,
+}
+
+impl DiskHistory {
+    fn observe(&mut self, disk: DiskCondition, now: Duration) {
+        self.stall_seen_at = disk.is_stalled().then(|| self.stall_seen_at.unwrap_or(now));
+        let is_confirmed = |seen_at| now >= seen_at + STALL_CONFIRMED_AFTER;
+        let is_stalled = self.stall_seen_at.is_some_and(is_confirmed);
+        self.is_slow = matches!(disk, DiskCondition::Slow { .. });
+        if is_stalled || self.is_slow {
+            self.suspect_until = now + SUSPECT_FOR;
+        }
+        self.condition = if disk == DiskCondition::Failed {
+            Some(ReplicaCondition::Offline)
+        } else if is_stalled {
+            Some(ReplicaCondition::Stalled)
+        } else {
+            (now < self.suspect_until).then_some(ReplicaCondition::Suspect)
+        };
+    }
+
+    fn is_stalled(&self) -> bool {
+        self.condition == Some(ReplicaCondition::Stalled)
+    }
+}
+
+/// Whether commits would be faster if a replica on this disk were a follower.
+///
+/// A commit needs any majority, with or without the leader, so the slow replica's role normally makes no difference. A
+/// witness is the exception. It stands in for a slow follower for as long as that lags, but for a slow leader only after
+/// each commit has waited in vain.
+fn delays_commits(disk: DiskCondition, voters: &[NodeId]) -> bool {
+    matches!(disk, DiskCondition::Slow { flush_time } if flush_time > PATIENCE)
+        && voters.iter().any(|it| it.is_witness())
+}
+
+/// The monitor's state between passes.
+#[derive(Default)]
+pub(super) struct DiskMonitor {
+    /// In the order of [`Cluster::disks`].
+    disks: Vec<(DiskProbe, DiskHistory)>,
+    /// A task that was given to the main runtime during a stall, and when.
+    runtime_check: Option<(JoinHandle<()>, Duration)>,
+    is_runtime_blocked: bool,
+    next_listing: Duration,
+    next_hand_over: Duration,
+}
+
+impl DiskMonitor {
+    pub(super) fn run_pass(&mut self, cluster: &Cluster, now: Duration) {
+        let added = cluster.disks.lock()[self.disks.len()..].to_vec();
+        self.disks
+            .extend(added.into_iter().map(|it| (it, DiskHistory::default())));
+        let mut has_changed = false;
+        for (probe, history) in &mut self.disks {
+            let (before, was_stalled, was_slow) =
+                (history.condition, history.is_stalled(), history.is_slow);
+            let disk = probe.condition().unwrap_or(DiskCondition::Healthy);
+            history.observe(disk, now);
+            has_changed |= history.condition != before;
+            log_change(probe, history, was_stalled, was_slow);
+        }
+        let is_blocked = self.check_runtime(cluster, now);
+        has_changed |= std::mem::replace(&mut self.is_runtime_blocked, is_blocked) != is_blocked;
+        let has_bad_disk = self.disks.iter().any(|(_, it)| it.condition.is_some());
+        if has_changed || has_bad_disk && now >= self.next_listing {
+            self.next_listing = now + LISTING_INTERVAL;
+            let open = self.list_replicas(cluster);
+            let changed = cluster.conditions.write().set_open(open);
+            cluster.conditions_changed(changed);
+        }
+        if self.disks.iter().any(|(_, it)| it.is_slow) && now >= self.next_hand_over {
+            self.next_hand_over = now + HAND_OVER_INTERVAL;
+            cluster.hand_over_from_slow_disks();
+        }
+    }
+
+    /// Whether a stalled disk blocks the main runtime, whose threads make small writes themselves. The replicas on all
+    /// disks are stalled then.
+    fn check_runtime(&mut self, cluster: &Cluster, now: Duration) -> bool {
+        if !self.disks.iter().any(|(_, it)| it.is_stalled()) {
+            self.runtime_check = None;
+            return false;
+        }
+        if let Some((task, since)) = &self.runtime_check
+            && !task.is_finished()
+        {
+            return now >= *since + RUNTIME_BLOCKED_AFTER;
+        }
+        self.runtime_check = Some((cluster.main_runtime.spawn(async {}), now));
+        false
+    }
+
+    fn list_replicas(&self, cluster: &Cluster) -> Conditions {
+        let condition = |group| {
+            let replica = cluster.registry.get(group)?;
+            let directory = replica.partition.log().directory();
+            let (_, history) = self.disks.iter().find(|(it, _)| it.is_of(directory))?;
+            let condition = match history.condition {
+                None | Some(ReplicaCondition::Suspect) if self.is_runtime_blocked => {
+                    ReplicaCondition::Stalled
+                }
+                condition => condition?,
+            };
+            Some((group, condition))
+        };
+        let groups = cluster.registry.groups().into_iter();
+        groups.filter_map(condition).collect()
+    }
+}
+
+fn log_change(probe: &DiskProbe, history: &DiskHistory, was_stalled: bool, was_slow: bool) {
+    let directory = probe.path.display();
+    if history.is_stalled() && !was_stalled {
+        tracing::warn!(
+            %directory,
+            "The disk is stalled: a write or sync has not returned for several seconds. Other brokers take over \
+             its partitions where they can; check the disk and the kernel log"
+        );
+    } else if was_stalled && history.condition == Some(ReplicaCondition::Suspect) {
+        tracing::info!(%directory, "The stalled disk responds again");
+    }
+    if history.is_slow && !was_slow {
+        tracing::warn!(
+            %directory,
+            "The disk is slow: its syncs take half a second or more; check what else uses the disk, or replace it"
+        );
+    }
+}
+
+impl Cluster {
+    /// What is known to be wrong with a broker's replica of a group.
+    pub fn replica_condition(&self, node: NodeId, group: u64) -> Option<ReplicaCondition> {
+        self.conditions.read().of(self.me(), node, group)
+    }
+
+    /// Sets the groups whose replicas on this broker cannot be opened, and tells the other brokers.
+    pub fn set_offline_replicas(&self, groups: BTreeSet<u64>) {
+        let changed = self.conditions.write().set_offline(groups);
+        self.conditions_changed(changed);
+    }
+
+    /// Has the monitor watch this directory, unless it does already.
+    pub(super) fn watch_disk(&self, directory: &LogDir) {
+        let mut disks = self.disks.lock();
+        if !disks.iter().any(|it| it.is_of(directory)) {
+            disks.push(directory.probe());
+        }
+    }
+
+    /// Whether a member of a group is known to be stalled or offline.
+    pub(super) fn is_unusable(&self, member: NodeId, group: u64) -> bool {
+        let condition = self.replica_condition(member, group);
+        condition.is_some_and(ReplicaCondition::is_unusable)
+    }
+
+    /// Whether the disk of an open replica here is stalled or has failed.
+    pub(super) fn has_unusable_disk(&self, group: u64) -> bool {
+        let condition = self.conditions.read().of_open(group);
+        condition.is_some_and(ReplicaCondition::is_unusable)
+    }
+
+    /// Whether a leader here has to make way because of its disk. A stalled one stays if it cannot be replaced: it can
+    /// still serve what is in memory, and continues as soon as its disk does.
+    pub(super) fn must_give_up(&self, group: u64, replica: &HostedReplica) -> bool {
+        let condition = self.conditions.read().of_open(group);
+        match condition {
+            None | Some(ReplicaCondition::Suspect) => false,
+            Some(ReplicaCondition::Offline) => true,
+            Some(ReplicaCondition::Stalled) => {
+                let voters = replica.electorate();
+                let can_vote = |it: &&NodeId| {
+                    **it != self.me() && self.is_alive(it.host()) && !self.is_unusable(**it, group)
+                };
+                let others: Vec<&NodeId> = voters.iter().filter(can_vote).collect();
+                others.len() * 2 > voters.len()
+                    && others.iter().any(|it| !it.is_witness())
+                    && !PlantedBug::StalledLeaderAnnounces.is_active()
+            }
+        }
+    }
+
+    fn hand_over_from_slow_disks(&self) {
+        for group in self.registry.groups() {
+            let Some(HostedReplica { partition, .. }) = self.registry.get(group) else {
+                continue;
+            };
+            let disk = partition.log().directory().condition();
+            if !partition.is_leader() || !delays_commits(disk, &partition.voters()) {
+                continue;
+            }
+            let in_sync = self
+                .leader(group)
+                .map_or_else(Arc::default, |it| it.in_sync);
+            let is_better =
+                |it: &NodeId| *it != self.me() && self.replica_condition(*it, group).is_none();
+            if let Some(successor) = in_sync.iter().copied().find(is_better) {
+                tracing::info!(
+                    partition = %partition.log().name(), %successor,
+                    "Transferring leadership, because the slow disk delays the partition's writes"
+                );
+                tokio::spawn(async move { partition.transfer_leadership(successor).await });
+            }
+        }
+    }
+
+    /// Handles a peer's report about its replicas.
+    pub(super) fn handle_report(
+        &self,
+        from: &RemoteBroker,
+        body: &[u8],
+    ) -> Result<Bytes, PeerError> {
+        let report = decode_report(body).ok_or(PeerError::Malformed)?;
+        self.set_report(from, report);
+        Ok(Bytes::new())
+    }
+
+    /// Forgets what an earlier process of this peer has reported.
+    pub(super) fn forget_outdated_report(&self, from: &RemoteBroker) {
+        let is_outdated = self
+            .conditions
+            .read()
+            .is_outdated(from.node, from.incarnation);
+        if is_outdated {
+            self.set_report(from, Conditions::new());
+        }
+    }
+
+    fn set_report(&self, from: &RemoteBroker, report: Conditions) {
+        let changed = self
+            .conditions
+            .write()
+            .set_peer(from.node, from.incarnation, report);
+        self.conditions_changed(changed);
+    }
+
+    fn conditions_changed(&self, groups: Vec<u64>) {
+        if groups.is_empty() {
+            return;
+        }
+        for group in groups {
+            self.active_groups.wake(replica_group(group));
+        }
+        self.active_groups.request_pass();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ReplicaCondition::{Offline, Stalled, Suspect};
+    use super::*;
+
+    const STALLED: DiskCondition = DiskCondition::Stalled {
+        waited: Duration::from_secs(5),
+    };
+
+    fn slow(ms: u64) -> DiskCondition {
+        let flush_time = Duration::from_millis(ms);
+        DiskCondition::Slow { flush_time }
+    }
+
+    #[test]
+    fn replicas_are_suspect_for_five_minutes_after_a_confirmed_stall_or_a_slow_period() {
+        let mut history = DiskHistory::default();
+        for (at_ms, disk, expected) in [
+            (0, STALLED, None),
+            (100, DiskCondition::Healthy, None),
+            (1_000, STALLED, None),
+            (1_200, STALLED, Some(Stalled)),
+            (1_300, DiskCondition::Healthy, Some(Suspect)),
+            (301_100, DiskCondition::Healthy, Some(Suspect)),
+            (301_200, DiskCondition::Healthy, None),
+            (400_000, slow(600), Some(Suspect)),
+            (699_000, DiskCondition::Healthy, Some(Suspect)),
+            (699_100, DiskCondition::Failed, Some(Offline)),
+        ] {
+            history.observe(disk, Duration::from_millis(at_ms));
+            assert_eq!(history.condition, expected, "at {at_ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_slow_leader_delays_commits_only_if_a_witness_could_stand_in_for_it() {
+        let three = [1, 2, 3].map(NodeId);
+        let with_witness = [NodeId(1), NodeId(2), NodeId(3).witness()];
+        assert!(delays_commits(slow(2_500), &with_witness));
+        assert!(!delays_commits(slow(600), &with_witness));
+        assert!(!delays_commits(slow(2_500), &three));
+        assert!(!delays_commits(slow(2_500), &three[..2]));
+    }
+}
