@@ -28,10 +28,12 @@ mod secured;
 mod security;
 mod serve;
 mod share_groups;
+mod tiered_ownership;
 mod tiered_restore;
 mod tiered_s3;
 mod tiered_safety;
 mod tiered_topic;
+mod tiered_topic_restore;
 mod tiering;
 mod topics;
 mod witnesses;
@@ -70,6 +72,8 @@ pub(crate) fn suite() -> Suite {
     tiered_s3::add(&mut suite);
     tiered_restore::add(&mut suite);
     tiered_safety::add(&mut suite);
+    tiered_ownership::add(&mut suite);
+    tiered_topic_restore::add(&mut suite);
     clones::add(&mut suite);
     suite
 }

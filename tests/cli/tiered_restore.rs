@@ -7,6 +7,7 @@ use ottla_tests::metrics_page::{http_address, http_get, metric};
 use ottla_tests::{BrokerKind, BrokerProcess, ClusterProcesses, Suite, Tool};
 
 use crate::cli::run::{json_lines, offline, ottla_at, own_broker, wait_for_in_sync};
+use crate::cli::tiered_safety::wait_for_finding;
 use crate::cli::tiered_topic::{DirectoryStore, TIERED, TestTopic, eventually};
 
 pub(crate) const RESTORE: &str = "ottla.remote.restore.cluster.id";
@@ -215,6 +216,8 @@ fn rejections(_: &BrokerProcess) {
     eventually("the old cluster notices", || {
         old.log().contains("belongs to cluster")
     });
+    wait_for_finding(&old, "store-unusable", "copy the store");
+    topic.expect(0..1_050);
     ottla_at(&topic.at, "topic delete t --yes").succeed();
     // In each round, the old cluster lists the owners and reads the last one. One round may be under way.
     let requests = || metric(&old, "ottla_remote_requests_total").expect("it has a store");

@@ -23,7 +23,6 @@ pub(crate) fn add(suite: &mut Suite) {
     standalone_cases!(
         suite;
         tiered_objects_are_marked_and_stay_for_the_delay,
-        tiered_topics_survive_an_old_copy_of_the_log_directory,
         tiered_restore_uses_segments_without_manifest_or_owner_and_stops_at_a_gap,
         tiered_restore_keeps_retention_and_share_groups_and_names_compacted_topics,
         tiered_objects_that_vanish_are_uploaded_again_before_the_local_copy_goes,
@@ -31,7 +30,7 @@ pub(crate) fn add(suite: &mut Suite) {
     );
 }
 
-fn start(settings: BrokerSettings) -> BrokerProcess {
+pub(crate) fn start(settings: BrokerSettings) -> BrokerProcess {
     BrokerProcess::start(BrokerKind::Ottla, settings).unwrap_or_else(|log| panic!("{log}"))
 }
 
@@ -45,15 +44,16 @@ pub(crate) fn wait_for_finding(broker: &BrokerProcess, check: &str, text: &str) 
 }
 
 /// Waits until the broker has made whole rounds of checkpoints.
-fn wait_for_checkpoints(store: &DirectoryStore) {
+pub(crate) fn wait_for_checkpoints(store: &DirectoryStore) {
     let metadata = store.0.path().join("v1/cluster");
+    eventually("the metadata is saved", || metadata.exists());
     for _ in 0..3 {
         fs::remove_file(&metadata).expect("the store has the metadata");
         eventually("the metadata is saved again", || metadata.exists());
     }
 }
 
-fn copy_directory(from: &Path, to: &Path) {
+pub(crate) fn copy_directory(from: &Path, to: &Path) {
     for (path, _) in files_in(from) {
         let target = to.join(path.strip_prefix(from).expect("it is below"));
         fs::create_dir_all(target.parent().expect("it has one")).expect("there is room");
@@ -94,37 +94,6 @@ fn tiered_objects_are_marked_and_stay_for_the_delay() {
         store.files(".deleted-").is_empty()
     });
     TestTopic::existing(&restored.bootstrap(), "t").expect(300..1_000);
-}
-
-fn tiered_topics_survive_an_old_copy_of_the_log_directory() {
-    let (store, copy) = (
-        DirectoryStore::new(),
-        tempfile::tempdir().expect("there is room"),
-    );
-    let mut broker = store.broker();
-    eventually("the store is claimed", || {
-        metric(&broker, "ottla_remote_store_unusable") == Ok(0.0)
-    });
-    broker.terminate().expect("it stops");
-    copy_directory(&broker.data_directory(), copy.path());
-    broker.start_again().expect("it starts");
-    let topic = TestTopic::filled(&broker.bootstrap(), "t");
-    broker.terminate().expect("it stops");
-
-    let mut settings = store.settings();
-    settings.launch.data = Some(copy.path().into());
-    let drill = start(settings);
-    wait_for_finding(&drill, "store-unexplained", "v1/topics/");
-    assert_eq!(
-        metric(&drill, "ottla_remote_unexplained_directories"),
-        Ok(1.0)
-    );
-    wait_for_checkpoints(&store);
-    drop(drill);
-
-    broker.start_again().expect("it starts");
-    store.expect_exactly(1, 10);
-    topic.expect(0..1_050);
 }
 
 fn tiered_restore_uses_segments_without_manifest_or_owner_and_stops_at_a_gap() {
@@ -259,6 +228,15 @@ fn tiered_lag_is_bounded_and_health_reports_the_store() {
         store.0.path().join("v1/owners"),
         store.0.path().join("aside"),
     );
+    // Just after a new proof, so that no other one creates the directory again.
+    let newest = || {
+        files_in(&owners)
+            .into_iter()
+            .filter(|(path, _)| !path.to_string_lossy().contains('#'))
+            .max()
+    };
+    let before = newest();
+    eventually("the proof is renewed", || newest() > before);
     fs::rename(&owners, &aside).expect("it is there");
     wait_for_finding(&broker, "store-unusable", "mount the same shared directory");
     ottla_line(&broker, "doctor")

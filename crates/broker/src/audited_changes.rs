@@ -150,6 +150,10 @@ impl AuditedChange {
                 let names = vec![request.broker_id.0.to_string()];
                 (Activity::Delete, "broker", names)
             }
+            Request::DescribeLogDirs(request) => {
+                let change = crate::handlers::cluster::store_command::parse(request)?.change()?;
+                (Activity::Update, "object store", vec![change])
+            }
             _ => return None,
         };
         let resources = names.into_iter().map(|name| AuditedResource { kind, name });

@@ -133,6 +133,9 @@ impl RequestHandler for Dispatch {
             }
             Request::DescribeConfigs(request) => configs::describe_configs::handle(call, request),
             Request::AlterConfigs(request) => configs::alter_configs::handle(call, request),
+            Request::DescribeLogDirs(request) if cluster::store_command::is_in(&request) => {
+                cluster::store_command::handle(call, &request)
+            }
             Request::DescribeLogDirs(request) => cluster::describe_log_dirs::handle(call, request),
             Request::CreatePartitions(request) => topics::create_partitions::handle(call, request),
             Request::IncrementalAlterConfigs(request) => {

@@ -37,6 +37,7 @@ pub mod request;
 pub mod response;
 mod response_errors;
 pub mod shape;
+pub mod store_command;
 pub mod store_report;
 pub mod types;
 pub mod wire;

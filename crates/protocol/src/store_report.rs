@@ -14,6 +14,14 @@ pub const REPORTED_NAMES_MAX: usize = 100;
 pub struct StoreReport {
     /// Why the broker cannot use the store at all.
     pub unusable: Option<String>,
+    /// Whether that is because the cluster does not own the store.
+    pub is_not_owner: bool,
+    /// The broker has just started, and does not write until the controller has confirmed the ownership.
+    pub is_waiting: bool,
+    /// An operator has paused the store.
+    pub is_paused: bool,
+    /// Whether the broker is writing to the store, or may begin to.
+    pub is_writing: bool,
     /// The error of each partition or checkpoint whose last update has failed.
     pub errors: BTreeMap<String, String>,
     /// The partitions that exceed `ottla.remote.max.lag.ms`, with the age in milliseconds of the oldest record that is

@@ -6,7 +6,7 @@
 //! | what | fields, big-endian |
 //! |---|---|
 //! | segment | topic id 16, first offset 8, version 8, nonce 4; next offset 8, bytes of batches 8, of the index 4, largest timestamp 8, time for retention 8 |
-//! | change | topic id 16, leader epoch 4, version 8; then 0 and a segment, or 1 (local start) or 2 (drop) and an offset 8 |
+//! | change | topic id 16, leader epoch 4, version 8; then 0 and a segment, or 1 (local start) or 2 (drop) and an offset 8, or 3 (skip) and a version 8 |
 //! | list | version 8, local start 8, count 4, segments |
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -60,6 +60,8 @@ pub enum RemoteEdit {
     RaiseLocalStart(Offset),
     /// Forgets the segments that end at or before this offset.
     DropBelow(Offset),
+    /// Continues with this version, beyond those that another owner of the store has used.
+    SkipToVersion(u64),
 }
 
 /// The content of a frame. It is void in the log of another topic (a clone), and in another leader epoch.
@@ -134,6 +136,7 @@ impl RemoteList {
                 self.local_start_offset = self.local_start_offset.max(offset)
             }
             RemoteEdit::DropBelow(offset) => self.segments.retain(|it| it.next_offset > offset),
+            RemoteEdit::SkipToVersion(version) => self.version = self.version.max(version),
         }
         self.local_start_offset = self
             .local_start_offset
@@ -174,6 +177,10 @@ impl RemoteChange {
                 to.put_u8(2);
                 to.put_i64(offset.0);
             }
+            RemoteEdit::SkipToVersion(version) => {
+                to.put_u8(3);
+                to.put_u64(*version);
+            }
         }
         to.freeze()
     }
@@ -187,6 +194,7 @@ impl RemoteChange {
                 0 => RemoteEdit::Add(get_segment(&mut from)?),
                 1 => RemoteEdit::RaiseLocalStart(Offset(from.try_get_i64()?)),
                 2 => RemoteEdit::DropBelow(Offset(from.try_get_i64()?)),
+                3 => RemoteEdit::SkipToVersion(from.try_get_u64()?),
                 _ => return Err(MalformedData),
             },
         })

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 
 use crate::layout::segment_key;
 use crate::leader::Copier;
-use crate::object::{CHUNK_BYTES, Chunk, ObjectIndex};
+use crate::object::{CHUNK_BYTES, Chunk, ObjectIndex, is_stored};
 use crate::store::{MultipartUpload, Store, count};
 use crate::upload_window::UploadWindow;
 
@@ -67,12 +67,8 @@ impl Copier {
             segment.next_offset,
         );
         let key = segment_key(object, log.partition);
-        if self.store.size(&key).await? == Some(segment.size_bytes + u64::from(segment.index_bytes))
-        {
-            match ObjectIndex::download(&self.store, segment, log.partition).await {
-                Err(error) if error.kind() == io::ErrorKind::InvalidData => {}
-                checked => return checked.map(drop),
-            }
+        if is_stored(&self.store, segment, log.partition).await? {
+            return Ok(());
         }
         // The remote list has the sizes of the object, so only an equal one can replace it.
         let index = self.write(partition, object.base_offset..end, None).await;

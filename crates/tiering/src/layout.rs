@@ -2,9 +2,11 @@
 //!
 //! | below `v1/` | content |
 //! |---|---|
-//! | `owners/GENERATION` | the id of a cluster; the highest generation is the owner |
+//! | `owners/GENERATION` | the id of a cluster and its proof; the highest generation is the owner |
 //! | `alive` | the time until which the owner counts as running |
 //! | `cluster` | its metadata |
+//! | `definitions/TOPIC_ID` | the name and configs of a tiered topic, which stay for a while after its deletion |
+//! | `definitions/TOPIC_ID.deleted-TIME` | nothing: it marks that definition and the topic's manifests for deletion |
 //! | `offsets/PARTITION` | the committed offsets in a partition of `__consumer_offsets` |
 //! | `share-offsets/PARTITION` | the start offsets in a partition of `__share_group_state` |
 //! | `topics/TOPIC_ID/PARTITION/OFFSET-VERSION-NONCE.segment` | an [object](crate::object) |
@@ -19,6 +21,7 @@ pub const ROOT: &str = "v1";
 pub const OWNERS: &str = "v1/owners";
 pub const ALIVE: &str = "v1/alive";
 pub const CLUSTER: &str = "v1/cluster";
+pub const DEFINITIONS: &str = "v1/definitions";
 pub const OFFSETS: &str = "v1/offsets";
 pub const SHARE_OFFSETS: &str = "v1/share-offsets";
 pub const TOPICS: &str = "v1/topics";
@@ -39,9 +42,13 @@ pub(crate) fn marker_key(key: &str, marked_ms: i64) -> String {
 }
 
 /// The name that a marker marks for deletion, and when the marker was written.
-fn parse_marker(name: &str) -> Option<(&str, i64)> {
+pub(crate) fn parse_marker(name: &str) -> Option<(&str, i64)> {
     let (marked, time) = name.split_once(MARKER)?;
     Some((marked, time.parse().ok()?))
+}
+
+pub fn definition_key(topic_id: Uuid) -> String {
+    format!("{DEFINITIONS}/{}", topic_id.simple())
 }
 
 pub fn topic_directory(topic_id: Uuid) -> String {

@@ -22,7 +22,7 @@ use crate::store::{Store, StoreResult};
 use crate::throttle::Throttle;
 use crate::upload_window::UploadWindow;
 
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A sweep comes at least after so many changes, or visits without any: writes may land late, and clones go.
 const STEPS_BETWEEN_SWEEPS: u32 = 20;
 /// How many objects one step checks before their local segments are deleted.
@@ -41,6 +41,8 @@ pub trait TopicCatalog: Send + Sync {
     fn status(&self, topic_id: Uuid, partition: i32) -> StoreResult<'_, TopicStatus>;
     /// Whether this cluster owned the store when that was last checked.
     fn may_write(&self) -> bool;
+    /// Changes when the store may no longer be as this broker has left it.
+    fn store_revision(&self) -> u64;
 }
 
 /// The broker's settings for writing to the store.
@@ -70,6 +72,7 @@ pub struct Copier {
 #[derive(Debug, Default)]
 pub struct LeaderProgress {
     pub(crate) epoch: LeaderEpoch,
+    store_revision: u64,
     /// Version and log start offset of the manifest that it has written.
     pub(crate) manifest: Option<(u64, Offset)>,
     steps_until_sweep: u32,
@@ -109,9 +112,11 @@ impl Copier {
             let Some(epoch) = partition.leading_epoch() else {
                 return Ok(());
             };
-            if progress.epoch != epoch {
+            let store_revision = self.catalog.store_revision();
+            if (progress.epoch, progress.store_revision) != (epoch, store_revision) {
                 *progress = LeaderProgress {
                     epoch,
+                    store_revision,
                     ..LeaderProgress::default()
                 };
             }

@@ -8,11 +8,15 @@
 //! - `object` defines the format of an object.
 //! - `leader` does the work of a partition's leader, which uploads segments (`copy`, `upload_window`), writes
 //!   the `manifest`, and deletes objects that are no longer needed (`sweep`).
-//! - `stored_log` finds the segments of a partition for a restore.
+//! - `stored_log` finds the segments of a partition for a restore, and `definitions` lists the topics that can be
+//!   restored one by one.
+//! - `adoption` and `prune` do what an operator asks for with `ottla store`.
 //! - `reader` reads remote segments through the `cache`, and `timestamps` searches them by time.
 
+pub mod adoption;
 mod cache;
 mod copy;
+pub mod definitions;
 pub mod layout;
 mod leader;
 mod manifest;
@@ -20,6 +24,7 @@ pub mod object;
 pub mod owner;
 #[cfg(not(ottla_sim))]
 mod providers;
+pub mod prune;
 mod reader;
 mod store;
 mod stored_log;

@@ -94,6 +94,22 @@ impl Chunk {
     }
 }
 
+/// Whether the store has the object of a listed segment, with the right size and an intact index.
+pub(crate) async fn is_stored(
+    store: &Store,
+    segment: &RemoteSegment,
+    partition: i32,
+) -> io::Result<bool> {
+    let size = store.size(&segment_key(segment.object, partition)).await?;
+    if size != Some(segment.size_bytes + u64::from(segment.index_bytes)) {
+        return Ok(false);
+    }
+    match ObjectIndex::download(store, segment, partition).await {
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(false),
+        checked => checked.map(|_| true),
+    }
+}
+
 impl ObjectIndex {
     pub async fn download(
         store: &Store,

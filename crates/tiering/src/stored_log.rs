@@ -13,7 +13,7 @@ use ottla_protocol::records::Batches;
 use ottla_storage::{LogId, LogIndex, ObjectId, RemoteSegment, SegmentSnapshot};
 use uuid::Uuid;
 
-use crate::layout::{StoredName, generation, segment_key};
+use crate::layout::{StoredName, generation, manifest_key, segment_key};
 use crate::manifest::{list, read_manifest};
 use crate::object::ObjectIndex;
 use crate::store::Store;
@@ -37,6 +37,8 @@ pub enum UnlistedSegments {
     Check { shared_below: Offset },
     /// They have been checked, so the log begins after the last gap.
     Accept,
+    /// The topic was deleted, so marked segments count too. Without a manifest, the log begins after the last gap.
+    AcceptMarked,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -56,6 +58,45 @@ struct Gap {
     next: ObjectId,
 }
 
+impl StoredLog {
+    /// Looks for all segments, including those of other topics, and lets the log begin with the first one that the
+    /// store has. Returns how many are missing.
+    pub async fn skip_missing_start(&mut self, store: &Store, partition: i32) -> io::Result<usize> {
+        let SegmentSnapshot {
+            remote,
+            log_start_offset,
+            next_offset,
+            ..
+        } = &mut self.manifest;
+        let segments = &mut Arc::make_mut(remote).segments;
+        segments.retain(|segment| segment.next_offset > *log_start_offset);
+        let topics: BTreeSet<Uuid> = segments.iter().map(|it| it.object.topic_id).collect();
+        let mut present = BTreeSet::new();
+        for topic_id in topics {
+            for (_, name) in list(store, topic_id, partition).await? {
+                if let StoredName::Segment(object) = name {
+                    present.insert(object);
+                }
+            }
+        }
+        let is_missing = |segment: &&RemoteSegment| !present.contains(&segment.object);
+        let missing = segments.iter().filter(is_missing).count();
+        let leading = segments.iter().take_while(is_missing).count();
+        segments.drain(..leading);
+        let first = segments
+            .first()
+            .map_or(*next_offset, |it| it.object.base_offset);
+        *log_start_offset = first.max(*log_start_offset);
+        Ok(missing)
+    }
+
+    /// Writes the first manifest of a topic that is about to be created. Its founder begins the log with it.
+    pub async fn write_for(&self, store: &Store, topic_id: Uuid, partition: i32) -> io::Result<()> {
+        let key = manifest_key(topic_id, partition, self.manifest.remote.version);
+        store.put(&key, vec![self.manifest.encode()]).await
+    }
+}
+
 impl StoredPartition {
     /// # Errors
     /// `InvalidInput` if the segments that no manifest names have a gap or are damaged. Otherwise, the store's error.
@@ -68,6 +109,9 @@ impl StoredPartition {
                 StoredName::Marker(object, _) => marked.insert(object),
                 StoredName::Manifest(_) | StoredName::Unfinished(_) => false,
             };
+        }
+        if self.unlisted == UnlistedSegments::AcceptMarked {
+            marked.clear();
         }
         let mut found = Vec::new();
         for &object in present.difference(&marked) {

@@ -1,4 +1,4 @@
-//! The only way in which objects are deleted.
+//! The only way in which segments are deleted, unless an operator [prunes](crate::prune) them.
 //!
 //! A segment is deleted only for a recorded reason: its topic was deleted or is no longer tiered, the committed log start
 //! offset has passed it, or a listed object has the same records. Any other segment is kept and reported.
@@ -19,7 +19,8 @@ use ottla_replication::Partition;
 use ottla_storage::{ObjectId, RemoteList};
 use uuid::Uuid;
 
-use crate::layout::{StoredName, generation, marker_key, topic_directory};
+use crate::definitions::DefinitionStatus;
+use crate::layout::{StoredName, definition_key, generation, marker_key, topic_directory};
 use crate::leader::{Copier, LeaderProgress};
 use crate::manifest::list;
 
@@ -41,7 +42,8 @@ impl Copier {
                 {
                     io::Error::other(
                         "this replica has lost its remote.list file, so its list of the segments in the object \
-                         store is out of date: move leadership to another replica",
+                         store is out of date: move leadership to another replica. If the partition had no leader \
+                         when the store was adopted, run `ottla store pause` and `ottla store adopt`",
                     )
                 } else {
                     io::ErrorKind::Interrupted.into()
@@ -95,25 +97,58 @@ impl Copier {
         Ok(has_undecided)
     }
 
-    /// Deletes the objects of a topic whose deletion is recorded.
-    pub async fn sweep_deleted_topic(&self, topic_id: Uuid) -> io::Result<()> {
+    /// Deletes the objects of a topic whose deletion is recorded. Its definition and its manifests get one marker
+    /// together, before any segment does. Nothing is deleted until that marker is due, so the topic can be restored.
+    pub async fn sweep_deleted_topic(
+        &self,
+        topic_id: Uuid,
+        definition: &DefinitionStatus,
+    ) -> io::Result<()> {
+        let (key, delay_ms) = (definition_key(topic_id), self.settings.delete_delay_ms);
+        let is_over = definition.is_due(self.clock.now_ms(), delay_ms);
+        let mut needs_marker = !is_over && definition.markers_ms.is_empty();
+        let mark = || vec![SweepStep::Mark(marker_key(&key, self.clock.now_ms()))];
+        if definition.exists && std::mem::take(&mut needs_marker) {
+            self.carry_out(mark()).await?;
+        }
         for name in self.store.list(&topic_directory(topic_id)).await? {
             let Ok(partition) = name.parse() else {
                 continue;
             };
             let status = self.catalog.status(topic_id, partition).await?;
-            if !status.exists {
-                let names = list(&self.store, topic_id, partition).await?;
-                self.carry_out(plan(
-                    names,
-                    status.shared_below,
-                    self.clock.now_ms(),
-                    self.settings.delete_delay_ms,
-                ))
-                .await?;
+            if status.exists {
+                return Ok(());
             }
+            let mut names = list(&self.store, topic_id, partition).await?;
+            let is_manifest = |name: &StoredName| matches!(name, StoredName::Manifest(_));
+            let is_kept = !is_over && names.iter().any(|(_, name)| is_manifest(name));
+            if is_kept && std::mem::take(&mut needs_marker) {
+                self.carry_out(mark()).await?;
+            }
+            names.retain(|(_, name)| !(is_kept && is_manifest(name)));
+            let delay_ms = if is_kept { i64::MAX } else { delay_ms };
+            self.carry_out(plan(
+                names,
+                status.shared_below,
+                self.clock.now_ms(),
+                delay_ms,
+            ))
+            .await?;
         }
-        Ok(())
+        if !is_over {
+            return Ok(());
+        }
+        let markers = definition
+            .markers_ms
+            .iter()
+            .map(|marked_ms| marker_key(&key, *marked_ms));
+        let keys = definition
+            .exists
+            .then(|| key.clone())
+            .into_iter()
+            .chain(markers);
+        let steps = keys.map(SweepStep::Delete).collect();
+        self.carry_out(steps).await
     }
 
     async fn carry_out(&self, steps: Vec<SweepStep>) -> io::Result<()> {
@@ -130,7 +165,7 @@ impl Copier {
 
 /// What the committed remote list says about a name in its partition's directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum SweepVerdict {
+pub(crate) enum SweepVerdict {
     Keep,
     /// No later list can name it. A clone may still need it.
     Delete,
@@ -141,7 +176,11 @@ enum SweepVerdict {
 }
 
 /// `log_start` is the committed log start offset, or `None` if tiering is switched off.
-fn verdict(name: StoredName, list: &RemoteList, log_start: Option<Offset>) -> SweepVerdict {
+pub(crate) fn verdict(
+    name: StoredName,
+    list: &RemoteList,
+    log_start: Option<Offset>,
+) -> SweepVerdict {
     let is_old = name.version() < list.version;
     match name {
         StoredName::Segment(object) if list.names(object) => SweepVerdict::Keep,
@@ -178,7 +217,7 @@ enum SweepStep {
     Delete(String),
 }
 
-fn is_due(marked_ms: Option<i64>, now_ms: i64, delay_ms: i64) -> bool {
+pub(crate) fn is_due(marked_ms: Option<i64>, now_ms: i64, delay_ms: i64) -> bool {
     delay_ms == 0 || marked_ms.is_some_and(|marked| now_ms.saturating_sub(marked) >= delay_ms)
 }
 

@@ -437,6 +437,11 @@ impl MetadataHandle {
         )
     }
 
+    /// The epoch of this process's registration.
+    pub fn broker_epoch(&self) -> BrokerEpoch {
+        BrokerEpoch(self.broker_epoch.load(Ordering::Acquire))
+    }
+
     pub fn is_controller(&self) -> bool {
         self.route.partition.can_serve_as_leader()
     }

@@ -2,7 +2,7 @@
 //! written by their coordinators.
 //!
 //! Each object is an envelope `OTCP` of version 1 with a list of byte strings: metadata records, or keys and values of offset
-//! commits in turn. The cluster's secret and delegation tokens stay out of the store. The metadata also
+//! commits in turn. The cluster's secret, delegation tokens and the proof of ownership stay out of the store. The metadata also
 //! has the controller's [defaults for retention](super::restored_configs).
 
 use std::io;
@@ -33,15 +33,17 @@ pub(super) async fn write_metadata(
     image: &MetadataImage,
     defaults: &TopicConfigDefaults,
 ) -> io::Result<()> {
-    let is_secret = |it: &MetadataRecord| {
+    let is_left_out = |it: &MetadataRecord| {
         matches!(
             it,
-            MetadataRecord::ClusterSecret(_) | MetadataRecord::DelegationToken(_)
+            MetadataRecord::ClusterSecret(_)
+                | MetadataRecord::DelegationToken(_)
+                | MetadataRecord::StoreOwnership(_)
         )
     };
     let records = image
         .to_records()
-        .filter(|it| !is_secret(it))
+        .filter(|it| !is_left_out(it))
         .chain(saved_defaults(defaults))
         .map(|it| record::encode(&it))
         .collect();

@@ -3,14 +3,18 @@
 //! The modules, in reading order:
 //!
 //! - `service` is what handlers read through, and `task` writes to the store. Both report their `status`.
-//! - `ownership` decides whether this cluster may write to the store.
+//! - `access` decides whether this broker may write to the store, from the `ownership` of the store and its `proof`.
 //! - `checkpoint` saves the metadata and the committed offsets, and `share_offsets` the progress of share groups.
 //! - `restore` brings a cluster back, with each `stored_topic` and its `restored_configs`.
+//! - `commands` carries out `ottla store`. `topic_restore` brings back one topic, from its `topic_definition`.
 //! - `foundations` creates the logs that do not begin empty.
 
+mod access;
 mod checkpoint;
+mod commands;
 mod foundations;
 mod ownership;
+mod proof;
 mod restore;
 mod restored_configs;
 mod service;
@@ -18,14 +22,17 @@ mod share_offsets;
 mod status;
 mod stored_topic;
 mod task;
+mod topic_definition;
+mod topic_restore;
 
 pub use checkpoint::read_metadata;
+pub use commands::run_command;
 pub use foundations::Foundations;
 pub use ownership::check_at_start;
 pub use restore::restore;
 pub use service::{ByTime, TieredStorage};
 pub use stored_topic::{stored_partition, topics_in_store};
-pub use task::start;
+pub use task::{TieringTasks, start};
 
 /// By which users set the level of these log lines.
 const LOGGER: &str = "ottla_broker::tiering";

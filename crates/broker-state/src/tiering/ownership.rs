@@ -1,20 +1,29 @@
-//! Whether the object store is this cluster's. The controller claims an empty one, once; every broker checks before
-//! each round of writes.
+//! Whether the object store is this cluster's. The controller claims an empty one, once, and from then on keeps a
+//! [proof](super::proof) in it.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_metadata::operations::{AlterStore, check_brokers_read_tiering};
+use ottla_metadata::image::MetadataImage;
+use ottla_metadata::operations::{
+    AlterStore, DescribeObjectUse, ObjectUse, check_brokers_read_tiering,
+};
 use ottla_metadata::record::StoreState;
+use ottla_protocol::TopicId;
+use ottla_protocol::store_command::StoreRelation;
 use ottla_tiering::Store;
 use ottla_tiering::layout::{OWNERS, ROOT};
 use ottla_tiering::owner::{self, Owner};
 use tokio::time::timeout;
 
+use super::LOGGER;
+use super::proof::{OwnerVerdict, denial};
 use crate::context::BrokerContext;
 
 /// A store that is down does not keep a broker from starting.
 const START_TIMEOUT: Duration = Duration::from_secs(3);
+const READ_ATTEMPTS_MAX: usize = 3;
 
 fn foreign(Owner { cluster_id, .. }: &Owner) -> io::Error {
     io::Error::other(format!(
@@ -65,32 +74,136 @@ pub async fn check_at_start(broker: &BrokerContext) -> io::Result<()> {
     }
 }
 
-/// Whether brokers may write; `false` until the controller has claimed the store.
-pub(super) async fn check(broker: &BrokerContext, store: &Store) -> io::Result<bool> {
+/// Claims an empty store for a cluster that has not used one.
+pub(super) async fn claim_if_empty(broker: &BrokerContext, store: &Store) -> io::Result<()> {
     let image = broker.metadata_cache.current();
-    let (state, ours) = (image.store_state(), image.cluster_id().unwrap_or_default());
-    let claims = state == StoreState::Unclaimed && broker.metadata.is_controller();
-    let mut found = if claims {
-        owner_of_unclaimed(store).await?
-    } else {
-        owner::read(store).await?
-    };
-    if claims && found.is_none() {
+    let ours = image.cluster_id().unwrap_or_default();
+    let mut found = owner_of_unclaimed(store).await?;
+    if found.is_none() {
         check_brokers_read_tiering(&image).map_err(io::Error::other)?;
         owner::claim(store, None, ours).await?;
         found = owner::read(store).await?;
     }
     match found {
         Some(owner) if owner.cluster_id != ours => Err(foreign(&owner)),
-        Some(_) if claims => alter(broker, AlterStore::SetState(StoreState::Claimed))
-            .await
-            .map(|()| true),
-        None if state == StoreState::Claimed => Err(io::Error::other(
-            "this is not the object store that the cluster has been using: set the same ottla.remote.url on \
-             all brokers and, for a file:// URL, mount the same shared directory on each",
-        )),
-        Some(_) | None => Ok(state == StoreState::Claimed),
+        Some(owner) if owner.proof_id.is_nil() => {
+            alter(broker, AlterStore::SetState(StoreState::Claimed)).await
+        }
+        Some(_) | None => Ok(()),
     }
+}
+
+/// The owner in the store, and the metadata that was current while it was read.
+pub(super) struct FoundOwner {
+    pub(super) image: Arc<MetadataImage>,
+    pub(super) owner: Option<Owner>,
+    pub(super) verdict: OwnerVerdict,
+}
+
+impl FoundOwner {
+    pub(super) async fn read(broker: &BrokerContext, store: &Store) -> io::Result<FoundOwner> {
+        for _ in 0..READ_ATTEMPTS_MAX {
+            let image = broker.metadata_cache.current();
+            let (owner, proof) = (owner::read(store).await?, image.store_ownership().proof);
+            let verdict = OwnerVerdict::of(
+                image.cluster_id().unwrap_or_default(),
+                proof,
+                owner.as_ref(),
+            );
+            // The proofs also differ if the controller has just advanced them.
+            let may_be_late = matches!(
+                verdict.relation(),
+                StoreRelation::ClusterBehind | StoreRelation::StoreBehind
+            );
+            if !may_be_late || latest_image(broker).await?.store_ownership().proof == proof {
+                return Ok(FoundOwner {
+                    image,
+                    owner,
+                    verdict,
+                });
+            }
+        }
+        Err(io::Error::other(
+            "the owner of the object store changed while it was being read",
+        ))
+    }
+
+    /// Why this cluster may not write to the store; `None` if it owns the store, or if nobody has claimed it yet.
+    pub(super) fn denial(&self) -> Option<String> {
+        let relation = self.verdict.relation();
+        match (&self.owner, self.image.store_state()) {
+            (None, StoreState::Unclaimed) => None,
+            (Some(owner), StoreState::Unclaimed) if relation == StoreRelation::OtherCluster => {
+                Some(foreign(owner).to_string())
+            }
+            (owner, _) => denial(relation, owner.as_ref()),
+        }
+    }
+
+    /// Replaces the proof of a store that the cluster owns. Of two copies of a cluster that try, one succeeds.
+    pub(super) async fn advance(
+        mut self,
+        broker: &BrokerContext,
+        store: &Store,
+    ) -> io::Result<FoundOwner> {
+        // The write of a pending proof may still take effect, so that proof cannot be withdrawn.
+        if self.verdict == OwnerVerdict::Pending {
+            self = write_proof(broker, store).await?;
+        }
+        let (OwnerVerdict::Unproven | OwnerVerdict::Current, Some(owner)) =
+            (self.verdict, &self.owner)
+        else {
+            return Ok(self);
+        };
+        let advance = AlterStore::AdvanceProof {
+            generation: owner.generation.saturating_add(1),
+            id: broker.random_uuid(),
+            previous: owner.proof_id,
+        };
+        alter(broker, advance).await?;
+        let found = write_proof(broker, store).await?;
+        if found.verdict == OwnerVerdict::Current
+            && let Err(error) = owner::delete_old(store).await
+        {
+            tracing::debug!(target: LOGGER, %error, "Could not delete old owner objects; trying again later");
+        }
+        Ok(found)
+    }
+}
+
+/// Writes the proof that the metadata has, and reads the owner back.
+pub(super) async fn write_proof(broker: &BrokerContext, store: &Store) -> io::Result<FoundOwner> {
+    let image = broker.metadata_cache.current();
+    if let Some(proof) = image.store_ownership().proof {
+        let owner = Owner {
+            generation: proof.generation,
+            cluster_id: image.cluster_id().unwrap_or_default().to_owned(),
+            proof_id: proof.id,
+        };
+        owner::create(store, &owner).await?;
+    }
+    FoundOwner::read(broker, store).await
+}
+
+/// The metadata, once it has all that the controller had committed when this was called.
+pub(super) async fn latest_image(broker: &BrokerContext) -> io::Result<Arc<MetadataImage>> {
+    object_use(broker, TopicId::ZERO, 0).await?;
+    Ok(broker.metadata_cache.current())
+}
+
+pub(super) async fn object_use(
+    broker: &BrokerContext,
+    topic_id: TopicId,
+    partition: i32,
+) -> io::Result<ObjectUse> {
+    let reply = broker
+        .metadata
+        .describe_object_use(DescribeObjectUse {
+            topic_id,
+            partition,
+        })
+        .await;
+    reply.map_err(|_| io::Error::other("the controller did not respond"))
 }
 
 pub(super) async fn alter(broker: &BrokerContext, change: AlterStore) -> io::Result<()> {

@@ -122,6 +122,7 @@ async fn attempt(broker: &BrokerContext, store: &Store, lost: &str) -> io::Resul
     if owner_id != ours {
         let left_ms = owner::read_alive(store)
             .await?
+            .until_ms
             .saturating_sub(broker.clock.now_ms());
         if left_ms > 0 {
             return Err(io::Error::other(format!(

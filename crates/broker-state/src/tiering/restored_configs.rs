@@ -32,17 +32,24 @@ fn values(defaults: &TopicConfigDefaults, only_dynamic: bool) -> Configs {
         .collect()
 }
 
+/// The defaults that decide how long records are kept.
+pub(super) fn retention_defaults(defaults: &TopicConfigDefaults) -> Configs {
+    values(defaults, false)
+}
+
 pub(super) fn saved_defaults(
     defaults: &TopicConfigDefaults,
 ) -> impl Iterator<Item = MetadataRecord> {
-    values(defaults, false).into_iter().map(|(name, value)| {
-        MetadataRecord::Config(ConfigRecord {
-            resource_type: ResourceType::Broker.code(),
-            resource_name: RESOURCE.to_owned(),
-            name,
-            value: Some(value),
+    retention_defaults(defaults)
+        .into_iter()
+        .map(|(name, value)| {
+            MetadataRecord::Config(ConfigRecord {
+                resource_type: ResourceType::Broker.code(),
+                resource_name: RESOURCE.to_owned(),
+                name,
+                value: Some(value),
+            })
         })
-    })
 }
 
 /// The defaults of a lost cluster and those of the cluster that restores it.
@@ -65,6 +72,17 @@ impl RestoreDefaults {
                 .map(|configs| Configs::clone(configs)),
             target: target
                 .with_dynamic_configs(DynamicBrokerConfigs::for_broker(lost, NodeId::NONE)),
+        }
+    }
+
+    /// For a topic that is restored into a running cluster. `saved` are its [`retention_defaults`], if they are known.
+    pub(super) fn of_one_topic(
+        saved: Option<Configs>,
+        target: &TopicConfigDefaults,
+    ) -> RestoreDefaults {
+        RestoreDefaults {
+            lost: saved,
+            target: target.clone(),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use ottla_config::TieringSettings;
 use ottla_platform::work::{DedicatedRuntime, blocking};
@@ -11,6 +11,7 @@ use ottla_replication::{FetchIsolation, Partition, ReadData};
 use ottla_storage::{ReadError, TimestampOffset};
 use ottla_tiering::{RemoteReader, Store};
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::status::StoreProblems;
@@ -23,9 +24,25 @@ pub struct TieredStorage {
     /// TLS and signatures of large requests must not delay producers.
     pub(super) runtime: DedicatedRuntime,
     /// As of the last check.
-    pub(super) is_writable: AtomicBool,
+    is_writable: AtomicBool,
+    /// The number of [`WriteInProgress`] values.
+    writers: AtomicUsize,
+    /// Raised to make the broker forget what it has written, for example because the store was replaced.
+    revision: AtomicU64,
+    /// One `ottla store` request runs at a time, so that a prune cannot delete the manifests of a topic that is being
+    /// restored.
+    pub(super) command_turn: Semaphore,
     /// Lock order: nothing else is locked while it is held.
     pub(super) problems: Mutex<StoreProblems>,
+}
+
+/// While it exists, a pause of the store is not complete.
+pub(super) struct WriteInProgress<'a>(&'a AtomicUsize);
+
+impl Drop for WriteInProgress<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::SeqCst);
+    }
 }
 
 /// The record that a search looks for.
@@ -53,8 +70,39 @@ impl TieredStorage {
             reader,
             runtime,
             is_writable: AtomicBool::new(false),
+            writers: AtomicUsize::new(0),
+            revision: AtomicU64::new(0),
+            command_turn: Semaphore::new(1),
             problems: Mutex::default(),
         }))
+    }
+
+    pub(super) fn is_writable(&self) -> bool {
+        self.is_writable.load(Ordering::SeqCst)
+    }
+
+    /// Returns the previous value.
+    pub(super) fn set_writable(&self, is_writable: bool) -> bool {
+        self.is_writable.swap(is_writable, Ordering::SeqCst)
+    }
+
+    /// Call this before [`is_writable`](Self::is_writable), and keep the result until the writes have ended.
+    pub(super) fn begin_write(&self) -> WriteInProgress<'_> {
+        self.writers.fetch_add(1, Ordering::SeqCst);
+        WriteInProgress(&self.writers)
+    }
+
+    /// Whether the broker is writing to the store, or may begin to.
+    pub(super) fn is_writing(&self) -> bool {
+        self.is_writable() || self.writers.load(Ordering::SeqCst) > 0
+    }
+
+    pub(super) fn revision(&self) -> u64 {
+        self.revision.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn raise_revision(&self) {
+        self.revision.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Runs calls of the store on its own thread: a connection stays on the one that has opened it.

@@ -9,6 +9,7 @@ use ottla_protocol::store_report::{REPORTED_NAMES_MAX, StoreReport};
 use ottla_tiering::StoreStats;
 use ottla_tiering::layout::{partition_directory, topic_directory};
 
+use super::access::StoreAccess;
 use crate::context::BrokerContext;
 use crate::partitions::PartitionId;
 
@@ -38,6 +39,8 @@ impl StoreWork {
 #[derive(Debug, Default)]
 pub(super) struct StoreProblems {
     pub(super) errors: BTreeMap<StoreWork, String>,
+    /// The result of the last check of the ownership; `None` if the check has failed.
+    pub(super) access: Option<StoreAccess>,
     pub(super) unexplained_partitions: BTreeSet<PartitionId>,
     /// Only the controller looks for them.
     pub(super) unknown_topics: Vec<TopicId>,
@@ -83,13 +86,19 @@ impl BrokerContext {
     /// `None` if the broker has no object store.
     pub fn store_report(&self) -> Option<StoreReport> {
         let overdue = self.copy_lags().into_iter().filter(|lag| lag.is_overdue);
-        let problems = self.tiering.as_ref()?.problems.lock();
+        let tiering = self.tiering.as_ref()?;
+        let is_paused = self.metadata_cache.current().store_ownership().is_paused;
+        let problems = tiering.problems.lock();
         let errors = problems
             .errors
             .iter()
             .map(|(work, error)| (work.name().to_owned(), error.clone()));
         Some(StoreReport {
             unusable: problems.errors.get(&StoreWork::Ownership).cloned(),
+            is_not_owner: matches!(problems.access, Some(StoreAccess::Denied(_))),
+            is_waiting: problems.access == Some(StoreAccess::Waiting),
+            is_paused,
+            is_writing: tiering.is_writing(),
             errors: errors.take(REPORTED_NAMES_MAX).collect(),
             overdue: overdue
                 .take(REPORTED_NAMES_MAX)
@@ -106,6 +115,7 @@ impl BrokerContext {
         let settings = &tiering.settings;
         let allowed_ms = u128::from(settings.lag_ms_max.unsigned_abs())
             + settings.interval.saturating_mul(ROUNDS_TO_COPY).as_millis();
+        let is_paused = self.metadata_cache.current().store_ownership().is_paused;
         let led = self
             .partitions
             .open_replicas_by_id()
@@ -121,7 +131,8 @@ impl BrokerContext {
                 .try_into()
                 .unwrap_or(0);
             // A new leader's active segment can be old although nearly all of its records are copied.
-            let has_had_time = tiering.problems.lock().rounds_led.get(&id) >= Some(&ROUNDS_TO_COPY);
+            let has_had_time =
+                is_paused || tiering.problems.lock().rounds_led.get(&id) >= Some(&ROUNDS_TO_COPY);
             Some(CopyLag {
                 partition: log.name().to_string(),
                 age_ms,
@@ -168,7 +179,7 @@ impl BrokerContext {
             "ottla_remote_cache_bytes",
             tiering.map_or(0, |it| it.reader.cached_bytes()),
         );
-        let is_blocked = tiering.is_some_and(|it| !it.is_writable.load(Ordering::Relaxed));
+        let is_blocked = tiering.is_some_and(|it| !it.is_writable());
         page.sample("ottla_remote_store_unusable", u8::from(is_blocked));
         let mut counter =
             |name, value: &AtomicU64| page.sample(name, value.load(Ordering::Relaxed));

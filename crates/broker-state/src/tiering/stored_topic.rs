@@ -17,7 +17,7 @@ use ottla_tiering::{Store, StoredLog, StoredPartition, UnlistedSegments};
 use super::LOGGER;
 use super::restored_configs::RestoreDefaults;
 
-const PARTITIONS_AT_ONCE: usize = 16;
+pub(super) const PARTITIONS_AT_ONCE: usize = 16;
 /// A directory with a higher number than this, beyond the known partitions, is not taken for a partition.
 const ADDED_PARTITIONS_MAX: i32 = 10_000;
 
@@ -28,6 +28,21 @@ pub async fn topics_in_store(store: &Store) -> io::Result<BTreeSet<TopicId>> {
         .iter()
         .filter_map(|name| name.parse().ok().map(TopicId))
         .collect())
+}
+
+/// The number of partitions of a topic whose directory has these names, and which had `known` when it was last saved.
+pub(super) fn partition_count(names: &[String], known: usize) -> i32 {
+    let known = i32::try_from(known).unwrap_or(i32::MAX);
+    let numbers = names.iter().filter_map(|name| name.parse::<i32>().ok());
+    numbers
+        .filter(|number| *number < known.saturating_add(ADDED_PARTITIONS_MAX))
+        .map(|number| number + 1)
+        .fold(known, i32::max)
+}
+
+/// Whether the topic is tiered or has been, so that its leaders look after its directories in the store.
+pub(super) fn uses_store(topic: &TopicImage) -> bool {
+    topic.is_tiered() || is_switched_off(topic)
 }
 
 /// What the saved metadata says about the objects of a partition.
@@ -112,12 +127,7 @@ impl<'a> StoredTopic<'a> {
         now_ms: i64,
     ) -> io::Result<StoredTopic<'a>> {
         let names = store.list(&topic_directory(saved.id.0)).await?;
-        let known = i32::try_from(saved.partitions.len()).unwrap_or(i32::MAX);
-        let numbers = names.iter().filter_map(|name| name.parse::<i32>().ok());
-        let count = numbers
-            .filter(|number| *number < known.saturating_add(ADDED_PARTITIONS_MAX))
-            .map(|number| number + 1)
-            .fold(known, i32::max);
+        let count = partition_count(&names, saved.partitions.len());
         let mut topic = StoredTopic {
             saved,
             added: Configs::new(),

@@ -3,35 +3,36 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ottla_metadata::image::MetadataImage;
-use ottla_metadata::operations::DescribeObjectUse;
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::TopicId;
 use ottla_tiering::{
-    Copier, CopierSettings, LeaderProgress, StoreResult, TopicCatalog, TopicStatus, owner,
+    Copier, CopierSettings, LeaderProgress, StoreResult, TopicCatalog, TopicStatus, definitions,
 };
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use uuid::Uuid;
 
+use super::access::{self, AccessKeeper, StoreAccess};
 use super::checkpoint::{write_metadata, write_offsets};
 use super::service::TieredStorage;
 use super::status::StoreWork;
+use super::stored_topic::uses_store;
+use super::topic_definition::DefinitionWriter;
 use super::{LOGGER, ownership, share_offsets, topics_in_store};
 use crate::context::BrokerContext;
 use crate::partitions::PartitionId;
 
-/// The cluster counts as running for so many rounds after the controller's last one.
-const ALIVE_ROUNDS: u32 = 4;
 /// The objects of deleted topics are listed only once in so many rounds, since they stay for the whole delay.
 const ROUNDS_BETWEEN_SWEEPS: u32 = 10;
 /// The longest pause of what does not need the store, and of waiting for it.
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
+/// A store that is down does not keep a broker from stopping.
+const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
 struct Rounds {
     broker: Arc<BrokerContext>,
@@ -39,8 +40,38 @@ struct Rounds {
     warned_at: Mutex<Option<Instant>>,
 }
 
-/// The tasks end when the set is dropped.
-pub fn start(broker: &Arc<BrokerContext>) -> JoinSet<()> {
+/// The tasks end when this is dropped.
+pub struct TieringTasks {
+    broker: Arc<BrokerContext>,
+    tasks: JoinSet<()>,
+}
+
+impl TieringTasks {
+    /// Ends the tasks. The last broker of a cluster tells the store, so that the next start need not wait.
+    pub async fn shutdown(&mut self) {
+        self.tasks.shutdown().await;
+        if let Some(tiering) = self.broker.tiering.clone() {
+            let (broker, mut leaving) = (Arc::clone(&self.broker), JoinSet::new());
+            let runtime = tiering.runtime.handle();
+            leaving.spawn_on(
+                async move { access::leave(&broker, &tiering).await },
+                &runtime,
+            );
+            // If this fails, the next start waits as it does after a crash.
+            let _ = timeout(STOP_TIMEOUT, leaving.join_next()).await;
+            leaving.shutdown().await;
+        }
+    }
+}
+
+pub fn start(broker: &Arc<BrokerContext>) -> TieringTasks {
+    TieringTasks {
+        broker: Arc::clone(broker),
+        tasks: spawn_rounds(broker),
+    }
+}
+
+fn spawn_rounds(broker: &Arc<BrokerContext>) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     let Some(tiering) = broker.tiering.clone() else {
         if let Some(topic) = broker
@@ -82,6 +113,7 @@ pub fn start(broker: &Arc<BrokerContext>) -> JoinSet<()> {
         &runtime,
     );
     tasks.spawn_on(Arc::clone(&rounds).write_checkpoints(copier), &runtime);
+    tasks.spawn_on(Arc::clone(&rounds).write_definitions(), &runtime);
     tasks.spawn_on(rounds.free_space(), &runtime);
     tasks
 }
@@ -89,12 +121,7 @@ pub fn start(broker: &Arc<BrokerContext>) -> JoinSet<()> {
 impl TopicCatalog for Rounds {
     fn status(&self, topic_id: Uuid, partition: i32) -> StoreResult<'_, TopicStatus> {
         Box::pin(async move {
-            let request = DescribeObjectUse {
-                topic_id: TopicId(topic_id),
-                partition,
-            };
-            let answer = self.broker.metadata.describe_object_use(request).await;
-            let answer = answer.map_err(|_| io::Error::other("the controller did not respond"))?;
+            let answer = ownership::object_use(&self.broker, TopicId(topic_id), partition).await?;
             Ok(TopicStatus {
                 exists: answer.is_tiered.is_some(),
                 is_tiered: answer.is_tiered == Some(true),
@@ -104,7 +131,11 @@ impl TopicCatalog for Rounds {
     }
 
     fn may_write(&self) -> bool {
-        self.tiering.is_writable.load(Ordering::Relaxed)
+        self.tiering.is_writable()
+    }
+
+    fn store_revision(&self) -> u64 {
+        self.tiering.revision()
     }
 }
 
@@ -147,26 +178,27 @@ impl Rounds {
     }
 
     async fn check_ownership(self: Arc<Self>) {
-        let TieredStorage {
-            store,
-            settings,
-            is_writable,
-            ..
-        } = &*self.tiering;
-        let alive_ms = i64::try_from(settings.interval.saturating_mul(ALIVE_ROUNDS).as_millis())
-            .unwrap_or(i64::MAX);
+        let mut keeper = AccessKeeper::new(&self.broker, &self.tiering);
         loop {
-            let checked = ownership::check(&self.broker, store).await;
-            is_writable.store(matches!(checked, Ok(true)), Ordering::Relaxed);
-            self.report(StoreWork::Ownership, checked.map(drop));
-            let mut renewed = Ok(());
-            if self.may_write() && self.broker.metadata.is_controller() {
-                renewed =
-                    owner::write_alive(store, self.broker.clock.now_ms().saturating_add(alive_ms))
-                        .await;
+            let seen = access::triggers(&self.broker);
+            let round = keeper.round().await;
+            self.tiering.problems.lock().access = round.access.as_ref().ok().cloned();
+            let checked = round.access.and_then(|access| match access {
+                StoreAccess::Denied(reason) => Err(io::Error::other(reason)),
+                StoreAccess::Writable | StoreAccess::Waiting | StoreAccess::Paused => Ok(()),
+            });
+            self.report(StoreWork::Ownership, checked);
+            self.report(StoreWork::Checkpoint("owner"), round.renewal);
+            let due = Instant::now() + self.tiering.settings.interval;
+            loop {
+                sleep_until(due.min(Instant::now() + SHORT_PAUSE)).await;
+                if Instant::now() >= due
+                    || !self.may_write()
+                    || access::triggers(&self.broker) != seen
+                {
+                    break;
+                }
             }
-            self.report(StoreWork::Checkpoint("owner"), renewed);
-            self.pause(!self.may_write()).await;
         }
     }
 
@@ -195,6 +227,7 @@ impl Rounds {
                         .unwrap_or(Some(LeaderProgress::default()))
                 {
                     visits.spawn(async move {
+                        let _writing = rounds.tiering.begin_write();
                         let visited = copier.visit(&partition, &mut progress).await;
                         rounds.report(
                             StoreWork::Partition(id, partition.log().name().to_string()),
@@ -227,6 +260,10 @@ impl Rounds {
         let mut sweeping = JoinSet::new();
         loop {
             self.until_writable().await;
+            let writing = self.tiering.begin_write();
+            if !self.may_write() {
+                continue;
+            }
             if self.broker.metadata.is_controller() {
                 let (image, defaults) = (
                     self.broker.metadata_cache.current(),
@@ -263,25 +300,53 @@ impl Rounds {
                 StoreWork::Checkpoint("share groups"),
                 share_offsets::write(store, &self.broker).await,
             );
+            drop(writing);
+            self.pause(false).await;
+        }
+    }
+
+    async fn write_definitions(self: Arc<Self>) {
+        let mut writer = DefinitionWriter::default();
+        loop {
+            self.until_writable().await;
+            let mut written = Ok(());
+            if self.broker.metadata.is_controller() {
+                written = writer.write_changed(&self.broker, &self.tiering).await;
+            } else {
+                writer = DefinitionWriter::default();
+            }
+            self.report(StoreWork::Checkpoint("topic definitions"), written);
             self.pause(false).await;
         }
     }
 
     /// Sweeps the topics whose deletion is in the saved metadata, and notes those that the cluster does not know.
     async fn sweep_topics(&self, copier: &Copier, saved: &MetadataImage) -> io::Result<()> {
-        let stored = topics_in_store(&self.tiering.store).await?;
+        let _writing = self.tiering.begin_write();
+        let mut stored = topics_in_store(&self.tiering.store).await?;
+        let mut definitions = definitions::list(&self.tiering.store).await?;
         let current = self.broker.metadata_cache.current();
         let is_unknown = |id: &TopicId| {
             current.topic_by_id(*id).is_none() && !current.has_recorded_deletion(*id)
         };
-        self.tiering.problems.lock().unknown_topics =
-            stored.iter().copied().filter(is_unknown).collect();
+        // After a takeover, the store can have a topic that became tiered only in the lost state of the cluster.
+        let is_untiered = |id: &TopicId| {
+            let mut origins = current.topics().filter_map(|topic| topic.origin.as_ref());
+            current
+                .topic_by_id(*id)
+                .is_some_and(|topic| !uses_store(topic))
+                && !origins.any(|origin| origin.sources.contains(id))
+        };
+        let unexplained = stored.iter().filter(|id| is_unknown(id) || is_untiered(id));
+        self.tiering.problems.lock().unknown_topics = unexplained.copied().collect();
+        stored.extend(definitions.keys().copied().map(TopicId));
         let mut outcome = Ok(());
         for id in stored {
             if saved.has_recorded_deletion(id)
                 || PlantedBug::SweepUnknownTopics.is_active() && is_unknown(&id)
             {
-                let swept = copier.sweep_deleted_topic(id.0).await;
+                let definition = definitions.remove(&id.0).unwrap_or_default();
+                let swept = copier.sweep_deleted_topic(id.0, &definition).await;
                 outcome = outcome.and(swept);
             }
         }

@@ -22,6 +22,7 @@ pub(crate) mod role;
 pub(crate) mod run;
 pub(crate) mod schema;
 pub(crate) mod serve;
+pub(crate) mod store;
 pub(crate) mod token;
 pub(crate) mod topic;
 pub(crate) mod user;

@@ -9,6 +9,7 @@
 //! - `configs`: read and change configs;
 //! - `cluster`: describe the cluster;
 //! - `log_dirs`: the log directories of its brokers;
+//! - `object_store`: pause, adopt and prune its object store, and restore topics from it;
 //! - `features`: its features;
 //! - `quorum`: the metadata quorum, and unregistering brokers;
 //! - `reassignments`: partition reassignments and preferred leaders;
@@ -38,6 +39,7 @@ mod groups;
 mod handle;
 mod log_dirs;
 mod modern_groups;
+mod object_store;
 mod offsets;
 mod permissions;
 mod quorum;

@@ -62,6 +62,7 @@ impl MetadataImage {
                     .set(&record.entity, record.key, record.rate);
             }
             MetadataRecord::StoreState(record) => self.store_state = Some(record.state),
+            MetadataRecord::StoreOwnership(record) => self.store_ownership = Some(*record),
             MetadataRecord::TopicOrigin(record) => {
                 self.store_state = Some(self.store_state());
                 if let Some(topic) = self.topics.get_mut(&record.topic_id) {

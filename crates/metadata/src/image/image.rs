@@ -20,7 +20,10 @@ use super::{
 };
 use crate::acl::AclEntry;
 use crate::quota::QuotaTable;
-use crate::record::{ClusterSecret, REGISTRY_LEVEL, SECURITY_LEVEL, StoreState, TIERING_LEVEL};
+use crate::record::{
+    ClusterSecret, RECOVERY_LEVEL, REGISTRY_LEVEL, SECURITY_LEVEL, StoreOwnershipRecord,
+    StoreState, TIERING_LEVEL,
+};
 use crate::registry::RegistryState;
 use crate::topic_name::collision_form;
 
@@ -65,6 +68,7 @@ pub struct MetadataImage {
     pub(super) registry: RegistryState,
     /// `None` until the log has a record of [`TIERING_LEVEL`].
     pub(super) store_state: Option<StoreState>,
+    pub(super) store_ownership: Option<StoreOwnershipRecord>,
     /// The deleted topics that may have objects in the object store, oldest first.
     pub(super) deleted_topics: Arc<VecDeque<TopicId>>,
 }
@@ -134,6 +138,7 @@ impl Default for MetadataImage {
             client_quotas: QuotaTable::default(),
             registry: RegistryState::default(),
             store_state: None,
+            store_ownership: None,
             deleted_topics: Arc::default(),
         }
     }
@@ -319,6 +324,7 @@ impl MetadataImage {
     /// The newest level of the records in the metadata log.
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
+            _ if self.store_ownership.is_some() => RECOVERY_LEVEL,
             _ if self.store_state.is_some() => TIERING_LEVEL,
             _ if self.registry.is_used() => REGISTRY_LEVEL,
             Some(_) => SECURITY_LEVEL,
@@ -362,6 +368,10 @@ impl MetadataImage {
 
     pub fn store_state(&self) -> StoreState {
         self.store_state.unwrap_or(StoreState::Unclaimed)
+    }
+
+    pub fn store_ownership(&self) -> StoreOwnershipRecord {
+        self.store_ownership.unwrap_or_default()
     }
 
     /// Whether the log records the deletion of this topic, which allows its objects to be deleted from the

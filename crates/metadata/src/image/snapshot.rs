@@ -91,6 +91,7 @@ impl MetadataImage {
                 self.store_state
                     .map(|state| MetadataRecord::StoreState(StoreStateRecord { state })),
             )
+            .chain(self.store_ownership.map(MetadataRecord::StoreOwnership))
             .chain(deleted_topics)
             .chain(features)
             .chain(self.brokers().map(|broker| broker_record(broker)))

@@ -9,7 +9,7 @@ use crate::topic_name::{TopicName, is_internal};
 
 /// The config of a CreateTopics request that asks for a clone. It is not kept.
 pub const CLONE_CONFIG: &str = "ottla.clone.of";
-const GENERATIONS_MAX: usize = 64;
+pub(super) const GENERATIONS_MAX: usize = 64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CloneSource {

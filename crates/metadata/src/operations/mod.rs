@@ -53,7 +53,10 @@ pub use replicas::{
     ReportLostReplicas, TargetReplicas, replicas_in_lost_directories,
 };
 pub use scram_users::{AlterScramUsers, ScramDeletion, ScramUpsertion, ScramUserOutcome};
-pub use tiering::{AlterStore, DescribeObjectUse, ObjectUse, check_brokers_read_tiering};
+pub use tiering::{
+    AlterStore, DescribeObjectUse, ObjectUse, check_brokers_read_ownership,
+    check_brokers_read_tiering, newest_broker_epoch,
+};
 pub use update_features::{FeatureUpdate, UpdateFeatures};
 pub use voters::SetRaftVoter;
 pub use witnesses::SetWitnesses;

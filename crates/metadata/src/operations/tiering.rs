@@ -1,17 +1,20 @@
-//! The object store: claiming it, restoring a cluster from it, and what brokers ask before they delete from it.
+//! The object store: claiming it, proving the ownership, restoring from it, and what brokers ask before they delete from it.
 
 use std::sync::Arc;
 
-use ottla_protocol::{ErrorCode, Offset, TopicId};
+use ottla_protocol::{BrokerEpoch, ErrorCode, Offset, TopicId};
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
+use super::clones::GENERATIONS_MAX;
 use super::partition_plan::too_large;
 use super::topic_plan::TopicPlan;
 use super::{CreationDefaults, MetadataError, TopicSpec};
 use crate::config::{InvalidConfig, TopicConfig};
 use crate::image::{MetadataImage, TopicImage, TopicOrigin};
 use crate::record::{
-    MetadataRecord, StoreState, StoreStateRecord, TIERING_LEVEL, TopicOriginRecord, decode,
+    MetadataRecord, RECOVERY_LEVEL, StoreOwnershipRecord, StoreProof, StoreState, StoreStateRecord,
+    TIERING_LEVEL, TopicOriginRecord, decode,
 };
 use crate::topic_name::is_internal;
 
@@ -20,12 +23,29 @@ pub enum AlterStore {
     SetState(StoreState),
     /// Encoded records of the cluster that is being restored.
     ImportRecords(Vec<Vec<u8>>),
+    /// Part of the restore of a cluster, or a new topic that shares the stored segments of its origin's sources.
     RestoreTopic {
         topic: TopicSpec,
         origin: Option<TopicOrigin>,
         #[serde(skip)] // the broker that applies the request uses its own
         defaults: Arc<CreationDefaults>,
     },
+    /// Replaces the proof whose ID is `previous`, which is nil before the first proof.
+    AdvanceProof {
+        generation: u64,
+        id: Uuid,
+        previous: Uuid,
+    },
+    /// Replaces any proof, and pauses the store until the adoption is complete.
+    Adopt {
+        generation: u64,
+        id: Uuid,
+    },
+    SetPaused(bool),
+}
+
+fn invalid(text: impl Into<String>) -> MetadataError {
+    MetadataError::new(ErrorCode::InvalidRequest, text.into())
 }
 
 impl AlterStore {
@@ -35,19 +55,43 @@ impl AlterStore {
         fits: impl Fn(&[MetadataRecord]) -> bool,
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
         check_brokers_read_tiering(image)?;
-        let invalid = |text: String| MetadataError::new(ErrorCode::InvalidRequest, text);
+        let ownership = image.store_ownership();
         let records = match self {
             AlterStore::SetState(state) if state <= image.store_state() => Vec::new(),
             AlterStore::SetState(StoreState::Restoring) if image.topic_count() > 0 => {
-                return Err(invalid(
-                    "only a cluster without topics can be restored".into(),
-                ));
+                return Err(invalid("only a cluster without topics can be restored"));
             }
             AlterStore::SetState(state) => {
                 vec![MetadataRecord::StoreState(StoreStateRecord { state })]
             }
-            _ if image.store_state() != StoreState::Restoring => {
-                return Err(invalid("the cluster is not being restored".into()));
+            AlterStore::AdvanceProof { previous, .. }
+                if ownership.is_paused
+                    || ownership.proof.map_or(Uuid::nil(), |proof| proof.id) != previous =>
+            {
+                return Err(invalid(
+                    "the ownership of the object store was changed by another request",
+                ));
+            }
+            AlterStore::AdvanceProof {
+                generation,
+                id,
+                previous,
+            } => set_ownership(
+                image,
+                false,
+                Some(new_proof(image, generation, id, Some(previous))),
+            )?,
+            AlterStore::Adopt { generation, id } => {
+                let mut records =
+                    set_ownership(image, true, Some(new_proof(image, generation, id, None)))?;
+                let state = StoreState::Claimed;
+                records.push(MetadataRecord::StoreState(StoreStateRecord { state }));
+                records
+            }
+            AlterStore::SetPaused(is_paused) if is_paused == ownership.is_paused => Vec::new(),
+            AlterStore::SetPaused(is_paused) => set_ownership(image, is_paused, ownership.proof)?,
+            AlterStore::ImportRecords(_) if image.store_state() != StoreState::Restoring => {
+                return Err(invalid("the cluster is not being restored"));
             }
             AlterStore::ImportRecords(encoded) => encoded
                 .iter()
@@ -62,6 +106,9 @@ impl AlterStore {
                 origin,
                 defaults,
             } => {
+                if image.store_state() != StoreState::Restoring {
+                    check_restore_of_one_topic(image, &topic, origin.as_ref())?;
+                }
                 let mut plan = TopicPlan::new(image, &defaults);
                 plan.create(&topic)?;
                 let mut records = plan.into_records(&fits)?;
@@ -81,6 +128,58 @@ impl AlterStore {
                 "the cluster metadata cannot be restored, because it is too large for one record batch",
             ))
         }
+    }
+}
+
+fn new_proof(
+    image: &MetadataImage,
+    generation: u64,
+    id: Uuid,
+    previous: Option<Uuid>,
+) -> StoreProof {
+    StoreProof {
+        generation,
+        id,
+        broker_epoch: newest_broker_epoch(image),
+        previous,
+    }
+}
+
+/// The epoch of the broker that has started last.
+pub fn newest_broker_epoch(image: &MetadataImage) -> BrokerEpoch {
+    let epochs = image.brokers().map(|broker| broker.epoch);
+    epochs.max().unwrap_or(BrokerEpoch::NONE)
+}
+
+fn set_ownership(
+    image: &MetadataImage,
+    is_paused: bool,
+    proof: Option<StoreProof>,
+) -> Result<Vec<MetadataRecord>, MetadataError> {
+    check_brokers_read_ownership(image)?;
+    if image.store_state() == StoreState::Restoring {
+        return Err(invalid("the cluster is being restored"));
+    }
+    let record = StoreOwnershipRecord { is_paused, proof };
+    Ok(vec![MetadataRecord::StoreOwnership(record)])
+}
+
+fn check_restore_of_one_topic(
+    image: &MetadataImage,
+    topic: &TopicSpec,
+    origin: Option<&TopicOrigin>,
+) -> Result<(), MetadataError> {
+    let sources = origin.map_or(0, |origin| origin.sources.len());
+    // A late request of a completed restore must not bring back a topic that was deleted since.
+    if sources == 0 || image.has_recorded_deletion(topic.id) {
+        Err(invalid("the cluster is not being restored"))
+    } else if sources > GENERATIONS_MAX {
+        Err(invalid(format!(
+            "the topic cannot be restored, because a chain of clones and restored topics is limited to \
+             {GENERATIONS_MAX} generations"
+        )))
+    } else {
+        Ok(())
     }
 }
 
@@ -127,6 +226,18 @@ pub fn check_brokers_read_tiering(image: &MetadataImage) -> Result<(), MetadataE
     })
 }
 
+/// An error if a registered broker does not know proofs of ownership and the `ottla store` commands.
+pub fn check_brokers_read_ownership(image: &MetadataImage) -> Result<(), MetadataError> {
+    image.broker_below(RECOVERY_LEVEL).map_or(Ok(()), |broker| {
+        let text = format!(
+            "broker {} is too old for the `ottla store` commands: upgrade it to a newer Ottla version. If that \
+             broker no longer exists, unregister it",
+            broker.id
+        );
+        Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
+    })
+}
+
 /// Whether a topic may get a configuration. `before` is the topic as it is, or the source of a clone.
 pub(super) fn check_tiering(
     image: &MetadataImage,
@@ -156,7 +267,7 @@ mod tests {
     use crate::machine::{MetadataInput, MetadataReply};
     use crate::operations::RegisterBroker;
     use crate::record::{ConfigRecord, REGISTRY_LEVEL, RemoveTopicRecord, TopicRecord};
-    use crate::testing::{cluster, registration, topic_id};
+    use crate::testing::{MetadataHarness, cluster, registration, topic_id};
 
     #[test]
     fn older_brokers_and_a_store_exclude_each_other() {
@@ -185,6 +296,72 @@ mod tests {
             upgraded.execute(older()),
             MetadataReply::RegisterBroker(Err(_))
         ));
+    }
+
+    fn is_accepted(harness: &mut MetadataHarness, change: AlterStore) -> bool {
+        harness.execute(MetadataInput::AlterStore(change)) == MetadataReply::AlterStore(Ok(()))
+    }
+
+    fn advance(previous: u128, id: u128) -> AlterStore {
+        AlterStore::AdvanceProof {
+            generation: 1,
+            id: Uuid::from_u128(id),
+            previous: Uuid::from_u128(previous),
+        }
+    }
+
+    #[test]
+    fn a_proof_follows_only_the_current_one_and_not_during_a_pause() {
+        let mut harness = cluster(2);
+        let adopt = AlterStore::Adopt {
+            generation: 9,
+            id: Uuid::from_u128(7),
+        };
+        for (change, expected) in [
+            (advance(0, 1), true),
+            (advance(0, 2), false),
+            (advance(1, 2), true),
+            (adopt, true),
+            (advance(7, 8), false),
+            (AlterStore::SetPaused(false), true),
+            (advance(2, 3), false),
+            (advance(7, 8), true),
+        ] {
+            assert_eq!(
+                is_accepted(&mut harness, change.clone()),
+                expected,
+                "{change:?}"
+            );
+        }
+        let image = harness.state();
+        let proof = image.store_ownership().proof.unwrap();
+        assert!(
+            image
+                .brokers()
+                .all(|broker| broker.epoch <= proof.broker_epoch)
+        );
+        assert_eq!(image.record_level(), RECOVERY_LEVEL);
+        let mut replayed = MetadataImage::default();
+        image
+            .to_records()
+            .for_each(|record| replayed.apply(&record));
+        assert_eq!(replayed.store_ownership(), image.store_ownership());
+    }
+
+    #[test]
+    fn there_is_no_proof_and_no_pause_while_a_broker_is_older() {
+        let mut mixed = cluster(1);
+        mixed.execute(MetadataInput::RegisterBroker(RegisterBroker {
+            record_level: TIERING_LEVEL,
+            ..registration(2)
+        }));
+        assert!(is_accepted(
+            &mut mixed,
+            AlterStore::SetState(StoreState::Claimed)
+        ));
+        assert!(!is_accepted(&mut mixed, advance(0, 1)));
+        assert!(!is_accepted(&mut mixed, AlterStore::SetPaused(true)));
+        assert_eq!(mixed.state().record_level(), TIERING_LEVEL);
     }
 
     #[test]

@@ -150,6 +150,15 @@ fn of_registry() -> impl Strategy<Value = MetadataRecord> {
                 super::StoreState::Claimed
             ][at]
         })),
+        any::<(bool, Option<(u64, u128, i64, Option<u128>)>)>().prop_map(|(is_paused, proof)| {
+            let proof = proof.map(|(generation, id, epoch, previous)| super::StoreProof {
+                generation,
+                id: Uuid::from_u128(id),
+                broker_epoch: ottla_protocol::BrokerEpoch(epoch),
+                previous: previous.map(Uuid::from_u128),
+            });
+            MetadataRecord::StoreOwnership(super::StoreOwnershipRecord { is_paused, proof })
+        }),
         any::<(u128, bool, Vec<i64>)>().prop_map(|(id, is_restored, ends)| {
             let topic_id = TopicId(Uuid::from_u128(id));
             let origin = crate::image::TopicOrigin {

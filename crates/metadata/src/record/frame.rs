@@ -17,8 +17,9 @@ use super::{
     ClusterSecretRecord, ConfigRecord, DelegationTokenRecord, FeatureLevelRecord, PartitionRecord,
     ProducerIdsRecord, RegisterBrokerRecord, RegistrySettingRecord, RemoveAccessControlEntryRecord,
     RemoveDelegationTokenRecord, RemoveTopicRecord, RemoveUserScramCredentialRecord,
-    SchemaContextRecord, SchemaRecord, StoreStateRecord, SubjectVersionRecord, TopicOriginRecord,
-    TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
+    SchemaContextRecord, SchemaRecord, StoreOwnershipRecord, StoreStateRecord,
+    SubjectVersionRecord, TopicOriginRecord, TopicRecord, UnregisterBrokerRecord,
+    UserScramCredentialRecord,
 };
 
 /// The first tag of Ottla's own fields; Kafka numbers its fields from 0.
@@ -117,6 +118,7 @@ pub enum MetadataRecord {
     RegistrySetting(RegistrySettingRecord),
     SchemaContext(SchemaContextRecord),
     StoreState(StoreStateRecord),
+    StoreOwnership(StoreOwnershipRecord),
     TopicOrigin(TopicOriginRecord),
 }
 
@@ -147,6 +149,7 @@ macro_rules! with_record {
             MetadataRecord::RegistrySetting($inner) => $body,
             MetadataRecord::SchemaContext($inner) => $body,
             MetadataRecord::StoreState($inner) => $body,
+            MetadataRecord::StoreOwnership($inner) => $body,
             MetadataRecord::TopicOrigin($inner) => $body,
         }
     };
@@ -226,6 +229,7 @@ fn read(
         RegistrySetting: RegistrySettingRecord,
         SchemaContext: SchemaContextRecord,
         StoreState: StoreStateRecord,
+        StoreOwnership: StoreOwnershipRecord,
         TopicOrigin: TopicOriginRecord,
     }
 }

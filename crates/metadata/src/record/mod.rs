@@ -52,7 +52,9 @@ pub use remove_access_control_entry::RemoveAccessControlEntryRecord;
 pub use remove_delegation_token::RemoveDelegationTokenRecord;
 pub use remove_topic::RemoveTopicRecord;
 pub use remove_user_scram_credential::RemoveUserScramCredentialRecord;
-pub use tiering::{StoreState, StoreStateRecord, TopicOriginRecord};
+pub use tiering::{
+    StoreOwnershipRecord, StoreProof, StoreState, StoreStateRecord, TopicOriginRecord,
+};
 pub use topic::TopicRecord;
 pub use unregister_broker::UnregisterBrokerRecord;
 pub use user_scram_credential::UserScramCredentialRecord;

@@ -4,10 +4,12 @@
 //! |---|---|
 //! | `StoreStateRecord` (10005) | State int8: 0 unclaimed, 1 restoring, 2 claimed |
 //! | `TopicOriginRecord` (10006) | TopicId uuid, IsRestored bool, Sources []uuid, EndOffsets []int64 |
+//! | `StoreOwnershipRecord` (10010) | IsPaused bool, HasProof bool; with a proof: Generation int64, Id uuid, BrokerEpoch int64, HasPrevious bool; with that: Previous uuid |
 
 use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter};
-use ottla_protocol::{Offset, TopicId};
+use ottla_protocol::{BrokerEpoch, Offset, TopicId};
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use super::MetadataDecodeError;
 use super::frame::schema;
@@ -35,6 +37,30 @@ pub struct TopicOriginRecord {
     pub origin: TopicOrigin,
 }
 
+/// Replaces the previous record of its type.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StoreOwnershipRecord {
+    /// Whether an operator has stopped all writes to the store.
+    pub is_paused: bool,
+    pub proof: Option<StoreProof>,
+}
+
+/// A value that is first committed in the metadata and then written to the store. A copy of the cluster that was made
+/// earlier does not know it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StoreProof {
+    /// The number of the owner object that contains the proof.
+    pub generation: u64,
+    /// Random.
+    pub id: Uuid,
+    /// The newest broker registration when the proof was committed. Brokers that started later need a later proof.
+    pub broker_epoch: BrokerEpoch,
+    /// The ID that the store has until this proof is written; nil before the first proof. `None` after an adoption,
+    /// so that the store that the cluster used before is no longer accepted.
+    pub previous: Option<Uuid>,
+}
+
+schema!(StoreOwnershipRecord, key 10_010, reads 0..=0, writes 0);
 schema!(StoreStateRecord, key 10_005, reads 0..=0, writes 0);
 schema!(TopicOriginRecord, key 10_006, reads 0..=0, writes 0);
 
@@ -82,5 +108,40 @@ impl TopicOriginRecord {
         };
         from.skip_tags()?;
         Ok(Self { topic_id, origin })
+    }
+}
+
+impl StoreOwnershipRecord {
+    pub(super) fn size_bytes_max(&self) -> usize {
+        64
+    }
+
+    pub(super) fn write(&self, to: &mut FieldWriter) {
+        to.bool(self.is_paused);
+        to.bool(self.proof.is_some());
+        if let Some(proof) = &self.proof {
+            to.i64(proof.generation.cast_signed());
+            to.uuid(proof.id);
+            to.i64(proof.broker_epoch.0);
+            to.bool(proof.previous.is_some());
+            if let Some(previous) = proof.previous {
+                to.uuid(previous);
+            }
+        }
+        to.tags(&[]);
+    }
+
+    pub(super) fn read(_: u32, from: &mut FieldReader<'_>) -> Result<Self, MetadataDecodeError> {
+        let (is_paused, mut proof) = (from.bool()?, None);
+        if from.bool()? {
+            proof = Some(StoreProof {
+                generation: from.i64()?.cast_unsigned(),
+                id: from.uuid()?,
+                broker_epoch: BrokerEpoch(from.i64()?),
+                previous: from.bool()?.then(|| from.uuid()).transpose()?,
+            });
+        }
+        from.skip_tags()?;
+        Ok(Self { is_paused, proof })
     }
 }

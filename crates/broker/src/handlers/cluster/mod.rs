@@ -9,6 +9,7 @@ pub mod describe_quorum;
 pub mod describe_topic_partitions;
 pub mod metadata;
 pub mod sasl;
+pub mod store_command;
 pub mod unregister_broker;
 pub mod unregister_controller;
 pub mod update_features;

@@ -12,7 +12,13 @@ pub(super) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         .stores
         .iter()
         .map(|(node, report)| access(*node, report));
-    let of_cluster = [overdue(survey), unexplained(survey), compacted(survey)];
+    let of_cluster = [
+        paused(survey),
+        waiting(survey),
+        overdue(survey),
+        unexplained(survey),
+        compacted(survey),
+    ];
     of_brokers.chain(of_cluster).flatten().collect()
 }
 
@@ -21,6 +27,11 @@ fn access(node: NodeId, report: &StoreReport) -> Option<CheckFinding> {
                 local disks until they are copied, so watch the free space";
     if let Some(error) = &report.unusable {
         let reason = format!("broker {node} cannot use the object store ({error})");
+        let next = if report.is_not_owner {
+            "no records are copied to the store; `ottla store adopt --dry-run` shows what taking it over would lose"
+        } else {
+            next
+        };
         return Some(Critical.finding("store-unusable", reason, next));
     }
     let error = report.errors.values().next()?;
@@ -28,6 +39,27 @@ fn access(node: NodeId, report: &StoreReport) -> Option<CheckFinding> {
     Warning
         .finding("store-errors", reason, next)
         .about(report.errors.keys().cloned().collect())
+}
+
+fn paused(survey: &ClusterSurvey) -> Option<CheckFinding> {
+    let reason = "the object store is paused, so new records stay on the local disks";
+    let is_paused = survey.stores.values().any(|report| report.is_paused);
+    // A note, so that the brokers can be restarted one by one with a new URL. A long pause shows as `store-lag`.
+    is_paused.then(|| {
+        Note.finding(
+            "store-paused",
+            reason,
+            "run `ottla store adopt` to resume it",
+        )
+    })
+}
+
+fn waiting(survey: &ClusterSurvey) -> Option<CheckFinding> {
+    let brokers = survey.stores.iter().filter(|(_, report)| report.is_waiting);
+    let reason = "these brokers have just started, and do not write to the object store yet";
+    let next = "wait; after a crash, the cluster takes up to two minutes to make sure that no copy of it is running";
+    Note.finding("store-waiting", reason, next)
+        .about(brokers.map(|(node, _)| node.to_string()).collect())
 }
 
 fn overdue(survey: &ClusterSurvey) -> Option<CheckFinding> {
@@ -39,7 +71,7 @@ fn overdue(survey: &ClusterSurvey) -> Option<CheckFinding> {
     let reason = format!(
         "a restore from the object store would lose up to {minutes} min of records in these partitions"
     );
-    let next = "if no object store errors are reported, check whether a long-running transaction or a slow \
+    let next = "if the object store is not paused and reports no errors, check whether a long-running transaction or a slow \
          connection delays the uploads";
     Warning
         .finding("store-lag", reason, next)
@@ -52,8 +84,8 @@ fn unexplained(survey: &ClusterSurvey) -> Option<CheckFinding> {
         .values()
         .flat_map(|report| &report.unexplained);
     let reason = "these directories in the object store have segments that this cluster does not use and will not delete";
-    let next = "if this cluster was started from an old copy of its log directories, stop the cluster; \
-         otherwise, inspect the object store with `ottla dump URL`";
+    let next = "list the objects with `ottla store prune --dry-run`; bring back a topic that you need with \
+         `ottla store restore-topic`, and delete the rest with `ottla store prune`";
     Note.finding("store-unexplained", reason, next)
         .about(directories.cloned().collect())
 }
@@ -102,6 +134,14 @@ mod tests {
         assert_eq!(
             findings(|report| report.overdue = [("t-0".into(), 1)].into()),
             ("degraded", vec!["store-lag"])
+        );
+        assert_eq!(
+            findings(|report| report.is_paused = true),
+            ("healthy", vec!["store-paused"])
+        );
+        assert_eq!(
+            findings(|report| report.is_waiting = true),
+            ("healthy", vec!["store-waiting"])
         );
         assert_eq!(
             findings(|report| report.unexplained = vec!["v1/topics/a".into()]),

@@ -228,6 +228,11 @@ fn metadata_json(record: &metadata::MetadataRecord) -> Value {
         metadata::MetadataRecord::StoreState(record) => {
             json!({"type": "store_state", "state": record.state})
         }
+        metadata::MetadataRecord::StoreOwnership(record) => json!({
+            "type": "store_ownership",
+            "paused": record.is_paused,
+            "generation": record.proof.map(|proof| proof.generation),
+        }),
         metadata::MetadataRecord::TopicOrigin(record) => json!({
             "type": "topic_origin",
             "topic_id": record.topic_id.to_string(),

@@ -104,6 +104,7 @@ fn private_name(frame: &Frame) -> Option<String> {
                     ),
                     RemoteEdit::RaiseLocalStart(offset) => format!("gets local start {offset}"),
                     RemoteEdit::DropBelow(offset) => format!("drops segments below {offset}"),
+                    RemoteEdit::SkipToVersion(version) => format!("skips to version {version}"),
                 };
                 format!(
                     "remote list {} {edit} at raft index {index}",

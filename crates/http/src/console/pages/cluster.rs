@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::metadata_runner::{METADATA_GROUP_ID, PEER_LISTENER};
@@ -11,6 +11,7 @@ use ottla_metadata::image::BrokerRegistration;
 use ottla_metadata::topic_name::is_internal;
 use ottla_protocol::NodeId;
 
+use super::object_store::StoreHealth;
 use super::topics::visible_topics;
 use crate::console::error::PageResult;
 use crate::console::figures::{PartitionHealth, partition_statuses, soon};
@@ -39,7 +40,12 @@ pub(in crate::console) async fn overview(visit: &PageRequest) -> PageResult {
         .leader(METADATA_GROUP_ID)
         .map(|it| it.node);
     let brokers: Vec<&BrokerRegistration> = visit.image.brokers().map(|it| &**it).collect();
-    let disks = disks(visit, &brokers).await;
+    let up = brokers
+        .iter()
+        .filter(|it| is_up(visit, it))
+        .map(|it| it.id)
+        .collect();
+    let (disks, store) = join(disks(visit, &brokers), StoreHealth::of(visit, up)).await;
     let down = brokers.iter().filter(|it| !is_up(visit, it)).count();
     let unhealthy = paths::with_query(paths::TOPICS, &[("unhealthy", "on"), ("internal", "on")]);
     let body = html! {
@@ -57,6 +63,7 @@ pub(in crate::console) async fn overview(visit: &PageRequest) -> PageResult {
                 a href=(unhealthy) { "Show the topics" }
             }
         }
+        (store.notices())
         dl.facts {
             (fact("Brokers in service", format!("{} of {}", brokers.len() - down, brokers.len())))
             (fact("Controller", controller.map_or(DASH.to_owned(), |it| format!("Broker {it}"))))
@@ -64,6 +71,7 @@ pub(in crate::console) async fn overview(visit: &PageRequest) -> PageResult {
             (fact("Partitions", number(tally.partitions)))
             (fact("Under-replicated", number(tally.under_replicated)))
             (fact("Without a leader", number(tally.offline)))
+            (store.fact())
         }
         h2 { "Brokers" }
         section.card { .scrolls tabindex="0" role="region" aria-label="brokers" { table {
@@ -84,7 +92,9 @@ pub(in crate::console) async fn overview(visit: &PageRequest) -> PageResult {
         () if controller.is_none() || tally.offline > 0 => {
             badge(Tone::Bad, "Partially unavailable")
         }
-        () if down + tally.under_replicated > 0 => badge(Tone::Warning, "Degraded"),
+        () if down + tally.under_replicated > 0 || store.has_problem() => {
+            badge(Tone::Warning, "Degraded")
+        }
         () => badge(Tone::Good, "Healthy"),
     };
     let page = ConsolePage::new(ConsoleSection::Cluster, "Cluster", body);

@@ -4,6 +4,7 @@ pub(super) mod acls;
 pub(super) mod cluster;
 pub(super) mod group;
 pub(super) mod groups;
+mod object_store;
 pub(super) mod schemas;
 pub(super) mod settings;
 pub(super) mod topic;

@@ -1,0 +1,12 @@
+//! `ottla store`: one file per subcommand, and [`session`], which they share. The brokers access the store, so the command
+//! line needs no credentials for it.
+
+mod adopt;
+mod adoption_plan;
+mod pause;
+mod prune;
+mod restore_topic;
+mod run;
+mod session;
+
+pub(crate) use run::StoreSubcommand;

@@ -1,0 +1,28 @@
+//! The subcommands of `ottla store`.
+
+use clap::Subcommand;
+
+use super::{adopt, pause, prune, restore_topic};
+use crate::failure::CommandError;
+
+/// Pause, adopt and prune the cluster's object store, and restore topics from it
+///
+/// These commands work only with Ottla, and need the ALTER permission on the cluster.
+#[derive(Debug, Subcommand)]
+pub(crate) enum StoreSubcommand {
+    Pause(pause::PauseArgs),
+    Adopt(adopt::AdoptArgs),
+    Prune(prune::PruneArgs),
+    RestoreTopic(restore_topic::RestoreTopicArgs),
+}
+
+impl StoreSubcommand {
+    pub(crate) async fn run(self) -> Result<(), CommandError> {
+        match self {
+            StoreSubcommand::Pause(pause) => pause.run().await,
+            StoreSubcommand::Adopt(adopt) => adopt.run().await,
+            StoreSubcommand::Prune(prune) => prune.run().await,
+            StoreSubcommand::RestoreTopic(restore) => restore.run().await,
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! The requests behind `ottla store`, for which Kafka's protocol has no API. A DescribeLogDirs request carries a
+//! [`StoreCommand`] as JSON in the tagged field [`STORE_COMMAND_TAG`]. The same field of the response has the result as
+//! JSON, or the text of the error if the response has an error code. Kafka ignores the field.
+//!
+//! Each request does a bounded amount of work on segments and can be repeated. The command line drives the steps.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{NodeId, Offset, TopicId};
+
+pub const STORE_COMMAND_TAG: i32 = 10_002;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum StoreCommand {
+    /// Returns a [`StoreDescription`].
+    Describe,
+    /// Returns each [`StoreDirectory`] that the store has or should have, except those of deleted topics.
+    ListDirectories,
+    Pause,
+    /// For the partition's leader. Returns a [`SegmentCheck`].
+    CheckSegments {
+        directory: DirectoryId,
+        from: Offset,
+    },
+    /// The first step of an adoption, which leaves the store paused. It fails unless the store still has this owner.
+    Claim {
+        owner: Option<StoredOwner>,
+    },
+    /// The second step, for the leader of each partition that has newer objects in the store.
+    Supersede(DirectoryId),
+    /// The last step, for every broker.
+    Resume,
+    /// For the partition's leader, if the directory is used. Returns a [`PrunedDirectory`]. Without `dry_run`, repeat it
+    /// until nothing more is deleted.
+    Prune {
+        directory: DirectoryId,
+        dry_run: bool,
+    },
+    /// Returns a [`RestoredTopic`].
+    RestoreTopic(RestoreTopic),
+}
+
+impl StoreCommand {
+    /// What the command changes, for the audit log; `None` if it only reads.
+    pub fn change(&self) -> Option<String> {
+        match self {
+            StoreCommand::Describe
+            | StoreCommand::ListDirectories
+            | StoreCommand::CheckSegments { .. }
+            | StoreCommand::Prune { dry_run: true, .. }
+            | StoreCommand::RestoreTopic(RestoreTopic { dry_run: true, .. }) => None,
+            StoreCommand::Pause => Some("pause".to_owned()),
+            StoreCommand::Claim { .. } => Some("adopt".to_owned()),
+            StoreCommand::Supersede(directory) => Some(format!("adopt {directory}")),
+            StoreCommand::Resume => Some("resume".to_owned()),
+            StoreCommand::Prune { directory, .. } => Some(format!("prune {directory}")),
+            StoreCommand::RestoreTopic(restore) => Some(format!(
+                "restore topic {} as {}",
+                restore.topic, restore.name
+            )),
+        }
+    }
+}
+
+/// The store as one broker finds it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoreDescription {
+    pub url: String,
+    pub owner: Option<StoredOwner>,
+    pub relation: StoreRelation,
+    /// Whether this broker writes to the store.
+    pub is_writable: bool,
+    pub is_paused: bool,
+    /// For how much longer the owner counts as running.
+    pub owner_alive_ms: u64,
+    /// Changes whenever the owner says that it is running.
+    pub owner_alive_until_ms: i64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredOwner {
+    pub cluster_id: String,
+    pub generation: u64,
+}
+
+/// How the owner in the store compares with the cluster's metadata.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StoreRelation {
+    Owned,
+    NoOwner,
+    OtherCluster,
+    /// The store has a proof that the metadata lacks.
+    ClusterBehind,
+    /// The store lacks proofs that the cluster has written.
+    StoreBehind,
+}
+
+/// The directory of a partition in the store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct DirectoryId {
+    pub topic_id: TopicId,
+    pub partition: i32,
+}
+
+impl std::fmt::Display for DirectoryId {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            formatter,
+            "v1/topics/{}/{}",
+            self.topic_id.0.simple(),
+            self.partition
+        )
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoreDirectory {
+    pub id: DirectoryId,
+    /// The topic's name, if the cluster or the store knows it.
+    pub topic: Option<String>,
+    /// Whether it belongs to a partition of the cluster that is or was tiered.
+    pub is_used: bool,
+    pub leader: Option<NodeId>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SegmentCheck {
+    pub checked: usize,
+    /// The keys of the objects that are missing or damaged.
+    pub missing: Vec<String>,
+    /// Where the check continues; `None` at the end of the partition.
+    pub next: Option<Offset>,
+    pub log_end: Offset,
+    /// At the end of the partition: if the store has objects that are newer than the cluster's list, the offset at
+    /// which its newest manifest ends.
+    pub newer_end: Option<Offset>,
+}
+
+/// The objects that were deleted from a directory, or that would be.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PrunedDirectory {
+    pub objects: usize,
+    /// How many of the objects contain records.
+    pub segments: usize,
+    pub first_offset: Option<Offset>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RestoreTopic {
+    pub topic: String,
+    /// Selects the topic instead of its name.
+    pub id: Option<TopicId>,
+    /// The name of the new topic.
+    pub name: String,
+    /// Overrides of the saved configs.
+    pub configs: Vec<(String, String)>,
+    pub accepts_loss: bool,
+    pub dry_run: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoredTopic {
+    pub source_id: TopicId,
+    pub source_state: SourceState,
+    /// An earlier request has created the topic. `partitions` and `configs` are then empty.
+    pub was_restored_before: bool,
+    pub partitions: Vec<RestoredPartition>,
+    pub configs: Vec<(String, String)>,
+}
+
+/// What the cluster knows of a topic in the store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SourceState {
+    Existing,
+    Deleted,
+    Unknown,
+}
+
+impl std::fmt::Display for SourceState {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(match self {
+            SourceState::Existing => "still exists",
+            SourceState::Deleted => "deleted",
+            SourceState::Unknown => "unknown to this cluster",
+        })
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoredPartition {
+    pub start: Offset,
+    pub end: Offset,
+    /// The time of the newest record; `None` without records.
+    pub newest_ms: Option<i64>,
+    pub missing_segments: usize,
+}
