@@ -109,6 +109,19 @@ tests:
               runbook: docs/alerts.md#ottladiskstalled
   - interval: 1m
     input_series:
+      - { series: 'ottla_saved_logs{instance="b1"}', values: 2+0x30 }
+      - { series: 'ottla_saved_logs{instance="b2"}', values: 0+0x30 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: OttlaRecordsTruncated }
+      - eval_time: 25m
+        alertname: OttlaRecordsTruncated
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: b1 }
+            exp_annotations:
+              summary: "b1 has truncated committed records, and has saved a copy of them."
+              runbook: docs/alerts.md#ottlarecordstruncated
+  - interval: 1m
+    input_series:
       - { series: 'ottla_log_directory_full{instance="b1"}', values: 2+0x30 }
       - { series: 'ottla_log_directory_full{instance="b2"}', values: 0+0x30 }
     alert_rule_test:

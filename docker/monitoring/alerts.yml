@@ -58,6 +58,13 @@ groups:
         annotations:
           summary: "Writes to {{ $labels.directory }} on {{ $labels.instance }} do not return."
           runbook: docs/alerts.md#ottladiskstalled
+      - alert: OttlaRecordsTruncated
+        expr: ottla_saved_logs > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has truncated committed records, and has saved a copy of them."
+          runbook: docs/alerts.md#ottlarecordstruncated
       - alert: OttlaDiskFull
         expr: ottla_log_directory_full > 0
         for: 1m

@@ -22,6 +22,7 @@ mod perf;
 mod plan;
 mod profiles;
 mod records;
+mod recovery;
 mod redrive;
 mod run;
 mod secured;
@@ -59,6 +60,7 @@ pub(crate) fn suite() -> Suite {
     cluster::add(&mut suite);
     balance::add(&mut suite);
     witnesses::add(&mut suite);
+    recovery::add(&mut suite);
     log_dirs::add(&mut suite);
     bad_disks::add(&mut suite);
     diagnosis::add(&mut suite);

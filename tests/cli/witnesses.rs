@@ -37,7 +37,7 @@ pub(crate) fn add(suite: &mut Suite) {
 }
 
 /// Three brokers, and the topic `t` on brokers 1 and 2 with its witness.
-fn start(configs: &str) -> (ClusterProcesses, String) {
+pub(super) fn start(configs: &str) -> (ClusterProcesses, String) {
     let settings = BrokerSettings::quick()
         .with("broker.session.timeout.ms", "2000")
         .with("log.retention.check.interval.ms", "500");
@@ -59,7 +59,7 @@ fn wait_for_witness(at: &str, broker: u32) {
     });
 }
 
-fn leader(at: &str) -> Option<u64> {
+pub(super) fn leader(at: &str) -> Option<u64> {
     partitions_of(at, "t").first()?["leader"].as_u64()
 }
 

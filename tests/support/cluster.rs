@@ -56,6 +56,28 @@ impl ClusterProcesses {
         count: usize,
         settings: SettingsById,
     ) -> Result<ClusterProcesses, String> {
+        let mut cluster = ClusterProcesses::prepare_brokers(kind, count, settings)?;
+        cluster.start_all()?;
+        Ok(cluster)
+    }
+
+    /// A cluster of Ottla whose brokers have addresses and seeds, but neither data nor a process yet.
+    ///
+    /// # Errors
+    /// A directory cannot be created.
+    pub fn stopped(count: usize, settings: BrokerSettings) -> Result<ClusterProcesses, String> {
+        ClusterProcesses::prepare_brokers(
+            BrokerKind::Ottla,
+            count,
+            Box::new(move |_| settings.clone()),
+        )
+    }
+
+    fn prepare_brokers(
+        kind: BrokerKind,
+        count: usize,
+        settings: SettingsById,
+    ) -> Result<ClusterProcesses, String> {
         let peer_address_of = |number| peer_address(&settings(number));
         let listeners: Vec<String> = (1..=count).map(peer_address_of).collect();
         let mut cluster = ClusterProcesses {
@@ -69,17 +91,25 @@ impl ClusterProcesses {
             let broker = cluster.prepare(number)?;
             cluster.brokers.push(broker);
         }
+        Ok(cluster)
+    }
+
+    /// Starts all brokers together, and waits until they serve clients.
+    ///
+    /// # Errors
+    /// A broker does not get ready.
+    pub fn start_all(&mut self) -> Result<(), String> {
         let mut started = Vec::new();
-        for broker in &mut cluster.brokers {
+        for broker in &mut self.brokers {
             started.push(broker.spawn()?);
         }
-        for (broker, started) in cluster.brokers.iter_mut().zip(started) {
+        for (broker, started) in self.brokers.iter_mut().zip(started) {
             broker.wait_until_ready(started)?;
         }
-        for broker in &cluster.brokers {
-            broker.wait_for_broker_count(count)?;
+        for broker in &self.brokers {
+            broker.wait_for_broker_count(self.brokers.len())?;
         }
-        Ok(cluster)
+        Ok(())
     }
 
     /// Adds a broker to a cluster of Ottla, and waits until it serves clients.

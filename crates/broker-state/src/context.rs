@@ -31,6 +31,7 @@ use crate::metadata_runner::MetadataHandle;
 use crate::partitions::{LogMover, ReplicaManager};
 use crate::producer_ids::ProducerIds;
 use crate::purgatory::Purgatory;
+use crate::recovery::Recovery;
 use crate::schemas::SchemaService;
 use crate::share::{ShareManager, ShareShards};
 use crate::stored_users::ClusterUsers;
@@ -84,6 +85,7 @@ pub struct BrokerContext {
     /// The dynamic broker configuration and the defaults for topics.
     pub dynamic_config: Arc<DynamicConfig>,
     pub directories: LogDirSet,
+    pub recovery: Arc<Recovery>,
     /// Moves logs between them.
     pub log_mover: Arc<LogMover>,
     /// `None` without an object store.

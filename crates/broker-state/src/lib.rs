@@ -12,6 +12,7 @@
 //! - [`metadata_runner`], [`groups`] and [`transactions`] run the state machines for the cluster metadata, groups
 //!   and transactions.
 //! - [`share`] runs the state machine for share groups, and manages their record locks and sessions.
+//! - [`recovery`] keeps copies of log directories out of the cluster, and recovers from the loss of a majority.
 //! - [`internal_topics`] creates the topics that the broker itself needs, such as those of the coordinators.
 //! - [`min_in_sync`] waits for the replicas that `acks=all` requires.
 //! - [`leader`] finds the current leader of a partition, and [`preferred_leader`] returns leadership to the
@@ -49,6 +50,7 @@ pub mod partitions;
 pub mod preferred_leader;
 pub mod producer_ids;
 pub mod purgatory;
+pub mod recovery;
 pub mod schemas;
 pub mod shard;
 pub mod share;

@@ -9,7 +9,8 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
     acl, apply, backup, cluster, completions, config, consume, doctor, dump, group, health, man,
-    perf, plan, produce, profile, quota, restore, role, schema, serve, store, token, topic, user,
+    perf, plan, produce, profile, quota, recover, restore, role, schema, serve, store, token,
+    topic, user,
 };
 use crate::sourced::{Sourced, SourcedParser};
 use crate::version::version;
@@ -64,6 +65,8 @@ pub(crate) enum OttlaCommand {
     Apply(apply::ApplyArgs),
     Backup(backup::BackupArgs),
     Restore(restore::RestoreArgs),
+    #[command(subcommand)]
+    Recover(recover::RecoverCommand),
     #[command(subcommand)]
     Store(store::StoreSubcommand),
     Health(health::HealthArgs),

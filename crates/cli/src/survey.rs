@@ -16,6 +16,7 @@ use ottla_client::admin::{
 use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
 use ottla_client::{Client, ClientError, ConnectionError, TopicPartition};
 use ottla_protocol::placement::PlacementReport;
+use ottla_protocol::recovery::RecoveryReport;
 use ottla_protocol::store_report::StoreReport;
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
@@ -57,6 +58,8 @@ pub(crate) struct ClusterSurvey {
     pub(crate) placement: PlacementReport,
     /// The reports of the brokers that have an object store.
     pub(crate) stores: BTreeMap<NodeId, StoreReport>,
+    /// What the brokers know about copies, lost records and recoveries.
+    pub(crate) recoveries: BTreeMap<NodeId, RecoveryReport>,
 }
 
 /// What a topic's configs say about its replicas and its size.
@@ -94,10 +97,14 @@ impl SurveyArgs {
         }));
         let log_dirs: BTreeMap<_, _> = log_dirs.await.into_iter().collect();
         let responding = log_dirs.iter().filter(|(_, described)| described.is_ok());
-        let stores = join_all(responding.map(|(&node, _)| async move {
+        let stores = join_all(responding.clone().map(|(&node, _)| async move {
             Some((node, self.ask(admin.describe_store(node)).await.ok()??))
         }));
         let stores = stores.await.into_iter().flatten().collect();
+        let recoveries = join_all(responding.map(|(&node, _)| async move {
+            Some((node, self.ask(admin.describe_recovery(node)).await.ok()??))
+        }));
+        let recoveries = recoveries.await.into_iter().flatten().collect();
         let (quorum, placement, reassigning) = tokio::join!(
             self.ask(admin.describe_quorum()),
             self.ask(admin.describe_placement()),
@@ -111,6 +118,7 @@ impl SurveyArgs {
             quorum,
             log_dirs,
             stores,
+            recoveries,
             placement: placement.ok().flatten().unwrap_or_default(),
             reassigning: reassigning
                 .map(|it| TopicPartition::new(it.topic, it.partition))
@@ -226,6 +234,14 @@ impl ClusterSurvey {
         let mut limits = self.limits_of(&name.topic);
         limits.needs_majority &= !witness.is_some_and(|node| is_up(node) && !away.contains(&node));
         limits
+    }
+
+    /// The partitions that run without their usual majority since an unclean election.
+    pub(crate) fn forced(&self) -> BTreeSet<TopicPartition> {
+        let forced = self.recoveries.values().flat_map(|it| &it.forced);
+        forced
+            .map(|(topic, number)| TopicPartition::new(topic.as_str(), *number))
+            .collect()
     }
 
     /// Without its configs, a topic is taken to need a majority.
@@ -349,6 +365,7 @@ pub(crate) mod testing {
         ClusterSurvey {
             placement: PlacementReport::default(),
             stores: BTreeMap::new(),
+            recoveries: BTreeMap::new(),
             cluster: ClusterDescription {
                 cluster_id: "c".to_owned(),
                 controller: Some(NodeId(1)),

@@ -25,6 +25,8 @@ const SECRET: &str = "ottla.peer.secret";
 pub struct PeerSettings {
     /// `ottla.peer.listener`.
     pub listen: HostPort,
+    /// Whether the operator has chosen that address, so that a cluster may expect a broker there.
+    pub is_listener_configured: bool,
     /// `ottla.peer.advertised`, by default derived from the listener's address; port 0 stands for the bound port.
     pub advertised: HostPort,
     /// `ottla.peer.seeds`.
@@ -85,6 +87,7 @@ pub(super) fn peers(
         .map(|text| address(SEEDS, text, settings, report));
     let time = |ms: i64| Duration::from_millis(ms.unsigned_abs());
     Some(PeerSettings {
+        is_listener_configured: settings.is_explicit(LISTEN) && listen.port != 0,
         listen,
         advertised,
         seeds: seeds.collect::<Option<_>>()?,

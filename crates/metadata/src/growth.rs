@@ -147,6 +147,7 @@ mod tests {
                     topic_id: topic.id,
                     partition: number,
                     members: partition.target_members().collect(),
+                    leader_epoch: ottla_protocol::LeaderEpoch(0),
                 })
                 .collect();
             for settle in moving {

@@ -11,14 +11,15 @@ use serde::{Deserialize, Serialize};
 use crate::acl::AclEntry;
 use crate::image::MetadataImage;
 use crate::operations::{
-    AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterReassignments, AlterRegistry,
-    AlterScramUsers, AlterStore, BootstrapCluster, CompleteReassignment, CreateAcls,
+    AdvanceGeneration, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterReassignments,
+    AlterRegistry, AlterScramUsers, AlterStore, BootstrapCluster, CompleteReassignment, CreateAcls,
     CreateClusterSecret, CreateDelegationToken, CreatePartitions, CreatePartitionsOutcome,
     CreateTopicOutcome, CreateTopics, CreationDefaults, DeleteAcls, DeleteExpiredTokens,
     DeleteTopicOutcome, DeleteTopics, DescribeObjectUse, ExpireDelegationToken, FenceBroker,
-    MetadataError, MutationBuckets, MutationGrant, ObjectUse, ProducerIdBlock, QuotaOutcome,
-    RegisterBroker, RegistryOutcome, ReplaceLogDirectory, ReportLostReplicas, ScramUserOutcome,
-    SetRaftVoter, SetWitnesses, TakeMutations, UnregisterBroker, UpdateFeatures,
+    ForceLeaders, MetadataError, MutationBuckets, MutationGrant, ObjectUse, ProducerIdBlock,
+    QuotaOutcome, RegisterBroker, RegistryOutcome, ReplaceLogDirectory, ReportLostReplicas,
+    RevokeDirectories, ScramUserOutcome, SetRaftVoter, SetWitnesses, TakeMutations,
+    UnregisterBroker, UpdateFeatures,
 };
 use crate::record::MetadataRecord;
 use crate::registry::RegistryError;
@@ -36,6 +37,9 @@ pub enum MetadataInput {
     /// Fences or unfences a broker.
     FenceBroker(FenceBroker),
     UnregisterBroker(UnregisterBroker),
+    AdvanceGeneration(AdvanceGeneration),
+    RevokeDirectories(RevokeDirectories),
+    ForceLeaders(ForceLeaders),
     /// Makes a broker a voter of the metadata partition, or removes it from the voters.
     #[serde(rename = "ChooseVoter")]
     SetRaftVoter(SetRaftVoter),
@@ -101,6 +105,10 @@ pub enum MetadataReply {
     FenceBroker(Result<(), MetadataError>),
     /// An error if the broker was not registered.
     UnregisterBroker(Result<(), MetadataError>),
+    AdvanceGeneration(Result<(), MetadataError>),
+    RevokeDirectories,
+    /// The outcome for each partition, in the order of the request.
+    ForceLeaders(Vec<Result<(), MetadataError>>),
     #[serde(rename = "ChooseVoter")]
     SetRaftVoter(Result<(), MetadataError>),
     UpdateFeatures(Result<(), MetadataError>),
@@ -170,7 +178,9 @@ impl StateMachine for MetadataStateMachine {
     ) {
         let reply = match input {
             MetadataInput::BootstrapCluster(found) => MetadataReply::BootstrapCluster(
-                found.decide(image).map(|records| out.extend(records)),
+                found
+                    .decide(image, out.next_offset())
+                    .map(|records| out.extend(records)),
             ),
             MetadataInput::RegisterBroker(broker) => {
                 let decision = broker.decide(image, out.next_offset());
@@ -185,6 +195,18 @@ impl StateMachine for MetadataStateMachine {
             MetadataInput::UnregisterBroker(broker) => MetadataReply::UnregisterBroker(
                 broker.decide(image).map(|record| out.append(record)),
             ),
+            MetadataInput::AdvanceGeneration(advance) => MetadataReply::AdvanceGeneration(
+                advance.decide(image).map(|record| out.extend(record)),
+            ),
+            MetadataInput::RevokeDirectories(revoke) => {
+                out.extend(revoke.decide(image));
+                MetadataReply::RevokeDirectories
+            }
+            MetadataInput::ForceLeaders(force) => {
+                let (records, outcomes) = force.decide(image);
+                out.extend(records);
+                MetadataReply::ForceLeaders(outcomes)
+            }
             MetadataInput::SetRaftVoter(choice) => {
                 MetadataReply::SetRaftVoter(choice.decide(image).map(|record| out.extend(record)))
             }

@@ -230,6 +230,7 @@ mod tests {
                     .map(|dir| Uuid::from_u128(id as u128 * 10 + dir))
                     .collect(),
                 voter_policy: Default::default(),
+                generation: None,
             }));
         }
         image

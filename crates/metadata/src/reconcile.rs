@@ -190,8 +190,10 @@ fn replica(
 }
 
 fn beginning(partition: &PartitionRegistration, node: NodeId, directory: Uuid) -> ReplicaOrigin {
+    let forced = partition.forced_leader.as_ref();
+    let restarts_partition = forced.is_some_and(|it| it.node == node && it.last_entry.is_none());
     // A broker that was removed and is added again does not bootstrap the group.
-    if partition.may_begin_empty(node) {
+    if partition.may_begin_empty(node) || restarts_partition {
         ReplicaOrigin::Added
     } else if partition.initial_members.contains(&(node, directory)) {
         ReplicaOrigin::Created(partition.initial_members.clone())

@@ -27,6 +27,7 @@ pub(crate) fn cluster(brokers: i32) -> MetadataHarness {
         cluster_id: CLUSTER.into(),
         features: Vec::new(),
         user: None,
+        copied_from: None,
     };
     assert_eq!(
         harness.execute(MetadataInput::BootstrapCluster(found)),
@@ -49,6 +50,7 @@ pub(crate) fn registration(id: i32) -> RegisterBroker {
         record_level: record::RECORD_LEVEL,
         is_statically_cordoned: false,
         other_log_dirs: 0,
+        generations: None,
         cluster_id: CLUSTER.into(),
         broker: NodeId(id),
         incarnation_id: Uuid::from_u128(0xabc0_0000 + u128::from(id.unsigned_abs())),

@@ -13,16 +13,19 @@ use ottla_metadata::image::{
 use ottla_metadata::machine::{MetadataInput, MetadataStateMachine};
 use ottla_metadata::operations::{
     AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterScramUsers, BootstrapCluster,
-    ConfigAlteration, CreateAcls, CreateClusterSecret, CreateDelegationToken, CreatePartitions,
-    CreateTopics, CreationDefaults, DeleteAcls, DeleteExpiredTokens, DeleteTopics,
-    ExpireDelegationToken, FenceBroker, KeyChange, ManualAssignment, PartitionCountIncrease,
-    QuotaAlteration, RegisterBroker, ResourceChange, ScramDeletion, ScramUpsertion, SetRaftVoter,
-    TakeMutations, TopicLimits, TopicReference, TopicSpec, UnregisterBroker,
+    ChosenLeader, ConfigAlteration, CreateAcls, CreateClusterSecret, CreateDelegationToken,
+    CreatePartitions, CreateTopics, CreationDefaults, DeleteAcls, DeleteExpiredTokens,
+    DeleteTopics, ExpireDelegationToken, FenceBroker, ForceLeaders, KeyChange, ManualAssignment,
+    PartitionCountIncrease, QuotaAlteration, RegisterBroker, ResourceChange, RevokeDirectories,
+    ScramDeletion, ScramUpsertion, SetRaftVoter, TakeMutations, TopicLimits, TopicReference,
+    TopicSpec, UnregisterBroker,
 };
 use ottla_metadata::quota::QuotaRate;
 use ottla_metadata::record::{self, ClusterSecret};
 use ottla_protocol::BrokerEpoch;
-use ottla_protocol::types::{NodeId, TopicId};
+use ottla_protocol::generation::GenerationHistory;
+use ottla_protocol::recovery::ForcedLeader;
+use ottla_protocol::types::{LeaderEpoch, NodeId, TopicId};
 use ottla_statemachine::RunnerLimits;
 use ottla_statemachine::harness::{RequestOutcome, StateMachineHarness, TestRandom, Weights};
 use proptest::prelude::*;
@@ -51,11 +54,12 @@ fn harness() -> StateMachineHarness<MetadataStateMachine> {
 }
 
 fn any_input(random: &mut TestRandom, image: &MetadataImage) -> MetadataInput {
-    match random.below(38) {
+    match random.below(42) {
         0 => MetadataInput::BootstrapCluster(BootstrapCluster {
             cluster_id: (*random.pick(&["one", "one", "other"])).to_owned(),
             features: vec![("metadata.version".to_owned(), 33)],
             user: None,
+            copied_from: None,
         }),
         1..4 => MetadataInput::RegisterBroker(any_registration(random, image)),
         4 => {
@@ -125,6 +129,7 @@ fn any_input(random: &mut TestRandom, image: &MetadataImage) -> MetadataInput {
                 ..AclFilter::default()
             }],
         }),
+        38..42 => any_recovery(random, image),
         _ => {
             let (broker, broker_epoch) = any_epoch(random, image);
             MetadataInput::AllocateProducerIds(AllocateProducerIds {
@@ -133,6 +138,33 @@ fn any_input(random: &mut TestRandom, image: &MetadataImage) -> MetadataInput {
             })
         }
     }
+}
+
+fn any_recovery(random: &mut TestRandom, image: &MetadataImage) -> MetadataInput {
+    let node = any_broker(random);
+    let can_revoke = image.broker_below(record::RECOVERY_LEVEL).is_none();
+    if let Some(lost) = image
+        .broker(node)
+        .filter(|_| can_revoke && random.once_in(8))
+    {
+        return MetadataInput::RevokeDirectories(RevokeDirectories {
+            directories: lost.directories.clone(),
+            skips_ids: random.once_in(2),
+        });
+    }
+    let chosen = image.topics().map(|topic| ChosenLeader {
+        topic_id: topic.id,
+        partition: 0,
+        leader: ForcedLeader {
+            node,
+            term: LeaderEpoch(*random.pick(&[1_000, 2_000])),
+            last_entry: random.once_in(2).then_some((LeaderEpoch(1), 7)),
+        },
+        surveyed: topic.partitions[0].members().collect(),
+    });
+    MetadataInput::ForceLeaders(ForceLeaders {
+        partitions: chosen.collect(),
+    })
 }
 
 fn any_broker(random: &mut TestRandom) -> NodeId {
@@ -219,9 +251,15 @@ fn any_epoch(random: &mut TestRandom, image: &MetadataImage) -> (NodeId, BrokerE
 fn any_registration(random: &mut TestRandom, image: &MetadataImage) -> RegisterBroker {
     let broker = any_broker(random);
     let number = u128::from(broker.0.unsigned_abs());
+    let mut generations = GenerationHistory::default();
+    generations.propose(7);
     RegisterBroker {
         start_count: 1,
-        record_level: i16::from(!random.once_in(6)),
+        record_level: if random.once_in(4) {
+            *random.pick(&[0, 1])
+        } else {
+            record::RECORD_LEVEL
+        },
         is_statically_cordoned: false,
         other_log_dirs: 0,
         cluster_id: image.cluster_id().unwrap_or("one").to_owned(),
@@ -237,6 +275,7 @@ fn any_registration(random: &mut TestRandom, image: &MetadataImage) -> RegisterB
         directories: (0..1 + random.below(2) as u128)
             .map(|directory| Uuid::from_u128(1000 * number + directory))
             .collect(),
+        generations: random.once_in(2).then_some(generations),
     }
 }
 

@@ -40,6 +40,16 @@ pub enum PlantedBug {
     IgnoreClones,
     /// The objects of a topic are deleted because the cluster does not know the topic.
     SweepUnknownTopics,
+    /// A copy of a log directory counts as current once it has been started often enough.
+    RejectedStartAdvances,
+    /// Committed records that conflict with the leader's log are truncated without saving them.
+    TruncateWithoutSaving,
+    /// An empty broker without seeds founds a cluster without listening for its own.
+    FoundAtOnce,
+    /// A recovery chooses the least up-to-date of the surviving replicas.
+    ForceShorterLog,
+    /// After an unclean election, a replica that returns takes part in its group before it has caught up.
+    ReturningReplicaVotes,
     /// A leader whose disk is stalled keeps announcing its leadership.
     StalledLeaderAnnounces,
 }
@@ -64,7 +74,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 18] = [
+        pub const ALL: [PlantedBug; 23] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -82,6 +92,11 @@ mod sim {
             PlantedBug::SweepNewerObjects,
             PlantedBug::IgnoreClones,
             PlantedBug::SweepUnknownTopics,
+            PlantedBug::RejectedStartAdvances,
+            PlantedBug::TruncateWithoutSaving,
+            PlantedBug::FoundAtOnce,
+            PlantedBug::ForceShorterLog,
+            PlantedBug::ReturningReplicaVotes,
             PlantedBug::StalledLeaderAnnounces,
         ];
 
@@ -115,6 +130,11 @@ mod sim {
                 PlantedBug::SweepNewerObjects => "sweep-newer-objects",
                 PlantedBug::IgnoreClones => "ignore-clones",
                 PlantedBug::SweepUnknownTopics => "sweep-unknown-topics",
+                PlantedBug::RejectedStartAdvances => "rejected-start-advances",
+                PlantedBug::TruncateWithoutSaving => "truncate-without-saving",
+                PlantedBug::FoundAtOnce => "found-at-once",
+                PlantedBug::ForceShorterLog => "force-shorter-log",
+                PlantedBug::ReturningReplicaVotes => "returning-replica-votes",
                 PlantedBug::StalledLeaderAnnounces => "stalled-leader-announces",
             }
         }

@@ -28,8 +28,8 @@ operators, see [Moving from Kafka](moving-from-kafka.md).
 - **`acks=1` is not faster than `acks=all`.** Both wait until a majority of the replicas has stored the record. Only
   `acks=all` also enforces `min.insync.replicas`. A partition with two replicas and a witness is an exception: while
   its follower is unavailable, the leader alone stores new records.
-- **There is no unclean leader election.** A partition that has lost its majority is unavailable until enough replicas
-  return.
+- **Unclean leader elections are held only on request.** A partition that has lost its majority is unavailable until
+  enough replicas return, or until you [recover it](disaster-recovery.md#recover-a-partition).
 - **Leader epochs start at 1, not 0.** If an application seeks to an offset with a hard-coded leader epoch of 0, the
   consumer is told that the log was truncated. Omit the epoch if you do not know it.
 - **An auto-created topic appears in the first Metadata response.** Kafka first returns UNKNOWN_TOPIC_OR_PARTITION, and

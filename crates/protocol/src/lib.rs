@@ -16,6 +16,7 @@
 //! - [`fetch`] encodes a Fetch response around slices of the log.
 //! - [`client_codec`] encodes requests and decodes responses for clients.
 //! - [`records`] validates record batches, and compresses and decompresses them within limits.
+//! - [`generation`] and [`recovery`] define what brokers exchange to detect copies and to recover from disasters.
 //! - [`compatibility`] renders the list of supported APIs for the manual.
 
 pub mod api;
@@ -28,11 +29,13 @@ pub mod fields;
 pub mod frame;
 pub mod frame_part;
 mod frame_writer;
+pub mod generation;
 pub mod header;
 pub mod limits;
 pub mod messages;
 pub mod placement;
 pub mod records;
+pub mod recovery;
 pub mod request;
 pub mod response;
 mod response_errors;

@@ -24,7 +24,7 @@ use crate::cluster::{AssignmentValidity, Cluster, HostedReplica, NoFrames};
 use crate::codec::{encode_membership, encode_vote};
 use crate::corruption::CorruptLogs;
 use crate::limits::LEASE_MS;
-use crate::log_conflict::truncate_conflict;
+use crate::log_conflict::resolve_conflict;
 use crate::log_store::LogStore;
 use crate::lost_vote::recover_vote;
 use crate::members::ReplicaKey;
@@ -258,6 +258,8 @@ impl RaftGroups {
         partition.state.membership.plan_sole_replica(is_me(&voters));
         let is_only = !joins && partition.state.membership.is_only_voter() || is_me(&founders);
         let is_only = is_only && !me.is_witness() && partition.state.catch_up.may_vote();
+        let is_forced = |cluster: &Arc<Cluster>| cluster.has_forced_leader(spec.group_id);
+        let is_only = is_only && !self.cluster.as_ref().is_some_and(is_forced);
         if let Some(cluster) = self.cluster.as_ref().filter(|_| !me.is_witness()) {
             let notifier = cluster.notifier(spec.group_id);
             partition.state.observers.set_monitor(notifier);
@@ -284,6 +286,40 @@ impl RaftGroups {
             cluster.add_group(identity.group_id, replica);
         }
         Ok(partition)
+    }
+
+    /// Lets `read` look at a log, which is opened for that if its replica is not running. Returns `None` if this broker
+    /// does not have the log.
+    ///
+    /// # Errors
+    /// The log is corrupt, is being opened, or cannot be read.
+    pub async fn inspect<T: Send + 'static>(
+        &self,
+        topic: &str,
+        identity: PartitionIdentity,
+        read: impl FnOnce(&Log) -> io::Result<T> + Send + 'static,
+    ) -> Result<Option<T>, OpenPartitionError> {
+        let cluster = self.cluster.as_ref();
+        let running = cluster.and_then(|it| it.replica(identity.group_id));
+        let (dirs, name) = (self.dirs.clone(), identity.directory_name(topic));
+        let inspecting = blocking(move || {
+            if let Some(partition) = running {
+                return Ok(Some(read(partition.log())?));
+            }
+            for dir in dirs.iter() {
+                if dir.has_log(&name, identity)? {
+                    let config = LogConfig::default();
+                    let (log, recovered) =
+                        Log::open(dir, &name, identity, config, OnCorruption::Reject)?;
+                    log_recovery(&name, &recovered);
+                    let found = read(&log);
+                    log.close()?;
+                    return Ok(Some(found?));
+                }
+            }
+            Ok(None)
+        });
+        inspecting.await?
     }
 
     /// The directory for a log. The metadata's and those of witnesses are in the first, and are lost only with it.
@@ -503,12 +539,12 @@ async fn stop_group(partition: Partition, last: fn(&Log) -> io::Result<()>) -> i
     partition.state.observers.wake_waiters();
     let close = move || {
         let log = partition.log();
-        let theirs = partition.state.conflicting_entry.get();
-        if let Some(error) = theirs.and_then(|theirs| truncate_conflict(log, theirs).err()) {
+        let conflict = partition.state.conflicting_entry.get();
+        if let Some(error) = conflict.and_then(|it| resolve_conflict(log, it).err()) {
             tracing::warn!(
                 partition = %log.name(), %error,
-                "Could not truncate committed records that conflict with the leader's log; the broker will \
-                 reopen this replica and retry"
+                "Could not save and truncate committed records that conflict with the leader's log; the broker \
+                 will reopen this replica and retry. Check the free disk space"
             );
         }
         last(log)

@@ -14,6 +14,7 @@
 //! - `witness` implements voters that store no records.
 //! - `raft_rpc` sends and handles Raft requests.
 //! - `lost_vote` recovers a replica whose last vote may have been lost.
+//! - `survey` and `forced` let one replica continue a group that has lost its majority.
 //! - `cluster` communicates with the other brokers on behalf of all groups on this broker.
 //! - `cleaner` compacts logs, and `scrubber` finds and repairs corrupt data.
 //! - `groups` opens and closes replicas.
@@ -24,6 +25,7 @@ pub mod cluster;
 mod codec;
 mod corruption;
 mod entry;
+mod forced;
 mod group_leaders;
 mod groups;
 mod leadership;
@@ -41,6 +43,7 @@ mod replica;
 mod scrubber;
 mod snapshot;
 mod state_machine;
+mod survey;
 mod throttle;
 mod ticket;
 mod traffic;
@@ -70,6 +73,7 @@ pub use partition::{
 };
 pub use quorum::{Quorum, ReplicaProgress};
 pub use scrubber::{ScrubConfig, Scrubber};
+pub use survey::ReplicaSummary;
 pub use throttle::{PartitionThrottle, ReplicaSelection, ThrottleRates};
 pub use ticket::{AppendError, AppendTicket, AppendedBatch};
 pub use traffic::{PartitionTraffic, TrafficTotals};

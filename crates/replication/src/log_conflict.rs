@@ -1,19 +1,21 @@
 //! Conflicts between the leader's log and entries that are committed here.
 //!
-//! They cannot occur while every disk keeps what it has synced. With asynchronous flushes, or disks that
-//! lie about syncs, machines that lose power may elect a leader without records that were committed. The
-//! others have then lost these records, and a replica that still has them has to truncate them, since the
-//! log must be the same everywhere. openraft does not truncate committed entries, so the log is truncated
-//! while the replica is closed, and reopened with nothing marked as committed.
+//! They cannot occur while every disk keeps what it has synced. But machines that lose power with asynchronous
+//! flushes, an old copy of a log directory, or an unclean election can bring about a leader without records that were
+//! committed. A replica that still has them saves a copy of its log, and then truncates them, since the log must be
+//! the same everywhere. openraft does not truncate committed entries, so the log is truncated while the replica is
+//! closed, and reopened with nothing marked as committed.
 
 use std::io;
 use std::sync::OnceLock;
 
 use openraft::entry::RaftEntry;
 use openraft::raft::AppendEntriesRequest;
+use ottla_platform::planted::PlantedBug;
 use ottla_protocol::LeaderEpoch;
 use ottla_storage::{Log, LogId, LogIndex, SegmentSnapshot};
 
+use crate::partition::Partition;
 use crate::type_config::TypeConfig;
 use crate::types::to_log_id;
 
@@ -38,6 +40,14 @@ pub(crate) fn find_conflict(
     (other.index <= committed_index(log)?).then_some(other)
 }
 
+/// An entry of the leader's log that conflicts with a committed entry here, as far as its snapshot tells.
+pub(crate) fn find_conflict_in_snapshot(log: &Log, snapshot: &SegmentSnapshot) -> Option<LogId> {
+    let last = log.state().last?.index;
+    let index = committed_index(log)?.min(last).min(snapshot.last?.index);
+    let term = term_at(&snapshot.terms, index)?;
+    (term_at(&log.terms(), index)? != term).then_some(LogId { term, index })
+}
+
 /// Whether the log has this entry, and not another one at its index.
 pub(crate) fn has_entry(log: &Log, id: LogId) -> bool {
     id.index < log.state().next_index && term_at(&log.terms(), id.index) == Some(id.term)
@@ -58,35 +68,68 @@ fn committed_index(log: &Log) -> Option<LogIndex> {
     settled.max(log.read_committed().map(|id| id.index))
 }
 
-/// The first entry of the leader's log that conflicts with a committed one here, once one has been found.
+/// A conflict, once one has been found.
 #[derive(Debug, Default)]
-pub(crate) struct ConflictingEntry(OnceLock<LogId>);
+pub(crate) struct ConflictingEntry(OnceLock<LogConflict>);
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LogConflict {
+    /// The entry of the leader's log.
+    theirs: LogId,
+    /// The term of that leader.
+    leader_term: LeaderEpoch,
+}
 
 impl ConflictingEntry {
-    /// Notes that the leader has this entry in place of one that is committed in `log`.
-    pub(crate) fn set(&self, log: &Log, theirs: LogId) {
-        if self.0.set(theirs).is_ok() {
-            tracing::error!(
-                partition = %log.name(),
-                %theirs,
-                committed = log.read_committed().map(tracing::field::display),
-                "The leader's log conflicts with committed records on this replica, which will be truncated; \
-                 the likely cause is that brokers lost power before syncing the records to disk",
-            );
-        }
-    }
-
-    pub(crate) fn get(&self) -> Option<LogId> {
+    pub(crate) fn get(&self) -> Option<LogConflict> {
         self.0.get().copied()
     }
 }
 
-/// Truncates the log from the first conflicting entry on. Only for a log that is about to be closed.
+impl Partition {
+    /// Stops the replica because the leader of `leader_term` has this entry in place of one that is committed here.
+    /// The owner of the replica then closes and reopens it.
+    pub(crate) fn stop_for_conflict(&self, theirs: LogId, leader_term: LeaderEpoch) {
+        let conflict = LogConflict {
+            theirs,
+            leader_term,
+        };
+        if self.state.conflicting_entry.0.set(conflict).is_err() {
+            return;
+        }
+        tracing::error!(
+            partition = %self.log().name(),
+            %theirs,
+            committed = self.log().read_committed().map(tracing::field::display),
+            "The leader's log conflicts with committed records on this replica, which will be saved and then \
+             truncated. The cause is an unclean leader election, a broker that was started from an old copy of \
+             its log directory, or brokers that lost power before syncing the records to disk",
+        );
+        let raft = self.raft.clone();
+        tokio::spawn(async move { raft.shutdown().await });
+    }
+}
+
+/// Saves the log and truncates it from the first conflicting entry on. Only for a log that is about to be closed.
 /// Blocks.
 ///
 /// # Errors
 /// The disk fails or is full: the conflict is then found again after the replica has been reopened.
-pub(crate) fn truncate_conflict(log: &Log, theirs: LogId) -> io::Result<()> {
+pub(crate) fn resolve_conflict(log: &Log, conflict: LogConflict) -> io::Result<()> {
+    let end_offset = log.state().log_end_offset;
+    let has_records = !log.identity().is_witness() && end_offset > log.first_local_offset();
+    if has_records && !PlantedBug::TruncateWithoutSaving.is_active() {
+        let saved = log.save_copy(conflict.theirs.index, conflict.leader_term)?;
+        tracing::warn!(
+            partition = %log.name(), directory = %saved.display(), %end_offset,
+            "Saved a copy of the log before truncating it. `ottla dump --records` prints the records in this \
+             directory; delete it when you no longer need them"
+        );
+    }
+    truncate_conflict(log, conflict.theirs)
+}
+
+fn truncate_conflict(log: &Log, theirs: LogId) -> io::Result<()> {
     log.forget_committed();
     match log.state().purged {
         // Nothing is left of what the logs have in common, so the leader has to send all of its own.

@@ -37,6 +37,7 @@ pub use config::{FlushPolicy, LogConfig, Retention, TieringConfig};
 pub use dir::{
     DirectoryMeta, DiskCondition, DiskProbe, IoDriver, LogDir, LogDirError, LogDirOptions,
     LogDirSet, LogDirSetError, LogDirStats, OnFailure, PartitionDirectory, VolumeSpace,
+    lock_log_directory, read_generation_file, write_generation_file,
 };
 pub use entry::{EntryKind, EntryMeta};
 pub use epochs::{EpochEnd, EpochStart};

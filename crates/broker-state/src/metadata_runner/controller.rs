@@ -352,6 +352,7 @@ mod tests {
                 in_controlled_shutdown: false,
                 log_dirs: Vec::new(),
                 voter_policy: vote(id.abs()),
+                generation: None,
             }));
         }
         image

@@ -19,10 +19,11 @@ use super::quorum::QuorumTracker;
 use crate::context::BrokerContext;
 use crate::dynamic_config::DynamicConfig;
 use crate::metadata_cache::MetadataCache;
+use crate::recovery::{RecoveryService, SurvivorRequest};
 use crate::shard::ShardHandle;
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum ControllerRequest {
+pub(crate) enum ControllerRequest {
     Change(MetadataInput),
     /// Who replicates the metadata, and how far.
     DescribeQuorum,
@@ -30,6 +31,8 @@ pub(super) enum ControllerRequest {
     DescribeLoad,
     /// A broker asks another for the points of its charts.
     DescribeHistory(HistoryQuery),
+    /// The broker that leads a recovery asks another.
+    Recovery(SurvivorRequest),
 }
 
 /// A reply, and the end of the metadata log that an image has to cover to show its effect.
@@ -49,6 +52,7 @@ pub struct ControllerService {
     pub quorum: Arc<QuorumTracker>,
     pub load_reporter: Arc<LoadReporter>,
     pub metrics: Arc<Metrics>,
+    pub recovery: RecoveryService,
 }
 
 impl PeerRequestHandler for ControllerService {
@@ -72,6 +76,9 @@ impl PeerRequestHandler for ControllerService {
                 let points = serde_json::to_vec(&self.metrics.history.lock().query(&query));
                 let answer = points.map(Bytes::from).map_err(|_| PeerError::Malformed);
                 return std::future::ready(answer).boxed();
+            }
+            Ok(ControllerRequest::Recovery(request)) => {
+                return self.recovery.handle_survivor_request(request);
             }
             Err(_) => return std::future::ready(Err(PeerError::Malformed)).boxed(),
         };
@@ -115,7 +122,7 @@ impl BrokerContext {
     }
 }
 
-pub(super) fn encode_request(request: &ControllerRequest) -> Bytes {
+pub(crate) fn encode_request(request: &ControllerRequest) -> Bytes {
     serde_json::to_vec(request)
         .expect("a question is made of texts, numbers and lists")
         .into()

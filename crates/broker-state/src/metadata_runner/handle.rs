@@ -39,10 +39,10 @@ const LOGGER: &str = "ottla_broker::metadata_runner::handle";
 /// Changes the metadata. Cheap to clone.
 #[derive(Clone)]
 pub struct MetadataHandle {
-    node_id: NodeId,
+    pub(super) node_id: NodeId,
     route: Arc<ControllerRoute>,
     /// Epoch of this broker's registration; −1 before the first.
-    broker_epoch: Arc<AtomicI64>,
+    pub(super) broker_epoch: Arc<AtomicI64>,
 }
 
 /// How to reach the leader of the metadata partition.
@@ -465,7 +465,7 @@ impl MetadataHandle {
     }
 
     /// If this broker leads, the request is queued now and the future only waits.
-    fn ask<T>(
+    pub(super) fn ask<T>(
         &self,
         input: MetadataInput,
         of: fn(MetadataReply) -> Option<T>,

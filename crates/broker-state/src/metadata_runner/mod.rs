@@ -1,6 +1,6 @@
 //! The cluster's metadata on this node: the replicated state machine that decides on changes.
 //!
-//! - [`handle`]: how the rest of the node changes the metadata;
+//! - [`handle`], [`recovery_requests`]: how the rest of the node changes the metadata;
 //! - [`controller_service`]: how other brokers do;
 //! - [`controller`]: the controller: fencing of brokers, and members of the metadata quorum;
 //! - [`balancer`], [`load_report`]: moves of replicas and leaders by the load of brokers;
@@ -8,13 +8,14 @@
 //! - [`reassignment_tracker`]: completion of reassignments, as the partitions' leaders see it;
 //! - [`record_level`]: completion of this broker's registration after an upgrade;
 //! - [`records`]: encoding of the metadata's records;
-//! - [`peer_discovery`]: which brokers to connect to;
+//! - [`known_brokers`]: which brokers to connect to, and where; [`peer_discovery`]: keeps the connections so;
 //! - [`publisher`]: what happens with each new image.
 
 mod balancer;
 mod controller;
 mod controller_service;
 mod handle;
+mod known_brokers;
 mod load_report;
 mod peer_discovery;
 mod publisher;
@@ -22,13 +23,15 @@ mod quorum;
 mod reassignment_tracker;
 mod record_level;
 mod records;
+mod recovery_requests;
 
 pub use balancer::Balancer;
 pub use controller::Controller;
 pub use controller_service::ControllerService;
+pub(crate) use controller_service::{ControllerRequest, encode_request};
 pub use handle::{ControllerRoute, MetadataHandle, MetadataResult};
 pub use load_report::LoadReporter;
-pub use peer_discovery::{BootstrapState, PeerDiscovery};
+pub use peer_discovery::{BootstrapState, DiscoveryOptions, PeerDiscovery};
 pub use publisher::{MetadataPublisher, ReplicaPlanner};
 pub use quorum::{QuorumReplicaState, QuorumState, QuorumTracker};
 pub use reassignment_tracker::ReassignmentTracker;
@@ -38,6 +41,9 @@ pub use record_level::RecordLevelUpdate;
 pub const METADATA_GROUP_ID: u64 = 0;
 /// Topic name of the metadata log, as in Kafka.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
+/// Its topic ID, as in Kafka.
+pub const METADATA_TOPIC_ID: ottla_protocol::TopicId =
+    ottla_protocol::TopicId(uuid::Uuid::from_u128(1));
 /// Name of the endpoint that a broker registers for its inter-broker listener. No client listener
 /// has this name: theirs are in upper case.
 pub const PEER_LISTENER: &str = "peer";

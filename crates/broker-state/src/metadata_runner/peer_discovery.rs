@@ -1,21 +1,29 @@
-//! Which brokers this one connects to: those in the metadata and, as long as some of them are not registered yet, the
-//! brokers that it joined or bootstrapped the cluster with.
+//! Keeps the connections to the other brokers in line with what is known of them, and asks the seeds for the addresses of
+//! those that cannot be reached.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures::future::join_all;
+use ottla_config::HostPort;
 use ottla_metadata::image::{BrokerRegistration, MetadataImage};
 use ottla_protocol::NodeId;
 use ottla_replication::cluster::Cluster;
 use ottla_replication::transport::{
-    BrokerAddress, BrokerGeneration, ClusterInfo, DiscoveryResponse, PeerBroker,
-    RegisteredDirectory,
+    BrokerAddress, ClusterInfo, DiscoveryResponse, PeerBroker, PeerSecurity, RegisteredDirectory,
+    discover,
 };
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use uuid::Uuid;
+use tokio::time::sleep;
 
-use super::PEER_LISTENER;
+use super::known_brokers::{KnownBrokers, PeerAddress, PeerView, address, is_other_cluster};
+
+/// The pause between two rounds of requests to the seeds: for a broker that depends on them, and for any other.
+const SEARCH_PAUSE: Duration = Duration::from_millis(250);
+const IDLE_PAUSE: Duration = Duration::from_secs(2);
 
 /// How a broker came to its cluster; needed until all these brokers are registered in the metadata. Saved in the log
 /// directory as JSON, so the names of the fields must not change.
@@ -27,163 +35,213 @@ pub struct BootstrapState {
     pub brokers: Vec<BrokerAddress>,
 }
 
-/// Keeps the peer connections up to date with the metadata.
-pub struct PeerDiscovery {
-    peers: Arc<Cluster>,
-    me: BrokerAddress,
-    seeds: Vec<String>,
-    cluster_id: String,
-    state: Mutex<KnownBrokers>,
+pub struct DiscoveryOptions {
+    pub peers: Arc<Cluster>,
+    pub security: Arc<PeerSecurity>,
+    pub me: BrokerAddress,
+    pub seeds: Vec<HostPort>,
 }
 
-struct KnownBrokers {
-    /// `None` once all of its brokers have been registered in the metadata.
-    beginning: Option<BootstrapState>,
-    /// See [`PeerDiscovery::assume`].
-    assumed: Vec<BrokerAddress>,
-    known: BTreeMap<i32, BrokerAddress>,
-    runs: BTreeMap<NodeId, BrokerGeneration>,
-    out_of_service: Vec<i32>,
+/// See the module documentation.
+pub struct PeerDiscovery {
+    options: DiscoveryOptions,
+    /// What is known, and what the connections were last set to. Lock order: before the locks of the cluster.
+    state: Mutex<(KnownBrokers, PeerView)>,
 }
 
 impl PeerDiscovery {
-    /// Connects to the brokers that it joined or bootstrapped the cluster with.
+    /// Begins to connect. `logged` is the state of the whole local metadata log, committed or not.
     pub fn new(
-        peers: Arc<Cluster>,
-        me: BrokerAddress,
-        seeds: Vec<String>,
-        cluster_id: String,
+        options: DiscoveryOptions,
         beginning: Option<BootstrapState>,
+        logged: MetadataImage,
     ) -> PeerDiscovery {
-        let meeting = PeerDiscovery {
-            peers,
-            me,
-            seeds,
-            cluster_id,
-            state: Mutex::new(KnownBrokers {
-                beginning,
-                assumed: Vec::new(),
-                known: BTreeMap::new(),
-                runs: BTreeMap::new(),
-                out_of_service: Vec::new(),
-            }),
+        let (me, identity) = (options.me.clone(), options.peers.identity().clone());
+        let known = KnownBrokers::new(me, identity, beginning, logged, !options.seeds.is_empty());
+        let discovery = PeerDiscovery {
+            options,
+            state: Mutex::new((known, PeerView::default())),
         };
-        meeting.update(&MetadataImage::default());
-        meeting
+        discovery.change(|_| {});
+        discovery
     }
 
-    /// Connects to the brokers of an image that may be outdated, whatever log directory they have now, until
-    /// there is a committed one.
-    pub fn assume(&self, image: &MetadataImage) {
-        let anywhere = |broker: BrokerAddress| BrokerAddress {
-            directory: Uuid::nil(),
-            ..broker
-        };
-        let brokers = image.brokers().filter_map(|it| contact(it));
-        self.state.lock().assumed = brokers.map(anywhere).collect();
-        self.update(&MetadataImage::default());
+    /// Sets the state of the local log, if that could not be read at first.
+    pub fn set_logged(&self, logged: MetadataImage) {
+        self.change(|known| known.logged = Some(logged));
     }
 
-    /// Connects to the brokers in a metadata image.
+    /// Connects to the brokers in the local log, whatever log directory they have now, until there is a committed image.
+    pub fn assume_logged(&self) {
+        self.change(KnownBrokers::assume_logged);
+    }
+
+    /// Connects to the brokers in a committed image.
     pub fn update(&self, image: &MetadataImage) {
-        let mut state = self.state.lock();
-        if state
-            .beginning
-            .as_ref()
-            .is_some_and(|it| is_complete(it, image))
-        {
-            state.beginning = None;
+        self.change(|known| known.set_committed(image, |node| self.options.peers.is_alive(node)));
+    }
+
+    /// Notes the addresses that brokers have given for themselves. A broker that responds stays where it is.
+    pub(crate) fn learn_addresses(&self, mut addresses: BTreeMap<NodeId, PeerAddress>) {
+        addresses.retain(|node, _| !self.options.peers.is_alive(*node));
+        if !addresses.is_empty() {
+            self.change(|known| {
+                addresses
+                    .into_iter()
+                    .for_each(|(node, at)| known.set_hint(node, at))
+            });
         }
-        let initial_brokers = state.beginning.iter().flat_map(|it| it.brokers.clone());
-        let mut known: BTreeMap<i32, BrokerAddress> =
-            initial_brokers.map(|one| (one.node, one)).collect();
-        if image.brokers().next().is_some() {
-            state.assumed.clear();
-        }
-        known.extend(state.assumed.iter().map(|one| (one.node, one.clone())));
-        known.extend(
-            image
-                .brokers()
-                .filter_map(|one| Some((one.id.0, contact(one)?))),
-        );
-        known.insert(self.me.node, self.me.clone());
-        let fenced = image.brokers().filter(|broker| broker.fenced);
-        // A founder that crashed before it had a log directory returns with another one, and nobody would fence it.
-        let unregistered = known.keys().copied().filter(|node| {
-            image.brokers().next().is_some()
-                && *node != self.me.node
-                && !image.was_ever_registered(NodeId(*node))
-        });
-        let out_of_service: Vec<i32> = fenced
-            .map(|broker| broker.id.0)
-            .chain(unregistered)
+    }
+
+    /// Whether all brokers that this one joined or bootstrapped the cluster with have been registered in the metadata.
+    pub fn is_bootstrapped(&self) -> bool {
+        self.state.lock().0.beginning.is_none()
+    }
+
+    /// Whether the seeds name no other broker, so that this one could not rejoin with an empty disk.
+    pub(crate) fn lacks_seeds(&self) -> bool {
+        let me = &self.options.me;
+        self.options.seeds.iter().all(|seed| is_at(me, seed))
+    }
+
+    pub(crate) fn address_of(&self, node: NodeId) -> Option<PeerAddress> {
+        let broker = self.state.lock().1.brokers.get(&node.0).cloned()?;
+        (!broker.host.is_empty()).then_some((broker.host, broker.port))
+    }
+
+    /// Whether a broker of `image` is running in this cluster, at its registered address or as a seed. It need not accept
+    /// this broker's connections.
+    pub(crate) async fn responds(
+        &self,
+        image: &MetadataImage,
+        broker: &BrokerRegistration,
+    ) -> bool {
+        let is_original = is_other_cluster(image, self.options.peers.identity())
+            || image.is_from_original(broker);
+        let registered = address(broker).filter(|_| !is_original);
+        let registered = registered.map(|(host, port)| HostPort { host, port });
+        let addresses = self
+            .options
+            .seeds
+            .iter()
+            .cloned()
+            .chain(registered)
             .collect();
-        let runs: BTreeMap<NodeId, BrokerGeneration> = image.brokers().filter_map(run).collect();
-        if state.known == known && state.out_of_service == out_of_service && state.runs == runs {
+        let found = self.ask(addresses).await;
+        found
+            .iter()
+            .any(|(it, _)| broker.directories.contains(&it.directory))
+    }
+
+    /// Asks the seeds for addresses whenever a broker cannot be reached. Runs forever.
+    pub(crate) async fn ask_seeds(&self) -> Infallible {
+        loop {
+            let (is_searching, brokers) = {
+                let (known, view) = &*self.state.lock();
+                (known.uses_only_hints, view.brokers.clone())
+            };
+            let DiscoveryOptions {
+                peers, me, seeds, ..
+            } = &self.options;
+            let (reached, missing): (Vec<_>, Vec<_>) = brokers
+                .values()
+                .partition(|it| it.node == me.node || peers.is_alive(it.node_id()));
+            // A seed that is reached knows the other addresses, which only a searching broker takes from it.
+            let is_useful =
+                |seed: &&HostPort| is_searching || !reached.iter().any(|it| is_at(it, seed));
+            let useful = seeds
+                .iter()
+                .filter(|_| !missing.is_empty())
+                .filter(is_useful);
+            for (seed, others) in self.ask(useful.cloned().collect()).await {
+                self.learn_addresses([(seed.node_id(), (seed.host, seed.port))].into());
+                self.change(|known| {
+                    for other in others {
+                        if known.uses_only_hints && !known.has_hint(other.node_id()) {
+                            known.set_hint(other.node_id(), (other.host, other.port));
+                        }
+                    }
+                });
+            }
+            sleep(if is_searching {
+                SEARCH_PAUSE
+            } else {
+                IDLE_PAUSE
+            })
+            .await;
+        }
+    }
+
+    /// The brokers of this cluster that respond at these addresses, each with the brokers whose addresses it knows.
+    async fn ask(&self, addresses: Vec<HostPort>) -> Vec<(BrokerAddress, Vec<BrokerAddress>)> {
+        let security = &self.options.security;
+        let requests: Vec<_> = addresses
+            .iter()
+            .map(|it| discover(security, &it.host, it.port))
+            .collect();
+        let own = &*self.options.peers.identity().cluster_id;
+        let members = join_all(requests)
+            .await
+            .into_iter()
+            .flatten()
+            .filter_map(|found| {
+                let cluster = found.cluster.filter(|it| it.cluster_id == own)?;
+                Some((found.me, cluster.brokers))
+            });
+        members.collect()
+    }
+
+    /// Changes what is known, and the connections with it.
+    fn change(&self, change: impl FnOnce(&mut KnownBrokers)) {
+        let (known, published) = &mut *self.state.lock();
+        let DiscoveryOptions {
+            peers, me, seeds, ..
+        } = &self.options;
+        let was_bootstrapping = known.beginning.is_some();
+        change(known);
+        peers.admission().revoke(known.revoked());
+        let view = known.view();
+        if view == *published && was_bootstrapping == known.beginning.is_some() {
             return;
         }
-        self.peers.set_generations(runs.clone());
-        self.peers.set_peers(known.values().map(|one| PeerBroker {
+        peers.admission().set_starts(view.starts.clone());
+        peers.set_peers(view.brokers.values().map(|one| PeerBroker {
             node: one.node_id(),
             host: one.host.clone(),
             port: one.port,
             directory: (!one.directory.is_nil()).then_some(one.directory),
         }));
-        let founding = state.beginning.as_ref().filter(|it| it.is_founder);
-        let founders = founding.iter().flat_map(|it| &it.brokers);
-        self.peers.set_discovery_response(DiscoveryResponse {
-            me: self.me.clone(),
-            seeds: self.seeds.clone(),
+        let founding = known.beginning.iter().filter(|it| it.is_founder);
+        let registrations = view.starts.iter().map(|(node, start)| RegisteredDirectory {
+            node: node.0,
+            directory: start.directory,
+            epoch: start.epoch,
+        });
+        peers.set_discovery_response(DiscoveryResponse {
+            me: me.clone(),
+            seeds: seeds.iter().map(HostPort::to_string).collect(),
             cluster: Some(ClusterInfo {
-                cluster_id: self.cluster_id.clone(),
-                brokers: known.values().cloned().collect(),
-                founders: founders.map(|one| one.node).collect(),
-                out_of_service: out_of_service.clone(),
-                registrations: runs.iter().map(registered_directory).collect(),
+                cluster_id: peers.identity().cluster_id.to_string(),
+                brokers: view
+                    .brokers
+                    .values()
+                    .filter(|it| !it.host.is_empty())
+                    .cloned()
+                    .collect(),
+                founders: founding
+                    .flat_map(|it| &it.brokers)
+                    .map(|one| one.node)
+                    .collect(),
+                out_of_service: view.out_of_service.clone(),
+                registrations: registrations
+                    .filter(|it| known.is_committed(it.node))
+                    .collect(),
             }),
         });
-        state.known = known;
-        state.runs = runs;
-        state.out_of_service = out_of_service;
-    }
-
-    /// Whether all brokers that this one joined or bootstrapped the cluster with have been registered in the metadata.
-    pub fn is_bootstrapped(&self) -> bool {
-        self.state.lock().beginning.is_none()
+        *published = view;
     }
 }
 
-fn is_complete(beginning: &BootstrapState, image: &MetadataImage) -> bool {
-    // This includes brokers that have been unregistered since.
-    let was_registered = |one: &BrokerAddress| image.was_ever_registered(NodeId(one.node));
-    beginning.brokers.iter().all(was_registered)
-}
-
-/// The latest start of a broker that is in the metadata.
-fn run(broker: &Arc<BrokerRegistration>) -> Option<(NodeId, BrokerGeneration)> {
-    let run = BrokerGeneration {
-        directory: *broker.directories.first()?,
-        starts: broker.start_count,
-        incarnation: broker.incarnation_id,
-        epoch: broker.epoch,
-    };
-    Some((broker.id, run))
-}
-
-fn registered_directory((node, run): (&NodeId, &BrokerGeneration)) -> RegisteredDirectory {
-    RegisteredDirectory {
-        node: node.0,
-        directory: run.directory,
-        epoch: run.epoch,
-    }
-}
-
-fn contact(broker: &BrokerRegistration) -> Option<BrokerAddress> {
-    let endpoint = broker.endpoint(PEER_LISTENER)?;
-    Some(BrokerAddress {
-        node: broker.id.0,
-        directory: *broker.directories.first()?,
-        host: endpoint.host.clone(),
-        port: endpoint.port,
-    })
+fn is_at(broker: &BrokerAddress, address: &HostPort) -> bool {
+    broker.host == address.host && broker.port == address.port
 }

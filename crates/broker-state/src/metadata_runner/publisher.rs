@@ -159,6 +159,10 @@ impl StateObserver<MetadataStateMachine> for MetadataPublisher {
                 group == METADATA_GROUP_ID || groups.contains(&group)
             });
         }
+        let forced = next.moving().filter_map(|(.., partition)| {
+            Some((partition.group_id, **partition.forced_leader.as_ref()?))
+        });
+        self.peers.set_forced_leaders(forced.collect());
         self.discovery.update(&next);
         self.metadata_cache.publish(Arc::clone(&next), end);
         self.planner.follow(&next).await;

@@ -49,6 +49,7 @@ impl ReassignmentTracker {
     fn completed_here(&self, image: &MetadataImage) -> Vec<CompleteReassignment> {
         let settled = image.moving().filter_map(|(topic, number, partition)| {
             let replica = self.partitions.find(topic.id, number).ok()?;
+            let leader_epoch = replica.partition.leading_epoch()?;
             let held_by = partition.target_voters();
             let is_held = replica
                 .partition
@@ -57,6 +58,7 @@ impl ReassignmentTracker {
                 topic_id: topic.id,
                 partition: number,
                 members: held_by,
+                leader_epoch,
             })
         });
         settled.collect()

@@ -82,6 +82,7 @@ mod tests {
                 record_level: *record_level,
                 is_statically_cordoned: false,
                 other_log_dirs: 0,
+                generation: None,
             }));
         }
         image
@@ -101,6 +102,7 @@ mod tests {
             record_level: 1,
             is_statically_cordoned: false,
             other_log_dirs: 0,
+            generations: None,
         };
         assert!(!is_complete(&image(&[]), &own));
         assert!(!is_complete(&image(&[(1, 0), (2, 1)]), &own));

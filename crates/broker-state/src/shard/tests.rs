@@ -183,6 +183,7 @@ fn registration(broker: i32) -> MetadataInput {
         features: Vec::new(),
         rack: None,
         directories: vec![directory(broker)],
+        generations: None,
     })
 }
 
@@ -235,6 +236,7 @@ async fn a_new_leader_has_everything_that_the_last_one_replied() {
         cluster_id: "test".to_owned(),
         features: Vec::new(),
         user: None,
+        copied_from: None,
     };
     process_on_leader(&nodes, MetadataInput::BootstrapCluster(found)).await;
     let leader = process_on_leader(&nodes, registration(4)).await;
@@ -280,6 +282,7 @@ async fn a_request_from_before_the_broker_led_is_not_processed() {
         cluster_id: "test".to_owned(),
         features: Vec::new(),
         user: None,
+        copied_from: None,
     });
     let early = questions.submit(found.clone());
     let shard = Shard::new(options, requests);

@@ -9,7 +9,9 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use ottla_metadata::config::LEAVING_BROKERS;
 use ottla_metadata::image::{MetadataImage, ResourceType, TopicImage};
-use ottla_metadata::operations::{AlterStore, CreateClusterSecret};
+use ottla_metadata::operations::{
+    AlterStore, CreateClusterSecret, PRODUCER_IDS_SKIPPED, SCHEMA_IDS_SKIPPED,
+};
 use ottla_metadata::record::{
     self, ClusterSecret, MetadataRecord, SchemaContextRecord, StoreState,
 };
@@ -30,9 +32,6 @@ use crate::context::BrokerContext;
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
 const IMPORT_BYTES: usize = 256 << 10;
-/// More than the lost cluster can have given out after its last checkpoint.
-const PRODUCER_IDS_SKIPPED: i64 = 1 << 32;
-const SCHEMA_IDS_SKIPPED: i32 = 100_000;
 
 fn rejection(text: String) -> io::Error {
     io::Error::new(ErrorKind::InvalidInput, text)

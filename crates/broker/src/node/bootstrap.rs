@@ -1,7 +1,8 @@
 //! The identity of the log directory, and the registration of this broker in the cluster.
 //!
 //! A directory without an identity gets one before anything else is written to it: that of a new cluster of one broker
-//! or, if `ottla.peer.seeds` is set, of the cluster that the broker joins or bootstraps with its seeds. The identity in
+//! or, if `ottla.peer.seeds` is set, of the cluster that the broker joins or bootstraps with its seeds. Before a
+//! broker founds a cluster alone, it listens for one that already has a broker at its address. The identity in
 //! the directory is authoritative: the configuration has to match it.
 
 use std::path::Path;
@@ -9,14 +10,17 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ottla_broker_state::metadata_runner::{
-    BootstrapState, METADATA_GROUP_ID, METADATA_TOPIC, MetadataHandle, PEER_LISTENER,
+    BootstrapState, METADATA_GROUP_ID, METADATA_TOPIC, METADATA_TOPIC_ID, MetadataHandle,
+    PEER_LISTENER,
 };
 use ottla_broker_state::partitions::replica_keys;
+use ottla_broker_state::recovery::DirectoryState;
 use ottla_config::{Config, HostPort};
 use ottla_metadata::operations::{BootstrapCluster, FoundingUser, MetadataError, RegisterBroker};
 use ottla_metadata::record::{BrokerEndpoint, FeatureRange, RECORD_LEVEL};
 use ottla_platform::disk::Disk;
 use ottla_platform::net::Listener;
+use ottla_platform::planted::PlantedBug;
 use ottla_platform::seed::Random;
 use ottla_protocol::types::uuid_from_random_bytes;
 use ottla_protocol::{ErrorCode, NodeId, TopicId};
@@ -27,14 +31,14 @@ use ottla_replication::{
     OpenPartitionError, Partition, PartitionSpec, RaftGroups, ReplicaStart as ReplicaBeginning,
 };
 use ottla_storage::{DirectoryMeta, LogConfig, LogDir};
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-use super::cluster_discovery::discover_cluster;
+use super::cluster_discovery::find_cluster;
 use super::startup_context::{StartError, StartupContext};
 use crate::features::SUPPORTED_FEATURES;
 
-pub(super) const METADATA_TOPIC_ID: TopicId = TopicId(Uuid::from_u128(1));
 /// Pause before the registration in the cluster is tried again.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// How often the log repeats that the broker is still waiting for its registration.
@@ -80,19 +84,15 @@ pub(super) async fn create_identity(
     };
     let directory_id = me.directory;
     let seeds = &config.peers.seeds;
-    let (found, beginning) = if seeds.is_empty() {
-        (None, None)
-    } else {
-        let presence = DiscoveryResponse {
-            me,
-            seeds: seeds.iter().map(HostPort::to_string).collect(),
-            cluster: None,
-        };
-        let seeking = discover_cluster(&presence, seeds, security, &context.health);
-        let answering = answer_discovery_while(listener, security, &presence, seeking);
-        let (found, beginning) = answering.await;
-        (found, Some(beginning))
+    let presence = DiscoveryResponse {
+        me,
+        seeds: seeds.iter().map(HostPort::to_string).collect(),
+        cluster: None,
     };
+    let (calls, called) = watch::channel(None);
+    let seeking = find_cluster(context, &presence, called);
+    let answering = answer_discovery_while(listener, security, &presence, &calls, seeking);
+    let (found, beginning) = answering.await;
     let directory = config.data_dir.display();
     let node = config.node_id;
     // Kafka's cluster ids have this format.
@@ -213,7 +213,7 @@ fn metadata_partition(beginning: ReplicaBeginning) -> PartitionSpec {
 pub(super) async fn register_broker(
     metadata: &MetadataHandle,
     config: &Config,
-    meta: &DirectoryMeta,
+    (meta, state): (&DirectoryMeta, DirectoryState),
     (advertised, peers_advertised): (&[(String, HostPort)], &HostPort),
     incarnation_id: Uuid,
     user: Option<FoundingUser>,
@@ -226,6 +226,7 @@ pub(super) async fn register_broker(
         cluster_id: meta.cluster_id.clone(),
         features: features.collect(),
         user,
+        copied_from: state.copied_from,
     };
     let endpoint = |name: &str, address: &HostPort| {
         let listener = config.listeners.iter().find(|it| it.name == name);
@@ -256,6 +257,8 @@ pub(super) async fn register_broker(
         record_level: RECORD_LEVEL,
         is_statically_cordoned: config.cordoned_dirs.len() > config.other_dirs.len(),
         other_log_dirs: u16::try_from(config.other_dirs.len()).unwrap_or(u16::MAX),
+        generations: Some(state.generations)
+            .filter(|_| !PlantedBug::RejectedStartAdvances.is_active()),
     };
     retry_until_committed(|| metadata.bootstrap_cluster(found.clone())).await?;
     retry_until_committed(|| metadata.register(registration.clone())).await?;
@@ -268,16 +271,24 @@ where
 {
     let mut logged_at = Instant::now();
     loop {
-        match send().await {
+        let duplicate = match send().await {
             Ok(Ok(response)) => return Ok(response),
+            // If this broker's disk was replaced, its earlier registration is about to be fenced.
+            Ok(Err(error)) if error.code == ErrorCode::DuplicateBrokerRegistration => Some(error),
             Ok(Err(rejected)) => return Err(StartError::Rejected(rejected)),
-            Err(_uncommitted) => {}
-        }
+            Err(_uncommitted) => None,
+        };
         if logged_at.elapsed() > REMINDER_INTERVAL {
             logged_at = Instant::now();
-            tracing::warn!(
-                "Waiting for a majority of the metadata quorum to register this broker; check that the other brokers are running and reachable"
-            );
+            if let Some(error) = duplicate {
+                tracing::warn!(%error, "Waiting for the cluster to fence an earlier broker with this node.id");
+            } else {
+                tracing::warn!(
+                    "Waiting for a majority of the metadata quorum to register this broker; check that the other \
+                     brokers are running and reachable. If their disks are permanently lost, run \
+                     `ottla recover majority`"
+                );
+            }
         }
         sleep(RETRY_PAUSE).await;
     }

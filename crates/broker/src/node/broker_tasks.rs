@@ -138,6 +138,7 @@ fn broker_context(
         transaction_verifier: TransactionVerifier::default(),
         metadata: cluster.metadata,
         peers: cluster.peers,
+        recovery: cluster.recovery,
         dynamic_config: startup.dynamic_config,
         directories,
         log_mover: cluster.log_mover,

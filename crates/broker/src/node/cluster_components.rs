@@ -12,6 +12,7 @@ use ottla_broker_state::metadata_runner::{
 };
 use ottla_broker_state::partitions::{LogMover, ReplicaManager, ResolveSettings};
 use ottla_broker_state::preferred_leader::LeaderBalancer;
+use ottla_broker_state::recovery::Recovery;
 use ottla_broker_state::shard::{Shard, ShardOptions};
 use ottla_broker_state::tiering::Foundations;
 use ottla_broker_state::topic_settings::TopicSettings;
@@ -35,7 +36,7 @@ use super::bootstrap::read_bootstrap_state;
 use super::founding_user::{founding_user, note_if_ignored};
 use super::startup_context::{StartError, StartupContext};
 use super::storage::NodeStorage;
-use super::{bootstrap, lost_directories, strays};
+use super::{bootstrap, lost_directories, recovery, strays};
 
 /// The tasks that act on the cluster metadata.
 pub(super) struct MetadataTasks {
@@ -66,6 +67,7 @@ pub(super) struct ClusterComponents {
     pub(super) log_mover: Arc<LogMover>,
     pub(super) metadata: MetadataHandle,
     pub(super) peers: Arc<Cluster>,
+    pub(super) recovery: Arc<Recovery>,
 }
 
 impl ClusterComponents {
@@ -95,14 +97,7 @@ impl ClusterComponents {
             directories: storage.directories.clone(),
         };
         following.apply_config(&metadata_cache.current());
-        let route = ControllerRoute {
-            partition: storage.metadata.clone(),
-            shard: context.metadata_shard.0.clone(),
-            peers: Arc::clone(&storage.peers),
-            metadata_cache: Arc::clone(&metadata_cache),
-            quorum: Arc::clone(&context.quorum),
-        };
-        let metadata = MetadataHandle::new(node_id, route);
+        let metadata = MetadataHandle::new(node_id, controller_route(context, storage));
         let options = ShardOptions {
             partition: storage.metadata.clone(),
             initial_state: MetadataImage::default(),
@@ -127,8 +122,15 @@ impl ClusterComponents {
             context.failure_reporter(),
         ));
         let mut overseeing = start_controller_tasks(context, storage, &metadata, &partitions);
-        let record_level_update = register(context, storage, &metadata, advertised).await?;
-        overseeing.spawn(record_level_update.run());
+        let recovery = recovery::start(context, storage, &metadata, &mut overseeing);
+        let registering = register(
+            context,
+            storage,
+            (&metadata, &recovery),
+            advertised,
+            &mut overseeing,
+        );
+        recovery::while_registering(context, &recovery, registering).await?;
         let directories = storage.directories.clone();
         lost_directories::report_lost_replicas(
             &directories,
@@ -165,8 +167,19 @@ impl ClusterComponents {
             log_mover,
             metadata,
             peers: Arc::clone(&storage.peers),
+            recovery,
         };
         Ok((components, followers))
+    }
+}
+
+fn controller_route(context: &StartupContext, storage: &NodeStorage) -> ControllerRoute {
+    ControllerRoute {
+        partition: storage.metadata.clone(),
+        shard: context.metadata_shard.0.clone(),
+        peers: Arc::clone(&storage.peers),
+        metadata_cache: Arc::clone(&context.metadata_cache),
+        quorum: Arc::clone(&context.quorum),
     }
 }
 
@@ -226,20 +239,26 @@ fn start_controller_tasks(
     tasks
 }
 
-/// Registers this broker. Returns the task that keeps the record level in its registration up to date.
+/// Registers this broker. Adds the tasks that keep the record level and the generation in its registration up to date.
 async fn register(
     context: &StartupContext,
     storage: &NodeStorage,
-    metadata: &MetadataHandle,
+    (metadata, recovery): (&MetadataHandle, &Arc<Recovery>),
     advertised: (&[(String, HostPort)], &HostPort),
-) -> Result<RecordLevelUpdate, StartError> {
+    tasks: &mut JoinSet<()>,
+) -> Result<(), StartError> {
+    let state = storage.state.get();
+    let proposal = state
+        .generations
+        .proposal()
+        .expect("it was made at the start");
     let metadata_cache = Arc::clone(&context.metadata_cache);
     let incarnation = storage.incarnation_id;
     let founding_user = founding_user(&context.config).await?;
     let registration = bootstrap::register_broker(
         metadata,
         &context.config,
-        &storage.meta,
+        (&storage.meta, state),
         advertised,
         incarnation,
         founding_user.clone(),
@@ -250,12 +269,16 @@ async fn register(
         let is_founder = storage.meta.starts == 1 && !joined;
         note_if_ignored(&metadata_cache.current(), &user, is_founder);
     }
-    Ok(RecordLevelUpdate {
+    recovery.confirm_generation(proposal).await;
+    tasks.spawn(Arc::clone(recovery).advance_generations(storage.has_inherited_proposal));
+    let update = RecordLevelUpdate {
         metadata_cache,
         peers: Arc::clone(&storage.peers),
         metadata: metadata.clone(),
         registration,
-    })
+    };
+    tasks.spawn(update.run());
+    Ok(())
 }
 
 /// Begins the moves between log directories again that the last shutdown or crash interrupted.

@@ -4,6 +4,9 @@
 //! belongs to a cluster, it joins that cluster. If all are empty, have the same seeds and different node ids, the one
 //! with the lowest id bootstraps a cluster of exactly these brokers, and the others join it. Until then the broker
 //! waits, and logs what it is waiting for.
+//!
+//! A broker that would found a cluster alone may be the replacement of one that had no seeds. If its inter-broker address
+//! was configured, it first listens for the calls of such a cluster, and uses a caller as its seed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,13 +15,20 @@ use futures::future::join_all;
 use ottla_broker_state::metadata_runner::BootstrapState;
 use ottla_config::HostPort;
 use ottla_network::http_port::Health;
-use ottla_replication::transport::{DiscoveryResponse, PeerSecurity, discover};
-use tokio::time::{Instant, sleep};
+use ottla_platform::planted::PlantedBug;
+use ottla_replication::transport::{ClusterCall, DiscoveryResponse, PeerSecurity, discover};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::startup_context::StartupContext;
 
 /// Pause between two rounds of requests to the seeds.
 const ROUND_PAUSE: Duration = Duration::from_millis(250);
 /// How often the log repeats what the broker is waiting for.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(30);
+
+/// How long a broker listens for calls before it founds a cluster alone. A cluster calls a missing broker every 500 ms.
+const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What an empty broker has to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +62,8 @@ pub(super) fn decide(me: &DiscoveryResponse, answers: &SeedResponses) -> Discove
                 return DiscoveryDecision::Wait(format!(
                     "cluster {cluster_id} already has a broker with node.id {}, at {}:{}, with a different log \
                      directory. If this is a new broker, give it a unique node.id. If you replaced this \
-                     broker's disk, wait until the cluster has fenced the old instance",
+                     broker's disk, wait until the cluster has fenced the old instance. If a majority of \
+                     the disks is lost, run `ottla recover majority` on a surviving broker",
                     other.node, other.host, other.port
                 ));
             }
@@ -121,8 +132,65 @@ fn decide_on_bootstrap(me: &DiscoveryResponse, answers: &SeedResponses) -> Disco
     })
 }
 
+/// Returns the id of the cluster to join, if there is one, and the brokers to begin with, if there are any.
+pub(super) async fn find_cluster(
+    context: &StartupContext,
+    me: &DiscoveryResponse,
+    mut calls: watch::Receiver<Option<ClusterCall>>,
+) -> (Option<String>, Option<BootstrapState>) {
+    let (peers, security, health) = (
+        &context.config.peers,
+        &context.peer_security,
+        &context.health,
+    );
+    let mut decided = None;
+    if !peers.seeds.is_empty() {
+        decided = Some(discover_cluster(me, &peers.seeds, security, health).await);
+    }
+    let is_alone = decided
+        .as_ref()
+        .is_none_or(|(id, it)| id.is_none() && it.brokers.len() == 1);
+    if is_alone
+        && peers.is_listener_configured
+        && !PlantedBug::FoundAtOnce.is_active()
+        && let Some(caller) = wait_for_call(&mut calls, health).await
+    {
+        tracing::warn!(
+            %caller,
+            "A cluster expects a broker with this node.id at this address, so this broker joins it instead of \
+             founding a new cluster. Add the other brokers to ottla.peer.seeds"
+        );
+        decided = Some(discover_cluster(me, &[caller], security, health).await);
+    }
+    decided.map_or((None, None), |(id, beginning)| (id, Some(beginning)))
+}
+
+/// The address of a broker that calls this one, or `None` if nobody calls.
+async fn wait_for_call(
+    calls: &mut watch::Receiver<Option<ClusterCall>>,
+    health: &Health,
+) -> Option<HostPort> {
+    let mut is_logged = false;
+    loop {
+        timeout(CALL_TIMEOUT, calls.changed()).await.ok()?.ok()?;
+        let call = calls.borrow_and_update().clone()?;
+        if let Some((host, port)) = call.address {
+            return Some(HostPort { host, port });
+        }
+        if !std::mem::replace(&mut is_logged, true) {
+            let reason = format!(
+                "cluster {} expects a broker with this node.id at this address: to join it, set \
+                 ottla.peer.seeds to its other brokers",
+                call.cluster_id.escape_debug()
+            );
+            tracing::warn!("This broker does not found a new cluster, because {reason}");
+            health.set_not_ready(&format!("no cluster yet: {reason}"));
+        }
+    }
+}
+
 /// Queries the seeds until the decision is made; returns the id of the cluster to join, if there is one.
-pub(super) async fn discover_cluster(
+async fn discover_cluster(
     me: &DiscoveryResponse,
     seeds: &[HostPort],
     security: &PeerSecurity,

@@ -70,6 +70,7 @@ fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
         ("ottla_offline_replicas", offline),
         ("ottla_online_witnesses", witnesses.0),
         ("ottla_offline_witnesses", witnesses.1),
+        ("ottla_saved_logs", broker.recovery.saved_log_count()),
         ("ottla_log_moves", broker.log_mover.moves().len()),
         ("ottla_group_coordinator_partitions", broker.groups.count()),
         (

@@ -11,6 +11,7 @@
 //! - [`peer_requests`]: routes requests of other brokers;
 //! - [`storage`]: the log directory, the peer connections and the metadata partition;
 //! - [`bootstrap`]: the identity of the log directory, and the registration in the cluster;
+//! - [`recovery`]: starts the recovery of the broker, and lets a command reach it;
 //! - [`founding_user`]: the user that a new cluster begins with;
 //! - [`lost_directories`]: further log directories that are missing;
 //! - [`disk_status`]: makes offline replicas and stalled disks known;
@@ -44,6 +45,7 @@ mod lost_directories;
 mod metrics_users;
 mod peer_keys;
 mod peer_requests;
+mod recovery;
 mod start;
 mod startup_context;
 mod stop;
@@ -53,6 +55,7 @@ mod subsystems;
 mod token_keys;
 mod topic_metrics;
 
+pub use recovery::recover_majority;
 pub use start::{Node, NodeOptions};
 pub use startup_context::StartError;
 

@@ -11,6 +11,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use ottla_broker_state::authorizer::Authorizer;
 use ottla_broker_state::context::BrokerContext;
+use ottla_broker_state::limits::STOP_MAX;
 use ottla_broker_state::loggers::Loggers;
 use ottla_broker_state::tiering::TieredStorage;
 use ottla_config::{Config, HostPort};
@@ -23,6 +24,7 @@ use ottla_platform::seed::Random;
 use ottla_service::{Service, ServiceContext};
 use ottla_tiering::Store;
 use tokio::sync::watch;
+use tokio::time::timeout;
 
 use super::bound_listeners::BoundListeners;
 use super::broker_tasks;
@@ -135,7 +137,15 @@ impl Node {
         let opening = NodeStorage::open(&mut context, disk, peer_listener, &mut subsystems);
         let (storage, scrubber) = opening.await?;
         let advertised = (&*bound.advertised, &bound.peer_advertised);
-        let cluster = join_cluster(&mut context, &storage, advertised, &mut subsystems).await?;
+        let cluster = match join_cluster(&mut context, &storage, advertised, &mut subsystems).await
+        {
+            Err(failure @ StartError::Failed(_)) => {
+                // A conflict in the metadata log is resolved when the log is closed.
+                let _ = timeout(STOP_MAX, subsystems.stop()).await;
+                return Err(failure);
+            }
+            joined => joined?,
+        };
 
         let coordinators = Coordinators::start(&context, &cluster, &mut subsystems).await;
         let administrator = AdministratorFile::new(&context.config).map(Arc::new);

@@ -10,6 +10,7 @@ use ottla_broker_state::limits::METADATA_REQUESTS_QUEUED_MAX;
 use ottla_broker_state::loggers::Loggers;
 use ottla_broker_state::metadata_cache::MetadataCache;
 use ottla_broker_state::metadata_runner::{LoadReporter, QuorumTracker};
+use ottla_broker_state::recovery::{RecoveryService, Retirement};
 use ottla_broker_state::shard::{ShardHandle, ShardLogError, ShardRequestQueue, request_queue};
 use ottla_broker_state::share::ShareService;
 use ottla_broker_state::tiering::TieredStorage;
@@ -88,6 +89,18 @@ pub enum StartError {
     Store(io::Error),
     #[error("ottla.remote.restore.cluster.id: {0}")]
     Restore(io::Error),
+    /// No broker may start on the log directory.
+    #[error("{0}")]
+    Retired(Retirement),
+    #[error(
+        "`ottla recover copy` was interrupted, and {} still has the ID of the original cluster: run the command \
+         again",
+        .0.display()
+    )]
+    UnfinishedCopy(PathBuf),
+    /// A part of the broker has failed while the broker was waiting for its registration.
+    #[error("{0}")]
+    Failed(String),
     /// The metadata log cannot be opened.
     #[error("the metadata log cannot be opened: {0}")]
     Open(#[from] OpenPartitionError),
@@ -127,6 +140,7 @@ pub(super) struct StartupContext {
     pub(super) transaction_service: Arc<TransactionService>,
     pub(super) share_service: Arc<ShareService>,
     pub(super) load_reporter: Arc<LoadReporter>,
+    pub(super) recovery_service: RecoveryService,
     pub(super) tiering: Option<Arc<TieredStorage>>,
     pub(super) failed: watch::Sender<Option<String>>,
 }
@@ -162,6 +176,7 @@ impl StartupContext {
             transaction_service: Arc::default(),
             share_service: Arc::default(),
             load_reporter: Arc::default(),
+            recovery_service: RecoveryService::default(),
             tiering,
             failed: watch::Sender::new(None),
         })

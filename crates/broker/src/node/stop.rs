@@ -33,6 +33,7 @@ impl Node {
             self.subsystems.stop_first(PEERS).await?;
         } else {
             controlled_shutdown::transfer_leadership(&self.broker).await;
+            self.broker.recovery.advance_before_stop().await;
         }
         // Waiting fetches get the records that are available.
         self.broker.purgatory.stop();

@@ -4,7 +4,11 @@
 use std::sync::Arc;
 
 use ottla_broker_state::limits::{DISK_RESERVE_BYTES, MAPPED_FILES_MAX, PEER_FRAME_BYTES_MAX};
-use ottla_broker_state::metadata_runner::{ControllerService, PeerDiscovery};
+use ottla_broker_state::metadata_runner::{
+    ControllerService, DiscoveryOptions, METADATA_GROUP_ID, METADATA_TOPIC, METADATA_TOPIC_ID,
+    PeerDiscovery,
+};
+use ottla_broker_state::recovery::{DirectoryState, SavedDirectoryState};
 use ottla_broker_state::shard::read_local_state;
 use ottla_config::HostPort;
 use ottla_metadata::image::MetadataImage;
@@ -16,7 +20,9 @@ use ottla_platform::work::{DedicatedRuntime, blocking};
 use ottla_replication::cluster::{Cluster, ClusterOptions, ClusterTiming};
 use ottla_replication::transport::{BrokerAddress, BrokerIdentity};
 use ottla_replication::{Partition, RaftGroups};
-use ottla_storage::{DirectoryMeta, IoDriver, LogDir, LogDirOptions, LogDirSet};
+use ottla_storage::{
+    DirectoryMeta, IoDriver, Log, LogDir, LogDirOptions, LogDirSet, PartitionIdentity,
+};
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 use uuid::Uuid;
@@ -29,6 +35,9 @@ use super::subsystems::Subsystems;
 /// See the module documentation.
 pub(super) struct NodeStorage {
     pub(super) meta: DirectoryMeta,
+    pub(super) state: Arc<SavedDirectoryState>,
+    /// Whether an earlier process made the proposal that the registration commits.
+    pub(super) has_inherited_proposal: bool,
     /// The id of this process's run, which other brokers see.
     pub(super) incarnation_id: Uuid,
     pub(super) directories: LogDirSet,
@@ -63,15 +72,14 @@ impl NodeStorage {
         (listener, advertised): (Listener, &HostPort),
         subsystems: &mut Subsystems,
     ) -> Result<(NodeStorage, JoinSet<()>), StartError> {
-        let mut meta = read_or_create_identity(context, &disk, (&listener, advertised)).await?;
+        let (mut meta, is_new) =
+            read_or_create_identity(context, &disk, (&listener, advertised)).await?;
+        let state_disk = Arc::clone(&disk);
         let config = Arc::clone(&context.config);
         let options = directory_options(context);
         let others = config.other_dirs.iter().map(|path| {
-            (
-                path.clone(),
-                bootstrap::random_uuid(&mut context.random),
-                directory_options(context),
-            )
+            let id = bootstrap::random_uuid(&mut context.random);
+            (path.clone(), id, directory_options(context))
         });
         let others = others.collect();
         let opening = blocking(move || {
@@ -89,7 +97,9 @@ impl NodeStorage {
             blocking(move || closing.close()).await?
         });
 
-        let incarnation = bootstrap::random_uuid(&mut context.random);
+        let (state, has_inherited_proposal) =
+            propose_generation(context, state_disk, &meta, is_new).await?;
+        let incarnation = BrokerIdentity::new_incarnation(context.random.bytes16());
         let control = DedicatedRuntime::start("ottla-control")?;
         let peers = start_peers(context, &meta, incarnation, &control);
         // Dropped after all that has tasks on it.
@@ -97,20 +107,35 @@ impl NodeStorage {
             drop(control);
             Ok(())
         });
+        let (clock, node_id) = (Arc::clone(&context.clock), context.config.node_id);
+        let groups = RaftGroups::new(
+            node_id,
+            directories.clone(),
+            clock,
+            Some(Arc::clone(&peers)),
+        );
         let beginning = read_bootstrap_state(&meta)?;
-        let me = BrokerAddress {
-            node: context.config.node_id.0,
-            directory: meta.directory_id,
-            host: advertised.host.clone(),
-            port: advertised.port,
+        let (admission, saved) = (peers.admission(), state.get());
+        admission.set_own_address(&advertised.host, advertised.port);
+        admission.set_own_generations(saved.generations);
+        admission.revoke(saved.revoked);
+        let options = DiscoveryOptions {
+            peers: Arc::clone(&peers),
+            security: Arc::clone(&context.peer_security),
+            me: BrokerAddress {
+                node: node_id.0,
+                directory: meta.directory_id,
+                host: advertised.host.clone(),
+                port: advertised.port,
+            },
+            seeds: context.config.peers.seeds.clone(),
         };
-        let seeds = context.config.peers.seeds.iter().map(HostPort::to_string);
+        let logged = read_logged_metadata(&groups).await;
+        let is_log_read = logged.is_some();
         let meeting = Arc::new(PeerDiscovery::new(
-            Arc::clone(&peers),
-            me,
-            seeds.collect(),
-            meta.cluster_id.clone(),
+            options,
             beginning.clone(),
+            logged.unwrap_or_default(),
         ));
         let (serving, connected) = (serve_peers(&peers, listener), Arc::clone(&peers));
         subsystems.started(PEERS, async move {
@@ -119,19 +144,16 @@ impl NodeStorage {
             Ok(())
         });
         check_seeds(context, &meta);
-        let (clock, node_id) = (Arc::clone(&context.clock), context.config.node_id);
-        let groups = RaftGroups::new(
-            node_id,
-            directories.clone(),
-            clock,
-            Some(Arc::clone(&peers)),
-        );
         // Started first, since opening the metadata partition may wait for a repair by the scrubber.
         let mut scrubbing = JoinSet::new();
         scrubbing.spawn(groups.scrubber().run(context.config.log.scrub));
         let metadata = bootstrap::open_metadata(&groups, &meta, &names, beginning.as_ref()).await?;
+        // The log may have been repaired in the meantime.
+        if !is_log_read && let Some(logged) = read_logged_metadata(&groups).await {
+            meeting.set_logged(logged);
+        }
         if metadata.log().vote_may_be_stale() {
-            find_peers_in_log(&metadata, &meeting).await;
+            meeting.assume_logged();
         }
         context.quorum.set_partition(metadata.clone());
         let closing = (groups.clone(), metadata.clone());
@@ -141,6 +163,8 @@ impl NodeStorage {
         });
         let storage = NodeStorage {
             meta,
+            state,
+            has_inherited_proposal,
             incarnation_id: incarnation,
             directories,
             peers,
@@ -162,36 +186,74 @@ fn directory_options(context: &StartupContext) -> LogDirOptions {
     }
 }
 
-/// Connects to the brokers in the local metadata log, committed or not. With the state journal the commit index is
-/// lost too, and the leader can only tell it once all voters have answered.
-async fn find_peers_in_log(metadata: &Partition, discovery: &PeerDiscovery) {
-    let log = metadata.log().clone();
-    let reading = move || read_local_state::<MetadataStateMachine>(&log, MetadataImage::default());
-    match blocking(reading).await {
-        Ok(Ok(replay)) => discovery.assume(replay.state()),
-        Ok(Err(error)) => {
+/// The state of the whole local metadata log, committed or not. It is read before any connection is made, so that this
+/// broker recognizes old copies of the others from the start. `None` if the log cannot be read without a repair.
+async fn read_logged_metadata(groups: &RaftGroups) -> Option<MetadataImage> {
+    let identity = PartitionIdentity {
+        topic_id: METADATA_TOPIC_ID.0,
+        partition: 0,
+        group_id: METADATA_GROUP_ID,
+    };
+    let read = |log: &Log| {
+        let replay = read_local_state::<MetadataStateMachine>(log, MetadataImage::default());
+        Ok(replay.map_err(std::io::Error::other)?.state().clone())
+    };
+    match groups.inspect(METADATA_TOPIC, identity, read).await {
+        Ok(image) => Some(image.unwrap_or_default()),
+        Err(error) => {
             tracing::warn!(
                 %error,
                 "Could not read the list of brokers from the metadata log; connecting to the brokers that \
                  were known when this broker joined the cluster"
             );
+            None
         }
-        // The broker is shutting down.
-        Err(_) => {}
     }
 }
 
-/// Reads the identity of the log directory, or creates it if there is none.
+/// Checks that a broker may start on the locked directory, and saves the generation that its registration will commit.
+/// Also returns whether an earlier process has proposed that.
+async fn propose_generation(
+    context: &mut StartupContext,
+    disk: Arc<dyn Disk>,
+    meta: &DirectoryMeta,
+    is_new: bool,
+) -> Result<(Arc<SavedDirectoryState>, bool), StartError> {
+    let (path, meta) = (context.config.data_dir.clone(), meta.clone());
+    let is_lone_founder =
+        read_bootstrap_state(&meta)?.is_none_or(|it| it.is_founder && it.brokers.len() == 1);
+    let founded_ms = (is_new && is_lone_founder).then(|| context.clock.now_ms());
+    let id = context.random.next_u64();
+    let proposing = blocking(move || {
+        let mut state = DirectoryState::read(&*disk, &path, meta.directory_id)?;
+        if let Some(retirement) = state.retirement {
+            return Err(StartError::Retired(retirement));
+        } else if state.copied_from.as_ref() == Some(&meta.cluster_id) {
+            return Err(StartError::UnfinishedCopy(path));
+        }
+        let earlier = state.generations.proposal();
+        state.generations.propose(id);
+        state.founded_ms = state.founded_ms.or(founded_ms);
+        state.write(&*disk, &path)?;
+        Ok((
+            SavedDirectoryState::new(disk, path, state),
+            earlier.is_some(),
+        ))
+    });
+    proposing.await?
+}
+
+/// Reads the identity of the log directory, or creates it if there is none. Also returns whether it is new.
 async fn read_or_create_identity(
     context: &mut StartupContext,
     disk: &Arc<dyn Disk>,
     peer_listener: (&Listener, &HostPort),
-) -> Result<DirectoryMeta, StartError> {
+) -> Result<(DirectoryMeta, bool), StartError> {
     let (config, reading) = (Arc::clone(&context.config), Arc::clone(disk));
     let known =
         blocking(move || bootstrap::read_identity(&*reading, &config.data_dir, config.node_id));
     if let Some(meta) = known.await?? {
-        return Ok(meta);
+        return Ok((meta, false));
     }
     let mut random = Random::new(context.random.next_u64());
     let meta = bootstrap::create_identity(context, &mut random, peer_listener).await;
@@ -199,7 +261,7 @@ async fn read_or_create_identity(
     let config = Arc::clone(&context.config);
     let done = blocking(move || written.write(&*writing, &config.data_dir));
     done.await??;
-    Ok(meta)
+    Ok((meta, true))
 }
 
 fn start_peers(
@@ -215,6 +277,7 @@ fn start_peers(
         quorum: Arc::clone(&context.quorum),
         load_reporter: Arc::clone(&context.load_reporter),
         metrics: Arc::clone(&context.metrics),
+        recovery: context.recovery_service.clone(),
     };
     let request_bytes_max = context.config.network.request_bytes_max;
     Cluster::start(ClusterOptions {

@@ -6,13 +6,12 @@
 use std::io;
 use std::sync::Arc;
 
+use ottla_broker_state::metadata_runner::METADATA_TOPIC_ID;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::reconcile::{self, ReplicaId};
 use ottla_platform::work::blocking;
 use ottla_protocol::{NodeId, TopicId};
 use ottla_storage::{LogDir, PartitionDirectory};
-
-use super::bootstrap::METADATA_TOPIC_ID;
 
 /// Renames the directories of stray logs, and logs each.
 pub(super) async fn rename_stray_logs(

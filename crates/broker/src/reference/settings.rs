@@ -89,7 +89,7 @@ ottla.flush=async                                           # environment OTTLA_
 | Setting | Behavior in Ottla |
 |---|---|
 | `min.insync.replicas` | Writes wait for a majority of the replicas even if this value is lower. Partitions with two replicas are an exception; see the description below. |
-| `unclean.leader.election.enable` | It has no effect. A partition that has lost its majority has no leader. |
+| `unclean.leader.election.enable` | It has no effect. A partition that has lost its majority has no leader until you [request an election](disaster-recovery.md#recover-a-partition). |
 | `log.flush.*`, `flush.messages`, `flush.ms` | They apply only with `ottla.flush=async`. By default, every write is synced to disk before it is acknowledged. |
 | `default.replication.factor` | If it is not set, a topic gets up to three replicas instead of one. |
 | Replication factors of internal topics | If the cluster has too few brokers, the topic is created with fewer replicas. |

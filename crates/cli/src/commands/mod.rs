@@ -17,6 +17,7 @@ pub(crate) mod plan;
 pub(crate) mod produce;
 pub(crate) mod profile;
 pub(crate) mod quota;
+pub(crate) mod recover;
 pub(crate) mod restore;
 pub(crate) mod role;
 pub(crate) mod run;

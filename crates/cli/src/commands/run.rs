@@ -36,6 +36,7 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Apply(apply) => as_client(apply.run()),
         OttlaCommand::Backup(backup) => as_client(backup.run()),
         OttlaCommand::Restore(restore) => as_client(restore.run()),
+        OttlaCommand::Recover(recover) => as_client(recover.run()),
         OttlaCommand::Store(store) => as_client(store.run()),
         OttlaCommand::Perf(perf) => as_client(perf.run()),
         OttlaCommand::Produce(produce) => as_client(produce.run()),

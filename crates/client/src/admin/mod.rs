@@ -47,6 +47,7 @@ mod quotas;
 mod readers;
 mod reassignments;
 mod records;
+mod recovery;
 mod share_groups;
 mod topics;
 mod users;

@@ -171,14 +171,24 @@ impl Client {
         &self,
         build: impl Fn(i16) -> R,
     ) -> Result<R::Response, ClientError> {
-        let mut failures = Vec::new();
+        self.send_to_any_node_until(build, |_| true).await
+    }
+
+    /// The same, but continues with the other brokers while the response is not final. If none is, returns the last.
+    pub(crate) async fn send_to_any_node_until<R: Request>(
+        &self,
+        build: impl Fn(i16) -> R,
+        is_final: fn(&R::Response) -> bool,
+    ) -> Result<R::Response, ClientError> {
+        let (mut failures, mut last) = (Vec::new(), None);
         for address in self.candidates() {
             let result = match self.pool.connection(&address).await {
                 Ok(connection) => connection.call_with(&build).await,
                 Err(error) => Err(error),
             };
             match result {
-                Ok(response) => return Ok(response),
+                Ok(response) if is_final(&response) => return Ok(response),
+                Ok(response) => last = Some(response),
                 // All others would reject the same password.
                 Err(error @ ConnectionError::Authentication(_)) => {
                     return Err(at(&address, error));
@@ -186,7 +196,7 @@ impl Client {
                 Err(error) => failures.push((address, error)),
             }
         }
-        Err(ClientError::NoBroker(failures))
+        last.ok_or(ClientError::NoBroker(failures))
     }
 
     /// Brokers for a request that any broker can answer: first the connected ones, then the known ones, then the

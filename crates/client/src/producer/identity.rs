@@ -1,6 +1,6 @@
 //! Requesting a producer id.
 
-use ottla_protocol::messages::{InitProducerIdRequest, ProducerId};
+use ottla_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProducerId};
 use ottla_protocol::{ErrorCode, ProducerEpoch};
 
 use super::batch::ProducerIdentity;
@@ -17,7 +17,10 @@ pub(crate) async fn init_producer_id(client: &Client) -> Result<ProducerIdentity
             .with_producer_id(ProducerId(-1))
             .with_producer_epoch(-1)
     };
-    let response = client.send_to_any_node(build).await?;
+    // A broker whose disk is stalled has no IDs for as long as that lasts.
+    let is_final =
+        |response: &InitProducerIdResponse| !ErrorCode::from_code(response.error_code).retriable();
+    let response = client.send_to_any_node_until(build, is_final).await?;
     match ErrorCode::from_code(response.error_code) {
         ErrorCode::None => Ok(ProducerIdentity {
             id: response.producer_id.0,

@@ -309,7 +309,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Boolean,
         Some("false"),
         SettingValidator::Any,
-        "This setting is accepted but has no effect. Ottla never performs an unclean leader election.",
+        "This setting is accepted but has no effect. Ottla holds an unclean leader election only on request.",
     ),
     SettingDefinition::new(
         "log.local.retention.ms",

@@ -55,7 +55,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingValidator::Any,
         "The ids of log directories whose disks are permanently lost. The broker copies their replicas again \
          from other brokers. This setting does not apply to the first directory in log.dirs. A broker fails to \
-         start if a directory that held replicas is missing and is not listed here.",
+         start if a directory that held replicas is missing, has not failed, and is not listed here.",
     ),
     SettingDefinition::new(
         "log.dir",

@@ -99,6 +99,7 @@ impl BalancedCluster {
                     topic_id,
                     partition,
                     members,
+                    leader_epoch: ottla_protocol::LeaderEpoch(0),
                 }));
         }
     }

@@ -430,7 +430,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             ConfigValidator::Any,
         ),
         &[same("unclean.leader.election.enable", "false")],
-        "This setting is accepted but has no effect. Ottla never performs an unclean leader election.",
+        "This setting is accepted but has no effect. Ottla holds an unclean leader election only on request.",
     ),
 ];
 

@@ -57,6 +57,7 @@ impl MetadataImage {
                     self.acl_ids.remove(&acl);
                 }
             }
+            MetadataRecord::Recovery(record) => self.apply_recovery(record),
             MetadataRecord::ClientQuota(record) => {
                 self.client_quotas
                     .set(&record.entity, record.key, record.rate);
@@ -110,6 +111,7 @@ impl MetadataImage {
             record_level: record.record_level,
             is_statically_cordoned: record.is_statically_cordoned,
             other_log_dirs: record.other_log_dirs,
+            generation: record.generation,
         };
         self.unregistered_brokers.remove(&record.broker_id);
         self.brokers.insert(record.broker_id, Arc::new(broker));
@@ -131,6 +133,7 @@ impl MetadataImage {
             broker.directories.clone_from(directories);
         }
         broker.voter_policy = record.voter_policy.unwrap_or(broker.voter_policy);
+        broker.generation = record.generation.or(broker.generation);
     }
 
     fn apply_unregister_broker(&mut self, record: &UnregisterBrokerRecord) {

@@ -1,6 +1,7 @@
 //! A registered broker, as recorded in the metadata log.
 
 use ottla_protocol::BrokerEpoch;
+use ottla_protocol::generation::Generation;
 use ottla_protocol::types::NodeId;
 use uuid::Uuid;
 
@@ -33,6 +34,8 @@ pub struct BrokerRegistration {
     pub is_statically_cordoned: bool,
     /// How many log directories it has beside the registered one, which stands for all.
     pub other_log_dirs: u16,
+    /// The generation of its first log directory, unless the broker or the controller was too old to have one.
+    pub generation: Option<Generation>,
 }
 
 impl BrokerRegistration {

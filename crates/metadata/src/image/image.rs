@@ -21,8 +21,8 @@ use super::{
 use crate::acl::AclEntry;
 use crate::quota::QuotaTable;
 use crate::record::{
-    ClusterSecret, RECOVERY_LEVEL, REGISTRY_LEVEL, SECURITY_LEVEL, StoreOwnershipRecord,
-    StoreState, TIERING_LEVEL,
+    ClusterSecret, RECOVERY_LEVEL, REGISTRY_LEVEL, RecoveryRecord, SECURITY_LEVEL,
+    StoreOwnershipRecord, StoreState, TIERING_LEVEL,
 };
 use crate::registry::RegistryState;
 use crate::topic_name::collision_form;
@@ -65,6 +65,8 @@ pub struct MetadataImage {
     pub(super) acls: AclsById,
     pub(super) acl_ids: OrdMap<Arc<AclEntry>, Uuid>,
     pub(super) client_quotas: QuotaTable,
+    /// The sum of all recovery records, if there are any.
+    pub(super) recovery: Option<Arc<RecoveryRecord>>,
     pub(super) registry: RegistryState,
     /// `None` until the log has a record of [`TIERING_LEVEL`].
     pub(super) store_state: Option<StoreState>,
@@ -136,6 +138,7 @@ impl Default for MetadataImage {
             acls: OrdMap::new(),
             acl_ids: OrdMap::new(),
             client_quotas: QuotaTable::default(),
+            recovery: None,
             registry: RegistryState::default(),
             store_state: None,
             store_ownership: None,
@@ -324,7 +327,7 @@ impl MetadataImage {
     /// The newest level of the records in the metadata log.
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
-            _ if self.store_ownership.is_some() => RECOVERY_LEVEL,
+            _ if self.recovery.is_some() || self.store_ownership.is_some() => RECOVERY_LEVEL,
             _ if self.store_state.is_some() => TIERING_LEVEL,
             _ if self.registry.is_used() => REGISTRY_LEVEL,
             Some(_) => SECURITY_LEVEL,
@@ -332,10 +335,10 @@ impl MetadataImage {
         }
     }
 
-    /// A registered broker that cannot read records of this level.
+    /// A registered broker that cannot read records of this level, unless it can never return.
     pub fn broker_below(&self, record_level: i16) -> Option<&BrokerRegistration> {
         let mut brokers = self.brokers.values().map(|broker| &**broker);
-        brokers.find(|broker| broker.record_level < record_level)
+        brokers.find(|broker| broker.record_level < record_level && !self.is_revoked(broker))
     }
 
     /// The users with passwords, ordered by name.

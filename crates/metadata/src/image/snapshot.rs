@@ -81,6 +81,12 @@ impl MetadataImage {
             .map(|&topic_id| MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id }));
         [cluster, producer_ids]
             .into_iter()
+            .chain(
+                self.recovery
+                    .as_deref()
+                    .cloned()
+                    .map(MetadataRecord::Recovery),
+            )
             .chain(secret)
             .chain(credentials)
             .chain(tokens)
@@ -117,6 +123,7 @@ fn broker_record(broker: &BrokerRegistration) -> MetadataRecord {
         record_level: broker.record_level,
         is_statically_cordoned: broker.is_statically_cordoned,
         other_log_dirs: broker.other_log_dirs,
+        generation: broker.generation,
     })
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ottla_protocol::recovery::ForcedLeader;
 use ottla_protocol::types::{NodeId, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -70,6 +71,8 @@ pub struct PartitionRegistration {
     pub last_move: Option<Arc<BalanceMove>>,
     /// One if there are two replicas and a third broker; two while it is replaced.
     pub witnesses: Vec<Witness>,
+    /// Set from an unclean election until all members have caught up with its leader.
+    pub forced_leader: Option<Arc<ForcedLeader>>,
 }
 
 /// A voter of a partition's Raft group that has no records.
@@ -138,6 +141,7 @@ impl PartitionRegistration {
             is_placed_automatically: false,
             last_move: None,
             witnesses: Vec::new(),
+            forced_leader: None,
         }
     }
 
@@ -198,6 +202,7 @@ impl PartitionRegistration {
     /// Whether replicas or witnesses still differ from their target.
     pub fn is_changing_members(&self) -> bool {
         self.is_changing_replicas()
+            || self.forced_leader.is_some()
             || self
                 .witnesses
                 .iter()
@@ -234,6 +239,7 @@ impl PartitionRegistration {
             removing: Vec::new(),
             possibly_empty: Vec::new(),
             witnesses: witness.into_iter().collect(),
+            forced_leader: None,
             ..self.clone()
         }
     }

@@ -1,10 +1,13 @@
-//! Bootstrapping a cluster: sets its id, its feature levels and its first user, once.
+//! Bootstrapping a cluster: sets its id, its feature levels and its first user, once. A copy of a cluster gets its new id
+//! in the same way.
 
+use ottla_protocol::Offset;
 use ottla_protocol::error::ErrorCode;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::cluster_secret::secret_record;
+use super::recovery::records_of_copy;
 use super::{MetadataError, ScramUpsertion};
 use crate::acl::{
     ANY_NAME, AclEntry, AclHost, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType,
@@ -24,6 +27,9 @@ pub struct BootstrapCluster {
     /// The user that a new cluster begins with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<FoundingUser>,
+    /// The id that the log directory had before `ottla recover copy`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copied_from: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,9 +44,13 @@ impl BootstrapCluster {
     pub(crate) fn decide(
         self,
         image: &MetadataImage,
+        next_offset: Offset,
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
         match image.cluster_id() {
             Some(known) if known == self.cluster_id => Ok(Vec::new()),
+            Some(known) if Some(known) == self.copied_from.as_deref() => {
+                Ok(records_of_copy(image, self.cluster_id, next_offset))
+            }
             Some(known) => Err(MetadataError::new(
                 ErrorCode::InconsistentClusterId,
                 format!(
@@ -124,6 +134,7 @@ mod tests {
                 cluster_id: id.into(),
                 features,
                 user: None,
+                copied_from: None,
             })
         };
         assert_eq!(
@@ -170,6 +181,7 @@ mod tests {
                     credentials: credentials.into(),
                     secret: ClusterSecret([5; 32]),
                 }),
+                copied_from: None,
             })
         };
         for user in ["admin", "late"] {

@@ -1,8 +1,9 @@
-//! Registering, fencing and unregistering brokers.
+//! Registering, fencing and unregistering brokers, and advancing their generations.
 
 use std::collections::BTreeSet;
 
 use ottla_protocol::error::ErrorCode;
+use ottla_protocol::generation::GenerationHistory;
 use ottla_protocol::types::NodeId;
 use ottla_protocol::{BrokerEpoch, Offset};
 use serde::{Deserialize, Serialize};
@@ -42,6 +43,18 @@ pub struct RegisterBroker {
     /// How many log directories it has beside the registered one, which stands for all.
     #[serde(default)]
     pub other_log_dirs: u16,
+    /// The generations of the first log directory, with the proposal that the registration commits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generations: Option<GenerationHistory>,
+}
+
+/// Commits the generation that a running broker proposes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AdvanceGeneration {
+    pub broker: NodeId,
+    /// The epoch of its registration.
+    pub broker_epoch: BrokerEpoch,
+    pub generations: GenerationHistory,
 }
 
 /// Fences or unfences a broker.
@@ -78,6 +91,8 @@ impl RegisterBroker {
         let known = image.broker(self.broker).map(|known| &**known);
         self.check_number(known)?;
         let updated = known.filter(same);
+        self.check_generation(image, known.filter(|known| !same(known)))?;
+        let proposal = self.generations.and_then(|it| it.proposal());
         let broker_epoch = updated.map_or(BrokerEpoch(next_offset.0), |known| known.epoch);
         let record = RegisterBrokerRecord {
             broker_id: self.broker,
@@ -94,6 +109,8 @@ impl RegisterBroker {
             record_level: self.record_level,
             is_statically_cordoned: self.is_statically_cordoned,
             other_log_dirs: self.other_log_dirs,
+            // The process may have advanced since it first sent this request.
+            generation: updated.and_then(|known| known.generation).or(proposal),
         };
         Ok((MetadataRecord::RegisterBroker(record), broker_epoch))
     }
@@ -134,6 +151,24 @@ impl RegisterBroker {
                     known.id
                 ),
             )),
+        }
+    }
+
+    /// Rejects an old copy of the log directory that an earlier process registered. The only broker of a cluster has
+    /// no other replicas to disagree with.
+    fn check_generation(
+        &self,
+        image: &MetadataImage,
+        earlier: Option<&BrokerRegistration>,
+    ) -> Result<(), MetadataError> {
+        let earlier = earlier.filter(|known| {
+            known.directories == self.directories
+                && !image.is_from_original(known)
+                && image.brokers().nth(1).is_some()
+        });
+        match earlier.zip(self.generations.as_ref()) {
+            Some((known, generations)) => check_is_current(known, generations),
+            None => Ok(()),
         }
     }
 
@@ -178,6 +213,12 @@ impl RegisterBroker {
             if id.as_u128() < RESERVED_DIRECTORY_IDS {
                 return invalid(format!("the log directory ID {id} is reserved"));
             }
+            if image.revoked_directories().contains(id) {
+                return invalid(format!(
+                    "the log directory with ID {id} was declared lost with `ottla recover majority`: start \
+                     the broker with an empty directory"
+                ));
+            }
             if !seen.insert(*id) {
                 return invalid(format!("the log directory ID {id} occurs more than once"));
             }
@@ -196,6 +237,40 @@ impl RegisterBroker {
     }
 }
 
+impl AdvanceGeneration {
+    /// The record, unless the proposal has been committed before.
+    pub(crate) fn decide(
+        self,
+        image: &MetadataImage,
+    ) -> Result<Option<MetadataRecord>, MetadataError> {
+        let broker = check_epoch(image, self.broker, self.broker_epoch)?;
+        check_is_current(broker, &self.generations)?;
+        let proposal = self.generations.proposal();
+        let proposal = proposal.filter(|it| broker.generation != Some(*it));
+        Ok(proposal.map(|generation| {
+            MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
+                generation: Some(generation),
+                ..BrokerRegistrationChangeRecord::unchanged(self.broker, self.broker_epoch)
+            })
+        }))
+    }
+}
+
+fn check_is_current(
+    known: &BrokerRegistration,
+    generations: &GenerationHistory,
+) -> Result<(), MetadataError> {
+    if known.generation.is_none_or(|it| generations.includes(it)) {
+        return Ok(());
+    }
+    let message = format!(
+        "the log directory of broker {} is out of date, because an older copy was restored. Start the broker \
+         with an empty directory, or run `ottla recover copy` to use the copy in a separate cluster",
+        known.id
+    );
+    Err(MetadataError::new(ErrorCode::StaleBrokerEpoch, message))
+}
+
 impl FenceBroker {
     /// The record, if the state changes.
     pub(crate) fn decide(
@@ -208,12 +283,8 @@ impl FenceBroker {
         }
         Ok(Some(MetadataRecord::BrokerRegistrationChange(
             BrokerRegistrationChangeRecord {
-                broker_id: self.broker,
-                broker_epoch: self.broker_epoch,
                 fenced: Some(self.fenced),
-                in_controlled_shutdown: None,
-                log_dirs: None,
-                voter_policy: None,
+                ..BrokerRegistrationChangeRecord::unchanged(self.broker, self.broker_epoch)
             },
         )))
     }
@@ -364,6 +435,7 @@ mod tests {
             cluster_id: CLUSTER.into(),
             features,
             user: None,
+            copied_from: None,
         }));
         let supporting = |min, max| RegisterBroker {
             features: vec![FeatureRange {

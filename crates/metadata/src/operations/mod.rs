@@ -18,6 +18,7 @@ mod limits;
 mod mutation_quota;
 mod partition_plan;
 mod producer_ids;
+mod recovery;
 mod registry;
 mod replicas;
 mod scram_users;
@@ -30,7 +31,7 @@ mod witnesses;
 pub use acls::{CreateAcls, DeleteAcls};
 pub use alter_configs::{AlterConfigs, ConfigAlteration, KeyChange, ResourceChange};
 pub use bootstrap::{BootstrapCluster, FoundingUser, is_founding_acl};
-pub use brokers::{FenceBroker, RegisterBroker, UnregisterBroker};
+pub use brokers::{AdvanceGeneration, FenceBroker, RegisterBroker, UnregisterBroker};
 pub use client_quotas::{AlterClientQuotas, QuotaAlteration, QuotaOutcome, RequestedEntity};
 pub use clones::{CLONE_CONFIG, CloneSource};
 pub use cluster_secret::{CreateClusterSecret, check_brokers_read_security};
@@ -44,6 +45,10 @@ pub use error::MetadataError;
 pub use limits::{AUTO_REPLICATION_FACTOR_MAX, CreationDefaults, TopicLimits};
 pub use mutation_quota::{MutationBuckets, MutationGrant, TakeMutations};
 pub use producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
+pub use recovery::{
+    ChosenLeader, FORCED_LEADERS_PER_REQUEST_MAX, ForceLeaders, PRODUCER_IDS_SKIPPED,
+    RevokeDirectories, SCHEMA_IDS_SKIPPED, is_in_service,
+};
 pub use registry::{
     AlterRegistry, AlterRegistrySettings, DeleteVersions, ImportSchemas, ImportedVersion,
     RegisterSchema, RegistryChange, RegistryOutcome, check_brokers_read_schemas,

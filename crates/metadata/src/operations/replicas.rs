@@ -9,9 +9,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ottla_protocol::BrokerEpoch;
 use ottla_protocol::error::ErrorCode;
 use ottla_protocol::types::{NodeId, TopicId};
+use ottla_protocol::{BrokerEpoch, LeaderEpoch};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -54,6 +54,9 @@ pub struct CompleteReassignment {
     /// The members of its Raft group, when no other broker has its log.
     #[serde(rename = "held_by")]
     pub members: Vec<(NodeId, Uuid)>,
+    /// The epoch in which it leads.
+    #[serde(default)]
+    pub leader_epoch: LeaderEpoch,
 }
 
 /// Moves a broker's replicas to its current log directory, where they start empty.
@@ -127,7 +130,7 @@ impl AlterReassignments {
 
 /// A witness goes with a reassignment that leaves no place for it. One that does not vote yet goes too: the reassignment
 /// would have to wait for it.
-fn dismiss_witness(partition: &mut PartitionRegistration) {
+pub(super) fn dismiss_witness(partition: &mut PartitionRegistration) {
     let targets: Vec<NodeId> = partition.target_members().map(|(node, _)| node).collect();
     let is_reassigned = partition.is_being_reassigned();
     for witness in &mut partition.witnesses {
@@ -282,6 +285,11 @@ impl CompleteReassignment {
         if wanted != self.members.into_iter().collect() || !partition.is_changing_members() {
             return None;
         }
+        // A leader from before an unclean election knows nothing about the present members.
+        let forced = partition.forced_leader.as_ref();
+        if forced.is_some_and(|it| self.leader_epoch < it.term) {
+            return None;
+        }
         let mut lost = partition
             .target_members()
             .filter(|(_, directory)| *directory == LOST_DIRECTORY);
@@ -378,6 +386,10 @@ fn with_new_directory(
     *next.directories.get_mut(at)? = directory;
     if !next.possibly_empty.contains(&node) {
         next.possibly_empty.push(node);
+    }
+    // The new replica is not the one that was chosen.
+    if let Some(forced) = next.forced_leader.as_mut().filter(|it| it.node == node) {
+        Arc::make_mut(forced).node = NodeId::NONE;
     }
     Some(next)
 }

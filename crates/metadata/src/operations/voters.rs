@@ -56,12 +56,8 @@ impl SetRaftVoter {
         }
         Ok(Some(MetadataRecord::BrokerRegistrationChange(
             BrokerRegistrationChangeRecord {
-                broker_id: broker.id,
-                broker_epoch: broker.epoch,
-                fenced: None,
-                in_controlled_shutdown: None,
-                log_dirs: None,
                 voter_policy: Some(vote),
+                ..BrokerRegistrationChangeRecord::unchanged(broker.id, broker.epoch)
             },
         )))
     }

@@ -1,7 +1,11 @@
 //! Arbitrary records, for tests of the codec and of replaying records.
 
-use ottla_protocol::BrokerEpoch;
+use std::sync::Arc;
+
+use ottla_protocol::generation::Generation;
+use ottla_protocol::recovery::ForcedLeader;
 use ottla_protocol::types::{NodeId, TopicId};
+use ottla_protocol::{BrokerEpoch, LeaderEpoch};
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
@@ -40,6 +44,7 @@ fn text() -> impl Strategy<Value = String> {
 
 pub(crate) fn record() -> impl Strategy<Value = MetadataRecord> {
     prop_oneof![
+        recovery().prop_map(MetadataRecord::Recovery),
         (option::of(text()), option::of(any::<u64>())).prop_map(|(cluster_id, next_group_id)| {
             MetadataRecord::Cluster(ClusterRecord {
                 cluster_id,
@@ -284,7 +289,29 @@ fn register_broker() -> impl Strategy<Value = RegisterBrokerRecord> {
             record_level: rest.5,
             is_statically_cordoned: rest.5 % 2 == 1,
             other_log_dirs: u16::from(rest.5 % 3 == 1),
+            generation: generation(ids.2),
         }
+    })
+}
+
+fn generation(random: i64) -> Option<Generation> {
+    let id = random.unsigned_abs();
+    (random < 0).then_some(Generation { number: !id, id })
+}
+
+fn forced_leader(random: u64) -> Option<Arc<ForcedLeader>> {
+    let forced = ForcedLeader {
+        node: NodeId((random % 7) as i32 - 1),
+        term: LeaderEpoch((random % 5000) as i32),
+        last_entry: (random % 4 == 1).then_some((LeaderEpoch(3), random)),
+    };
+    (random % 2 == 1).then(|| Arc::new(forced))
+}
+
+fn recovery() -> impl Strategy<Value = RecoveryRecord> {
+    (vec(uuid(), 0..4), any::<i64>()).prop_map(|(revoked_directories, epoch)| RecoveryRecord {
+        revoked_directories,
+        copied_at: BrokerEpoch(epoch),
     })
 }
 
@@ -303,6 +330,7 @@ fn broker_change() -> impl Strategy<Value = BrokerRegistrationChangeRecord> {
             in_controlled_shutdown: changes.1,
             log_dirs: changes.2,
             voter_policy: changes.3,
+            generation: generation(broker_epoch),
         }
     })
 }
@@ -350,6 +378,7 @@ fn state() -> impl Strategy<Value = PartitionRegistration> {
                 is_placed_automatically: placement.0,
                 last_move: placement.1,
                 witnesses: placement.2,
+                forced_leader: forced_leader(group_id),
                 ..created
             }
         },

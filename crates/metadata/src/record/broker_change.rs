@@ -8,15 +8,19 @@
 //! | InControlledShutdown | int8: 1 begins, absent no change | 1 |
 //! | LogDirs | array of uuid, absent no change | 2 |
 //! | vote | int8: 1 always, -1 never, 0 as needed, absent no change | 10000 |
+//! | generation | two uint64, the number and the ID; absent no change | 10005 |
 
 use ottla_protocol::BrokerEpoch;
 use ottla_protocol::fields::{FieldReader, FieldWriter, tag_bytes};
+use ottla_protocol::generation::Generation;
 use ottla_protocol::types::NodeId;
 use uuid::Uuid;
 
 use super::MetadataDecodeError;
 use super::frame::schema;
-use super::register_broker::{VOTE_TAG, VoterPolicy};
+use super::register_broker::{
+    GENERATION_TAG, VOTE_TAG, VoterPolicy, generation_tag, read_generation,
+};
 
 /// A change of a broker registration. `None` fields stay unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +36,8 @@ pub struct BrokerRegistrationChangeRecord {
     pub log_dirs: Option<Vec<Uuid>>,
     /// Whether it is to be a voter of the metadata partition.
     pub voter_policy: Option<VoterPolicy>,
+    /// The new generation of its first log directory.
+    pub generation: Option<Generation>,
 }
 
 schema!(BrokerRegistrationChangeRecord, key 17, reads 0..=3, writes 2);
@@ -41,8 +47,21 @@ const IN_CONTROLLED_SHUTDOWN_TAG: u32 = 1;
 const LOG_DIRS_TAG: u32 = 2;
 
 impl BrokerRegistrationChangeRecord {
+    /// A record that changes nothing yet.
+    pub(crate) fn unchanged(broker_id: NodeId, broker_epoch: BrokerEpoch) -> Self {
+        Self {
+            broker_id,
+            broker_epoch,
+            fenced: None,
+            in_controlled_shutdown: None,
+            log_dirs: None,
+            voter_policy: None,
+            generation: None,
+        }
+    }
+
     pub(super) fn size_bytes_max(&self) -> usize {
-        50 + 16 * self.log_dirs.as_ref().map_or(0, Vec::len)
+        70 + 16 * self.log_dirs.as_ref().map_or(0, Vec::len)
     }
 
     pub(super) fn write(&self, to: &mut FieldWriter) {
@@ -65,24 +84,19 @@ impl BrokerRegistrationChangeRecord {
         if let Some(vote) = self.voter_policy {
             tags.push((VOTE_TAG, tag_bytes(|to| to.i8(vote.code()))));
         }
+        tags.extend(self.generation.map(generation_tag));
         to.tags(&tags);
     }
 
     pub(super) fn read(_: u32, from: &mut FieldReader<'_>) -> Result<Self, MetadataDecodeError> {
-        let mut record = Self {
-            broker_id: NodeId(from.i32()?),
-            broker_epoch: BrokerEpoch(from.i64()?),
-            fenced: None,
-            in_controlled_shutdown: None,
-            log_dirs: None,
-            voter_policy: None,
-        };
+        let mut record = Self::unchanged(NodeId(from.i32()?), BrokerEpoch(from.i64()?));
         from.tags(|tag, from| {
             match tag {
                 FENCED_TAG => record.fenced = change_of(from.i8()?),
                 IN_CONTROLLED_SHUTDOWN_TAG => record.in_controlled_shutdown = change_of(from.i8()?),
                 LOG_DIRS_TAG => record.log_dirs = Some(from.array(16, |from| from.uuid())?),
                 VOTE_TAG => record.voter_policy = Some(VoterPolicy::from_code(from.i8()?)),
+                GENERATION_TAG => record.generation = Some(read_generation(from)?),
                 _ => {}
             }
             Ok(())

@@ -15,10 +15,10 @@ use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter};
 use super::{
     AccessControlEntryRecord, BrokerRegistrationChangeRecord, ClientQuotaRecord, ClusterRecord,
     ClusterSecretRecord, ConfigRecord, DelegationTokenRecord, FeatureLevelRecord, PartitionRecord,
-    ProducerIdsRecord, RegisterBrokerRecord, RegistrySettingRecord, RemoveAccessControlEntryRecord,
-    RemoveDelegationTokenRecord, RemoveTopicRecord, RemoveUserScramCredentialRecord,
-    SchemaContextRecord, SchemaRecord, StoreOwnershipRecord, StoreStateRecord,
-    SubjectVersionRecord, TopicOriginRecord, TopicRecord, UnregisterBrokerRecord,
+    ProducerIdsRecord, RecoveryRecord, RegisterBrokerRecord, RegistrySettingRecord,
+    RemoveAccessControlEntryRecord, RemoveDelegationTokenRecord, RemoveTopicRecord,
+    RemoveUserScramCredentialRecord, SchemaContextRecord, SchemaRecord, StoreOwnershipRecord,
+    StoreStateRecord, SubjectVersionRecord, TopicOriginRecord, TopicRecord, UnregisterBrokerRecord,
     UserScramCredentialRecord,
 };
 
@@ -113,6 +113,8 @@ pub enum MetadataRecord {
     RemoveAccessControlEntry(RemoveAccessControlEntryRecord),
     /// A quota was set or removed.
     ClientQuota(ClientQuotaRecord),
+    /// An operator has recovered the cluster from a disaster.
+    Recovery(RecoveryRecord),
     Schema(SchemaRecord),
     SubjectVersion(SubjectVersionRecord),
     RegistrySetting(RegistrySettingRecord),
@@ -144,6 +146,7 @@ macro_rules! with_record {
             MetadataRecord::AccessControlEntry($inner) => $body,
             MetadataRecord::RemoveAccessControlEntry($inner) => $body,
             MetadataRecord::ClientQuota($inner) => $body,
+            MetadataRecord::Recovery($inner) => $body,
             MetadataRecord::Schema($inner) => $body,
             MetadataRecord::SubjectVersion($inner) => $body,
             MetadataRecord::RegistrySetting($inner) => $body,
@@ -224,6 +227,7 @@ fn read(
         AccessControlEntry: AccessControlEntryRecord,
         RemoveAccessControlEntry: RemoveAccessControlEntryRecord,
         ClientQuota: ClientQuotaRecord,
+        Recovery: RecoveryRecord,
         Schema: SchemaRecord,
         SubjectVersion: SubjectVersionRecord,
         RegistrySetting: RegistrySettingRecord,
@@ -365,6 +369,7 @@ mod tests {
                 record_level: 0,
                 is_statically_cordoned: false,
                 other_log_dirs: 0,
+                generation: None,
             }),
             "01 00 03 00000001 00 2122232425262728292a2b2c2d2e2f30 0000000000000007 \
              02 0a504c41494e54455854 0a6c6f63616c686f7374 2384 0000 00 \
@@ -379,6 +384,7 @@ mod tests {
                 in_controlled_shutdown: None,
                 log_dirs,
                 voter_policy: vote,
+                generation: None,
             })
         };
         check(

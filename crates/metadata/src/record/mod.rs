@@ -16,6 +16,7 @@ mod frame;
 mod level;
 mod partition;
 mod producer_ids;
+mod recovery;
 mod register_broker;
 mod registry;
 mod remove_access_control_entry;
@@ -44,6 +45,7 @@ pub use level::{
 };
 pub use partition::PartitionRecord;
 pub use producer_ids::ProducerIdsRecord;
+pub use recovery::RecoveryRecord;
 pub use register_broker::{BrokerEndpoint, FeatureRange, RegisterBrokerRecord, VoterPolicy};
 pub use registry::{
     RegistrySettingRecord, SchemaContextRecord, SchemaRecord, SubjectVersionRecord,

@@ -18,6 +18,7 @@
 //! | placed automatically | int8, 1; absent = 0 | 10005 |
 //! | the balancer's last move | int64, the time; string, the explanation | 10006 |
 //! | witnesses | array of int32, uuid, and two bools: is new, is being removed | 10007 |
+//! | forced leader | int32, the broker; int32, the term; int32 and uint64, the term (−1: none) and index of its last entry | 10008 |
 //!
 //! Leadership and ISR are not part of the metadata log: those fields have the values at the
 //! partition's creation, for Kafka's tools, and are ignored when the record is read.
@@ -25,7 +26,8 @@
 use std::sync::Arc;
 
 use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter, tag_bytes};
-use ottla_protocol::types::{NodeId, TopicId};
+use ottla_protocol::recovery::ForcedLeader;
+use ottla_protocol::types::{LeaderEpoch, NodeId, TopicId};
 use uuid::Uuid;
 
 use super::MetadataDecodeError;
@@ -51,6 +53,7 @@ const AUTO_REPLICATION_FACTOR_TAG: u32 = 10_004;
 const PLACED_AUTOMATICALLY_TAG: u32 = 10_005;
 const LAST_MOVE_TAG: u32 = 10_006;
 const WITNESSES_TAG: u32 = 10_007;
+const FORCED_LEADER_TAG: u32 = 10_008;
 const EPOCH_AT_CREATION: i32 = 0;
 
 impl PartitionRecord {
@@ -62,6 +65,7 @@ impl PartitionRecord {
             .as_ref()
             .map_or(0, |it| it.explanation.len())
             + 22 * state.witnesses.len()
+            + state.forced_leader.as_ref().map_or(0, |_| 24)
             + 8 * state.replicas.len()
             + 16 * state.directories.len()
             + 4 * moving
@@ -115,6 +119,9 @@ impl PartitionRecord {
                 tag_bytes(|to| to.array(&state.witnesses, write_witness)),
             ));
         }
+        if let Some(forced) = &state.forced_leader {
+            tags.push((FORCED_LEADER_TAG, tag_bytes(|to| write_forced(to, forced))));
+        }
         to.tags(&tags);
     }
 
@@ -130,6 +137,7 @@ impl PartitionRecord {
         let (mut group_id, mut is_initial, mut grows) = (None, false, false);
         let (mut founders, mut emptied) = (Vec::new(), Vec::new());
         let (mut is_placed_automatically, mut last_move, mut witnesses) = (false, None, Vec::new());
+        let mut forced_leader = None;
         from.tags(|tag, from| {
             match tag {
                 GROUP_ID_TAG => group_id = Some(from.u64()?),
@@ -146,6 +154,7 @@ impl PartitionRecord {
                     }));
                 }
                 WITNESSES_TAG => witnesses = from.array(22, read_witness)?,
+                FORCED_LEADER_TAG => forced_leader = Some(Arc::new(read_forced(from)?)),
                 _ => {}
             }
             Ok(())
@@ -163,6 +172,7 @@ impl PartitionRecord {
             is_placed_automatically,
             last_move,
             witnesses,
+            forced_leader,
         };
         if is_initial {
             state.initial_members = state.members().collect();
@@ -199,6 +209,24 @@ fn read_witness(from: &mut FieldReader<'_>) -> Result<Witness, FieldError> {
         directory: from.uuid()?,
         is_new: from.bool()?,
         is_being_removed: from.bool()?,
+    })
+}
+
+fn write_forced(to: &mut FieldWriter, forced: &ForcedLeader) {
+    let (last_term, last_index) = forced.last_entry.unwrap_or((LeaderEpoch::UNKNOWN, 0));
+    to.i32(forced.node.0);
+    to.i32(forced.term.0);
+    to.i32(last_term.0);
+    to.u64(last_index);
+}
+
+fn read_forced(from: &mut FieldReader<'_>) -> Result<ForcedLeader, FieldError> {
+    let (node, term) = (NodeId(from.i32()?), LeaderEpoch(from.i32()?));
+    let last_entry = (LeaderEpoch(from.i32()?), from.u64()?);
+    Ok(ForcedLeader {
+        node,
+        term,
+        last_entry: (last_entry.0 != LeaderEpoch::UNKNOWN).then_some(last_entry),
     })
 }
 

@@ -17,9 +17,11 @@
 //! | record level | int16, 0 if absent | 10002 |
 //! | statically cordoned | bool, false if absent | 10003 |
 //! | number of further log directories | uint16, 0 if absent | 10004 |
+//! | generation | two uint64, the number and the ID; absent if unknown | 10005 |
 
 use ottla_protocol::BrokerEpoch;
 use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter, tag_bytes};
+use ottla_protocol::generation::Generation;
 use ottla_protocol::types::NodeId;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -55,6 +57,8 @@ pub struct RegisterBrokerRecord {
     pub is_statically_cordoned: bool,
     /// How many log directories it has beside the registered one, which stands for all.
     pub other_log_dirs: u16,
+    /// The generation of its first log directory, unless the broker or the controller was too old to have one.
+    pub generation: Option<Generation>,
 }
 
 /// Whether a broker votes on the metadata.
@@ -95,6 +99,7 @@ const STARTS_TAG: u32 = 10_001;
 const RECORD_LEVEL_TAG: u32 = 10_002;
 const CORDONED_TAG: u32 = 10_003;
 const OTHER_LOG_DIRS_TAG: u32 = 10_004;
+pub(super) const GENERATION_TAG: u32 = 10_005;
 
 impl RegisterBrokerRecord {
     pub(super) fn size_bytes_max(&self) -> usize {
@@ -103,7 +108,7 @@ impl RegisterBrokerRecord {
             .iter()
             .map(|one| 20 + one.name.len() + one.host.len());
         let features = self.features.iter().map(|one| 16 + one.name.len());
-        120 + endpoints.sum::<usize>()
+        140 + endpoints.sum::<usize>()
             + features.sum::<usize>()
             + self.rack.as_ref().map_or(0, String::len)
             + 16 * self.log_dirs.len()
@@ -144,6 +149,7 @@ impl RegisterBrokerRecord {
                 tag_bytes(|to| to.u16(self.other_log_dirs)),
             ));
         }
+        tags.extend(self.generation.map(generation_tag));
         to.tags(&tags);
     }
 
@@ -165,6 +171,7 @@ impl RegisterBrokerRecord {
             record_level: 0,
             is_statically_cordoned: false,
             other_log_dirs: 0,
+            generation: None,
         };
         from.tags(|tag, from| {
             match tag {
@@ -174,12 +181,28 @@ impl RegisterBrokerRecord {
                 RECORD_LEVEL_TAG => record.record_level = from.i16()?,
                 CORDONED_TAG => record.is_statically_cordoned = from.bool()?,
                 OTHER_LOG_DIRS_TAG => record.other_log_dirs = from.u16()?,
+                GENERATION_TAG => record.generation = Some(read_generation(from)?),
                 _ => {}
             }
             Ok(())
         })?;
         Ok(record)
     }
+}
+
+pub(super) fn generation_tag(generation: Generation) -> (u32, Vec<u8>) {
+    let bytes = tag_bytes(|to| {
+        to.u64(generation.number);
+        to.u64(generation.id);
+    });
+    (GENERATION_TAG, bytes)
+}
+
+pub(super) fn read_generation(from: &mut FieldReader<'_>) -> Result<Generation, FieldError> {
+    Ok(Generation {
+        number: from.u64()?,
+        id: from.u64()?,
+    })
 }
 
 impl VoterPolicy {

@@ -445,7 +445,7 @@ const TIERING: &[MetricDefinition] = &[
     ),
     gauge(
         "ottla_remote_store_unusable",
-        "1 if the object store is unreachable or has not been confirmed to belong to this cluster, otherwise 0.",
+        "1 if the object store is unreachable, is paused, or has not been confirmed to belong to this cluster, otherwise 0.",
     ),
     counter("ottla_remote_requests_total", "Object store requests."),
     counter(

@@ -230,9 +230,12 @@ mod tests {
     fn a_pending_election_is_not_interrupted_and_limits_the_number_of_new_ones() {
         let mut elections = ElectionPlanner::default();
         let mut plan = |at, pending: u64| {
-            let state = |group| match group < pending {
-                true => CampaignState::ElectionPending,
-                false => CampaignState::Leaderless,
+            let state = |group| {
+                if group < pending {
+                    CampaignState::ElectionPending
+                } else {
+                    CampaignState::Leaderless
+                }
             };
             let views = (0..1_000).map(|group| view(group, state(group)));
             elections.plan(ms(at), NodeId(1), views, |_| true)

@@ -17,7 +17,7 @@ use super::in_sync::InSyncTracker;
 use super::leadership_log::LeadershipLog;
 use super::registry::HostedReplica;
 use crate::group_leaders::GroupLeader;
-use crate::members::{MembershipStep, next_step};
+use crate::members::{MembershipStep, is_different_directory, next_step};
 use crate::partition::Partition;
 
 /// Every so many passes, in-sync replicas are determined, and leadership is checked whether or not anything
@@ -253,11 +253,18 @@ impl Cluster {
             &replica.partition.state.witness_gate,
             replica.partition.leader_epoch(),
         );
+        // A broker with a new disk counts only once its new replica has replaced the old one as a voter.
+        let members = replica.partition.state.membership.members();
+        let has_new_disk = |node: &NodeId| {
+            let present = self.admission().directory_of(*node);
+            present.is_some_and(|it| is_different_directory(&it, members.voters.get(node)))
+        };
         let in_sync = replica.candidates().into_iter();
         let in_sync = in_sync.filter(|node| {
             let keeps_up = || {
                 sync.is_in_sync(group, *node, now, self.timing.replica_lag_max)
                     && !gate.has_passed_over(*node, epoch)
+                    && !has_new_disk(node)
                     && !self.is_unusable(*node, group)
             };
             alive(node) && (*node == me || keeps_up())

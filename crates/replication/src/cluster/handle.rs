@@ -7,8 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::{HashMap, HashSet};
+use ottla_protocol::recovery::ForcedLeader;
 use ottla_protocol::types::NodeId;
-use ottla_storage::DiskProbe;
+use ottla_storage::{DiskProbe, PartitionIdentity};
 use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -23,11 +24,13 @@ use super::replica_conditions::ReplicaConditions;
 use crate::active_groups::{ActiveGroups, GroupNotifier};
 use crate::group_leaders::GroupLeaders;
 use crate::members::ReplicaKey;
+use crate::partition::Partition;
 use crate::throttle::{ReplicationQuotas, ThrottleRates};
 use crate::transport::{
-    BrokerGeneration, BrokerIdentity, Channel, DiscoveryResponse, Endpoint, EndpointOptions,
-    PeerConnectionError, PeerRequestHandler, PeerRequestKind, PeerSecurity,
+    Admission, BrokerIdentity, Channel, DiscoveryResponse, Endpoint, EndpointOptions,
+    OperatorHandler, PeerConnectionError, PeerRequestHandler, PeerRequestKind, PeerSecurity,
 };
+use crate::witness::replica_group;
 
 /// Intervals and timeouts of failure detection.
 #[derive(Debug, Clone, Copy)]
@@ -90,6 +93,8 @@ pub struct Cluster {
     pub(super) active_groups: Arc<ActiveGroups>,
     /// Groups whose membership is being changed.
     pub(super) changing_members: Mutex<HashSet<u64>>,
+    /// The groups whose leader was forced. Lock order: before the registry and the locks of a replica.
+    pub(super) forced_leaders: Mutex<BTreeMap<u64, ForcedLeader>>,
     /// The directories that have had a replica. The list only grows.
     pub(super) disks: Mutex<Vec<DiskProbe>>,
     /// Lock order: nothing else is locked while it is held.
@@ -135,6 +140,7 @@ impl Cluster {
             received_versions: Mutex::default(),
             active_groups: attention,
             changing_members: Mutex::default(),
+            forced_leaders: Mutex::default(),
             main_runtime: Handle::current(),
             disks: Mutex::default(),
             conditions: RwLock::default(),
@@ -144,10 +150,19 @@ impl Cluster {
         }
     }
 
-    /// Sets the latest start count of each broker that the cluster has seen. A broker with a lower one runs
-    /// on an older copy of its log directory, and its connections are rejected.
-    pub fn set_generations(&self, runs: BTreeMap<NodeId, BrokerGeneration>) {
-        self.endpoint.runs().set(runs);
+    /// Decides which processes are accepted as peers.
+    pub fn admission(&self) -> &Admission {
+        self.endpoint.admission()
+    }
+
+    /// Sets who handles the requests of commands; without a handler they get no response.
+    pub fn set_operator_handler(&self, handler: Option<Box<dyn OperatorHandler>>) {
+        self.endpoint.set_operator_handler(handler);
+    }
+
+    /// The identity of this process.
+    pub fn identity(&self) -> &BrokerIdentity {
+        self.endpoint.me()
     }
 
     /// Sets what brokers that look for a cluster are answered.
@@ -250,11 +265,43 @@ impl Cluster {
     pub(crate) fn add_group(&self, group: u64, replica: HostedReplica) {
         let may_found = !replica.bootstrap_replicas.is_empty();
         self.watch_disk(replica.partition.log().directory());
+        let forced = self.forced_leaders.lock();
+        let decision = forced.get(&replica_group(group)).copied();
+        replica.partition.follow_forced_leader(decision);
         self.registry.insert(group, replica);
+        drop(forced);
         self.active_groups.wake(group);
         if may_found {
             self.active_groups.request_pass();
         }
+    }
+
+    /// Sets the groups whose leader was forced. Their replicas follow the decision now, or when they are opened.
+    pub fn set_forced_leaders(&self, next: BTreeMap<u64, ForcedLeader>) {
+        let mut known = self.forced_leaders.lock();
+        let ended = known.keys().filter(|group| !next.contains_key(group));
+        let changed = next
+            .iter()
+            .filter(|(group, it)| known.get(group) != Some(it));
+        for group in ended.chain(changed.map(|(group, _)| group)) {
+            for member in [*group, group | PartitionIdentity::WITNESS_BIT] {
+                if let Some(replica) = self.registry.get(member) {
+                    replica
+                        .partition
+                        .follow_forced_leader(next.get(group).copied());
+                }
+            }
+        }
+        *known = next;
+    }
+
+    pub(crate) fn has_forced_leader(&self, group: u64) -> bool {
+        self.forced_leaders.lock().contains_key(&group)
+    }
+
+    /// The open replica of a group.
+    pub(crate) fn replica(&self, group: u64) -> Option<Partition> {
+        Some(self.registry.get(group)?.partition)
     }
 
     /// Sets the members that a group should have.

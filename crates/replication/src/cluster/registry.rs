@@ -65,7 +65,9 @@ impl HostedReplica {
     /// bootstrapping the group.
     pub(crate) fn may_campaign(&self, me: NodeId) -> bool {
         let state = &self.partition.state;
-        if state.membership.voters().is_empty() {
+        if state.forced_term.is_ahead_of(&state.log) {
+            false
+        } else if state.membership.voters().is_empty() {
             self.bootstrap_replicas.iter().any(|it| it.node == me)
         } else {
             !state.catch_up.is_pending() && state.membership.is_voter()

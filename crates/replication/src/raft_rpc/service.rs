@@ -9,7 +9,7 @@ use ottla_storage::{LogId, SegmentSnapshot};
 use tokio::task::coop::unconstrained;
 
 use super::wire::{self, AppendResponse, MalformedMessage, PeerVoteRequest};
-use crate::log_conflict::{find_conflict, has_entry};
+use crate::log_conflict::{find_conflict, find_conflict_in_snapshot, has_entry};
 use crate::partition::Partition;
 use crate::replica::record_caught_up;
 use crate::snapshot::to_raft_snapshot;
@@ -76,11 +76,25 @@ fn asks_for_term(request: &RaftRequest) -> bool {
     matches!(request, RaftRequest::Vote(asked) if asked.vote.leader_id().term == Term::default())
 }
 
+/// Whether a replica may handle a request. One that has lost its vote or entries, or that has not caught up with a forced
+/// leader, must not help anybody to a majority.
+fn takes_part(partition: &Partition, request: &RaftRequest) -> bool {
+    let (state, log) = (&partition.state, partition.log());
+    let is_allowed = match request {
+        RaftRequest::Append(AppendEntriesRequest { vote, .. }) | RaftRequest::Snapshot(vote, _) => {
+            vote.leader_id().term.0 >= state.forced_term.get()
+                && state.conflicting_entry.get().is_none()
+        }
+        RaftRequest::Vote(_) | RaftRequest::PreVote(_) | RaftRequest::Transfer(_) => {
+            state.catch_up.may_vote() && !state.forced_term.is_ahead_of(log)
+        }
+    };
+    (is_allowed && !log.vote_may_be_stale()) || asks_for_term(request)
+}
+
 async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, PeerError> {
     let raft = &partition.raft;
-    let is_election = !matches!(request, RaftRequest::Append(_) | RaftRequest::Snapshot(..));
-    let abstains = is_election && !partition.state.catch_up.may_vote();
-    if (abstains || partition.log().vote_may_be_stale()) && !asks_for_term(&request) {
+    if !takes_part(&partition, &request) {
         return Err(PeerError::Unavailable);
     }
     // During a leadership transfer the leader itself asks for votes, and no longer relies on its lease.
@@ -98,10 +112,7 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
             if term.0 >= partition.leader_epoch()
                 && let Some(theirs) = find_conflict(partition.log(), &request)
             {
-                let log = partition.log();
-                partition.state.conflicting_entry.set(log, theirs);
-                // The owner of the replica then reopens it.
-                tokio::spawn(async move { partition.raft.shutdown().await });
+                partition.stop_for_conflict(theirs, term.0);
                 return Err(PeerError::Stopped);
             }
             // Applying would wait for a repair. If the others have purged those entries, their snapshot would wait behind it.
@@ -137,6 +148,13 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
             Ok(wire::encode_vote_response(&response))
         }
         RaftRequest::Snapshot(vote, boundary) => {
+            let term = vote.leader_id().term.0;
+            if term >= partition.leader_epoch()
+                && let Some(theirs) = find_conflict_in_snapshot(partition.log(), &boundary)
+            {
+                partition.stop_for_conflict(theirs, term);
+                return Err(PeerError::Stopped);
+            }
             // Installing a snapshot empties the log, which may continue after it. In that case the snapshot's
             // last entry is reported as committed, which leaves nothing to install.
             let is_in_log = |last: &LogId| has_entry(partition.log(), *last);

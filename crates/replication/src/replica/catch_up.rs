@@ -53,6 +53,16 @@ impl CatchUp {
         Ok(())
     }
 
+    /// Notes that the group continues from this log, whatever it lacks. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails or is full.
+    pub(crate) fn finish(&self) -> io::Result<()> {
+        self.log.mark_caught_up(self.log.state().next_index)?;
+        self.is_pending.store(false, Ordering::Relaxed);
+        Ok(())
+    }
+
     /// Whether this replica may lack something that was committed before it was added.
     pub(crate) fn is_pending(&self) -> bool {
         self.is_pending.load(Ordering::Relaxed) && !self.is_long_enough()

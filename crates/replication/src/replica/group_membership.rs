@@ -57,6 +57,10 @@ impl GroupMembership {
         }
     }
 
+    pub(crate) fn directory(&self) -> Uuid {
+        self.directory
+    }
+
     /// The voters; none before the group is bootstrapped.
     pub(crate) fn voters(&self) -> Arc<[NodeId]> {
         Arc::clone(&self.known.read().voters)

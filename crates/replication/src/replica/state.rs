@@ -19,6 +19,7 @@ use super::log_failures::LogFailures;
 use super::observers::ReplicaObservers;
 use crate::codec::decode_vote;
 use crate::corruption::CorruptLogs;
+use crate::forced::ForcedTerm;
 use crate::lease::LeaseTracker;
 use crate::log_conflict::ConflictingEntry;
 use crate::throttle::PartitionThrottle;
@@ -36,6 +37,7 @@ pub(crate) struct ReplicaState {
     pub(crate) last_at_open: Option<LogId>,
     pub(crate) log_failures: LogFailures,
     pub(crate) conflicting_entry: ConflictingEntry,
+    pub(crate) forced_term: ForcedTerm,
     pub(crate) observers: Arc<ReplicaObservers>,
     pub(crate) commits: CommitTracker,
     pub(crate) compacted_by_all: CompactedOffset,
@@ -76,6 +78,7 @@ impl ReplicaState {
             last_at_open: log.state().last,
             log_failures: LogFailures::new(log.clone(), corrupt_logs),
             conflicting_entry: ConflictingEntry::default(),
+            forced_term: ForcedTerm::default(),
             commits: CommitTracker::new(log.clone(), Arc::clone(&observers)),
             compacted_by_all: CompactedOffset::default(),
             membership: GroupMembership::new(me, directory, Arc::clone(&observers)),

@@ -8,19 +8,20 @@ use std::time::Duration;
 
 use ottla_platform::net::{Listener, Socket};
 use ottla_security::tls::peer::PeerTlsFailure;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{ReadHalf, WriteHalf};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
 
-use super::discovery;
 use super::endpoint::Endpoint;
 use super::frame::HEAD_BYTES_MAX;
 use super::frame_reader::PeerFrameReader;
 use super::handshake::{
-    Channel, HandshakeRequest, HandshakeResponse, HandshakeStatus, RemoteBroker,
+    Channel, HandshakeDetails, HandshakeRequest, HandshakeResponse, HandshakeStatus, send,
 };
 use super::inbound::{InboundConnection, PeerRequestHandler};
 use super::limits::{HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT};
+use super::security::PeerStream;
+use super::{discovery, operator};
 
 /// How long to wait after the operating system could not accept a connection.
 const ACCEPT_REST: Duration = Duration::from_millis(100);
@@ -88,13 +89,15 @@ impl Endpoint {
         inbound: InboundConnection,
         service: Arc<dyn PeerRequestHandler>,
     ) {
-        let served = match inbound.channel {
-            Channel::Data | Channel::Client => inbound.serve(service).await,
+        let (channel, serving) = (
+            inbound.channel,
+            inbound.serve(service, Arc::clone(self.admission())),
+        );
+        let served = match channel {
+            Channel::Data | Channel::Client => serving.await,
             Channel::Control => {
                 let runtime = &self.options.control_runtime;
-                AbortOnDrop(runtime.spawn(inbound.serve(service)))
-                    .join()
-                    .await
+                AbortOnDrop(runtime.spawn(serving)).join().await
             }
         };
         if let Err(reason) = served {
@@ -171,6 +174,11 @@ async fn accept_handshake(
             let _ = discovery::respond(&mut write, &presence).await;
             return None;
         }
+        Ok(Ok(Some(frame))) if operator::is_operator_request(&frame) => {
+            // The requester may have disconnected.
+            let _ = operator::respond(endpoint, &frame, &mut write).await;
+            return None;
+        }
         Ok(Ok(Some(frame))) => HandshakeRequest::decode(&frame),
         Ok(Ok(None)) => return None,
         Ok(Err(_)) | Err(_) => None,
@@ -181,51 +189,98 @@ async fn accept_handshake(
              no Kafka client is configured to use this port");
         return None;
     };
-    let me = endpoint.me();
-    let from = hello.from.node;
-    let verdict = hello.verify(
-        me,
-        endpoint.directory_of(from),
-        endpoint.runs().latest(from),
-    );
-    let welcome = HandshakeResponse {
-        status: verdict,
-        from: me.clone(),
-    };
-    write.write_all(&welcome.encode()).await.ok()?;
-    write.flush().await.ok()?;
-    if verdict != HandshakeStatus::Accepted {
-        let (node, cluster) = (hello.from.node, &hello.from.cluster_id);
-        let reason = match verdict {
-            HandshakeStatus::OtherCluster => "the other broker belongs to a different cluster",
-            HandshakeStatus::OtherNode => {
-                "the other broker expected a different node.id at this address"
-            }
-            HandshakeStatus::SameNode => "the other broker has the same node.id as this broker",
-            HandshakeStatus::OtherDirectory => {
-                "the other broker's log directory differs from the one in the cluster metadata, because its \
-                 disk was wiped or replaced; wait for that broker to rejoin the cluster"
-            }
-            HandshakeStatus::OlderDirectory => {
-                "the other broker's log directory is out of date, because an older copy was restored. Stop \
-                 that broker, and start it with an empty log directory"
-            }
-            HandshakeStatus::Accepted => "",
-        };
-        tracing::warn!(%peer, %node, %cluster, reason, "Rejected a connection from another broker");
-        if verdict == HandshakeStatus::OtherDirectory {
-            drop((read, write));
-            endpoint.look_for_registration(&hello.from).await;
-        }
+    let responding = respond_to_hello(endpoint, &hello, &mut read, &mut write);
+    let (status, details) = timeout(HANDSHAKE_TIMEOUT, responding).await.ok()??;
+    if status != HandshakeStatus::Accepted {
+        drop((read, write));
+        report_rejection(endpoint, peer, &hello, status).await;
         return None;
+    }
+    endpoint.admission().note_directory(&hello.from);
+    if let Some(details) = &details {
+        endpoint.admission().note_address(hello.from.node, details);
     }
     read.set_frame_bytes_max(frame_bytes_max.saturating_add(HEAD_BYTES_MAX));
     Some(InboundConnection {
         channel: hello.channel,
-        remote: RemoteBroker::from(&hello.from),
+        identity: hello.from,
+        details,
         read,
         write,
     })
+}
+
+/// Completes the handshake. Returns its result and the caller's details, or `None` if the connection fails.
+async fn respond_to_hello(
+    endpoint: &Endpoint,
+    hello: &HandshakeRequest,
+    read: &mut PeerFrameReader<ReadHalf<PeerStream>>,
+    write: &mut WriteHalf<PeerStream>,
+) -> Option<(HandshakeStatus, Option<HandshakeDetails>)> {
+    let from = endpoint.me().clone();
+    let mut status = hello.check_receiver(&from);
+    let is_right_receiver = status == HandshakeStatus::Accepted;
+    let has_details = is_right_receiver && from.sends_details() && hello.from.sends_details();
+    if is_right_receiver && !has_details {
+        status = endpoint.check_caller(&hello.from, None);
+    }
+    send(write, &HandshakeResponse { status, from }.encode())
+        .await
+        .ok()?;
+    if !has_details {
+        return Some((status, None));
+    }
+    let details = HandshakeDetails::decode(&read.next().await.ok()??)?;
+    let status = endpoint.check_caller(&hello.from, Some(&details));
+    let own = HandshakeDetails {
+        status,
+        ..endpoint.admission().own_details()
+    };
+    send(write, &own.encode()).await.ok()?;
+    Some((status, Some(details)))
+}
+
+async fn report_rejection(
+    endpoint: &Endpoint,
+    peer: SocketAddr,
+    hello: &HandshakeRequest,
+    status: HandshakeStatus,
+) {
+    let (node, cluster) = (hello.from.node, &hello.from.cluster_id);
+    let reason = match status {
+        HandshakeStatus::OtherCluster => "the other broker belongs to a different cluster",
+        HandshakeStatus::OtherNode => {
+            "the other broker expected a different node.id at this address"
+        }
+        HandshakeStatus::SameNode => "the other broker has the same node.id as this broker",
+        HandshakeStatus::OtherDirectory => {
+            "the other broker's log directory differs from the one in the cluster metadata, because its \
+             disk was wiped or replaced; wait for that broker to rejoin the cluster"
+        }
+        HandshakeStatus::OlderDirectory => {
+            "the other broker's log directory is out of date, because an older copy was restored. Stop \
+             that broker, and start it with an empty log directory"
+        }
+        HandshakeStatus::Revoked => {
+            "the other broker's log directory was declared lost with `ottla recover majority`. Start that \
+             broker with an empty log directory"
+        }
+        HandshakeStatus::AlreadyRunning => {
+            "a broker with the same node.id and a copy of the same log directory is already running. Stop \
+             the copy"
+        }
+        HandshakeStatus::Accepted | HandshakeStatus::NoCluster => "",
+    };
+    let admission = endpoint.admission();
+    if let Some(attempts) = admission.count_rejection(node, status) {
+        let cluster = cluster.escape_debug();
+        tracing::warn!(%peer, %node, %cluster, attempts, reason, "Rejected a connection from another broker");
+    }
+    if status == HandshakeStatus::OtherCluster && hello.to == endpoint.me().node {
+        admission.note_calling_cluster(cluster);
+    } else if status == HandshakeStatus::OtherDirectory {
+        endpoint.look_for_registration(&hello.from).await;
+    }
 }
 
 /// A task on another runtime that is aborted when its waiter is dropped.

@@ -26,10 +26,17 @@ pub(super) enum PeerConnectError {
          version, or have a different ottla.peer.security"
     )]
     UnknownProtocol,
-    #[error("the other broker belongs to a different cluster ({0})")]
+    #[error("the other broker belongs to a different cluster ({})", .0.escape_debug())]
     OtherCluster(Arc<str>),
     #[error("the address belongs to a different broker (node {0})")]
     OtherNode(NodeId),
+    #[error("the other broker has an empty log directory, and has not joined a cluster yet")]
+    NoCluster,
+    #[error(
+        "the other broker's address is not known. This broker has moved or is a copy, so it connects only to \
+         the brokers that it finds through ottla.peer.seeds: check that setting, and start those brokers"
+    )]
+    AddressUnknown,
     #[error("the other broker has the same node.id as this broker")]
     SameNode,
     #[error(
@@ -39,9 +46,22 @@ pub(super) enum PeerConnectError {
     OwnDirectoryChanged,
     #[error(
         "this broker's log directory is out of date and is missing acknowledged data, because an older copy \
-         was restored. Restart the broker with an empty directory to copy the data from the other brokers"
+         was restored. Restart the broker with an empty directory to copy the data from the other brokers. To \
+         use the copy in a separate cluster, run `ottla recover copy`"
     )]
     OwnDirectoryOutdated,
+    #[error("this broker's log directory was declared lost with `ottla recover majority`")]
+    OwnDirectoryRevoked,
+    #[error(
+        "a broker with the same node.id and a copy of the same log directory is already running: stop one of \
+         them. To use the copy in a separate cluster, run `ottla recover copy`"
+    )]
+    AlreadyRunning,
+    #[error(
+        "the other broker's log directory was declared lost with `ottla recover majority`. Start that broker \
+         with an empty log directory"
+    )]
+    PeerDirectoryRevoked,
     #[error(
         "the other broker's log directory is out of date, because an older copy was restored. Stop that \
         broker, and start it with an empty log directory"
@@ -59,7 +79,10 @@ impl PeerConnectError {
     pub(super) fn is_answer(&self) -> bool {
         !matches!(
             self,
-            PeerConnectError::Io(_) | PeerConnectError::HandshakeLost | PeerConnectError::TimedOut
+            PeerConnectError::Io(_)
+                | PeerConnectError::HandshakeLost
+                | PeerConnectError::TimedOut
+                | PeerConnectError::AddressUnknown
         )
     }
 }

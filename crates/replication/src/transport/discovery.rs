@@ -9,18 +9,21 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{BufMut, Bytes, BytesMut};
 use ottla_platform::net::{Listener, Socket};
-use ottla_protocol::frame::SIZE_BYTES;
 use ottla_protocol::types::{BrokerEpoch, NodeId};
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncWrite, AsyncWriteExt};
+use tokio::io::AsyncWrite;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::connect_error::PeerConnectError;
 use super::frame_reader::PeerFrameReader;
+use super::handshake::{
+    BrokerIdentity, HandshakeDetails, HandshakeRequest, HandshakeResponse, HandshakeStatus, send,
+    sized,
+};
 use super::limits::{
     DISCOVERY_BYTES_MAX, DISCOVERY_REQUESTS_MAX, HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT,
 };
@@ -76,6 +79,14 @@ pub struct RegisteredDirectory {
     pub epoch: BrokerEpoch,
 }
 
+/// A broker that expects a member of its cluster at the address of an empty broker, under that broker's node ID.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterCall {
+    pub cluster_id: Arc<str>,
+    /// The host and port of the caller's inter-broker listener. An older program does not send them.
+    pub address: Option<(String, u16)>,
+}
+
 impl BrokerAddress {
     pub fn node_id(&self) -> NodeId {
         NodeId(self.node)
@@ -93,10 +104,7 @@ pub(super) async fn respond(
     presence: &DiscoveryResponse,
 ) -> io::Result<()> {
     let body = serde_json::to_vec(presence).expect("texts and numbers can be written");
-    write
-        .write_all(&sized(&[&MAGIC[..], &body].concat()))
-        .await?;
-    write.flush().await
+    send(write, &sized(&[&MAGIC[..], &body].concat())).await
 }
 
 /// Asks the broker at an address who it is.
@@ -123,8 +131,7 @@ async fn exchange(
 ) -> Result<DiscoveryResponse, PeerConnectError> {
     let stream = connector.connect(host, port).await?;
     let (read, mut write) = tokio::io::split(stream);
-    write.write_all(&sized(&MAGIC)).await?;
-    write.flush().await?;
+    send(&mut write, &sized(&MAGIC)).await?;
     let mut read = PeerFrameReader::new(read, DISCOVERY_BYTES_MAX);
     let frame = match read.next().await.map_err(PeerConnectError::from) {
         Err(rejection @ PeerConnectError::Tls(_)) => return Err(rejection),
@@ -135,11 +142,13 @@ async fn exchange(
     found.ok_or(PeerConnectError::UnknownProtocol)
 }
 
-/// Answers discovery requests on `listener` until `seeking` completes. Other connections are closed.
+/// Answers discovery requests on `listener` until `seeking` completes. Other connections are closed, but
+/// `calls` gets the latest one that was meant for this broker.
 pub async fn answer_discovery_while<T>(
     listener: &Listener,
     security: &Arc<PeerSecurity>,
     presence: &DiscoveryResponse,
+    calls: &watch::Sender<Option<ClusterCall>>,
     seeking: impl Future<Output = T>,
 ) -> T {
     let mut answering = JoinSet::new();
@@ -153,8 +162,9 @@ pub async fn answer_discovery_while<T>(
         match accepted {
             Ok((socket, peer)) => {
                 let (security, presence) = (Arc::clone(security), presence.clone());
+                let calls = calls.clone();
                 answering.spawn(async move {
-                    if let Err(reason) = answer_once(&security, socket, &presence).await {
+                    if let Err(reason) = answer_once(&security, socket, &presence, &calls).await {
                         tracing::debug!(%peer, %reason, "Closed a connection from another broker: this broker has not joined a cluster yet");
                     }
                 });
@@ -173,35 +183,54 @@ async fn answer_once(
     security: &PeerSecurity,
     socket: Socket,
     presence: &DiscoveryResponse,
+    calls: &watch::Sender<Option<ClusterCall>>,
 ) -> Result<(), String> {
     let answering = async {
         let stream = security.accept(socket).await?;
         let (read, mut write) = tokio::io::split(stream);
-        match PeerFrameReader::new(read, HANDSHAKE_BYTES_MAX)
-            .next()
-            .await?
-        {
-            Some(frame) if is_discovery_request(&frame) => respond(&mut write, presence).await,
-            _ => Err(io::Error::other(
+        let mut read = PeerFrameReader::new(read, HANDSHAKE_BYTES_MAX);
+        let frame = read.next().await?.unwrap_or_default();
+        if is_discovery_request(&frame) {
+            return respond(&mut write, presence).await;
+        }
+        let hello = HandshakeRequest::decode(&frame).filter(|it| it.to == presence.me.node_id());
+        let Some(HandshakeRequest { from, to, .. }) = hello else {
+            return Err(io::Error::other(
                 "the other broker sent a request that this broker cannot serve until \
                  it has joined a cluster",
-            )),
+            ));
+        };
+        let mut details = None;
+        if from.sends_details() {
+            let me = BrokerIdentity {
+                cluster_id: "".into(),
+                node: to,
+                directory: presence.me.directory,
+                starts: 0,
+                incarnation: BrokerIdentity::new_incarnation([0; 16]),
+            };
+            let status = HandshakeStatus::NoCluster;
+            send(&mut write, &HandshakeResponse { status, from: me }.encode()).await?;
+            details = read
+                .next()
+                .await?
+                .and_then(|it| HandshakeDetails::decode(&it));
         }
+        calls.send_replace(Some(ClusterCall {
+            cluster_id: from.cluster_id,
+            address: details.map(|it| (it.host, it.port)),
+        }));
+        Ok(())
     };
     let answered = timeout(HANDSHAKE_TIMEOUT, answering).await;
     let answered = answered.unwrap_or(Err(io::ErrorKind::TimedOut.into()));
     answered.map_err(|error| PeerConnectError::from(error).to_string())
 }
 
-fn sized(body: &[u8]) -> Bytes {
-    let mut frame = BytesMut::with_capacity(SIZE_BYTES + body.len());
-    frame.put_i32(i32::try_from(body.len()).expect("a discovery response is short"));
-    frame.put_slice(body);
-    frame.freeze()
-}
-
 #[cfg(test)]
 mod tests {
+    use tokio::io::AsyncWriteExt;
+
     use ottla_security::secret::Secret;
     use ottla_security::tls::peer::PeerTls;
 
@@ -227,7 +256,9 @@ mod tests {
         let said = presence();
         let plain = Arc::new(PeerSecurity::default());
         let asking = discover(&plain, "127.0.0.1", port);
-        let found = answer_discovery_while(&listener, &plain, &said, asking).await;
+        let found =
+            answer_discovery_while(&listener, &plain, &said, &watch::Sender::default(), asking)
+                .await;
         assert_eq!(found, Ok(presence()));
     }
 
@@ -261,7 +292,14 @@ mod tests {
         let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let seeking = discover(from, "127.0.0.1", port);
-        let found = answer_discovery_while(&listener, to, &presence(), seeking).await;
+        let found = answer_discovery_while(
+            &listener,
+            to,
+            &presence(),
+            &watch::Sender::default(),
+            seeking,
+        )
+        .await;
         found.map(|found| assert_eq!(found, presence()))
     }
 

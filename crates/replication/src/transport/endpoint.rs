@@ -11,16 +11,19 @@ use parking_lot::RwLock;
 use tokio::runtime::Handle;
 use uuid::Uuid;
 
+use super::admission::Admission;
+use super::dial::ConnectionTarget;
 use super::discovery::{DiscoveryResponse, discover};
-use super::handshake::{BrokerGenerations, BrokerIdentity, Channel};
-use super::peer_connection::{ConnectionTarget, PeerConnection};
+use super::handshake::{BrokerIdentity, Channel, HandshakeDetails, HandshakeStatus};
+use super::operator::OperatorHandler;
+use super::peer_connection::PeerConnection;
 use super::replaced_directories::ReplacedDirectories;
 use super::security::{PeerSecurity, PeerStream};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerBroker {
     pub node: NodeId,
-    /// Host of its inter-broker listener.
+    /// Host of its inter-broker listener; empty if that is not known.
     pub host: String,
     /// Port of its inter-broker listener.
     pub port: u16,
@@ -43,11 +46,12 @@ pub struct EndpointOptions {
 pub struct Endpoint {
     pub(super) options: EndpointOptions,
     connections: RwLock<PeerConnections>,
-    runs: Arc<BrokerGenerations>,
+    admission: Arc<Admission>,
     pub(super) replaced: ReplacedDirectories,
     /// The response to discovery requests; `None` if they are not answered.
     presence: RwLock<Option<DiscoveryResponse>>,
     pub(super) client_streams: RwLock<Option<Box<dyn ClientStreamHandler>>>,
+    pub(super) operator_handler: RwLock<Option<Box<dyn OperatorHandler>>>,
 }
 
 /// Takes over the connections of [`Channel::Client`].
@@ -64,10 +68,11 @@ impl Endpoint {
         Arc::new(Endpoint {
             options,
             connections: RwLock::default(),
-            runs: Arc::default(),
+            admission: Arc::default(),
             replaced: ReplacedDirectories::default(),
             presence: RwLock::default(),
             client_streams: RwLock::default(),
+            operator_handler: RwLock::default(),
         })
     }
 
@@ -89,8 +94,37 @@ impl Endpoint {
         discover(&self.options.security, &peer.host, peer.port).await
     }
 
-    pub(crate) fn runs(&self) -> &BrokerGenerations {
-        &self.runs
+    pub(crate) fn admission(&self) -> &Arc<Admission> {
+        &self.admission
+    }
+
+    /// Sets who handles the requests of commands; without a handler they get no response.
+    pub(crate) fn set_operator_handler(&self, handler: Option<Box<dyn OperatorHandler>>) {
+        *self.operator_handler.write() = handler;
+    }
+
+    /// Decides whether to accept a caller from the same cluster.
+    pub(super) fn check_caller(
+        &self,
+        caller: &BrokerIdentity,
+        details: Option<&HandshakeDetails>,
+    ) -> HandshakeStatus {
+        let status = self.admission.check(caller, details);
+        // This connection is closed when a heartbeat gets no response.
+        let connected = self.connection(caller.node, Channel::Control);
+        let is_second = connected.and_then(|it| it.remote()).is_some_and(|first| {
+            first.directory == caller.directory && first.incarnation != caller.incarnation
+        });
+        let expected = self.directory_of(caller.node);
+        if status != HandshakeStatus::Accepted {
+            status
+        } else if expected.is_some_and(|it| it != caller.directory) {
+            HandshakeStatus::OtherDirectory
+        } else if is_second {
+            HandshakeStatus::AlreadyRunning
+        } else {
+            HandshakeStatus::Accepted
+        }
     }
 
     /// The log directory of a peer, if only one is acceptable: while the peer is in service (unfenced), it
@@ -130,7 +164,7 @@ impl Endpoint {
             host: peer.host.clone(),
             port: peer.port,
             directory: peer.directory,
-            generations: Arc::clone(&self.runs),
+            admission: Arc::clone(&self.admission),
             channel,
             frame_bytes_max: self.options.frame_bytes_max,
         }
@@ -155,7 +189,7 @@ impl Endpoint {
             ))
         })?;
         let opened = self.target(&peer, Channel::Client).connect().await;
-        let (connection, _) = opened.map_err(|error| io::Error::other(error.to_string()))?;
+        let connection = opened.map_err(|error| io::Error::other(error.to_string()))?;
         Ok(connection.read.into_inner().unsplit(connection.write))
     }
 

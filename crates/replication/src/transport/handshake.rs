@@ -12,15 +12,21 @@
 //! | 8 | start count of that directory | | 16 | incarnation: differs at each start of the process |
 //! | 16 | incarnation | | rest | cluster id, UTF-8 |
 //! | rest | cluster id, UTF-8 | | | |
+//!
+//! If both incarnations are UUIDs of version 8, and the response says that the caller has reached the right broker, each
+//! side then sends one more frame, in the same order: its [`HandshakeDetails`] as JSON. The status in the second one is
+//! final. Older programs make incarnations of version 4, and know only the first two frames.
 
-use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ottla_protocol::frame::SIZE_BYTES;
-use ottla_protocol::types::{BrokerEpoch, NodeId};
-use parking_lot::RwLock;
-use uuid::Uuid;
+use ottla_protocol::generation::GenerationHistory;
+use ottla_protocol::types::NodeId;
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncWrite, AsyncWriteExt};
+use uuid::{Builder, Uuid, Version};
 
 const MAGIC: [u8; 8] = *b"OTTLAPR2";
 
@@ -37,40 +43,36 @@ pub struct BrokerIdentity {
     pub incarnation: Uuid,
 }
 
-/// The latest start of a broker that the cluster has seen.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BrokerGeneration {
-    pub directory: Uuid,
-    /// The start count of that directory; 0 if starts were not counted yet.
-    pub starts: u64,
-    /// The incarnation of that start.
-    pub incarnation: Uuid,
-    /// The broker epoch of that start.
-    pub epoch: BrokerEpoch,
-}
+impl BrokerIdentity {
+    /// A new incarnation of a program that sends [`HandshakeDetails`].
+    pub fn new_incarnation(random: [u8; 16]) -> Uuid {
+        Builder::from_custom_bytes(random).into_uuid()
+    }
 
-impl BrokerGeneration {
-    /// Whether a broker runs on an older copy of the log directory.
-    pub(super) fn is_newer_than(&self, found: &BrokerIdentity) -> bool {
-        let is_same = self.starts == found.starts && self.incarnation == found.incarnation;
-        self.directory == found.directory
-            && self.starts != 0
-            && self.starts >= found.starts
-            && !is_same
+    pub(super) fn sends_details(&self) -> bool {
+        self.incarnation.get_version() == Some(Version::Custom)
     }
 }
 
-/// The latest start of each broker that the cluster has seen.
-#[derive(Debug, Default)]
-pub(crate) struct BrokerGenerations(RwLock<BTreeMap<NodeId, BrokerGeneration>>);
+/// The second frame of each side. The names of the fields are part of the protocol.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct HandshakeDetails {
+    /// The receiver's decision about the caller.
+    pub(super) status: HandshakeStatus,
+    /// The advertised address of the sender's inter-broker listener.
+    pub(super) host: String,
+    pub(super) port: u16,
+    pub(super) generations: GenerationHistory,
+}
 
-impl BrokerGenerations {
-    pub(crate) fn set(&self, runs: BTreeMap<NodeId, BrokerGeneration>) {
-        *self.0.write() = runs;
+impl HandshakeDetails {
+    pub(super) fn encode(&self) -> Bytes {
+        sized(&serde_json::to_vec(self).expect("texts and numbers can be written"))
     }
 
-    pub(super) fn latest(&self, node: NodeId) -> Option<BrokerGeneration> {
-        self.0.read().get(&node).copied()
+    pub(super) fn decode(from: &[u8]) -> Option<HandshakeDetails> {
+        serde_json::from_slice(from).ok()
     }
 }
 
@@ -99,28 +101,42 @@ impl Channel {
 }
 
 /// The result of the handshake, as sent by the broker that accepted the connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum HandshakeStatus {
+    #[default]
     Accepted,
     OtherCluster,
     OtherNode,
     SameNode,
     OtherDirectory,
     OlderDirectory,
+    /// The receiver has an empty log directory, and wants the caller's address.
+    NoCluster,
+    /// An operator has declared the caller's log directory lost.
+    Revoked,
+    /// Another process with the caller's node ID and log directory is responding to heartbeats.
+    AlreadyRunning,
 }
 
 impl HandshakeStatus {
-    const ALL: [HandshakeStatus; 6] = [
+    /// Those that the first response can have.
+    const ALL: [HandshakeStatus; 7] = [
         HandshakeStatus::Accepted,
         HandshakeStatus::OtherCluster,
         HandshakeStatus::OtherNode,
         HandshakeStatus::SameNode,
         HandshakeStatus::OtherDirectory,
         HandshakeStatus::OlderDirectory,
+        HandshakeStatus::NoCluster,
     ];
 
+    /// The code in the first response. An older program gets the closest status that it knows.
     fn code(self) -> u8 {
-        self as u8
+        match self {
+            HandshakeStatus::Revoked => HandshakeStatus::OlderDirectory as u8,
+            HandshakeStatus::AlreadyRunning => HandshakeStatus::SameNode as u8,
+            known => known as u8,
+        }
     }
 }
 
@@ -177,24 +193,14 @@ impl HandshakeRequest {
         Some(HandshakeRequest { channel, to, from })
     }
 
-    /// Checks the request. `known` is the only log directory that the peer may have, if there is one, and
-    /// `latest` its latest start.
-    pub(super) fn verify(
-        &self,
-        me: &BrokerIdentity,
-        known: Option<Uuid>,
-        latest: Option<BrokerGeneration>,
-    ) -> HandshakeStatus {
+    /// Checks that the caller has reached the broker that it wants.
+    pub(super) fn check_receiver(&self, me: &BrokerIdentity) -> HandshakeStatus {
         if self.from.cluster_id != me.cluster_id {
             HandshakeStatus::OtherCluster
         } else if self.to != me.node {
             HandshakeStatus::OtherNode
         } else if self.from.node == me.node {
             HandshakeStatus::SameNode
-        } else if known.is_some_and(|known| known != self.from.directory) {
-            HandshakeStatus::OtherDirectory
-        } else if latest.is_some_and(|latest| latest.is_newer_than(&self.from)) {
-            HandshakeStatus::OlderDirectory
         } else {
             HandshakeStatus::Accepted
         }
@@ -225,9 +231,14 @@ impl HandshakeResponse {
     }
 }
 
-fn sized(body: &[u8]) -> Bytes {
+pub(super) async fn send(to: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -> io::Result<()> {
+    to.write_all(frame).await?;
+    to.flush().await
+}
+
+pub(super) fn sized(body: &[u8]) -> Bytes {
     let mut frame = BytesMut::with_capacity(SIZE_BYTES + body.len());
-    frame.put_i32(i32::try_from(body.len()).expect("a handshake is short"));
+    frame.put_i32(i32::try_from(body.len()).expect("these frames are short"));
     frame.put_slice(body);
     frame.freeze()
 }
@@ -302,8 +313,7 @@ mod tests {
             let from = identity(cluster, from);
             let channel = Channel::Data;
             let to = NodeId(to);
-            let known = Some(Uuid::from_u128(3));
-            HandshakeRequest { channel, to, from }.verify(&me, known, None)
+            HandshakeRequest { channel, to, from }.check_receiver(&me)
         };
         assert_eq!(judge("ours", 1, 2), HandshakeStatus::Accepted);
         assert_eq!(judge("theirs", 1, 2), HandshakeStatus::OtherCluster);
@@ -312,29 +322,12 @@ mod tests {
     }
 
     #[test]
-    fn an_older_copy_of_a_log_directory_is_rejected() {
-        let me = identity("ours", 2);
-        let hello = HandshakeRequest {
-            channel: Channel::Data,
-            to: NodeId(2),
-            from: identity("ours", 1),
+    fn the_incarnation_tells_whether_details_follow() {
+        let with = |incarnation| BrokerIdentity {
+            incarnation,
+            ..identity("ours", 1)
         };
-        let judge = |directory, starts, incarnation| {
-            let latest = BrokerGeneration {
-                directory: Uuid::from_u128(directory),
-                starts,
-                incarnation: Uuid::from_u128(incarnation),
-                epoch: BrokerEpoch(1),
-            };
-            hello.verify(&me, None, Some(latest))
-        };
-        // It has restarted, is still running, or the latest start was on another directory.
-        assert_eq!(judge(3, 4, 9), HandshakeStatus::Accepted);
-        assert_eq!(judge(3, 5, 4), HandshakeStatus::Accepted);
-        assert_eq!(judge(8, 7, 9), HandshakeStatus::Accepted);
-        // Starts were not counted.
-        assert_eq!(judge(3, 0, 9), HandshakeStatus::Accepted);
-        assert_eq!(judge(3, 5, 9), HandshakeStatus::OlderDirectory);
-        assert_eq!(judge(3, 6, 9), HandshakeStatus::OlderDirectory);
+        assert!(with(BrokerIdentity::new_incarnation([7; 16])).sends_details());
+        assert!(!with(Uuid::new_v4()).sends_details());
     }
 }

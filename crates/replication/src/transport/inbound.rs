@@ -11,9 +11,10 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use ottla_platform::net::write_all;
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
+use super::admission::Admission;
 use super::frame::{PeerError, PeerRequest, PeerRequestKind, encode_response_header};
 use super::frame_reader::PeerFrameReader;
-use super::handshake::{Channel, RemoteBroker};
+use super::handshake::{BrokerIdentity, Channel, HandshakeDetails, RemoteBroker};
 use super::limits::{ACTIVE_REQUEST_BYTES_MAX, ACTIVE_REQUESTS_MAX, WRITE_BATCH};
 use super::security::PeerStream;
 
@@ -38,14 +39,31 @@ pub trait PeerRequestHandler: Send + Sync + 'static {
 /// A connection after its handshake.
 pub(super) struct InboundConnection {
     pub(super) channel: Channel,
-    pub(super) remote: RemoteBroker,
+    pub(super) identity: BrokerIdentity,
+    /// `None` if the caller is an older program.
+    pub(super) details: Option<HandshakeDetails>,
     pub(super) read: PeerFrameReader<ReadHalf<PeerStream>>,
     pub(super) write: WriteHalf<PeerStream>,
 }
 
 impl InboundConnection {
-    /// Handles requests until the connection ends.
-    pub(super) async fn serve(mut self, service: Arc<dyn PeerRequestHandler>) -> io::Result<()> {
+    /// Handles requests until the connection ends, or the caller turns out to be a copy.
+    pub(super) async fn serve(
+        self,
+        service: Arc<dyn PeerRequestHandler>,
+        admission: Arc<Admission>,
+    ) -> io::Result<()> {
+        let (identity, details) = (self.identity.clone(), self.details.clone());
+        tokio::select! {
+            biased;
+            () = admission.until_rejected(&identity, details.as_ref()) => {
+                Err(io::Error::other("the other broker's log directory is out of date or revoked"))
+            }
+            ended = self.handle_requests(service) => ended,
+        }
+    }
+
+    async fn handle_requests(mut self, service: Arc<dyn PeerRequestHandler>) -> io::Result<()> {
         let mut answering = FuturesUnordered::new();
         let mut answering_bytes = 0;
         loop {
@@ -105,7 +123,10 @@ impl InboundConnection {
             group,
             body,
         } = request;
-        let response = service.handle(&self.remote, IncomingRequest { kind, group, body });
+        let response = service.handle(
+            &RemoteBroker::from(&self.identity),
+            IncomingRequest { kind, group, body },
+        );
         Box::pin(async move {
             let parts = match response.await {
                 Ok(body) => vec![encode_response_header(number, None, body.len()), body],

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// A handshake is small; anything larger does not come from a broker.
-pub(super) const HANDSHAKE_BYTES_MAX: usize = 1024;
+pub(super) const HANDSHAKE_BYTES_MAX: usize = 4096;
 /// How long connecting and the handshake may take together.
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long to wait before reconnecting: at first, and at most.
@@ -29,3 +29,5 @@ pub(super) const READ_BUFFER_BYTES: usize = 256 << 10;
 pub(super) const DISCOVERY_BYTES_MAX: usize = 1 << 20;
 /// Simultaneous discovery requests before there is a cluster.
 pub(super) const DISCOVERY_REQUESTS_MAX: usize = 64;
+/// Maximum size of the response to a command; it takes some 300 bytes per partition.
+pub(super) const OPERATOR_RESPONSE_BYTES_MAX: usize = 256 << 20;

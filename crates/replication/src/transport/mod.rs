@@ -8,8 +8,11 @@
 //! - [`security`]: whether connections are encrypted;
 //! - [`discovery`]: discovering a cluster;
 //! - [`handshake`]: the handshake;
+//! - [`admission`]: which processes are accepted as peers;
+//! - [`operator`]: the requests of commands;
 //! - [`frame`]: the encoding of requests and responses;
 //! - [`connect_error`]: why connecting fails;
+//! - [`dial`]: opening a connection;
 //! - [`peer_connection`]: an outgoing connection, reopened when it breaks;
 //! - [`endpoint`]: the connections to all other brokers;
 //! - [`inbound`]: an accepted connection;
@@ -17,7 +20,9 @@
 //! - [`replaced_directories`]: peers whose log directory is newer than this broker's metadata.
 
 mod accept;
+mod admission;
 mod connect_error;
+mod dial;
 mod discovery;
 mod endpoint;
 mod frame;
@@ -25,19 +30,22 @@ mod frame_reader;
 mod handshake;
 mod inbound;
 mod limits;
+mod operator;
 mod peer_connection;
 mod replaced_directories;
 mod security;
 #[cfg(test)]
 mod tests;
 
+pub use admission::{Admission, PeerNotices, RegisteredStart};
 pub use discovery::{
-    BrokerAddress, ClusterInfo, DiscoveryResponse, RegisteredDirectory, answer_discovery_while,
-    discover,
+    BrokerAddress, ClusterCall, ClusterInfo, DiscoveryResponse, RegisteredDirectory,
+    answer_discovery_while, discover,
 };
 pub use endpoint::{ClientStreamHandler, Endpoint, EndpointOptions, PeerBroker};
 pub use frame::{PeerError, PeerRequestKind};
-pub use handshake::{BrokerGeneration, BrokerIdentity, Channel, RemoteBroker};
+pub use handshake::{BrokerIdentity, Channel, RemoteBroker};
 pub use inbound::{IncomingRequest, PeerRequestHandler, ResponseFuture};
+pub use operator::{OperatorHandler, send_operator_request};
 pub use peer_connection::{PeerConnection, PeerConnectionError, PeerResponseFuture};
 pub use security::{PeerSecurity, PeerStream};

@@ -11,25 +11,19 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use ottla_platform::net::write_all;
 use ottla_platform::seed::HashMap;
-use ottla_protocol::types::NodeId;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
-use uuid::Uuid;
 
-use super::connect_error::PeerConnectError;
-use super::frame::{HEAD_BYTES_MAX, PeerError, PeerRequest, PeerRequestKind, decode_response};
+use super::dial::{ConnectionTarget, OpenConnection};
+use super::frame::{PeerError, PeerRequest, PeerRequestKind, decode_response};
 use super::frame_reader::PeerFrameReader;
-use super::handshake::{
-    BrokerGenerations, BrokerIdentity, Channel, HandshakeRequest, HandshakeResponse,
-    HandshakeStatus, RemoteBroker,
-};
+use super::handshake::RemoteBroker;
 use super::limits::{
-    HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT, PEER_RESPONSE_TIMEOUT, QUEUED_REQUESTS_MAX,
-    RECONNECT_BACKOFF, RECONNECT_BACKOFF_MAX, UNANSWERED_BYTES_MAX, WRITE_BATCH,
+    PEER_RESPONSE_TIMEOUT, QUEUED_REQUESTS_MAX, RECONNECT_BACKOFF, RECONNECT_BACKOFF_MAX,
+    UNANSWERED_BYTES_MAX, WRITE_BATCH,
 };
-use super::security::{PeerConnector, PeerSecurity, PeerStream};
 
 /// Why a request has no response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -55,21 +49,6 @@ pub struct PeerConnection {
 /// A pending response.
 #[derive(Debug)]
 pub struct PeerResponseFuture(oneshot::Receiver<Result<Bytes, PeerError>>);
-
-/// The broker to connect to.
-#[derive(Debug, Clone)]
-pub(super) struct ConnectionTarget {
-    pub(super) me: BrokerIdentity,
-    pub(super) security: Arc<PeerSecurity>,
-    pub(super) to: NodeId,
-    pub(super) host: String,
-    pub(super) port: u16,
-    /// The only log directory that is accepted, if it is known.
-    pub(super) directory: Option<Uuid>,
-    pub(super) generations: Arc<BrokerGenerations>,
-    pub(super) channel: Channel,
-    pub(super) frame_bytes_max: usize,
-}
 
 #[derive(Debug)]
 struct QueuedRequest {
@@ -184,82 +163,6 @@ impl Future for PeerResponseFuture {
     }
 }
 
-impl ConnectionTarget {
-    pub(super) async fn connect(&self) -> Result<(OpenConnection, RemoteBroker), PeerConnectError> {
-        let opening = self
-            .security
-            .connect_with(|connector| self.do_handshake(connector));
-        let opening = timeout(HANDSHAKE_TIMEOUT, opening).await;
-        let (opened, tls_failure) = opening.unwrap_or(Err(PeerConnectError::TimedOut))?;
-        if let Some(reason) = tls_failure {
-            let (peer, channel) = (self.to, self.channel);
-            tracing::warn!(%peer, ?channel, %reason, "Connected to a broker without TLS, which ottla.peer.security=both allows");
-        }
-        Ok(opened)
-    }
-
-    async fn do_handshake(
-        &self,
-        connector: PeerConnector,
-    ) -> Result<(OpenConnection, RemoteBroker), PeerConnectError> {
-        let stream = connector.connect(&self.host, self.port).await?;
-        let (read, mut write) = tokio::io::split(stream);
-        let hello = HandshakeRequest {
-            channel: self.channel,
-            to: self.to,
-            from: self.me.clone(),
-        };
-        write.write_all(&hello.encode()).await?;
-        write.flush().await?;
-        let mut read = PeerFrameReader::new(read, HANDSHAKE_BYTES_MAX);
-        let response = match read.next().await {
-            // It is no frame.
-            Err(error) if error.kind() == io::ErrorKind::Other => None,
-            response => response?.and_then(|frame| HandshakeResponse::decode(&frame)),
-        };
-        let welcome = response.ok_or(PeerConnectError::UnknownProtocol)?;
-        let remote = self.check(&welcome)?;
-        read.set_frame_bytes_max(self.frame_bytes_max.saturating_add(HEAD_BYTES_MAX));
-        Ok((OpenConnection { read, write }, remote))
-    }
-
-    fn check(&self, welcome: &HandshakeResponse) -> Result<RemoteBroker, PeerConnectError> {
-        let found = &welcome.from;
-        match welcome.status {
-            HandshakeStatus::OtherCluster => {
-                return Err(PeerConnectError::OtherCluster(Arc::clone(
-                    &found.cluster_id,
-                )));
-            }
-            HandshakeStatus::OtherNode => return Err(PeerConnectError::OtherNode(found.node)),
-            HandshakeStatus::SameNode => return Err(PeerConnectError::SameNode),
-            HandshakeStatus::OtherDirectory => return Err(PeerConnectError::OwnDirectoryChanged),
-            HandshakeStatus::OlderDirectory => return Err(PeerConnectError::OwnDirectoryOutdated),
-            HandshakeStatus::Accepted => {}
-        }
-        match self.directory {
-            Some(expected) if expected != found.directory => {
-                Err(PeerConnectError::PeerDirectoryChanged {
-                    expected,
-                    found: found.directory,
-                })
-            }
-            _ if self.is_older(found) => Err(PeerConnectError::PeerDirectoryOutdated),
-            _ => Ok(RemoteBroker::from(found)),
-        }
-    }
-
-    fn is_older(&self, found: &BrokerIdentity) -> bool {
-        let latest = self.generations.latest(self.to);
-        latest.is_some_and(|latest| latest.is_newer_than(found))
-    }
-}
-
-pub(super) struct OpenConnection {
-    pub(super) read: PeerFrameReader<tokio::io::ReadHalf<PeerStream>>,
-    pub(super) write: tokio::io::WriteHalf<PeerStream>,
-}
-
 /// The task that owns the connection.
 struct ConnectionTask {
     dial: ConnectionTarget,
@@ -280,10 +183,11 @@ impl ConnectionTask {
                 return;
             };
             match opened {
-                Ok((connection, remote)) => {
+                Ok(connection) => {
                     (rest, logged_reason) = (RECONNECT_BACKOFF, String::new());
                     tracing::debug!(%peer, ?channel, "Connected to a broker");
-                    self.connected.send_replace(Some(remote));
+                    self.connected
+                        .send_replace(Some(RemoteBroker::from(&connection.identity)));
                     let ended = self.exchange(connection).await;
                     self.connected.send_replace(None);
                     match ended {
@@ -318,13 +222,21 @@ impl ConnectionTask {
     /// Sends requests and receives responses until the connection breaks, for the returned reason; `None`
     /// if all handles were dropped.
     async fn exchange(&mut self, connection: OpenConnection) -> Option<io::Error> {
-        let OpenConnection { mut read, write } = connection;
+        let OpenConnection {
+            identity,
+            details,
+            mut read,
+            write,
+        } = connection;
         let unanswered = Mutex::default();
         let writing = write_requests(write, &mut self.queued, &unanswered);
         let broken = self.reset_requested.notified();
         tokio::select! {
             ended = writing => ended.err(),
             ended = read_replies(&mut read, &unanswered) => Some(ended),
+            () = self.dial.admission.until_rejected(&identity, details.as_ref()) => {
+                Some(io::Error::other("the other broker's log directory is out of date or revoked"))
+            }
             () = broken => Some(io::Error::other("the other broker stopped responding")),
         }
     }

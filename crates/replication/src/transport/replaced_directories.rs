@@ -24,7 +24,7 @@ impl Endpoint {
     /// The log directory of a peer, if another broker has a later registration of it than this one.
     pub(super) fn replaced_directory(&self, node: NodeId) -> Option<Uuid> {
         let reported = *self.replaced.0.lock().get(&node)?;
-        let own = self.runs().latest(node).map(|it| it.epoch);
+        let own = self.admission().latest_start(node).map(|it| it.epoch);
         (Some(reported.epoch) > own).then_some(reported.directory)
     }
 
@@ -59,6 +59,6 @@ impl Endpoint {
 
     fn latest_epoch(&self, node: NodeId) -> Option<BrokerEpoch> {
         let reported = self.replaced.0.lock().get(&node).map(|it| it.epoch);
-        reported.max(self.runs().latest(node).map(|it| it.epoch))
+        reported.max(self.admission().latest_start(node).map(|it| it.epoch))
     }
 }

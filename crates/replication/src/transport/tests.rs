@@ -47,7 +47,7 @@ fn identity(cluster: &str, node: i32) -> BrokerIdentity {
         cluster_id: cluster.into(),
         node: NodeId(node),
         directory: Uuid::from_u128(node.unsigned_abs().into()),
-        incarnation: Uuid::new_v4(),
+        incarnation: BrokerIdentity::new_incarnation(*Uuid::new_v4().as_bytes()),
     }
 }
 
@@ -308,13 +308,14 @@ async fn with_third_opinion(epoch: i64) -> (RunningEndpoint, RunningEndpoint) {
 
 /// The metadata of the endpoint has broker 2 with this log directory and epoch.
 fn register(endpoint: &Endpoint, directory: u128, epoch: i64) {
-    let generation = BrokerGeneration {
+    let start = RegisteredStart {
+        generation: None,
         directory: Uuid::from_u128(directory),
         starts: 0,
         incarnation: Uuid::nil(),
         epoch: BrokerEpoch(epoch),
     };
-    endpoint.runs().set([(NodeId(2), generation)].into());
+    endpoint.admission().set_starts([(NodeId(2), start)].into());
 }
 
 #[tokio::test]
@@ -335,4 +336,59 @@ async fn an_earlier_registration_does_not_bring_back_a_replaced_disk() {
     first.endpoint.look_for_registration(&rejected).await;
     let known = first.endpoint.directory_of(NodeId(2));
     assert_eq!(known, Some(Uuid::from_u128(9)));
+}
+
+#[tokio::test]
+async fn an_older_program_connects_in_both_directions() {
+    let older = |node| BrokerIdentity {
+        incarnation: Uuid::new_v4(),
+        ..identity("c", node)
+    };
+    for (caller, receiver) in [(older(1), identity("c", 2)), (identity("c", 1), older(2))] {
+        let served = RunningEndpoint::start(receiver, 0).await;
+        let (_endpoint, link) = dial(caller, 2, served.port, Some(2));
+        connected(&link).await;
+        assert_eq!(ask(&link, b"a").await, Ok(Bytes::from_static(b"a")));
+    }
+}
+
+#[tokio::test]
+async fn a_second_process_of_a_connected_broker_is_rejected_until_the_first_is_gone() {
+    let first = RunningEndpoint::start(identity("c", 1), 0).await;
+    let peer = RunningEndpoint::start(identity("c", 2), 0).await;
+    peer.endpoint.set_peers([PeerBroker {
+        node: NodeId(1),
+        host: "127.0.0.1".to_owned(),
+        port: first.port,
+        directory: None,
+    }]);
+    connected(
+        &peer
+            .endpoint
+            .connection(NodeId(1), Channel::Control)
+            .unwrap(),
+    )
+    .await;
+    let (second, link) = dial(identity("c", 1), 2, peer.port, None);
+    timeout(DEADLINE, second.admission().noticed())
+        .await
+        .unwrap();
+    let reason = second.admission().notices().own_rejection.unwrap();
+    assert!(reason.contains("is already running"), "{reason}");
+    assert_eq!(link.remote(), None);
+    first.stop().await;
+    connected(&link).await;
+}
+
+#[tokio::test]
+async fn a_revoked_broker_is_disconnected_and_told_why() {
+    let served = RunningEndpoint::start(identity("c", 2), 0).await;
+    let (endpoint, link) = dial(identity("c", 1), 2, served.port, None);
+    connected(&link).await;
+    served.endpoint.admission().revoke([Uuid::from_u128(1)]);
+    is_down(&link).await;
+    timeout(DEADLINE, endpoint.admission().noticed())
+        .await
+        .unwrap();
+    assert!(endpoint.admission().notices().is_revoked);
 }

@@ -17,7 +17,7 @@ use crate::PartitionIdentity;
 /// Suffix of the name of a deleted partition directory.
 pub(crate) const DELETED_DIRECTORY: &str = "-delete";
 /// Suffix of the name of a stray partition directory.
-pub(super) const STRAY_DIRECTORY: &str = "-stray";
+pub(crate) const STRAY_DIRECTORY: &str = "-stray";
 const WITNESS_DIRECTORY: &str = "-witness";
 pub(super) const FUTURE_DIRECTORY: &str = "-future";
 /// Longest file name that every file system supports.

@@ -21,7 +21,7 @@ use crate::log::Log;
 use crate::write_path::{WorkQueue, flusher, writer};
 
 /// Locked while the directory is open.
-const LOCK_FILE: &str = ".lock";
+pub(super) const LOCK_FILE: &str = ".lock";
 /// Exists only while the directory is closed after a clean shutdown.
 const CLEAN_FILE: &str = ".clean_shutdown";
 

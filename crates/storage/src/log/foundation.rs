@@ -17,11 +17,12 @@ use ottla_protocol::{LeaderEpoch, Offset};
 use super::handle::Log;
 use super::recovery::state_at_segment;
 use super::rewrite_segment::RewriteLock;
+use super::saved_copy::link_or_copy;
 use super::truncate::cut_last;
 use super::{catch_up, cleaning, partition_file, remote};
 use crate::derived_state::DerivedState;
 use crate::dir::{FutureDirectory, JournaledState, LogDir};
-use crate::segment::{Segment, SegmentFileKind, SegmentFiles, SegmentHeader, copy_readable};
+use crate::segment::{Segment, SegmentFileKind, SegmentFiles, SegmentHeader};
 use crate::write_path::create_segment;
 use crate::{
     EntryKind, Frame, LogId, LogIndex, PartitionIdentity, RaftOnly, RemoteList, SegmentSnapshot,
@@ -281,19 +282,10 @@ impl LogFoundation {
         })
     }
 
-    /// Copies where the file system has no hard links. Not every segment has every file.
+    /// Not every segment has every file.
     fn link_file(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let disk = &*self.future.dir.shared.disk;
-        match disk.link(from, to) {
+        match link_or_copy(&*self.future.dir.shared.disk, from, to) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            Err(error)
-                if matches!(
-                    error.kind(),
-                    ErrorKind::Unsupported | ErrorKind::PermissionDenied | ErrorKind::TooManyLinks
-                ) =>
-            {
-                copy_readable(disk, from, to).map(drop)
-            }
             linked => linked,
         }
     }

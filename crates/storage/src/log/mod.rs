@@ -26,6 +26,7 @@ mod repair_frames;
 mod reset;
 mod retention;
 mod rewrite_segment;
+mod saved_copy;
 mod scan;
 mod segment_check;
 mod segment_rewriter;

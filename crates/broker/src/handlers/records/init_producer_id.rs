@@ -32,6 +32,10 @@ pub(crate) fn handle(call: RequestContext<'_>, request: InitProducerIdRequest) -
             epoch: ProducerEpoch(0),
         }));
     }
+    // A new block passes through the local metadata log. The producer had better ask another broker.
+    if call.broker.directories.first().condition().is_stalled() {
+        return access.now(rejection(ErrorCode::CoordinatorLoadInProgress));
+    }
     let broker = Arc::clone(call.broker);
     access.later(async move {
         match broker.producer_ids.take(&broker.metadata).await {

@@ -1,6 +1,7 @@
-//! ElectLeaders (KIP-183, KIP-460): makes preferred replicas leaders again. Unclean elections are not possible: a
-//! partition that has lost its majority has no eligible leader.
+//! ElectLeaders (KIP-183, KIP-460): makes preferred replicas leaders again, or holds unclean elections for partitions
+//! that have lost their majority.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -62,20 +63,21 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ElectLeadersRequest) -> 
     };
     let broker = Arc::clone(call.broker);
     access.later(async move {
-        let elections = stream::iter(requested.0).map(|requested| async {
-            let result = run_election(&broker, &requested, kind, patience).await;
-            (requested, result)
-        });
-        let outcomes = elections
-            .buffered(ELECTIONS_AT_ONCE_MAX)
-            .collect::<Vec<_>>();
+        let outcomes = if kind == PREFERRED {
+            let elections = stream::iter(requested.0).map(|requested| async {
+                let result = elect_preferred(&broker, &requested, patience).await;
+                (requested, result)
+            });
+            elections.buffered(ELECTIONS_AT_ONCE_MAX).collect().await
+        } else {
+            elect_uncleanly(&broker, &image, requested.0, patience.deadline).await
+        };
         // A response to a request for all partitions leaves out those that need no election.
-        let is_reported = |(_, result): &(_, Result<(), ElectionFailure>)| {
-            let not_needed =
-                |failure: &ElectionFailure| failure.code == ErrorCode::ElectionNotNeeded;
+        let is_reported = |(_, result): &(_, Result<(), MetadataError>)| {
+            let not_needed = |error: &MetadataError| error.code == ErrorCode::ElectionNotNeeded;
             !(is_for_all && result.as_ref().is_err_and(not_needed))
         };
-        let reported = outcomes.await.into_iter().filter(is_reported);
+        let reported = outcomes.into_iter().filter(is_reported);
         ElectLeadersResponse::default().with_replica_election_results(by_topic(reported))
     })
 }
@@ -86,7 +88,7 @@ fn rejected(
     named: impl Iterator<Item = RequestedElection>,
     code: ErrorCode,
 ) -> ElectLeadersResponse {
-    let results = by_topic(named.map(|requested| (requested, Err(code.into()))));
+    let results = by_topic(named.map(|requested| (requested, Err(failure(code)))));
     let response = ElectLeadersResponse::default().with_replica_election_results(results);
     if version >= FIRST_WITH_TYPES {
         response.with_error_code(code.code())
@@ -130,51 +132,79 @@ fn requested(image: &MetadataImage, request: ElectLeadersRequest) -> (Vec<Reques
     (named.collect(), timeout_ms)
 }
 
-struct ElectionFailure {
-    code: ErrorCode,
-    message: &'static str,
-}
-
-impl From<ErrorCode> for ElectionFailure {
-    fn from(code: ErrorCode) -> ElectionFailure {
-        let message = code.message();
-        ElectionFailure { code, message }
+impl RequestedElection {
+    fn partition(&self) -> Result<&PartitionRegistration, MetadataError> {
+        let unknown =
+            |message: &&str| MetadataError::new(ErrorCode::UnknownTopicOrPartition, *message);
+        self.found.as_ref().map_err(unknown)
     }
 }
 
-async fn run_election(
+/// An error with the standard message of its code.
+fn failure(code: ErrorCode) -> MetadataError {
+    MetadataError::new(code, code.message())
+}
+
+async fn elect_preferred(
     broker: &BrokerContext,
     requested: &RequestedElection,
-    kind: i8,
     patience: ElectionDeadlines,
-) -> Result<(), ElectionFailure> {
-    let partition = requested
-        .found
-        .as_ref()
-        .map_err(|message| ElectionFailure {
-            code: ErrorCode::UnknownTopicOrPartition,
-            message,
-        })?;
-    if kind == PREFERRED {
-        return Ok(elect(&broker.peers, partition, patience).await?);
-    }
-    Err(match broker.peers.leader(partition.group_id) {
-        Some(_) => ErrorCode::ElectionNotNeeded.into(),
-        None => ErrorCode::EligibleLeadersNotAvailable.into(),
-    })
+) -> Result<(), MetadataError> {
+    let elected = elect(&broker.peers, requested.partition()?, patience).await;
+    elected.map_err(failure)
+}
+
+/// A partition that has a leader, or will elect one by itself, needs no election.
+async fn elect_uncleanly(
+    broker: &BrokerContext,
+    image: &MetadataImage,
+    requested: Vec<RequestedElection>,
+    deadline: Instant,
+) -> Vec<(RequestedElection, Result<(), MetadataError>)> {
+    let by_group: BTreeMap<u64, _> = requested
+        .iter()
+        .filter_map(|it| {
+            let topic = Arc::clone(image.topic(&it.topic)?);
+            Some((it.partition().ok()?.group_id, (topic, it.number)))
+        })
+        .collect();
+    let recovery = &broker.recovery;
+    let elections = recovery
+        .plan_elections(image, &[], by_group.into_values().collect())
+        .await;
+    let outcomes = recovery.force_leaders(&elections).await;
+    let outcomes: BTreeMap<u64, _> = elections
+        .iter()
+        .map(|it| it.group_id)
+        .zip(outcomes)
+        .collect();
+    let forced = outcomes.iter().filter(|(_, outcome)| outcome.is_ok());
+    // The decision stands even if the leader takes longer.
+    recovery
+        .wait_for_leaders(forced.map(|(group, _)| *group).collect(), deadline)
+        .await;
+    let outcome_of = |requested: &RequestedElection| {
+        let outcome = outcomes.get(&requested.partition()?.group_id).cloned();
+        outcome.unwrap_or_else(|| Err(failure(ErrorCode::ElectionNotNeeded)))
+    };
+    let with_outcome = |requested| {
+        let outcome = outcome_of(&requested);
+        (requested, outcome)
+    };
+    requested.into_iter().map(with_outcome).collect()
 }
 
 fn by_topic(
-    outcomes: impl Iterator<Item = (RequestedElection, Result<(), ElectionFailure>)>,
+    outcomes: impl Iterator<Item = (RequestedElection, Result<(), MetadataError>)>,
 ) -> Vec<ReplicaElectionResult> {
     let mut topics: Vec<ReplicaElectionResult> = Vec::new();
     for (requested, result) in outcomes {
         let partition = PartitionResult::default().with_partition_id(requested.number);
         let partition = match result {
             Ok(()) => partition,
-            Err(ElectionFailure { code, message }) => partition
-                .with_error_code(code.code())
-                .with_error_message(error_message(MetadataError::new(code, message))),
+            Err(error) => partition
+                .with_error_code(error.code.code())
+                .with_error_message(error_message(error)),
         };
         match topics
             .last_mut()

@@ -2,6 +2,7 @@
 //! and removed replicas. Ottla's own tools also get the witnesses and the balancer's moves.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
@@ -15,6 +16,7 @@ use ottla_protocol::messages::{
     TopicName,
 };
 use ottla_protocol::placement::{PLACEMENT_TAG, PlacementReport, REPORTED_MOVES_MAX, ReportedMove};
+use ottla_protocol::recovery::{PLAN_ELECTIONS, RECOVERY_TAG};
 use ottla_protocol::{ErrorCode, NodeId};
 
 pub(crate) fn handle(
@@ -35,6 +37,8 @@ pub(crate) fn handle(
             .unknown_tagged_fields
             .insert(PLACEMENT_TAG, report.into());
     }
+    let recovery = request.unknown_tagged_fields.get(&RECOVERY_TAG);
+    let plans_elections = recovery.map(|it| it == PLAN_ELECTIONS);
     let requested: Option<BTreeSet<(String, i32)>> = request.topics.map(|topics| {
         let partitions = topics.iter().flat_map(|topic| {
             let numbers = topic.partition_indexes.iter();
@@ -61,7 +65,16 @@ pub(crate) fn handle(
             }
         }
     }
-    access.now(response.with_topics(topics))
+    let response = response.with_topics(topics);
+    let Some(plans_elections) = plans_elections else {
+        return access.now(response);
+    };
+    let reporting = Arc::clone(&call.broker.recovery).report(plans_elections);
+    access.later(async move {
+        let report =
+            serde_json::to_vec(&reporting.await).expect("texts and numbers can be written");
+        response.with_unknown_tagged_field(RECOVERY_TAG, report.into())
+    })
 }
 
 fn placement(image: &MetadataImage) -> PlacementReport {

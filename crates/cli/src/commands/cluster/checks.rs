@@ -40,6 +40,7 @@ pub(in crate::commands) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         super::disk_checks::check(survey),
         disks(survey),
         super::store_checks::check(survey),
+        super::recovery_checks::check(survey),
         unchecked(survey),
     ]
     .concat()
@@ -73,15 +74,15 @@ fn brokers(survey: &ClusterSurvey) -> Vec<CheckFinding> {
 }
 
 fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
-    let no_leader =
-        |reason: &str| {
-            vec![Critical.finding(
+    let no_leader = |reason: &str| {
+        vec![Critical.finding(
             "metadata-no-leader",
             format!("the metadata quorum has no working leader, so topics and settings cannot be \
                  changed ({reason})"),
-            "start the brokers that are down: a majority of the metadata voters must be running",
+            "start the brokers that are down: a majority of the metadata voters must be running. If their \
+             disks are permanently lost, run `ottla recover majority` on a surviving broker",
         )]
-        };
+    };
     let voters = match &survey.quorum {
         Ok(quorum) => quorum.voters.len(),
         Err(Unanswered::Rejected(_)) => return Vec::new(),
@@ -124,12 +125,13 @@ fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
 
 fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let (mut offline, mut unwritable, mut lacking) = (Vec::new(), Vec::new(), Vec::new());
+    let forced = survey.forced();
     for (name, partition) in survey.partitions() {
         let (in_sync, replicas) = (partition.in_sync.len(), partition.replicas.len());
         let is_moving = survey.reassigning.contains(&name);
         let mut limits = survey.limits_with_witness(&name, &BTreeSet::new());
         // The new replicas do not vote yet.
-        limits.needs_majority &= !is_moving;
+        limits.needs_majority &= !is_moving && !forced.contains(&name);
         if partition.leader.is_none() {
             offline.push(name.to_string());
         } else if in_sync < limits.needed_to_write(replicas) {
@@ -150,7 +152,10 @@ fn partitions(survey: &ClusterSurvey) -> Vec<CheckFinding> {
                     "reads and writes fail because there is no leader for {}",
                     count(&offline)
                 ),
-                restart,
+                format!(
+                    "{restart}. If replicas are permanently lost, `ottla recover partition --all --dry-run` shows \
+                     what an unclean election would give up"
+                ),
             )
             .about(offline),
         Critical

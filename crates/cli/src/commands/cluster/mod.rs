@@ -10,6 +10,7 @@ mod features;
 mod health;
 mod leaders;
 mod reassignment_plan;
+mod recovery_checks;
 mod run;
 mod secret;
 mod store_checks;

@@ -186,6 +186,12 @@ fn metadata_json(record: &metadata::MetadataRecord) -> Value {
             "epoch": record.broker_epoch,
             "fenced": record.fenced,
             "in_controlled_shutdown": record.in_controlled_shutdown,
+            "generation": record.generation.map(|it| it.number),
+        }),
+        metadata::MetadataRecord::Recovery(record) => json!({
+            "type": "recovery",
+            "revoked_directories": record.revoked_directories,
+            "copied_at": record.copied_at,
         }),
         metadata::MetadataRecord::UnregisterBroker(record) => json!({
             "type": "unregister_broker",
@@ -206,6 +212,7 @@ fn metadata_json(record: &metadata::MetadataRecord) -> Value {
             "removing": nodes(&record.state.removing),
             "emptied": nodes(&record.state.possibly_empty),
             "group_id": record.state.group_id,
+            "forced_leader": record.state.forced_leader.as_ref().map(|it| it.node),
         }),
         metadata::MetadataRecord::Config(record) => json!({
             "type": "config",

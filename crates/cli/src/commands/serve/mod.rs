@@ -1,9 +1,12 @@
 //! `ottla serve`. In reading order:
 //!
-//! - [`run`]: the command: sources of settings, runtime, start and stop;
+//! - [`settings`]: the sources of the settings;
+//! - [`run`]: the command: runtime, start and stop;
 //! - [`signals`]: when to stop.
 
 mod run;
+mod settings;
 mod signals;
 
 pub(crate) use run::ServeArgs;
+pub(crate) use settings::SettingsArgs;

@@ -1,21 +1,19 @@
-//! The command: reads the sources of the settings, and runs a node until it is stopped.
-//!
-//! This file reads the file, the environment and the host's name; the broker interprets them.
+//! The command: runs a node until it is stopped.
 
 use std::fmt;
 use std::future::Future;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
 use ottla_broker::node::{Node, NodeOptions};
 use ottla_broker_state::loggers::Loggers;
-use ottla_config::{BuiltConfig, Config, FileReader, Flags, PropertiesFile, Sources, template};
+use ottla_config::{BuiltConfig, template};
 use ottla_http::HttpService;
-use ottla_platform::{disk, files, process};
+use ottla_platform::disk;
 use tokio::runtime::Builder;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
 
+use super::SettingsArgs;
 use super::signals::StopSignals;
 use crate::failure::CommandError;
 use crate::log_writer::LogWriter;
@@ -23,8 +21,6 @@ use crate::logging::{self, LogFormat};
 use crate::output::Output;
 use crate::version::version;
 
-/// The maximum size of a file with values for placeholders such as `${file:path:key}`.
-const PROVIDED_BYTES_MAX: u64 = 1 << 20;
 const FAILED_WRITE_ADVICE: &str = "ottla: a write to the disk failed, so the page cache may hold data that is not on \
     the disk: reboot the machine or replace the disk before you start the broker again\n";
 
@@ -44,46 +40,8 @@ Examples:
   ottla serve --config server.properties --set log.retention.hours=24
   ottla serve --config server.properties --print-config")]
 pub(crate) struct ServeArgs {
-    /// Address to listen on for clients; may be repeated, with a name for each listener [default: 127.0.0.1:9092]
-    #[arg(long, value_name = "[NAME://]HOST:PORT")]
-    listen: Vec<String>,
-
-    /// Address to advertise to clients; may be repeated, with the listener's name [default: as --listen]
-    #[arg(long, value_name = "[NAME://]HOST:PORT")]
-    advertise: Vec<String>,
-
-    /// Keep data in this directory [default: ./ottla-data]
-    #[arg(long, value_name = "DIR")]
-    data: Option<String>,
-
-    /// HTTP address for the console, schema registry, gateway, metrics and health checks; `none` disables HTTP
-    /// [default: 127.0.0.1:9680]
-    #[arg(long, value_name = "HOST:PORT")]
-    http: Option<String>,
-
-    /// This broker's ID, which must be unique in the cluster [default: 1]
-    #[arg(long, value_name = "NUMBER")]
-    node_id: Option<String>,
-
-    /// Bootstrap or join a cluster through these inter-broker addresses, which may include this broker's own
-    #[arg(long, value_name = "HOST:PORT,…")]
-    join: Option<String>,
-
-    /// Address to listen on for inter-broker traffic; clients cannot use it [default: 127.0.0.1:9093]
-    #[arg(long, value_name = "HOST:PORT")]
-    peer_listen: Option<String>,
-
-    /// Address to advertise to other brokers [default: as --peer-listen]
-    #[arg(long, value_name = "HOST:PORT")]
-    peer_advertise: Option<String>,
-
-    /// Read settings from a file in Kafka's properties syntax, such as an existing server.properties
-    #[arg(long, value_name = "FILE", env = "OTTLA_CONFIG")]
-    config: Option<PathBuf>,
-
-    /// Override a broker setting; may be repeated
-    #[arg(long, value_name = "KEY=VALUE")]
-    set: Vec<String>,
+    #[command(flatten)]
+    settings: SettingsArgs,
 
     /// Print every setting with its value and source, and exit
     #[arg(long)]
@@ -111,8 +69,7 @@ impl ServeArgs {
             return Ok(output.finish()?);
         }
         let (print_config, log_format) = (self.print_config, self.log_format);
-        let built = Config::build(self.sources()?)
-            .map_err(|error| CommandError::Usage(error.to_string()))?;
+        let built = self.settings.build()?;
         if print_config {
             built.notes.iter().for_each(|note| eprintln!("{note}"));
             let warnings = built.warnings.iter();
@@ -137,43 +94,6 @@ impl ServeArgs {
         };
         lines.finish();
         served.map_err(|_logged| failure)
-    }
-
-    fn sources(self) -> Result<Sources, CommandError> {
-        let file = match &self.config {
-            None => None,
-            Some(path) => {
-                let name = path.display().to_string();
-                let bytes = std::fs::read(path)
-                    .map_err(|error| CommandError::Usage(format!("{name}: {error}")))?;
-                Some(PropertiesFile { name, bytes })
-            }
-        };
-        Ok(Sources {
-            flags: Flags {
-                listen: self.listen,
-                advertise: self.advertise,
-                data: self.data,
-                http: self.http,
-                node_id: self.node_id,
-                peer_listen: self.peer_listen,
-                peer_advertise: self.peer_advertise,
-                join: self.join,
-                set: self.set,
-            },
-            // A variable that is not valid Unicode cannot be a setting.
-            environment: std::env::vars_os()
-                .filter_map(|(name, value)| {
-                    Some((name.into_string().ok()?, value.into_string().ok()?))
-                })
-                .collect(),
-            file,
-            files: FileReader {
-                read: |path| files::read_limited(path, PROVIDED_BYTES_MAX),
-                resolve: |path| std::fs::canonicalize(path),
-            },
-            host_name: process::host_name(),
-        })
     }
 }
 
@@ -276,7 +196,7 @@ mod tests {
     fn flags_reach_the_configuration_as_they_are() {
         let serve =
             parse("--listen A://h:1 --listen B://h:2 --data d --http none --set a=b --set c=d");
-        let flags = serve.sources().unwrap().flags;
+        let flags = serve.settings.sources().unwrap().flags;
         assert_eq!(flags.listen, ["A://h:1", "B://h:2"]);
         assert_eq!(
             (flags.data.as_deref(), flags.http.as_deref()),
@@ -287,7 +207,10 @@ mod tests {
 
     #[test]
     fn a_file_that_is_not_there_is_wrong_usage() {
-        let error = parse("--config /no/such/file").sources().unwrap_err();
+        let error = parse("--config /no/such/file")
+            .settings
+            .sources()
+            .unwrap_err();
         assert!(matches!(error, CommandError::Usage(_)));
     }
 

@@ -100,8 +100,10 @@ impl CreateTopicArgs {
                 });
         let has_room_for_witness = client.view().brokers.len() > 2;
         report_each(outcomes, |created| {
-            if created.replication_factor == Some(2) && !has_room_for_witness {
-                two_replicas::warn(&created.name);
+            match created.replication_factor {
+                Some(2) if has_room_for_witness => two_replicas::note_one_disk(&created.name),
+                Some(2) => two_replicas::warn(&created.name),
+                _ => {}
             }
             self.print(&created, &mut output)
         })?;

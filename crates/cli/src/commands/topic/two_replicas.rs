@@ -1,9 +1,17 @@
-//! A warning about topics with two replicas and no witness, on standard error.
+//! What users must know about topics with two replicas, on standard error.
 
 /// With two voters a majority needs both.
 pub(super) fn warn(topic: &str) {
     eprintln!(
         "warning: {topic} has two replicas and no witness (a third broker that votes in leader elections), \
          so it is unavailable while either replica is down. Add a third broker to tolerate one failure"
+    );
+}
+
+/// With a witness, a majority does not need both disks.
+pub(super) fn note_one_disk(topic: &str) {
+    eprintln!(
+        "note: while one of the two replicas of {topic} is down or slow, records are acknowledged by a single \
+         disk, unless min.insync.replicas is 2"
     );
 }

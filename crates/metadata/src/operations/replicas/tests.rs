@@ -52,6 +52,7 @@ fn complete(harness: &mut MetadataHarness, held_by: &[i32]) {
         topic_id: image.topic("t").unwrap().id,
         partition: 0,
         members: members.collect(),
+        leader_epoch: ottla_protocol::LeaderEpoch(0),
     };
     assert_eq!(
         harness.execute(MetadataInput::CompleteReassignment(report)),

@@ -35,6 +35,7 @@ fn complete(harness: &mut MetadataHarness) {
             topic_id,
             partition,
             members,
+            leader_epoch: ottla_protocol::LeaderEpoch(0),
         }));
     }
 }

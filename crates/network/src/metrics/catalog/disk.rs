@@ -29,6 +29,10 @@ pub(super) const DISK: &[MetricDefinition] = &[
     )
     .by(&["directory"]),
     gauge(
+        "ottla_saved_logs",
+        "Copies of logs that were saved before committed records were truncated, and have not been deleted.",
+    ),
+    gauge(
         "ottla_log_moves",
         "Logs that are being moved to another log directory or are queued to be moved.",
     ),

@@ -1,0 +1,193 @@
+//! What the parts of recovery share, and the requests that other brokers and commands send to them.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock, Weak};
+
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use ottla_config::Config;
+use ottla_platform::clock::Clock;
+use ottla_platform::seed::Random;
+use ottla_protocol::NodeId;
+use ottla_replication::cluster::Cluster;
+use ottla_replication::transport::{
+    OperatorHandler, PeerConnectionError, PeerError, PeerRequestKind, ResponseFuture,
+};
+use ottla_replication::{Partition, RaftGroups, ReplicaSummary};
+use ottla_storage::PartitionIdentity;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::monitor::Observations;
+use super::{MajorityResponse, SavedDirectoryState};
+use crate::metadata_cache::MetadataCache;
+use crate::metadata_runner::{
+    ControllerRequest, METADATA_GROUP_ID, MetadataHandle, PeerDiscovery, encode_request,
+};
+
+/// The components that recovery works with. They all exist before the broker has registered.
+pub struct RecoveryParts {
+    pub config: Arc<Config>,
+    pub clock: Arc<dyn Clock>,
+    pub state: Arc<SavedDirectoryState>,
+    pub peers: Arc<Cluster>,
+    pub discovery: Arc<PeerDiscovery>,
+    pub groups: RaftGroups,
+    /// The metadata partition.
+    pub partition: Partition,
+    pub metadata: MetadataHandle,
+    pub metadata_cache: Arc<MetadataCache>,
+}
+
+/// See the documentation of the parent module.
+pub struct Recovery {
+    pub(super) parts: RecoveryParts,
+    pub(super) me: NodeId,
+    /// The lock is held for a single draw.
+    pub(super) random: Mutex<Random>,
+    /// Lock order: nothing else is locked while it is held.
+    pub(super) observations: Mutex<Observations>,
+    /// Held while `ottla recover majority` is handled.
+    pub(super) recovering: tokio::sync::Mutex<()>,
+}
+
+/// What the broker that leads a recovery asks of the others. It travels as JSON.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum SurvivorRequest {
+    /// The response has an item for each log, in the same order.
+    DescribeLogs(Vec<LogName>),
+    /// Rejects these log directories from now on, also after a restart. The response is empty.
+    Revoke(Vec<Uuid>),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct LogName {
+    pub(super) topic: String,
+    pub(super) topic_id: Uuid,
+    pub(super) partition: i32,
+    /// For a witness, with [`PartitionIdentity::WITNESS_BIT`].
+    pub(super) group_id: u64,
+}
+
+/// A log, `None` if the broker does not have it, or why it cannot be read.
+pub(super) type DescribedLog = Result<Option<ReplicaSummary>, String>;
+type SurvivorResponse = Result<Vec<DescribedLog>, String>;
+
+/// Passes requests on to the [`Recovery`], once that exists.
+#[derive(Clone, Default)]
+pub struct RecoveryService(Arc<OnceLock<Weak<Recovery>>>);
+
+impl Recovery {
+    /// Handles the requests of `service` from now on.
+    pub fn start(parts: RecoveryParts, random: Random, service: &RecoveryService) -> Arc<Recovery> {
+        let recovery = Arc::new(Recovery {
+            me: parts.config.node_id,
+            parts,
+            random: Mutex::new(random),
+            observations: Mutex::default(),
+            recovering: tokio::sync::Mutex::default(),
+        });
+        service.0.get_or_init(|| Arc::downgrade(&recovery));
+        let handler = Box::new(service.clone());
+        recovery.parts.peers.set_operator_handler(Some(handler));
+        recovery
+    }
+
+    /// Sends a request to a broker, which may be this one. An error names the broker.
+    pub(super) async fn ask(&self, node: NodeId, request: SurvivorRequest) -> SurvivorResponse {
+        if node == self.me {
+            return self.respond(request).await;
+        }
+        let request = encode_request(&ControllerRequest::Recovery(request));
+        let (peers, kind) = (&self.parts.peers, PeerRequestKind::Metadata);
+        match peers.request(node, kind, METADATA_GROUP_ID, request).await {
+            Ok(json) => serde_json::from_slice(&json)
+                .unwrap_or_else(|_| Err(format!("broker {node} sent an invalid response"))),
+            Err(PeerConnectionError::Rejected(PeerError::Malformed)) => Err(format!(
+                "broker {node} is too old for this recovery: upgrade it to a newer Ottla version"
+            )),
+            Err(error) => Err(format!("broker {node} does not respond ({error})")),
+        }
+    }
+
+    async fn respond(&self, request: SurvivorRequest) -> SurvivorResponse {
+        match request {
+            SurvivorRequest::DescribeLogs(names) => {
+                let mut described = Vec::with_capacity(names.len());
+                for name in names {
+                    described.push(self.describe_log(name).await);
+                }
+                Ok(described)
+            }
+            SurvivorRequest::Revoke(directories) => {
+                let saving = self.parts.state.update(|it| it.revoked.extend(directories));
+                let saved = saving.await.map_err(|error| {
+                    format!(
+                        "broker {} cannot write to its log directory ({error})",
+                        self.me
+                    )
+                })?;
+                self.parts.peers.admission().revoke(saved.revoked);
+                Ok(Vec::new())
+            }
+        }
+    }
+
+    async fn describe_log(&self, name: LogName) -> DescribedLog {
+        let identity = PartitionIdentity {
+            topic_id: name.topic_id,
+            partition: name.partition,
+            group_id: name.group_id,
+        };
+        let groups = &self.parts.groups;
+        let found = groups
+            .inspect(&name.topic, identity, ReplicaSummary::of)
+            .await;
+        found.map_err(|error| format!("broker {} cannot read its replica ({error})", self.me))
+    }
+}
+
+impl RecoveryService {
+    fn recovery(&self) -> Option<Arc<Recovery>> {
+        self.0.get()?.upgrade()
+    }
+
+    pub(crate) fn handle_survivor_request(&self, request: SurvivorRequest) -> ResponseFuture {
+        let recovery = self.recovery();
+        let responding = async move {
+            let response = recovery
+                .ok_or(PeerError::Unavailable)?
+                .respond(request)
+                .await;
+            Ok(Bytes::from(to_json(&response)))
+        };
+        responding.boxed()
+    }
+}
+
+impl OperatorHandler for RecoveryService {
+    fn handle(&self, request: &[u8]) -> BoxFuture<'static, Vec<u8>> {
+        let (recovery, request) = (self.recovery(), serde_json::from_slice(request));
+        let responding = async move {
+            let outcome = match (recovery, request) {
+                (Some(recovery), Ok(request)) => recovery.recover_majority(request).await,
+                (None, _) => Err("the broker is shutting down".to_owned()),
+                (_, Err(_)) => Err("the broker does not support this request".to_owned()),
+            };
+            to_json(&outcome.unwrap_or_else(MajorityResponse::Failed))
+        };
+        responding.boxed()
+    }
+}
+
+impl fmt::Debug for RecoveryService {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("RecoveryService")
+    }
+}
+
+fn to_json(response: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(response).expect("a response is made of texts, numbers and lists")
+}

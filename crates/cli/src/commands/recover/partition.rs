@@ -1,0 +1,132 @@
+//! `ottla recover partition`.
+
+use std::time::Duration;
+
+use clap::Args;
+use ottla_protocol::ErrorCode;
+use serde_json::json;
+use tokio::time::timeout;
+
+use super::{groups, plan};
+use crate::confirm::ConfirmArgs;
+use crate::connect::ConnectArgs;
+use crate::escape::escaped;
+use crate::failure::CommandError;
+use crate::outcomes::report_each;
+use crate::output::Output;
+use crate::quantities::counted;
+
+const GROUPS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Hold an unclean leader election for partitions that have lost their majority
+///
+/// The most up-to-date replica that is running becomes the leader, and the records that it lacks are lost. The brokers
+/// of the other replicas must be fenced, or have new disks. The command shows where each partition would continue, and
+/// asks for confirmation. It needs the DESCRIBE and ALTER permissions on the cluster. If the metadata quorum has lost its
+/// majority too, use `ottla recover majority`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla recover partition --all --dry-run      list the partitions that cannot elect a leader
+  ottla recover partition orders
+  ottla recover partition orders --partition 3")]
+pub(crate) struct PartitionArgs {
+    /// The topic whose partitions need a leader
+    #[arg(required_unless_present = "all")]
+    topic: Option<String>,
+
+    /// Only this partition of the topic; may be repeated
+    #[arg(long, value_name = "NUMBER", requires = "topic")]
+    partition: Vec<i32>,
+
+    /// The partitions of all topics
+    #[arg(long, conflicts_with = "topic")]
+    all: bool,
+
+    /// Only show what would be done
+    #[arg(long)]
+    dry_run: bool,
+
+    /// Print a JSON object
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    confirm: ConfirmArgs,
+
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+impl PartitionArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let client = self.connect.client_of_quickest().await?;
+        let admin = client.admin();
+        let unsupported =
+            || CommandError::failed("this command needs brokers with a newer version of Ottla");
+        let mut plans = admin
+            .plan_unclean_elections()
+            .await?
+            .ok_or_else(unsupported)?;
+        plans.retain(|it| {
+            (self.all || self.topic.as_ref() == Some(&it.topic))
+                && (self.partition.is_empty() || self.partition.contains(&it.partition))
+        });
+        if plans.is_empty() {
+            let of_topic = self
+                .topic
+                .map(|it| format!(" of topic {}", escaped(&it)))
+                .unwrap_or_default();
+            return Err(CommandError::Failed(format!(
+                "found no partition{of_topic} that needs an unclean election; nothing was changed"
+            )));
+        }
+        let mut output = Output::new();
+        if self.json {
+            output.json(&json!({"partitions": plans}))?;
+        } else {
+            output.lines(&plan::lines(&plans))?;
+        }
+        output.finish()?;
+        // The offsets may be in a partition that has no leader either.
+        match timeout(GROUPS_TIMEOUT, groups::beyond_end(&client, &plans)).await {
+            Ok(Ok(lines)) => lines.iter().for_each(|line| eprintln!("{line}")),
+            Ok(Err(_)) | Err(_) => {
+                eprintln!("could not check the committed offsets; check them after the recovery")
+            }
+        }
+        if self.dry_run {
+            return Ok(());
+        }
+        let eligible = plans.iter().filter(|it| !plan::stays_offline(it));
+        let names: Vec<_> = eligible
+            .map(|it| (it.topic.as_str(), it.partition))
+            .collect();
+        if names.is_empty() {
+            return Err(CommandError::failed(
+                "no replica can become the leader; nothing was changed",
+            ));
+        }
+        let what = format!(
+            "elect unclean leaders for {}",
+            counted(names.len(), "partition")
+        );
+        self.confirm.ask_on_cluster(&client, &what)?;
+        let outcomes = admin.elect_unclean_leaders(&names).await?.into_iter();
+        let outcomes = outcomes.map(|(name, outcome)| match outcome {
+            Ok(()) => Ok((name, "has a new leader")),
+            Err(error) if error.code() == Some(ErrorCode::ElectionNotNeeded) => {
+                Ok((name, "no longer needs an election"))
+            }
+            Err(error) => Err(error),
+        });
+        report_each(outcomes, |((topic, partition), what)| {
+            eprintln!("{}-{partition} {what}", escaped(&topic));
+            Ok(())
+        })?;
+        if names.len() < plans.len() {
+            return Err(CommandError::failed("some partitions stay offline"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,156 @@
+//! Opening a connection to another broker: the caller's side of the handshake.
+
+use std::io;
+use std::sync::Arc;
+
+use ottla_protocol::types::NodeId;
+use tokio::io::{ReadHalf, WriteHalf};
+use tokio::time::timeout;
+use uuid::Uuid;
+
+use super::admission::Admission;
+use super::connect_error::PeerConnectError;
+use super::frame::HEAD_BYTES_MAX;
+use super::frame_reader::PeerFrameReader;
+use super::handshake::{
+    BrokerIdentity, Channel, HandshakeDetails, HandshakeRequest, HandshakeResponse,
+    HandshakeStatus, send,
+};
+use super::limits::{HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT};
+use super::security::{PeerConnector, PeerSecurity, PeerStream};
+
+/// The broker to connect to.
+#[derive(Debug, Clone)]
+pub(super) struct ConnectionTarget {
+    pub(super) me: BrokerIdentity,
+    pub(super) security: Arc<PeerSecurity>,
+    pub(super) to: NodeId,
+    /// Empty if the address is not known.
+    pub(super) host: String,
+    pub(super) port: u16,
+    /// The only log directory that is accepted, if it is known.
+    pub(super) directory: Option<Uuid>,
+    pub(super) admission: Arc<Admission>,
+    pub(super) channel: Channel,
+    pub(super) frame_bytes_max: usize,
+}
+
+/// A connection after its handshake.
+pub(super) struct OpenConnection {
+    pub(super) identity: BrokerIdentity,
+    /// `None` if the peer is an older program.
+    pub(super) details: Option<HandshakeDetails>,
+    pub(super) read: PeerFrameReader<ReadHalf<PeerStream>>,
+    pub(super) write: WriteHalf<PeerStream>,
+}
+
+impl ConnectionTarget {
+    pub(super) async fn connect(&self) -> Result<OpenConnection, PeerConnectError> {
+        if self.host.is_empty() {
+            return Err(PeerConnectError::AddressUnknown);
+        }
+        let opening = self
+            .security
+            .connect_with(|connector| self.do_handshake(connector));
+        let opening = timeout(HANDSHAKE_TIMEOUT, opening).await;
+        let (opened, tls_failure) = opening.unwrap_or(Err(PeerConnectError::TimedOut))?;
+        if let Some(reason) = tls_failure {
+            let (peer, channel) = (self.to, self.channel);
+            tracing::warn!(%peer, ?channel, %reason, "Connected to a broker without TLS, which ottla.peer.security=both allows");
+        }
+        Ok(opened)
+    }
+
+    async fn do_handshake(
+        &self,
+        connector: PeerConnector,
+    ) -> Result<OpenConnection, PeerConnectError> {
+        let stream = connector.connect(&self.host, self.port).await?;
+        let (read, mut write) = tokio::io::split(stream);
+        let hello = HandshakeRequest {
+            channel: self.channel,
+            to: self.to,
+            from: self.me.clone(),
+        };
+        send(&mut write, &hello.encode()).await?;
+        let mut read = PeerFrameReader::new(read, HANDSHAKE_BYTES_MAX);
+        let HandshakeResponse { mut status, from } =
+            receive(&mut read, HandshakeResponse::decode).await?;
+        let goes_on = matches!(
+            status,
+            HandshakeStatus::Accepted | HandshakeStatus::NoCluster
+        );
+        let mut details = None;
+        if goes_on && self.me.sends_details() && from.sends_details() {
+            send(&mut write, &self.admission.own_details().encode()).await?;
+            if status == HandshakeStatus::Accepted {
+                let theirs = receive(&mut read, HandshakeDetails::decode).await?;
+                status = theirs.status;
+                details = Some(theirs);
+            }
+        }
+        self.check(status, &from, details.as_ref())?;
+        read.set_frame_bytes_max(self.frame_bytes_max.saturating_add(HEAD_BYTES_MAX));
+        Ok(OpenConnection {
+            identity: from,
+            details,
+            read,
+            write,
+        })
+    }
+
+    /// Checks the peer, and its decision about this broker.
+    fn check(
+        &self,
+        status: HandshakeStatus,
+        found: &BrokerIdentity,
+        details: Option<&HandshakeDetails>,
+    ) -> Result<(), PeerConnectError> {
+        let rejection = match status {
+            HandshakeStatus::OtherCluster => {
+                return Err(PeerConnectError::OtherCluster(Arc::clone(
+                    &found.cluster_id,
+                )));
+            }
+            HandshakeStatus::OtherNode => return Err(PeerConnectError::OtherNode(found.node)),
+            HandshakeStatus::SameNode => return Err(PeerConnectError::SameNode),
+            HandshakeStatus::NoCluster => return Err(PeerConnectError::NoCluster),
+            HandshakeStatus::OtherDirectory => return Err(PeerConnectError::OwnDirectoryChanged),
+            HandshakeStatus::OlderDirectory => Some(PeerConnectError::OwnDirectoryOutdated),
+            HandshakeStatus::Revoked => Some(PeerConnectError::OwnDirectoryRevoked),
+            HandshakeStatus::AlreadyRunning => Some(PeerConnectError::AlreadyRunning),
+            HandshakeStatus::Accepted => None,
+        };
+        // This comes first, because what a copy says about this broker does not count.
+        match self.admission.check(found, details) {
+            HandshakeStatus::Accepted => {}
+            HandshakeStatus::Revoked => return Err(PeerConnectError::PeerDirectoryRevoked),
+            _ => return Err(PeerConnectError::PeerDirectoryOutdated),
+        }
+        if let Some(error) = rejection {
+            self.admission.note_own_rejection(status, error.to_string());
+            return Err(error);
+        }
+        match self.directory {
+            Some(expected) if expected != found.directory => {
+                Err(PeerConnectError::PeerDirectoryChanged {
+                    expected,
+                    found: found.directory,
+                })
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+async fn receive<T>(
+    read: &mut PeerFrameReader<ReadHalf<PeerStream>>,
+    decode: fn(&[u8]) -> Option<T>,
+) -> Result<T, PeerConnectError> {
+    let decoded = match read.next().await {
+        // It is no frame.
+        Err(error) if error.kind() == io::ErrorKind::Other => None,
+        frame => frame?.and_then(|frame| decode(&frame)),
+    };
+    decoded.ok_or(PeerConnectError::UnknownProtocol)
+}
