@@ -21,8 +21,9 @@ pub(crate) fn add(suite: &mut Suite) {
 }
 
 fn failure(_: &BrokerProcess) {
-    let rack =
-        |id| BrokerSettings::quick().with("broker.rack", if id == 3 { "west" } else { "east" });
+    // A witness would be added at some time during the case, and keep `pair` online.
+    let settings = || BrokerSettings::quick().with("ottla.witness.enable", "false");
+    let rack = move |id| settings().with("broker.rack", if id == 3 { "west" } else { "east" });
     let mut cluster = ClusterProcesses::start_with_settings(3, rack).expect("it starts");
     let at = cluster.brokers()[0].bootstrap();
     let run = |line: &str| ottla_at(&at, line);
