@@ -27,6 +27,8 @@ const QUEUE_OPTION: &str = "--workload=queue";
 const WITNESS_OPTION: &str = "--workload=witness";
 /// The option for short runs with a tiered topic.
 const TIERED_OPTION: &str = "--workload=tiered";
+/// The option for short runs with copies, moves and recoveries.
+const RECOVERY_OPTION: &str = "--workload=recovery";
 
 #[derive(Args)]
 pub(crate) struct SimArgs {
@@ -47,8 +49,9 @@ pub(crate) struct SimArgs {
     bank: bool,
     /// `groups`: short runs with only a consumer or streams group, and faults of its coordinator;
     /// `queue`: the same with a share group and its dead letters; `witness`: ordinary runs in which partitions
-    /// have two replicas and a witness; `tiered`: short runs with a tiered topic, clones and a restore
-    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups", "queue", "witness", "tiered"])]
+    /// have two replicas and a witness; `tiered`: short runs with a tiered topic, clones and a restore;
+    /// `recovery`: short runs with copies of brokers, moves, lost majorities and stalled disks
+    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups", "queue", "witness", "tiered", "recovery"])]
     workload: Option<String>,
     /// Compute the trace of a run from everything that is sent and no log lines, to compare it with
     /// that of another commit
@@ -120,6 +123,7 @@ fn simulator_options(arguments: &SimArgs) -> Vec<&'static str> {
         Some("queue") => simulator_options.push(QUEUE_OPTION),
         Some("witness") => simulator_options.push(WITNESS_OPTION),
         Some("tiered") => simulator_options.push(TIERED_OPTION),
+        Some("recovery") => simulator_options.push(RECOVERY_OPTION),
         Some(_) => simulator_options.push(GROUPS_OPTION),
         None => {}
     }

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use crate::queue_history::QueueEvent;
+use crate::recovery_history::RecoveryHistory;
 use crate::tiering_history::TieringHistory;
 
 /// The name of a partition's directory: `topic-partition`.
@@ -304,6 +305,7 @@ pub struct CompactedReplica {
 #[derive(Debug, Clone, Default)]
 pub struct RunHistory {
     pub tiering: TieringHistory,
+    pub recovery: RecoveryHistory,
     /// What clients observed, in order.
     pub events: Vec<HistoryEvent>,
     /// What the members of the consumer or streams group observed, in order and with the time.

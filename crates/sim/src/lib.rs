@@ -5,7 +5,8 @@
 //! modules, in reading order:
 //!
 //! - [`history`] records what the clients observed, in order, and what the disks contained at the end.
-//! - [`queue_history`] and [`tiering_history`] do the same for share groups and tiered storage.
+//! - [`queue_history`], [`tiering_history`] and [`recovery_history`] do the same for share groups, tiered storage and
+//!   recoveries.
 //! - [`oracle`] checks the invariants that a history must satisfy, with one file for each.
 //! - `world` runs the brokers, clients and faults. It is compiled only with `--cfg ottla_sim`.
 //!
@@ -15,6 +16,7 @@
 pub mod history;
 pub mod oracle;
 pub mod queue_history;
+pub mod recovery_history;
 pub mod tiering_history;
 #[cfg(ottla_sim)]
 pub mod world;

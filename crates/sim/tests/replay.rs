@@ -28,3 +28,12 @@ fn a_run_with_a_queue_repeats_too() {
     assert!(once.contains("deliveries"), "{once}");
     assert_eq!(once, run(&["11", "--workload=queue"]));
 }
+
+#[test]
+fn each_incident_of_the_recovery_workload_ends_well_and_repeats() {
+    for seed in ["0", "1", "2", "3", "4", "5", "6"] {
+        let once = run(&[seed, "--workload=recovery"]);
+        assert!(once.contains(": good,"), "{once}");
+        assert_eq!(once, run(&[seed, "--workload=recovery"]));
+    }
+}

@@ -3,11 +3,11 @@
 //! | column | contents |
 //! |---|---|
 //! | seed | the seed |
-//! | kind | `ordinary`, `bank` for a run with `--bank`, or `groups`, `queue`, `witness` or `tiered` for one with that `--workload` |
+//! | kind | `ordinary`, `bank` for a run with `--bank`, or `groups`, `queue`, `witness`, `tiered` or `recovery` for one with that `--workload` |
 //! | found | the fault |
 
 use super::seeds::SeedRun;
-use super::{GROUPS_OPTION, QUEUE_OPTION, TIERED_OPTION, WITNESS_OPTION};
+use super::{GROUPS_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION, WITNESS_OPTION};
 use crate::shell::{self, CommandResult};
 
 const FILE: &str = "tests/seeds.tsv";
@@ -32,6 +32,7 @@ fn parse(line: &str, options: &[&'static str]) -> Option<SeedRun> {
         "queue" => options.push(QUEUE_OPTION),
         "witness" => options.push(WITNESS_OPTION),
         "tiered" => options.push(TIERED_OPTION),
+        "recovery" => options.push(RECOVERY_OPTION),
         _ => return None,
     }
     columns.next()?;

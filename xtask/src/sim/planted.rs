@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use super::seeds::{run_one, side_by_side};
-use super::{GROUPS_OPTION, QUEUE_OPTION, TIERED_OPTION};
+use super::{GROUPS_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION};
 use crate::shell::{self, CommandResult};
 
 /// The faults that are always looked for in runs with only a group: many others have none.
@@ -20,6 +20,15 @@ const OF_TIERING: [&str; 5] = [
     "sweep-newer-objects",
     "ignore-clones",
     "sweep-unknown-topics",
+];
+/// Likewise those of copies, recoveries and bad disks.
+const OF_RECOVERY: [&str; 6] = [
+    "rejected-start-advances",
+    "truncate-without-saving",
+    "found-at-once",
+    "force-shorter-log",
+    "returning-replica-votes",
+    "stalled-leader-announces",
 ];
 
 /// Plants one fault, or all one after the other, and tries up to `seeds` seeds for each.
@@ -54,6 +63,7 @@ fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &
         _ if OF_GROUPS.contains(&planted) => &[GROUPS_OPTION],
         _ if OF_QUEUES.contains(&planted) => &[QUEUE_OPTION],
         _ if OF_TIERING.contains(&planted) => &[TIERED_OPTION],
+        _ if OF_RECOVERY.contains(&planted) => &[RECOVERY_OPTION],
         _ => options,
     };
     let found = Mutex::new(None);

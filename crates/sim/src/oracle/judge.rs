@@ -4,8 +4,8 @@ use super::{
     acked_never_lost, commits_stay, everything_progresses_after_heal, group_one_owner, hw_monotone,
     newest_stays, no_aborted_read, no_duplicate, no_stuck_lso, nothing_damaged, nothing_invented,
     nothing_twice, nothing_unseen, offsets_gapless, queue_finished_stays, queue_key_order,
-    queue_lock_exclusive, queue_nothing_lost, raft_log_matching, reads_stay, replicas_agree,
-    tiering, txn_atomic,
+    queue_lock_exclusive, queue_nothing_lost, raft_log_matching, reads_stay, recovery,
+    replicas_agree, tiering, txn_atomic,
 };
 use crate::history::{InvariantViolation, RunHistory};
 
@@ -41,6 +41,18 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
     ("tiered_reads_stay", tiering::tiered_reads_stay),
     ("clone_is_prefix", tiering::clone_is_prefix),
     ("restored_is_equal", tiering::restored_is_equal),
+    ("stale_copy_never_joins", recovery::stale_copy_never_joins),
+    ("committed_kept_or_saved", recovery::committed_kept_or_saved),
+    ("one_cluster", recovery::one_cluster),
+    (
+        "recovery_keeps_surviving_records",
+        recovery::recovery_keeps_surviving_records,
+    ),
+    ("revoked_never_commits", recovery::revoked_never_commits),
+    (
+        "progress_with_one_bad_disk",
+        recovery::progress_with_one_bad_disk,
+    ),
     ("no_stuck_lso", no_stuck_lso::check),
     (
         "everything_progresses_after_heal",

@@ -25,6 +25,7 @@ mod queue_nothing_lost;
 mod queue_testing;
 mod raft_log_matching;
 mod reads_stay;
+mod recovery;
 pub(crate) mod replicas_agree;
 #[cfg(test)]
 mod testing;

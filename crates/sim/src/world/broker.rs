@@ -90,6 +90,7 @@ async fn run(
             tracing::info!(broker, %error, "Broker cannot start because its disk is full");
             return Ok(NodeEnd::Other);
         }
+        Err(error) if error.to_string().contains(DISK_FULL_ERROR) => return Ok(NodeEnd::DiskFull),
         Err(error) => return ended(format!("does not start: {error}")),
     };
     tracing::info!(broker, "Broker started");
@@ -112,9 +113,7 @@ async fn run(
 /// initial brokers and itself.
 fn seeds(broker: i32, swarm: &RunConfig) -> Vec<String> {
     let known = (1..=BROKERS).filter(|seed| *seed <= swarm.initial_brokers || *seed == broker);
-    known
-        .map(|seed| format!("{}:{PEER_PORT}", host_name(seed)))
-        .collect()
+    known.map(host_name).collect()
 }
 
 fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions {
@@ -123,7 +122,6 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         FlushMode::Cached => "ottla.flush=async",
     };
     let mut set = vec![
-        format!("node.id={broker}"),
         "offsets.topic.num.partitions=1".to_owned(),
         "log.cleaner.backoff.ms=500".to_owned(),
         "transaction.state.log.num.partitions=2".to_owned(),
@@ -163,28 +161,44 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
                 .map(|id| format!("ottla.remote.restore.cluster.id={id}")),
         );
     }
+    let config = config_of(broker, &host_name(broker), &seeds(broker, swarm), set);
+    NodeOptions {
+        object_store: Some(store_for(&handle.store, broker)),
+        ..node_options(config, handle)
+    }
+}
+
+/// The configuration of a broker on a host. The seeds are host names.
+pub(super) fn config_of(broker: i32, host: &str, seeds: &[String], mut set: Vec<String>) -> Config {
+    set.push(format!("node.id={broker}"));
+    let seeds: Vec<String> = seeds.iter().map(|it| format!("{it}:{PEER_PORT}")).collect();
     let flags = Flags {
-        listen: vec![format!("{}:{CLIENT_PORT}", host_name(broker))],
-        advertise: vec![format!("{}:{CLIENT_PORT}", host_name(broker))],
+        listen: vec![format!("{host}:{CLIENT_PORT}")],
+        advertise: vec![format!("{host}:{CLIENT_PORT}")],
         data: Some(DATA_DIR.to_owned()),
         http: Some("none".to_owned()),
-        peer_listen: Some(format!("{}:{PEER_PORT}", host_name(broker))),
-        join: Some(seeds(broker, swarm).join(",")),
+        peer_listen: Some(format!("{host}:{PEER_PORT}")),
+        join: Some(seeds.join(",")).filter(|it| !it.is_empty()),
         set,
         ..Flags::default()
     };
     let sources = Sources {
         flags,
-        host_name: host_name(broker),
+        host_name: host.to_owned(),
         ..Sources::default()
     };
     let built = Config::build(sources).expect("these settings make sense");
     assert_eq!(built.config.data_dir, Path::new(DATA_DIR));
+    built.config
+}
+
+/// The options of a node without an object store.
+pub(super) fn node_options(config: Config, handle: &BrokerHandle) -> NodeOptions {
     let disk: Arc<dyn Disk> = Arc::new(handle.disk.clone());
     NodeOptions {
-        config: Arc::new(built.config),
+        config: Arc::new(config),
         disk,
-        object_store: Some(store_for(&handle.store, broker)),
+        object_store: None,
         clock: Arc::new(SimClock::of(&handle.conditions)),
         random: Random::new(with_random(Random::next_u64)),
         authorizer: Authorizer::default(),

@@ -8,6 +8,7 @@
 //! - `store`: the object store;
 //! - [`workload`]: the clients, each on a host of its own;
 //! - [`nemesis`]: the injected faults and their schedule;
+//! - `recovery`: the runs with copies, moves and recoveries;
 //! - [`replicas`]: the logs as the disks have them at the end;
 //! - `group_counts`: how much happened in the consumer or streams group;
 //! - `queue_counts`: the same for the share group;
@@ -19,6 +20,7 @@ mod evidence;
 mod group_counts;
 mod nemesis;
 mod queue_counts;
+mod recovery;
 mod replicas;
 mod run;
 mod sequences;

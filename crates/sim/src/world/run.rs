@@ -15,7 +15,7 @@ use super::shared::{RunPhase, RunState, partition_name};
 use super::store::SharedStore;
 use super::swarm::RunConfig;
 use super::trace::{self, RunTrace, TraceScope};
-use super::{replicas, workload};
+use super::{recovery, replicas, workload};
 use crate::history::{HistoryEvent, RunHistory};
 use crate::oracle::judge;
 use crate::oracle::replicas_agree::differences_between_replicas;
@@ -28,8 +28,8 @@ const GROUP_FAULTY_PHASE: Duration = Duration::from_secs(9);
 const QUEUE_FAULTY_PHASE: Duration = Duration::from_secs(7);
 /// The time that one step simulates. Messages arrive between steps; timers are exact with any.
 const STEP: Duration = Duration::from_millis(1);
-/// The same in a run with only a group, where most steps would find nothing to do.
-const GROUP_STEP: Duration = Duration::from_millis(5);
+/// The same in a run with few clients, where most steps would find nothing to do.
+pub(super) const SHORT_RUN_STEP: Duration = Duration::from_millis(5);
 /// How long the replicas have to become identical after everything was read: longer than a leader
 /// waits for the response of a broker that is gone, and than it takes to fill an empty disk.
 const CONVERGENCE_MAX: Duration = Duration::from_secs(60);
@@ -76,15 +76,41 @@ pub enum RunFocus {
     Queue,
     /// A tiered topic and its clones alone, in a short run that ends with a restore.
     Tiered,
+    /// Copies of brokers, moves, lost majorities and stalled disks, in a short run.
+    Recovery,
 }
 
 /// Simulates a cluster with this seed.
 pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
     set_seed(mix(seed));
-    let (mut report, trace) =
-        trace::with_trace(depth, || SimulationRun::new(seed, about).execute());
+    let (mut report, trace) = trace::with_trace(depth, || {
+        let swarm = match about {
+            RunFocus::Seeded => RunConfig::from_seed(seed),
+            RunFocus::Transactions => RunConfig::with_transactions(seed),
+            RunFocus::Witnesses => RunConfig::with_witnesses(seed),
+            RunFocus::Groups => RunConfig::with_only_group(seed),
+            RunFocus::Tiered => RunConfig::with_tiering(seed),
+            RunFocus::Queue => RunConfig::with_only_queue(seed),
+            RunFocus::Recovery => return recovery::run(seed),
+        };
+        SimulationRun::new(seed, swarm).execute()
+    });
     report.trace = trace;
     report
+}
+
+/// A network without hosts.
+pub(super) fn simulation(seed: u64, step: Duration) -> Sim<'static> {
+    Builder::new()
+        .epoch(UNIX_EPOCH + EPOCH)
+        .rng_seed(mix(seed ^ 1))
+        .simulation_duration(RUN_MAX)
+        .tick_duration(step)
+        .min_message_latency(Duration::ZERO)
+        .max_message_latency(LATENCY_MAX)
+        .tcp_capacity(TCP_CAPACITY)
+        .enable_random_order()
+        .build()
 }
 
 struct SimulationRun {
@@ -96,26 +122,16 @@ struct SimulationRun {
 }
 
 impl SimulationRun {
-    fn new(seed: u64, about: RunFocus) -> SimulationRun {
-        let swarm = match about {
-            RunFocus::Seeded => RunConfig::from_seed(seed),
-            RunFocus::Transactions => RunConfig::with_transactions(seed),
-            RunFocus::Witnesses => RunConfig::with_witnesses(seed),
-            RunFocus::Groups => RunConfig::with_only_group(seed),
-            RunFocus::Tiered => RunConfig::with_tiering(seed),
-            RunFocus::Queue => RunConfig::with_only_queue(seed),
-        };
+    fn new(seed: u64, swarm: RunConfig) -> SimulationRun {
         tracing::info!(?swarm, "A run starts");
-        let mut sim = Builder::new()
-            .epoch(UNIX_EPOCH + EPOCH)
-            .rng_seed(mix(seed ^ 1))
-            .simulation_duration(RUN_MAX)
-            .tick_duration(if swarm.is_focused() { GROUP_STEP } else { STEP })
-            .min_message_latency(Duration::ZERO)
-            .max_message_latency(LATENCY_MAX)
-            .tcp_capacity(TCP_CAPACITY)
-            .enable_random_order()
-            .build();
+        let mut sim = simulation(
+            seed,
+            if swarm.is_focused() {
+                SHORT_RUN_STEP
+            } else {
+                STEP
+            },
+        );
         let store = SharedStore::default();
         let handle = |broker: i32| {
             let seed = mix(seed ^ (u64::from(broker.unsigned_abs()) << 8));

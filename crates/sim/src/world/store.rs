@@ -29,6 +29,7 @@ pub(super) struct StoreState {
     pub(super) objects: BTreeMap<String, Bytes>,
     /// One of so many calls has each kind of fault; `None` while there are no faults.
     pub(super) fault_rarity: Option<u64>,
+    is_claimed: bool,
     late_writes: Vec<(Duration, String, Bytes)>,
     /// A broker that is to be cut off from the others, and when.
     pub(super) to_isolate: Option<(Duration, i32)>,
@@ -146,7 +147,7 @@ impl StoreProvider for SimStore {
                 return Err(ErrorKind::AlreadyExists.into());
             }
             state.objects.insert(key.to_owned(), content);
-            if state.lost_cluster.is_none() {
+            if !std::mem::replace(&mut state.is_claimed, true) {
                 state
                     .objects
                     .insert(UNKNOWN_OBJECT.to_owned(), Bytes::from_static(b"records"));

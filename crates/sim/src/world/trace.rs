@@ -18,6 +18,7 @@ thread_local! {
     static LINE: RefCell<String> = const { RefCell::new(String::new()) };
     static IS_IGNORING: Cell<bool> = const { Cell::new(false) };
     static SHOWN_LEVEL: Cell<Option<Level>> = const { Cell::new(None) };
+    static AWAITED_TEXT: Cell<Option<&'static str>> = const { Cell::new(None) };
     static CORRUPTION_REPORTS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -107,6 +108,16 @@ pub(super) fn take_corruption_reports() -> Vec<String> {
     CORRUPTION_REPORTS.take()
 }
 
+/// Starts to look for a log line with this text, so that a fault can follow at once.
+pub(super) fn watch_for(text: &'static str) {
+    AWAITED_TEXT.set(Some(text));
+}
+
+/// Whether that line has been logged.
+pub(super) fn has_seen() -> bool {
+    AWAITED_TEXT.get().is_none()
+}
+
 struct TraceLayer;
 
 /// The host that a span belongs to.
@@ -155,6 +166,7 @@ where
             event.record(&mut text);
             *line = text.0;
             add(line.as_bytes());
+            AWAITED_TEXT.set(AWAITED_TEXT.get().filter(|text| !line.contains(text)));
             if line.contains(CORRUPTION_TEXT) {
                 CORRUPTION_REPORTS.with_borrow_mut(|damage| damage.push(line.trim().to_owned()));
             }

@@ -12,7 +12,7 @@ use crate::world::broker::{BROKERS, CLIENT_PORT, host_name};
 use crate::world::shared::{RunPhase, RunState};
 
 /// The pause before a failed operation is retried.
-pub(super) const RETRY_DELAY: Duration = Duration::from_millis(200);
+pub(in crate::world) const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Connects to the cluster, as soon as a broker responds and, at the start of the run, all initial
 /// brokers have joined. Internal topics that are then created get a replica on each of them; with
@@ -23,7 +23,7 @@ pub(super) async fn connect(shared: &RunState) -> Client {
             RunPhase::Starting => shared.replication_factor().unwrap_or(1),
             RunPhase::Faulty | RunPhase::Healed => 1,
         };
-        match Client::connect(config()).await {
+        match Client::connect(client_config((1..=BROKERS).map(host_name).collect())).await {
             Ok(client) if client.view().brokers.len() >= expected.unsigned_abs().into() => {
                 return client;
             }
@@ -34,8 +34,10 @@ pub(super) async fn connect(shared: &RunState) -> Client {
     }
 }
 
-fn config() -> ClientConfig {
-    let brokers = (1..=BROKERS).map(|broker| Address::new(host_name(broker), CLIENT_PORT));
+pub(in crate::world) fn client_config(hosts: Vec<String>) -> ClientConfig {
+    let brokers = hosts
+        .into_iter()
+        .map(|host| Address::new(host, CLIENT_PORT));
     ClientConfig {
         connect_timeout: Duration::from_secs(1),
         request_timeout: Duration::from_secs(2),

@@ -30,6 +30,7 @@ mod tiered;
 mod topic_creator;
 mod writer;
 
+pub(super) use connect::{RETRY_DELAY, client_config};
 pub(super) use groups::{broker_settings, chance, now, random_below, random_duration};
 pub(super) use queue::queue_broker_settings;
 pub(super) use reader::value_of;
