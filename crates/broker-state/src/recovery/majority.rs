@@ -1,4 +1,4 @@
-//! `ottla recover majority`: lets the surviving brokers continue after the others are lost for good.
+//! `ottla recover majority`: lets the surviving brokers continue after the others are permanently lost.
 //!
 //! The survivor with the most up-to-date metadata log leads the recovery:
 //!
@@ -7,7 +7,7 @@
 //! 3. It makes itself the only voter of the metadata quorum, if that has lost its majority.
 //! 4. It commits the revocation, and the leaders of the partitions that have lost their majority.
 //!
-//! Each step finds what is left to do from the logs, so a recovery that was interrupted can simply be requested again.
+//! Each step finds what is left to do from the logs, so a recovery that was interrupted can be requested again.
 
 use std::sync::Arc;
 use std::time::Duration;

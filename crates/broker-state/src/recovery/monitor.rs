@@ -34,7 +34,7 @@ pub(super) struct Observations {
 }
 
 impl Recovery {
-    /// Runs until this broker has to stop for good, and returns why.
+    /// Runs until this broker has to stop permanently, and returns why.
     pub fn monitor(self: Arc<Self>) -> BoxFuture<'static, Retirement> {
         Box::pin(async move {
             tokio::select! {

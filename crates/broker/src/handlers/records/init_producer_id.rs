@@ -32,7 +32,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: InitProducerIdRequest) -
             epoch: ProducerEpoch(0),
         }));
     }
-    // A new block passes through the local metadata log. The producer had better ask another broker.
+    // A new block passes through the local metadata log. The producer should ask another broker.
     if call.broker.directories.first().condition().is_stalled() {
         return access.now(rejection(ErrorCode::CoordinatorLoadInProgress));
     }

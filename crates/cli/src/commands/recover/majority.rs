@@ -79,7 +79,7 @@ impl MajorityArgs {
             eprintln!("the recovery is already complete");
         } else if !self.dry_run {
             let what = format!(
-                "give up {} of cluster {} for good",
+                "declare {} of cluster {} permanently lost",
                 brokers(&lost),
                 plan.cluster_id
             );
