@@ -148,8 +148,17 @@ final class ShareCases {
     private static void recordLimit(Lab lab) throws Exception {
         try (ShareQueue queue = new ShareQueue(lab, Map.of())) {
             queue.send(8);
-            Lab.equal("0#1 1#1 2#1", deliveries(ShareQueue.take(queue.worker(3))), "the first worker");
-            Lab.equal("3#1 4#1", deliveries(ShareQueue.take(queue.worker(2))), "the second worker");
+            var first = queue.worker(3);
+            var held = ShareQueue.take(first);
+            Lab.equal("0#1 1#1 2#1", deliveries(held), "the first worker");
+            String second = deliveries(ShareQueue.take(queue.worker(2)));
+            // If a poll begins just as a response arrives, the client fetches once more and keeps those records.
+            if (second.equals("6#1 7#1")) {
+                held.forEach(first::acknowledge);
+                Lab.equal("3#1 4#1 5#1", deliveries(ShareQueue.take(first)), "the second fetch of the first worker");
+            } else {
+                Lab.equal("3#1 4#1", second, "the second worker");
+            }
         }
     }
 }
