@@ -18,11 +18,12 @@ pub fn internal_topic(broker: &BrokerContext, name: &str) -> Option<TopicSpec> {
         SHARE_GROUP_STATE => broker.config.share_groups.state_topic,
         _ => return None,
     };
+    let brokers = broker.metadata_cache.current().surviving_brokers().count();
     Some(TopicSpec {
         name: name.to_owned(),
         id: TopicId(broker.random_uuid()),
         num_partitions: wanted.partitions,
-        replication_factor: wanted.replicas(broker.metadata_cache.current().brokers().count()),
+        replication_factor: wanted.replicas(brokers),
         assignments: Vec::new(),
         auto_replication_factor: true,
         clone_of: None,

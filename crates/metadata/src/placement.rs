@@ -9,7 +9,8 @@
 //! partition of the cluster ended, so that many small topics spread like one large one. Followers
 //! go to the racks after the leader's, at a distance that grows with each round, and within those
 //! to each broker in turn, so that the partitions led by one broker have followers on all others.
-//! The first replica, the preferred leader, is never on a fenced broker. Cordoned ones get none.
+//! The first replica, the preferred leader, is never on a fenced broker. Cordoned ones get none,
+//! and neither do those that were declared lost.
 
 use std::collections::BTreeMap;
 
@@ -70,7 +71,7 @@ impl<'a> ReplicaPlacer<'a> {
     pub fn new(image: &'a MetadataImage) -> Self {
         let mut racks: BTreeMap<Option<&str>, Rack<'a>> = BTreeMap::new();
         let usable: Vec<_> = image
-            .brokers()
+            .surviving_brokers()
             .filter(|it| !image.is_cordoned(it.id))
             .collect();
         for &broker in &usable {

@@ -21,6 +21,13 @@ impl MetadataImage {
         broker.directories.iter().any(|it| revoked.contains(it))
     }
 
+    /// The registered brokers, without those that were declared lost and have not returned with a new disk.
+    pub fn surviving_brokers(&self) -> impl Iterator<Item = &BrokerRegistration> {
+        self.brokers()
+            .filter(|it| !self.is_revoked(it))
+            .map(|it| &**it)
+    }
+
     /// Whether a registration was made in the cluster from which this one was copied. Its addresses and its generation
     /// are then those of the original broker.
     pub fn is_from_original(&self, broker: &BrokerRegistration) -> bool {

@@ -141,7 +141,7 @@ impl<'a> TopicPlan<'a> {
         let replicas = match topic.replication_factor {
             -1 => self
                 .defaults
-                .replication_factor_for(self.image.brokers().count()),
+                .replication_factor_for(self.image.surviving_brokers().count()),
             factor => factor,
         };
         let partitions = match topic.num_partitions {

@@ -90,7 +90,7 @@ fn describe(
                 (ConfigValueSource::DynamicDefaultBroker, &all),
             ];
             let mut entries = entries::of_broker(keys, &defaults.configs, &dynamic, shown);
-            let brokers = call.metadata_image().brokers().count();
+            let brokers = call.metadata_image().surviving_brokers().count();
             for (name, wanted) in [
                 (
                     "default.replication.factor",

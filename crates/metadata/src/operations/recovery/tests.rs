@@ -209,3 +209,16 @@ fn a_partition_without_a_replica_starts_empty_on_a_survivor() {
         .collect();
     assert_eq!(members, [(NodeId(survivor), directory(survivor))]);
 }
+
+#[test]
+fn a_new_topic_gets_no_replicas_on_lost_brokers() {
+    let mut harness = cluster(3);
+    revoke(&mut harness, &[2, 3]);
+    let topics = vec![new_topic("default", 1, -1), new_topic("three", 1, 3)];
+    create_topics(&mut harness, create(topics));
+    let image = harness.state();
+    let partition = image.topic("default").unwrap().partition(0).unwrap();
+    assert_eq!(partition.replicas, [NodeId(1)]);
+    assert!(partition.auto_replication_factor);
+    assert!(image.topic("three").is_none());
+}
