@@ -307,7 +307,7 @@ fn lost_list(_: &BrokerProcess) {
     std::fs::remove_file(path).expect("it goes");
     broker.start_again().expect("it starts");
     eventually("the loss is noticed", || {
-        broker.log().contains("has lost its remote.list file")
+        broker.log().contains("If it has lost its remote.list file")
     });
     store.expect_exactly(1, 10);
 }

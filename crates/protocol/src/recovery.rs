@@ -31,6 +31,31 @@ pub struct PartitionPlan {
     pub action: PlannedAction,
 }
 
+impl PartitionPlan {
+    /// The offset at which the partition continues, if records beyond it may be lost.
+    pub fn lossy_end(&self) -> Option<Offset> {
+        match self.action {
+            PlannedAction::Continue {
+                end_offset,
+                is_lossless,
+                ..
+            } => (!is_lossless).then_some(end_offset),
+            PlannedAction::StartEmpty { .. } => Some(Offset::ZERO),
+            PlannedAction::StayOffline { .. } => None,
+        }
+    }
+}
+
+/// A committed offset that is beyond the end at which its partition would continue.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupBeyondEnd {
+    pub group: String,
+    pub topic: String,
+    pub partition: i32,
+    pub offset: Offset,
+    pub end: Offset,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PlannedAction {
     /// The most up-to-date surviving replica becomes the leader.

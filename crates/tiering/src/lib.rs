@@ -34,6 +34,7 @@ mod timestamps;
 mod upload_window;
 
 pub use leader::{Copier, CopierSettings, LeaderProgress, TopicCatalog, TopicStatus};
+pub use manifest::read_manifest;
 pub use reader::RemoteReader;
 pub use store::{MultipartUpload, Store, StoreProvider, StoreResult, StoreStats};
 pub use stored_log::{StoredLog, StoredPartition, UnlistedSegments};

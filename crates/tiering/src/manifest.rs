@@ -30,7 +30,7 @@ pub(crate) async fn list(
 }
 
 /// The newest manifest: the log as far as it is in the store, with the leader epoch of its writer in `last`.
-pub(crate) async fn read_manifest(
+pub async fn read_manifest(
     store: &Store,
     topic_id: Uuid,
     partition: i32,

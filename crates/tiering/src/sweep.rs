@@ -41,9 +41,9 @@ impl Copier {
                     && partition.log().remote_list().version == ours.version
                 {
                     io::Error::other(
-                        "this replica has lost its remote.list file, so its list of the segments in the object \
-                         store is out of date: move leadership to another replica. If the partition had no leader \
-                         when the store was adopted, run `ottla store pause` and `ottla store adopt`",
+                        "this replica's list of the segments in the object store is out of date. If it has lost its \
+                         remote.list file, move leadership to another replica. After a recovery, or if the partition \
+                         had no leader when the store was adopted, run `ottla store pause` and `ottla store adopt`",
                     )
                 } else {
                     io::ErrorKind::Interrupted.into()

@@ -35,6 +35,7 @@ pub struct UncleanElection {
     pub group_id: u64,
     /// Whether a broker could not describe its replica, which it may be opening.
     pub(super) is_incomplete: bool,
+    pub(super) is_tiered: bool,
     /// `None` if the partition stays offline.
     pub(super) chosen: Option<ChosenLeader>,
 }
@@ -79,6 +80,7 @@ impl Recovery {
                 let surveyed = surveyed.filter(|(partition, _)| is_leaderless(partition));
                 elections.extend(surveyed.filter_map(|(it, logs)| cluster.decide(it, logs)));
             }
+            self.protect_stored_records(&mut elections).await;
             elections
         })
     }
@@ -109,7 +111,7 @@ impl Recovery {
         }
         let requests = by_broker.iter().map(|(node, logs)| {
             let names = logs.iter().map(|(.., name)| name.clone()).collect();
-            self.ask(*node, SurvivorRequest::DescribeLogs(names))
+            self.ask::<Vec<DescribedLog>>(*node, SurvivorRequest::DescribeLogs(names))
         });
         let responses = join_all(requests.collect::<Vec<_>>()).await;
         let mut surveyed = vec![Vec::new(); partitions.len()];
@@ -226,6 +228,7 @@ impl ClusterState<'_> {
             },
             group_id: partition.group_id,
             is_incomplete: survivors.is_err(),
+            is_tiered: topic.is_tiered(),
             chosen: leader.map(|leader| ChosenLeader {
                 topic_id: topic.id,
                 partition: *number,

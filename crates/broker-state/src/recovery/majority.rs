@@ -17,14 +17,14 @@ use ottla_metadata::machine::MetadataStateMachine;
 use ottla_metadata::operations::RevokeDirectories;
 use ottla_platform::work::blocking;
 use ottla_protocol::NodeId;
-use ottla_protocol::recovery::PartitionPlan;
+use ottla_protocol::recovery::{GroupBeyondEnd, PartitionPlan};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::choice::{Survivor, Survivors};
 use super::elections::all_partitions;
-use super::service::LogName;
+use super::service::{DescribedLog, LogName};
 use super::{LOGGER, Recovery, SurvivorRequest};
 use crate::metadata_runner::{METADATA_GROUP_ID, METADATA_TOPIC, METADATA_TOPIC_ID};
 use crate::shard::read_local_state;
@@ -65,6 +65,8 @@ pub struct MajorityPlan {
     /// Whether the metadata already records that these brokers are lost.
     pub is_recorded: bool,
     pub partitions: Vec<PartitionPlan>,
+    /// `None` if the committed offsets could not be read.
+    pub groups_beyond_end: Option<Vec<GroupBeyondEnd>>,
 }
 
 impl Recovery {
@@ -103,6 +105,7 @@ impl Recovery {
             .await;
         let revoked = self.parts.state.get().revoked;
         let has_begun = directories.iter().all(|it| revoked.contains(it));
+        let partitions: Vec<_> = elections.into_iter().map(|it| it.plan).collect();
         let mut plan = MajorityPlan {
             cluster_id: self.parts.peers.identity().cluster_id.to_string(),
             survivors: survivors.iter().map(|(node, _)| *node).collect(),
@@ -110,7 +113,8 @@ impl Recovery {
             is_recorded: directories
                 .iter()
                 .all(|it| image.revoked_directories().contains(it)),
-            partitions: elections.into_iter().map(|it| it.plan).collect(),
+            groups_beyond_end: self.groups_beyond_ends(&image, &partitions).await.ok(),
+            partitions,
         };
         if plan.metadata_from.is_none()
             && plan.partitions.is_empty()
@@ -199,7 +203,7 @@ impl Recovery {
                 partition: 0,
                 group_id: METADATA_GROUP_ID,
             }]);
-            let described = self.ask(member, request).await;
+            let described = self.ask::<Vec<DescribedLog>>(member, request).await;
             let log = described.and_then(|mut logs| logs.pop().unwrap_or(Ok(None)));
             let log = log.map_err(|reason| {
                 format!("{reason}. Every surviving broker must be running; add a broker that is lost to --lost")
@@ -230,7 +234,7 @@ impl Recovery {
         deadline: Instant,
     ) -> Result<(), String> {
         for (node, _) in survivors {
-            self.ask(*node, SurvivorRequest::Revoke(revoke.directories.clone()))
+            self.ask::<()>(*node, SurvivorRequest::Revoke(revoke.directories.clone()))
                 .await?;
         }
         tracing::warn!(

@@ -6,10 +6,12 @@
 //! - [`generations`] advances this broker's generation, which makes earlier copies of its directory outdated.
 //! - [`choice`] decides whether the surviving replicas can elect a leader, and otherwise chooses one. It is pure.
 //! - [`elections`] surveys the replicas of leaderless partitions, and carries out unclean elections.
+//! - [`consequences`] compares the planned ends with the object store and with the offsets of consumer groups.
 //! - [`majority`] implements `ottla recover majority`.
 //! - [`monitor`] acts on what handshakes reveal, and reports it.
 
 mod choice;
+mod consequences;
 mod copy;
 mod directory_state;
 mod elections;

@@ -1,6 +1,7 @@
 //! What the parts of recovery share, and the requests that other brokers and commands send to them.
 
 use std::fmt;
+use std::io;
 use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
@@ -15,17 +16,20 @@ use ottla_replication::transport::{
     OperatorHandler, PeerConnectionError, PeerError, PeerRequestKind, ResponseFuture,
 };
 use ottla_replication::{Partition, RaftGroups, ReplicaSummary};
-use ottla_storage::PartitionIdentity;
+use ottla_storage::{Log, PartitionIdentity};
 use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::consequences::{PlannedEnds, find_groups_beyond};
 use super::monitor::Observations;
 use super::{MajorityResponse, SavedDirectoryState};
 use crate::metadata_cache::MetadataCache;
 use crate::metadata_runner::{
     ControllerRequest, METADATA_GROUP_ID, MetadataHandle, PeerDiscovery, encode_request,
 };
+use crate::tiering::TieredStorage;
 
 /// The components that recovery works with. They all exist before the broker has registered.
 pub struct RecoveryParts {
@@ -39,6 +43,7 @@ pub struct RecoveryParts {
     pub partition: Partition,
     pub metadata: MetadataHandle,
     pub metadata_cache: Arc<MetadataCache>,
+    pub tiering: Option<Arc<TieredStorage>>,
 }
 
 /// See the documentation of the parent module.
@@ -60,6 +65,8 @@ pub(crate) enum SurvivorRequest {
     DescribeLogs(Vec<LogName>),
     /// Rejects these log directories from now on, also after a restart. The response is empty.
     Revoke(Vec<Uuid>),
+    /// The response lists the committed offsets in this partition of the offsets topic that are beyond these ends.
+    FindGroupsBeyond(LogName, PlannedEnds),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -73,7 +80,6 @@ pub(crate) struct LogName {
 
 /// A log, `None` if the broker does not have it, or why it cannot be read.
 pub(super) type DescribedLog = Result<Option<ReplicaSummary>, String>;
-type SurvivorResponse = Result<Vec<DescribedLog>, String>;
 
 /// Passes requests on to the [`Recovery`], once that exists.
 #[derive(Clone, Default)]
@@ -96,13 +102,19 @@ impl Recovery {
     }
 
     /// Sends a request to a broker, which may be this one. An error names the broker.
-    pub(super) async fn ask(&self, node: NodeId, request: SurvivorRequest) -> SurvivorResponse {
-        if node == self.me {
-            return self.respond(request).await;
-        }
-        let request = encode_request(&ControllerRequest::Recovery(request));
-        let (peers, kind) = (&self.parts.peers, PeerRequestKind::Metadata);
-        match peers.request(node, kind, METADATA_GROUP_ID, request).await {
+    pub(super) async fn ask<T: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        request: SurvivorRequest,
+    ) -> Result<T, String> {
+        let response = if node == self.me {
+            Ok(self.respond(request).await)
+        } else {
+            let request = encode_request(&ControllerRequest::Recovery(request));
+            let (peers, kind) = (&self.parts.peers, PeerRequestKind::Metadata);
+            peers.request(node, kind, METADATA_GROUP_ID, request).await
+        };
+        match response {
             Ok(json) => serde_json::from_slice(&json)
                 .unwrap_or_else(|_| Err(format!("broker {node} sent an invalid response"))),
             Err(PeerConnectionError::Rejected(PeerError::Malformed)) => Err(format!(
@@ -112,39 +124,48 @@ impl Recovery {
         }
     }
 
-    async fn respond(&self, request: SurvivorRequest) -> SurvivorResponse {
-        match request {
+    /// Returns the JSON of a `Result`.
+    async fn respond(&self, request: SurvivorRequest) -> Bytes {
+        Bytes::from(match request {
             SurvivorRequest::DescribeLogs(names) => {
                 let mut described = Vec::with_capacity(names.len());
                 for name in names {
-                    described.push(self.describe_log(name).await);
+                    described.push(self.inspect(name, ReplicaSummary::of).await);
                 }
-                Ok(described)
+                to_json(&Ok::<_, String>(described))
             }
-            SurvivorRequest::Revoke(directories) => {
-                let saving = self.parts.state.update(|it| it.revoked.extend(directories));
-                let saved = saving.await.map_err(|error| {
-                    format!(
-                        "broker {} cannot write to its log directory ({error})",
-                        self.me
-                    )
-                })?;
-                self.parts.peers.admission().revoke(saved.revoked);
-                Ok(Vec::new())
+            SurvivorRequest::Revoke(directories) => to_json(&self.revoke(directories).await),
+            SurvivorRequest::FindGroupsBeyond(name, ends) => {
+                let found = self.inspect(name, move |log| find_groups_beyond(log, &ends));
+                to_json(&found.await.map(Option::unwrap_or_default))
             }
-        }
+        })
     }
 
-    async fn describe_log(&self, name: LogName) -> DescribedLog {
+    async fn revoke(&self, directories: Vec<Uuid>) -> Result<(), String> {
+        let saving = self.parts.state.update(|it| it.revoked.extend(directories));
+        let saved = saving.await.map_err(|error| {
+            format!(
+                "broker {} cannot write to its log directory ({error})",
+                self.me
+            )
+        })?;
+        self.parts.peers.admission().revoke(saved.revoked);
+        Ok(())
+    }
+
+    /// `None` if this broker does not have the log.
+    async fn inspect<T: Send + 'static>(
+        &self,
+        name: LogName,
+        read: impl FnOnce(&Log) -> io::Result<T> + Send + 'static,
+    ) -> Result<Option<T>, String> {
         let identity = PartitionIdentity {
             topic_id: name.topic_id,
             partition: name.partition,
             group_id: name.group_id,
         };
-        let groups = &self.parts.groups;
-        let found = groups
-            .inspect(&name.topic, identity, ReplicaSummary::of)
-            .await;
+        let found = self.parts.groups.inspect(&name.topic, identity, read).await;
         found.map_err(|error| format!("broker {} cannot read its replica ({error})", self.me))
     }
 }
@@ -157,11 +178,8 @@ impl RecoveryService {
     pub(crate) fn handle_survivor_request(&self, request: SurvivorRequest) -> ResponseFuture {
         let recovery = self.recovery();
         let responding = async move {
-            let response = recovery
-                .ok_or(PeerError::Unavailable)?
-                .respond(request)
-                .await;
-            Ok(Bytes::from(to_json(&response)))
+            let recovery = recovery.ok_or(PeerError::Unavailable)?;
+            Ok(recovery.respond(request).await)
         };
         responding.boxed()
     }

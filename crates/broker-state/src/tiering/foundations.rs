@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
 use super::checkpoint::read_offsets;
-use super::service::{TieredStorage, required};
+use super::service::{STORE_TIMEOUT, TieredStorage, required};
 use super::{share_offsets, stored_partition};
 use crate::metadata_cache::MetadataCache;
 use crate::partitions::{ReplicaManager, replica_keys};
@@ -33,7 +33,6 @@ use crate::shard::{LoggedStateMachine, batch_of_step, partition_of};
 
 const ATTEMPTS_AT_ONCE: usize = 16;
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Beyond the leader epochs that the clients of the lost cluster have seen.
 const EPOCHS_SKIPPED: i32 = 1_000;
 const RECORDS_PER_BATCH: usize = 100;

@@ -3,19 +3,23 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
 
 use ottla_config::TieringSettings;
 use ottla_platform::work::{DedicatedRuntime, blocking};
-use ottla_protocol::Offset;
+use ottla_protocol::{Offset, TopicId};
 use ottla_replication::{FetchIsolation, Partition, ReadData};
 use ottla_storage::{ReadError, TimestampOffset};
-use ottla_tiering::{RemoteReader, Store};
+use ottla_tiering::{RemoteReader, Store, owner, read_manifest};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::status::StoreProblems;
 use crate::context::BrokerContext;
+
+/// How long a step that others wait for may wait for the store.
+pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct TieredStorage {
     pub(super) settings: TieringSettings,
@@ -103,6 +107,25 @@ impl TieredStorage {
 
     pub(super) fn raise_revision(&self) {
         self.revision.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// The end offset of a partition's newest manifest. `None` if it has none, or if another cluster owns the store.
+    pub(crate) async fn own_stored_end(
+        &self,
+        cluster_id: &str,
+        topic_id: TopicId,
+        partition: i32,
+    ) -> io::Result<Option<Offset>> {
+        let cluster_id = cluster_id.to_owned();
+        let reading = self.run(move |store| async move {
+            let owner = owner::read(&store).await?;
+            if owner.is_none_or(|it| it.cluster_id != cluster_id) {
+                return Ok(None);
+            }
+            let manifest = read_manifest(&store, topic_id.0, partition).await?;
+            Ok(manifest.map(|it| it.next_offset))
+        });
+        timeout(STORE_TIMEOUT, reading).await?
     }
 
     /// Runs calls of the store on its own thread: a connection stays on the one that has opened it.

@@ -10,6 +10,7 @@ use ottla_metadata::config::TopicConfigDefaults;
 use ottla_metadata::image::{Configs, MetadataImage, TopicImage, TopicOrigin};
 use ottla_metadata::operations::{DescribeObjectUse, TopicSpec};
 use ottla_metadata::topic_name::is_internal;
+use ottla_protocol::store_command::RestoredPartition;
 use ottla_protocol::{Offset, TopicId};
 use ottla_tiering::layout::{TOPICS, topic_directory};
 use ottla_tiering::{Store, StoredLog, StoredPartition, UnlistedSegments};
@@ -89,30 +90,16 @@ pub(super) struct StoredTopic<'a> {
     /// The configs that the saved topic does not have.
     added: Configs,
     /// Empty if the topic begins like a new one.
-    partitions: Vec<PartitionSummary>,
+    partitions: Vec<RestoredPartition>,
 }
 
-struct PartitionSummary {
-    start: Offset,
-    end: Offset,
-    /// `None` without segments.
-    newest_ms: Option<i64>,
-    missing_segments: usize,
-}
-
-impl From<StoredLog> for PartitionSummary {
-    fn from(log: StoredLog) -> PartitionSummary {
-        PartitionSummary {
-            start: log.manifest.log_start_offset,
-            end: log.manifest.next_offset,
-            newest_ms: log
-                .manifest
-                .remote
-                .segments
-                .last()
-                .map(|segment| segment.newest_ms),
-            missing_segments: log.missing_segments,
-        }
+pub(super) fn summarize(log: &StoredLog) -> RestoredPartition {
+    let newest = log.manifest.remote.segments.last();
+    RestoredPartition {
+        start: log.manifest.log_start_offset,
+        end: log.manifest.next_offset,
+        newest_ms: newest.map(|segment| segment.newest_ms),
+        missing_segments: log.missing_segments,
     }
 }
 
@@ -138,7 +125,7 @@ impl<'a> StoredTopic<'a> {
             topic.partitions = stream::iter(0..count)
                 .map(|number| stored_partition(image, saved, number).read(store, now_ms))
                 .buffered(PARTITIONS_AT_ONCE)
-                .map_ok(PartitionSummary::from)
+                .map_ok(|log| summarize(&log))
                 .try_collect()
                 .await?;
         }

@@ -19,7 +19,7 @@ use ottla_tiering::{StoredLog, StoredPartition, UnlistedSegments, definitions};
 use super::commands::StoreCommands;
 use super::ownership::{alter, latest_image};
 use super::restored_configs::RestoreDefaults;
-use super::stored_topic::{PARTITIONS_AT_ONCE, partition_count};
+use super::stored_topic::{PARTITIONS_AT_ONCE, partition_count, summarize};
 use super::topic_definition::{DEFINITIONS_AT_ONCE, TopicDefinition};
 use super::{LOGGER, stored_partition, topics_in_store};
 
@@ -328,15 +328,8 @@ async fn read_log(
     let mut log = stored.read(store, commands.broker.clock.now_ms()).await?;
     let missing_segments = log.skip_missing_start(store, number).await?;
     let partition = RestoredPartition {
-        start: log.manifest.log_start_offset,
-        end: log.manifest.next_offset,
-        newest_ms: log
-            .manifest
-            .remote
-            .segments
-            .last()
-            .map(|segment| segment.newest_ms),
         missing_segments,
+        ..summarize(&log)
     };
     Ok((log, partition))
 }

@@ -43,6 +43,7 @@ pub(super) fn start(
         partition: storage.metadata.clone(),
         metadata: metadata.clone(),
         metadata_cache: Arc::clone(&context.metadata_cache),
+        tiering: context.tiering.clone(),
     };
     let random = Random::new(context.random.next_u64());
     let recovery = Recovery::start(parts, random, &context.recovery_service);

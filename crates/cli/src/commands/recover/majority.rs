@@ -7,7 +7,7 @@ use ottla_broker::node::recover_majority;
 use ottla_broker_state::recovery::MajorityPlan;
 use ottla_protocol::NodeId;
 
-use super::plan;
+use super::{groups, plan};
 use crate::commands::serve::SettingsArgs;
 use crate::confirm::ConfirmArgs;
 use crate::escape::escaped;
@@ -118,6 +118,7 @@ fn lines(plan: &MajorityPlan, lost: &[NodeId]) -> Vec<String> {
         )
     }));
     lines.extend(plan::lines(&plan.partitions));
+    lines.extend(groups::lines(plan.groups_beyond_end.as_deref()));
     lines
 }
 

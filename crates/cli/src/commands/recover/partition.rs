@@ -89,11 +89,9 @@ impl PartitionArgs {
         }
         output.finish()?;
         // The offsets may be in a partition that has no leader either.
-        match timeout(GROUPS_TIMEOUT, groups::beyond_end(&client, &plans)).await {
-            Ok(Ok(lines)) => lines.iter().for_each(|line| eprintln!("{line}")),
-            Ok(Err(_)) | Err(_) => {
-                eprintln!("could not check the committed offsets; check them after the recovery")
-            }
+        let found = timeout(GROUPS_TIMEOUT, groups::beyond_end(&client, &plans)).await;
+        for line in groups::lines(found.ok().and_then(Result::ok).as_deref()) {
+            eprintln!("{line}");
         }
         if self.dry_run {
             return Ok(());

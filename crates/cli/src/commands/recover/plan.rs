@@ -28,7 +28,7 @@ pub(super) fn lines(plans: &[PartitionPlan]) -> Vec<String> {
             ));
         }
     }
-    if plans.iter().any(may_lose_records) {
+    if plans.iter().any(|it| it.lossy_end().is_some()) {
         lines.push(
             "New records will reuse the offsets of lost ones. A consumer group whose committed offset is beyond \
              END would skip them: reset it with `ottla group reset-offsets` before producers resume."
@@ -40,14 +40,6 @@ pub(super) fn lines(plans: &[PartitionPlan]) -> Vec<String> {
 
 pub(super) fn stays_offline(plan: &PartitionPlan) -> bool {
     matches!(plan.action, PlannedAction::StayOffline { .. })
-}
-
-pub(super) fn may_lose_records(plan: &PartitionPlan) -> bool {
-    match plan.action {
-        PlannedAction::Continue { is_lossless, .. } => !is_lossless,
-        PlannedAction::StartEmpty { .. } => true,
-        PlannedAction::StayOffline { .. } => false,
-    }
 }
 
 fn name(plan: &PartitionPlan) -> String {
