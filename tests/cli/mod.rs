@@ -23,6 +23,7 @@ mod plan;
 mod profiles;
 mod records;
 mod recovery;
+mod recovery_with_store;
 mod redrive;
 mod run;
 mod secured;
@@ -61,6 +62,7 @@ pub(crate) fn suite() -> Suite {
     balance::add(&mut suite);
     witnesses::add(&mut suite);
     recovery::add(&mut suite);
+    recovery_with_store::add(&mut suite);
     log_dirs::add(&mut suite);
     bad_disks::add(&mut suite);
     diagnosis::add(&mut suite);

@@ -1,7 +1,7 @@
 //! Copies of log directories, clusters that move, and partitions and clusters that have lost their majority.
+#![allow(clippy::print_stdout, reason = "the counts are figures of the manual")]
 
 use std::fs;
-use std::ops::Range;
 
 use ottla_tests::wait::until;
 use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, Suite, Tool};
@@ -12,6 +12,7 @@ use crate::cli::run::{
 };
 use crate::cli::tiered_safety::copy_directory;
 use crate::cli::witnesses;
+use crate::crash::background::BackgroundLoad;
 
 pub(crate) fn add(suite: &mut Suite) {
     suite
@@ -75,10 +76,14 @@ fn stop_all(cluster: &mut ClusterProcesses) {
 /// Stopped brokers at new addresses, whose seeds name only each other, with copies of the directories.
 fn copy_of(cluster: &mut ClusterProcesses) -> ClusterProcesses {
     let mut copies = ClusterProcesses::stopped(3, settings()).expect("there is room");
-    for (original, copy) in cluster.brokers().iter().zip(copies.brokers()) {
+    copy_directories(cluster, &mut copies);
+    copies
+}
+
+fn copy_directories(from: &mut ClusterProcesses, to: &mut ClusterProcesses) {
+    for (original, copy) in from.brokers().iter().zip(to.brokers()) {
         copy_directory(&original.data_directory(), &copy.data_directory());
     }
-    copies
 }
 
 fn seeds_of(cluster: &ClusterProcesses) -> String {
@@ -117,28 +122,17 @@ fn recover_copy(broker: &BrokerProcess) -> Tool {
     offline(&["recover", "copy", "--cluster-id", "drill", "--data"]).arg(broker.data_directory())
 }
 
-fn recover_majority(cluster: &ClusterProcesses, lost: &str) -> Tool {
+pub(crate) fn recover_majority(cluster: &ClusterProcesses, lost: &str) -> Tool {
     offline(&["recover", "majority", "--set", "node.id=1", "--lost", lost])
         .args(["--peer-listen", cluster.peer_listener(0)])
         .within(2 * SETTLED_WITHIN)
 }
 
-#[allow(clippy::print_stdout, reason = "the counts are figures of the manual")]
-fn expect_all(case: &str, at: &str, acknowledged: Range<u32>) {
-    let readable = ottla_at(at, "consume t --from earliest --exit-at-end")
-        .succeed()
-        .lines()
-        .len();
-    println!(
-        "{case}: acknowledged={} readable={readable}",
-        acknowledged.len()
-    );
-    expect_numbers(at, "t", acknowledged);
-}
-
 fn drill(_: &BrokerProcess) {
     let (mut cluster, at) = start(settings());
+    let load = BackgroundLoad::start(&at);
     stop_all(&mut cluster);
+    let in_copies = load.acknowledgements();
     let mut copies = copy_of(&mut cluster);
     cluster.start_all().expect("the originals start");
     produce_numbers(&at, "t", 100..200);
@@ -155,6 +149,11 @@ fn drill(_: &BrokerProcess) {
         copies.brokers().iter_mut().for_each(BrokerProcess::kill);
     }
     wait_for_finding(&at, "copy-rejected");
+    for broker in cluster.brokers() {
+        let log = broker.log_since_start();
+        let lines = log.matches("Rejected a connection from another").count();
+        assert!(lines <= 20, "repeated rejections are summed up: {log}");
+    }
     let own_seeds = seeds_of(&copies);
     set_seeds(&mut copies, &own_seeds);
     for round in 0..3 {
@@ -178,10 +177,12 @@ fn drill(_: &BrokerProcess) {
     ottla_at(&at_copies, "cluster describe")
         .succeed()
         .expect_text("drill");
-    expect_all("drill, copies", &at_copies, 0..100);
+    expect_numbers(&at_copies, "t", 0..100);
+    in_copies.expect_readable("drill, copies", &at_copies);
     produce_numbers(&at_copies, "t", 100..110);
     produce_numbers(&at, "t", 500..600);
-    expect_all("drill, live cluster", &at, 0..600);
+    expect_numbers(&at, "t", 0..600);
+    load.finish().expect_readable("drill, live cluster", &at);
     expect_numbers(&at_copies, "t", 0..110);
 }
 
@@ -242,11 +243,14 @@ fn old_copy(_: &BrokerProcess) {
 }
 
 fn move_cluster(_: &BrokerProcess) {
-    let (mut cluster, _) = start(settings());
-    stop_all(&mut cluster);
-    let mut moved = copy_of(&mut cluster);
-    moved.start_all().expect("the brokers find each other");
+    let (mut cluster, old) = start(settings());
+    let mut moved = ClusterProcesses::stopped(3, settings()).expect("there is room");
     let at = moved.bootstrap();
+    let load = BackgroundLoad::start(&format!("{old},{at}"));
+    stop_all(&mut cluster);
+    copy_directories(&mut cluster, &mut moved);
+    moved.start_all().expect("the brokers find each other");
+    load.wait_for_progress();
     produce_numbers(&at, "t", 100..200);
     // Now each broker takes the address of another.
     let listeners: Vec<String> = (0..3)
@@ -259,7 +263,8 @@ fn move_cluster(_: &BrokerProcess) {
     moved.start_all().expect("the brokers find each other");
     produce_numbers(&at, "t", 200..300);
     wait_until_healthy(&at);
-    expect_all("move", &at, 0..300);
+    expect_numbers(&at, "t", 0..300);
+    load.finish().expect_readable("move", &at);
 }
 
 fn no_seeds(_: &BrokerProcess) {
@@ -273,6 +278,13 @@ fn no_seeds(_: &BrokerProcess) {
     wait_until_healthy(&at);
     expect_numbers(&broker.bootstrap(), "t", 0..100);
     wait_for_finding(&at, "no-seeds");
+
+    // The new disk registers while the controller still counts the old one as running.
+    cluster.brokers().iter_mut().for_each(BrokerProcess::kill);
+    cluster.empty_disk(2).expect("it is emptied");
+    cluster.start_all().expect("no broker exits");
+    wait_for_in_sync(&at, "t", 3);
+    expect_numbers(&at, "t", 0..100);
 }
 
 fn two_of_three(_: &BrokerProcess) {
@@ -282,8 +294,13 @@ fn two_of_three(_: &BrokerProcess) {
         recover_majority(cluster, lost).args(["--set", &format!("{SECRET}={secret}")])
     };
     ottla_at(&at, "topic create elsewhere --replica-assignment 2").succeed();
-    ottla_at(&at, "group reset-offsets g --topic t --to latest --execute").succeed();
+    produce_numbers(&at, "elsewhere", 0..7);
+    for (group, topic) in [("g", "t"), ("ahead", "elsewhere")] {
+        let reset = format!("group reset-offsets {group} --topic {topic} --to latest --execute");
+        ottla_at(&at, &reset).succeed();
+    }
     wait_for_in_sync(&at, "__consumer_offsets", 3);
+    let load = BackgroundLoad::start(&at);
     wait_until_healthy(&at);
     recover(&cluster, "2,3")
         .arg("--yes")
@@ -300,6 +317,12 @@ fn two_of_three(_: &BrokerProcess) {
         json_lines(&recover(&cluster, "2,3").args(["--dry-run", "--json"]).run()).pop()
     });
     assert_eq!(plan["metadata_from"], 1, "{plan}");
+    let mut acknowledged = load.acknowledgements();
+    drop(load);
+    let all = acknowledged.count();
+    acknowledged.forget_from(&planned_ends(&plan));
+    let lost = all - acknowledged.count();
+    println!("two of three lost: acknowledged={all}, of which {lost} are beyond the plan's END");
     recover(&cluster, "2")
         .arg("--yes")
         .fail()
@@ -312,14 +335,17 @@ fn two_of_three(_: &BrokerProcess) {
     let recovered = recover(&cluster, "2,3").arg("--yes").succeed();
     recovered
         .expect_text("unknown: any records after END")
-        .expect_text("no replica survives");
+        .expect_text("no replica survives")
+        .expect_text("Group ahead has committed offset 7 for elsewhere-0, beyond END 0.");
     recover(&cluster, "2,3")
         .arg("--yes")
         .succeed()
         .expect_error_text("already complete");
 
     let survivor = cluster.brokers()[0].bootstrap();
-    expect_all("two of three lost", &survivor, 0..100);
+    expect_numbers(&survivor, "t", 0..100);
+    acknowledged.expect_readable("two of three lost, up to END", &survivor);
+    let load = BackgroundLoad::continue_after(acknowledged, &at);
     produce_numbers(&survivor, "t", 100..200);
     produce_numbers(&survivor, "elsewhere", 0..10);
     let group = json_lines(&ottla_at(&survivor, "group describe g --json").succeed()).remove(0);
@@ -328,6 +354,24 @@ fn two_of_three(_: &BrokerProcess) {
     cluster.brokers()[0].kill();
     cluster.brokers()[0].start_again().expect("it starts alone");
 
+    replace_lost_brokers(&mut cluster);
+    cluster.brokers()[0].kill();
+    produce_numbers(&at, "t", 200..300);
+    expect_numbers(&at, "t", 0..300);
+    load.finish()
+        .expect_readable("two of three replaced, and the survivor killed", &at);
+}
+
+/// The offsets at which the partitions of the background load continue.
+fn planned_ends(plan: &serde_json::Value) -> Vec<i64> {
+    let partitions = plan["partitions"].as_array().into_iter().flatten();
+    let loaded = partitions.filter(|it| it["topic"] == BackgroundLoad::TOPIC);
+    let ends = loaded.map(|it| it["action"]["Continue"]["end_offset"].as_i64());
+    ends.collect::<Option<_>>().expect("each has a replica")
+}
+
+fn replace_lost_brokers(cluster: &mut ClusterProcesses) {
+    let at = cluster.bootstrap();
     // The disks turn up again, and together they are a majority of the old cluster.
     for broker in &mut cluster.brokers()[1..] {
         broker.spawn().expect("it runs");
@@ -350,13 +394,6 @@ fn two_of_three(_: &BrokerProcess) {
             .any(|it| health.contains(it));
         (is_over && !health.is_empty()).then_some(())
     });
-    cluster.brokers()[0].kill();
-    produce_numbers(&at, "t", 200..300);
-    expect_all(
-        "two of three replaced, and the survivor killed",
-        &at,
-        0..300,
-    );
 }
 
 fn lossless(_: &BrokerProcess) {

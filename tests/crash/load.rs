@@ -40,6 +40,14 @@ struct AckWaits {
 }
 
 impl AcknowledgementLog {
+    /// A log that begins with the acknowledgements of channels that have ended.
+    pub(crate) fn continue_after(ended: Vec<Acknowledged>) -> AcknowledgementLog {
+        AcknowledgementLog {
+            lanes: Arc::new(Mutex::new(ended)),
+            waits: Arc::default(),
+        }
+    }
+
     /// A copy of the acknowledgements so far.
     pub(crate) fn copy(&self) -> Vec<Acknowledged> {
         self.lanes.lock().expect("no panic while locked").clone()

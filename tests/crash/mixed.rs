@@ -45,7 +45,7 @@ async fn upgrade(plan: &CrashPlan, released: PathBuf) {
     let book = AcknowledgementLog::default();
     let load = ProducerLoad::start(&client, TOPIC, PARTITIONS, plan, &book);
     for upgraded in 1..=BROKERS {
-        wait_for_acknowledgements(&book).await;
+        wait_for_acknowledgements(&book, RECORDS_PER_STEP).await;
         let broker = &mut cluster.brokers()[upgraded - 1];
         broker.set_program(None);
         block_in_place(|| broker.restart()).unwrap_or_else(|reason| panic!("{reason}"));
@@ -61,7 +61,7 @@ async fn upgrade(plan: &CrashPlan, released: PathBuf) {
             println!("  killed broker {id} ({version}), {report}");
         }
     }
-    wait_for_acknowledgements(&book).await;
+    wait_for_acknowledgements(&book, RECORDS_PER_STEP).await;
     load.finish().await;
     let ends = end_offsets(&client, TOPIC, PARTITIONS).await;
     read_all(&client, plan, &book).await;
@@ -82,7 +82,7 @@ async fn kill_leader(
     let controller = quorum.expect("the metadata has a leader").leader;
     book.reset_longest_wait();
     broker.kill();
-    let acknowledged = wait_for_acknowledgements(book).await;
+    let acknowledged = wait_for_acknowledgements(book, RECORDS_PER_STEP).await;
     let longest = book.longest_wait();
     block_in_place(|| broker.start_again()).unwrap_or_else(|reason| panic!("{reason}"));
     wait_until_in_sync(client).await;
@@ -102,7 +102,7 @@ async fn make_leader(client: &Client, book: &AcknowledgementLog, id: NodeId) -> 
     let began = Instant::now();
     loop {
         let elected = client.admin().elect_preferred_leaders().await;
-        wait_for_acknowledgements(book).await;
+        wait_for_acknowledgements(book, RECORDS_PER_STEP).await;
         let topic = client.admin().describe_topic(TOPIC).await;
         let partitions = topic.iter().flat_map(|it| it.partitions.iter().enumerate());
         let led = partitions.filter(|(_, partition)| partition.leader == Some(id));
@@ -117,13 +117,17 @@ async fn make_leader(client: &Client, book: &AcknowledgementLog, id: NodeId) -> 
     }
 }
 
-/// Waits until each partition has acknowledged more records. Returns the total so far.
-async fn wait_for_acknowledgements(book: &AcknowledgementLog) -> usize {
+/// Waits until each partition has acknowledged this number of records from the newest load. Returns the total so far.
+pub(crate) async fn wait_for_acknowledgements(book: &AcknowledgementLog, records: usize) -> usize {
     let (began, before) = (Instant::now(), book.counts());
     loop {
         let counts = book.counts();
-        let mut pairs = counts.iter().zip(&before);
-        if pairs.all(|(now, before)| now - before >= RECORDS_PER_STEP) {
+        let mut pairs = counts
+            .iter()
+            .zip(&before)
+            .rev()
+            .take(PARTITIONS.unsigned_abs() as usize);
+        if pairs.all(|(now, before)| now - before >= records) {
             return counts.iter().sum();
         }
         assert!(

@@ -8,6 +8,7 @@
 //! of a single broker, and during the load of three.
 #![allow(clippy::print_stdout, reason = "the test prints its rounds")]
 
+pub(crate) mod background;
 mod check;
 mod cluster;
 mod growth;
