@@ -11,6 +11,7 @@ use crate::cli::run::{
     produce_numbers, wait_for_in_sync,
 };
 use crate::cli::tiered_safety::copy_directory;
+use crate::cli::tiered_topic::files_in;
 use crate::cli::witnesses;
 use crate::crash::background::BackgroundLoad;
 
@@ -406,6 +407,18 @@ fn lossless(_: &BrokerProcess) {
     let second = until("the other replica leads", SETTLED_WITHIN, || {
         witnesses::leader(&at).filter(|it| *it != first)
     });
+    // The witness then has only the entry with which the new leader has begun.
+    let witness = cluster.brokers()[2].data_directory();
+    until(
+        "the witness has deleted its entries",
+        SETTLED_WITHIN,
+        || {
+            let mut files = files_in(&witness).into_iter();
+            files
+                .any(|it| it.0.ends_with("00000000000000000050.boundary"))
+                .then_some(())
+        },
+    );
     cluster.brokers()[second as usize - 1].kill();
     cluster
         .empty_disk(second as usize - 1)

@@ -19,8 +19,8 @@ pub struct ReplicaSummary {
     /// The highest term that the replica has seen.
     pub term: LeaderEpoch,
     pub end_offset: Offset,
-    /// The leader epoch of the last record, if the log still knows it. For a witness that has purged that entry, it is an
-    /// upper bound.
+    /// The leader epoch of the last record, if the log still knows it. For a witness that does not, it is an upper
+    /// bound.
     pub last_record_epoch: Option<LeaderEpoch>,
     pub newest_timestamp_ms: Option<i64>,
     /// The first offset of the oldest open transaction.

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::{Add, AddAssign, Sub};
 
-use ottla_protocol::LeaderEpoch;
+use ottla_protocol::{LeaderEpoch, Offset};
 use uuid::Uuid;
 
 /// A position in the Raft log, which counts entries; a Kafka offset counts records.
@@ -95,6 +95,12 @@ impl PartitionIdentity {
     /// Whether this is the log of a witness, which has no records.
     pub fn is_witness(&self) -> bool {
         self.group_id & PartitionIdentity::WITNESS_BIT != 0
+    }
+
+    /// The offset from which the log keeps its leader epochs. A witness also keeps that of the record before its start,
+    /// which is usually its last one: a recovery needs it to prove that a replica lacks no record.
+    pub(crate) fn epochs_kept_from(&self, log_start_offset: Offset) -> Offset {
+        Offset((log_start_offset.0 - i64::from(self.is_witness())).max(0))
     }
 
     /// A number that is unique to this log, with overwhelming probability.

@@ -331,7 +331,8 @@ impl Log {
             return;
         }
         inner.log_start_offset = offset;
-        inner.derived.epochs.trim_start(offset);
+        let kept_from = self.shared.identity.epochs_kept_from(offset);
+        inner.derived.epochs.trim_start(kept_from);
         if !inner.remote.list.segments.is_empty() {
             inner.remote.mark_unsaved(inner.committed);
         }

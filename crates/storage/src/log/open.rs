@@ -109,7 +109,13 @@ impl Log {
             dir: Arc::clone(shared),
             identity,
             directory,
-            inner: Mutex::new(LogInner::new(recovered_log, saved, remote, config.clone())),
+            inner: Mutex::new(LogInner::new(
+                recovered_log,
+                saved,
+                remote,
+                config.clone(),
+                identity,
+            )),
             progress: Condvar::new(),
             write_lock: Mutex::new(()),
             rewrite_lock: Mutex::new(()),
@@ -131,6 +137,7 @@ impl LogInner {
         saved: JournaledState,
         remote: SegmentSnapshot,
         config: LogConfig,
+        identity: PartitionIdentity,
     ) -> LogInner {
         let RecoveredLog {
             segments,
@@ -147,7 +154,9 @@ impl LogInner {
                 .max(remote.remote.first_offset(first.base_offset))
         };
         let log_start_offset = log_start_offset.min(history.next_offset);
-        history.epochs.trim_start(log_start_offset);
+        history
+            .epochs
+            .trim_start(identity.epochs_kept_from(log_start_offset));
         let last = history.last;
         let writes = WriteProgress::durable_to(history.next_index());
         LogInner {

@@ -62,7 +62,8 @@ impl LogShared {
         inner.derived = DerivedState::from_snapshot(&snapshot);
         inner.log_start_offset = snapshot.log_start_offset;
         inner.remote = RemoteState::saved(Arc::clone(&snapshot.remote));
-        inner.derived.epochs.trim_start(snapshot.log_start_offset);
+        let kept_from = self.identity.epochs_kept_from(snapshot.log_start_offset);
+        inner.derived.epochs.trim_start(kept_from);
         inner.purged = snapshot.last;
         inner.writes.reset(next_index);
         self.sync_journaled_state(inner)

@@ -265,8 +265,8 @@ impl LogShared {
             inner.log_start_offset = inner
                 .log_start_offset
                 .max(inner.remote.list.first_offset(base_offset));
-            let log_start_offset = inner.log_start_offset;
-            inner.derived.epochs.trim_start(log_start_offset);
+            let kept_from = self.identity.epochs_kept_from(inner.log_start_offset);
+            inner.derived.epochs.trim_start(kept_from);
             self.dir.disk.sync_dir(&self.directory)?;
         }
         Ok(())
