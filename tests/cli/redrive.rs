@@ -7,7 +7,7 @@ use ottla_tests::{BrokerProcess, Suite, wait};
 use serde_json::json;
 
 use crate::cli::dead_letters::{letters, listed, write_letter};
-use crate::cli::run::{json_of, ottla_line};
+use crate::cli::run::{create_topic_with, json_of, ottla_line};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -16,6 +16,10 @@ pub(crate) fn add(suite: &mut Suite) {
         .case(
             "a_redrive_is_tried_then_done_in_part_then_in_full",
             in_steps,
+        )
+        .case(
+            "a_redrive_skips_a_letter_about_a_topic_that_the_group_has_not_read",
+            forged,
         )
         .case("a_redrive_keeps_its_rate", at_a_rate)
         .case("a_repeated_dead_letter_is_redriven_once", repeated)
@@ -40,6 +44,25 @@ pub(crate) fn add(suite: &mut Suite) {
             "a_redrive_that_the_broker_refuses_leaves_its_letters_open",
             rejected,
         );
+}
+
+fn forged(broker: &BrokerProcess) {
+    let queue = FailingQueue::rejected(broker, "forger", 1, 2);
+    create_topic_with(broker, "forger-payroll", 1, "salary\n");
+    write_letter(broker, "forger", "forger-payroll", &[], "NULL:NULL\n");
+    letters(broker, "redrive forger --to forger")
+        .succeed()
+        .expect_text("2 records to redrive, 1 to skip")
+        .expect_text("2 from forger")
+        .expect_error_text("is skipped: the group has no offsets for topic forger-payroll");
+    letters(broker, "redrive forger --to forger --execute").fail();
+    assert_eq!(queue.redriven_count(), 2);
+    letters(
+        broker,
+        "redrive forger --to forger --trust-topic forger-payroll",
+    )
+    .succeed()
+    .expect_text("1 from forger-payroll");
 }
 
 fn all(count: i32) -> Vec<i32> {
@@ -113,7 +136,7 @@ fn repeated(broker: &BrokerProcess) {
     };
     write("id:1");
     write("id:1");
-    letters(broker, "redrive twice --execute").succeed();
+    letters(broker, "redrive twice --trust-topic twice --execute").succeed();
     write("id:1");
     letters(broker, "redrive twice --letter 0:2 --execute").succeed();
     assert_eq!(queue.redriven_numbers(), [7]);
@@ -233,7 +256,7 @@ fn skipped(broker: &BrokerProcess) {
     // The new topic has other records at the same offsets.
     ottla_line(broker, "topic delete sparse --yes").succeed();
     crate::cli::run::create_topic_with(broker, "sparse", 1, "a\nb\nc\n");
-    let failed = letters(broker, redrive).fail();
+    let failed = letters(broker, redrive).arg("--trust-topic=sparse").fail();
     failed.expect_text("0 records redriven, 3 skipped");
     failed
         .expect_error_text("original record no longer exists")
@@ -241,6 +264,7 @@ fn skipped(broker: &BrokerProcess) {
 
     write_letter(broker, "sparse", "dlq.sparse.handled", &[], "sparse:junk\n");
     letters(broker, "redrive sparse --letter 0:4 --execute")
+        .arg("--trust-topic=dlq.sparse.handled")
         .fail()
         .expect_error_text("stores the group's dead letters");
     assert_eq!(listed(broker, "sparse", "state"), ["open"; 4]);
@@ -250,10 +274,13 @@ fn rejected(broker: &BrokerProcess) {
     let queue = FailingQueue::create(broker, "keyless", 1, 0, true);
     write_letter(broker, "keyless", "keyless", &[], "NULL:7\n");
     ottla_line(broker, "topic create keyed --config cleanup.policy=compact").succeed();
-    letters(broker, "redrive keyless --to keyed --execute")
-        .fail()
-        .expect_error_text("INVALID_RECORD");
+    letters(
+        broker,
+        "redrive keyless --trust-topic keyless --to keyed --execute",
+    )
+    .fail()
+    .expect_error_text("INVALID_RECORD");
     assert_eq!(listed(broker, "keyless", "state"), ["open"]);
-    letters(broker, "redrive keyless --execute").succeed();
+    letters(broker, "redrive keyless --trust-topic keyless --execute").succeed();
     assert_eq!(queue.redriven_numbers(), [7]);
 }

@@ -3,6 +3,8 @@
 //! Two things keep a batch from being written twice. The target is searched for it first, which holds for any time
 //! that has passed; and the broker knows its producer id and sequence, which holds for a request that is under way.
 
+use std::collections::BTreeSet;
+
 use ottla_client::admin::AppendFailure;
 use ottla_client::text::quantities::counted;
 use ottla_client::{Client, TopicPartition};
@@ -26,6 +28,14 @@ enum Search {
     Absent,
     /// Records are deleted where the batch would be.
     Unknown,
+}
+
+/// Why a letter that names this topic is not redriven.
+pub(crate) fn untrusted(topic: &str) -> String {
+    format!(
+        "the group has no offsets for topic {topic}, so the dead letter may be forged; if it is genuine, name the \
+         topic with --trust-topic"
+    )
 }
 
 /// An upper bound of what the record takes in a batch.
@@ -89,15 +99,21 @@ pub(crate) async fn send(
 }
 
 /// Finishes all pending claims. Returns how many of their letters are redriven, and how many are not.
+///
+/// Claims can be forged like letters, so records are only read from the `trusted` topics, and only written to those or
+/// to the `chosen` one.
 pub(crate) async fn finish_pending(
     queue: &mut DeadLetterQueue,
+    trusted: &BTreeSet<String>,
+    chosen: Option<&str>,
 ) -> Result<(usize, usize), LetterError> {
     let pending: Vec<Claim> = queue.ledger.account.pending().cloned().collect();
     let (mut redriven, mut failed) = (0, 0);
     for claim in pending {
         let (count, target) = (claim.letters.len(), target(&claim));
         let letters = counted(count, "dead letter");
-        match finish(queue, &claim).await {
+        let may_write = trusted.contains(&claim.topic) || chosen == Some(&claim.topic);
+        match finish(queue, &claim, trusted, may_write).await {
             Ok(None) => {}
             Ok(Some(entry @ LedgerEntry::Sent(_))) => {
                 queue.ledger.append(&[entry]).await?;
@@ -128,6 +144,8 @@ pub(crate) async fn finish_pending(
 async fn finish(
     queue: &mut DeadLetterQueue,
     claim: &Claim,
+    trusted: &BTreeSet<String>,
+    may_write: bool,
 ) -> Result<Option<LedgerEntry>, LetterError> {
     queue.ledger.append(&[LedgerEntry::Join(claim.id)]).await?;
     if !queue.ledger.account.is_pending(claim.id) {
@@ -138,6 +156,10 @@ async fn finish(
         Search::Unknown => return Ok(Some(LedgerEntry::Uncertain(claim.id))),
         Search::Absent => {}
     }
+    if !may_write {
+        let reason = "the group has no offsets for that topic; if you trust that redrive, name the topic with --to";
+        return Err(LetterError::Failed(reason.to_owned()));
+    }
     let mut records = Vec::new();
     for (name, place) in claim.letters.iter() {
         let letter = queue
@@ -145,6 +167,9 @@ async fn finish(
             .await?
             .filter(|it| name_of(it) == name);
         let record = match &letter {
+            Some(letter) if !trusted.contains(&*letter.partition.topic) => {
+                return Err(LetterError::Failed(untrusted(&letter.partition.topic)));
+            }
             Some(letter) => queue.record_of(letter).await?,
             None => None,
         };

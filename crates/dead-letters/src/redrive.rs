@@ -1,6 +1,6 @@
 //! Writes the records of letters again: chunk by chunk, claims the letters, writes their records, and notes that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::StreamExt;
@@ -33,6 +33,8 @@ pub struct RedriveOptions {
     pub selection: LetterSelection,
     /// Another topic than that of each record.
     pub to: Option<String>,
+    /// Topics whose letters are redriven although the group has no offsets for them.
+    pub trusted_topics: Vec<String>,
     /// Records a second.
     pub rate: Option<f64>,
     /// No further chunk is begun after this time.
@@ -52,6 +54,11 @@ pub struct Redrive<'a> {
     options: &'a RedriveOptions,
     queue: DeadLetterQueue,
     targets: BTreeMap<String, TargetTopic>,
+    /// Whoever may write to the dead-letter topic can name any topic in a letter. So only these topics are read or
+    /// written on the strength of a letter.
+    trusted: BTreeSet<String>,
+    /// As planned: the number of letters by the topic that their records come from.
+    pub sources: BTreeMap<String, usize>,
     producer: Option<ProducerStamp>,
     sequences: BTreeMap<TopicPartition, i32>,
     pub redriven: usize,
@@ -66,6 +73,8 @@ impl<'a> Redrive<'a> {
             options,
             queue,
             targets: BTreeMap::new(),
+            trusted: options.trusted_topics.iter().cloned().collect(),
+            sources: BTreeMap::new(),
             producer: None,
             sequences: BTreeMap::new(),
             redriven: 0,
@@ -85,6 +94,20 @@ impl<'a> Redrive<'a> {
             }
             self.queue.client.admin().describe_topic(topic).await?;
         }
+        match self
+            .queue
+            .client
+            .admin()
+            .share_offsets(&self.queue.group)
+            .await
+        {
+            Ok(offsets) => self
+                .trusted
+                .extend(offsets.into_keys().map(|it| it.topic.to_string())),
+            Err(error) => self.queue.notify(LetterNotice::Warning(format!(
+                "cannot check which topics the group has consumed: {error}"
+            ))),
+        }
         let mut counts = BTreeMap::new();
         for claim in self.queue.ledger.account.pending() {
             *counts.entry(claim.topic.clone()).or_default() += claim.letters.len();
@@ -94,7 +117,13 @@ impl<'a> Redrive<'a> {
             .scan(&self.options.selection, &[LetterState::Open]);
         while let Some((letter, _)) = scan.next(&mut self.queue).await? {
             match self.route(&letter).await? {
-                Ok((partition, _)) => *counts.entry(partition.topic.to_string()).or_default() += 1,
+                Ok((partition, _)) => {
+                    *counts.entry(partition.topic.to_string()).or_default() += 1;
+                    *self
+                        .sources
+                        .entry(letter.partition.topic.to_string())
+                        .or_default() += 1;
+                }
                 Err(reason) => {
                     self.skipped += 1;
                     if self.skipped <= SKIPPED_NAMED_MAX {
@@ -112,10 +141,14 @@ impl<'a> Redrive<'a> {
     async fn route(
         &mut self,
         letter: &Letter,
-    ) -> Result<Result<(TopicPartition, Record), &'static str>, LetterError> {
+    ) -> Result<Result<(TopicPartition, Record), String>, LetterError> {
+        if !self.trusted.contains(&*letter.partition.topic) {
+            return Ok(Err(claims::untrusted(&letter.partition.topic)));
+        }
         let Some(record) = self.queue.record_of(letter).await? else {
             return Ok(Err(
-                "the original record no longer exists, and the dead letter has no copy of it",
+                "the original record no longer exists, and the dead letter has no copy of it"
+                    .to_owned(),
             ));
         };
         let name = self
@@ -126,13 +159,14 @@ impl<'a> Redrive<'a> {
         if self.queue.is_own_topic(name) {
             return Ok(Err(
                 "the target topic stores the group's dead letters or their status; choose \
-                 another topic with --to",
+                 another topic with --to"
+                    .to_owned(),
             ));
         }
         if !self.targets.contains_key(name) {
             let Some(topic) = self.queue.topic_named(name).await? else {
                 return Ok(Err(
-                    "the target topic does not exist; choose another topic with --to",
+                    "the target topic does not exist; choose another topic with --to".to_owned(),
                 ));
             };
             let target = TargetTopic {
@@ -147,7 +181,7 @@ impl<'a> Redrive<'a> {
         let target = &self.targets[name];
         if claims::size_bytes(letter, &record) > target.bytes_max {
             return Ok(Err(
-                "the record exceeds the target topic's max.message.bytes",
+                "the record exceeds the target topic's max.message.bytes".to_owned(),
             ));
         }
         let before = usize::try_from(letter.partition.partition).unwrap_or(0);
@@ -165,7 +199,9 @@ impl<'a> Redrive<'a> {
 
     /// Returns whether it has come to the end, and not to [`RedriveOptions::until`].
     pub async fn execute(&mut self) -> Result<bool, LetterError> {
-        (self.redriven, self.skipped) = claims::finish_pending(&mut self.queue).await?;
+        (self.redriven, self.skipped) =
+            claims::finish_pending(&mut self.queue, &self.trusted, self.options.to.as_deref())
+                .await?;
         let rate = self.options.rate;
         let letters_max = rate.map_or(CHUNK_LETTERS_MAX, |it| {
             ((it / CHUNKS_PER_SECOND) as usize).clamp(1, CHUNK_LETTERS_MAX)

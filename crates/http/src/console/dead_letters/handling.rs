@@ -19,7 +19,11 @@ use crate::console::text::{counted, number, shown, shown_message};
 use crate::console::visit::{FormFields, PageRequest};
 use crate::console::widgets::{command, problem, warning};
 
-const REDRIVE_FIELDS: [(&str, &str); 2] = [("to", "--to"), ("rate", "--rate")];
+const REDRIVE_FIELDS: [(&str, &str); 3] = [
+    ("to", "--to"),
+    ("trust", "--trust-topic"),
+    ("rate", "--rate"),
+];
 const NOTICES_MAX: usize = 20;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -47,6 +51,7 @@ struct PendingNotices {
 pub(in crate::console) async fn redrive(visit: &PageRequest) -> PageResult {
     let more = html! {
         (field(&visit.query, "to", "Target topic", "original topic"))
+        (field(&visit.query, "trust", "Also trust dead letters from", "only consumed topics"))
         (field(&visit.query, "rate", "Records per second", "no limit"))
     };
     serve(
@@ -149,6 +154,7 @@ fn options(fields: &FormFields, now_ms: i64) -> Result<RedriveOptions, PageError
     Ok(RedriveOptions {
         selection: selection::parse(fields, now_ms)?,
         to: field("to").map(str::to_owned),
+        trusted_topics: Vec::from_iter(field("trust").map(str::to_owned)),
         rate: field("rate").map(rate).transpose()?,
         until: Some(Instant::now() + WORK_TIME_MAX),
     })
@@ -218,6 +224,7 @@ impl LetterHandling {
             return Ok(html! {
                 p role="status" { (counted(redrive.total, "record")) " to redrive, " (number(redrive.skipped)) " to skip. Nothing has been changed yet." }
                 @if !counts.is_empty() { ul { @for (topic, count) in counts.iter().take(NOTICES_MAX) { li { (number(*count)) " to " (shown(topic)) } } } }
+                @if self.options.to.is_some() { ul { @for (topic, count) in redrive.sources.iter().take(NOTICES_MAX) { li { (number(*count)) " from " (shown(topic)) } } } }
                 @if redrive.total > 0 { (command(&self.command)) (self.button(&self.fields, html! { button.primary { "Redrive" } })) }
             });
         }

@@ -40,6 +40,10 @@ pub(crate) struct RedriveArgs {
     #[arg(long, value_name = "TOPIC")]
     to: Option<String>,
 
+    /// Also redrive dead letters from this topic, although the group has no offsets for it; may be repeated
+    #[arg(long, value_name = "TOPIC")]
+    trust_topic: Vec<String>,
+
     /// Write at most this many records per second
     #[arg(long, value_name = "COUNT", value_parser = parse_rate)]
     rate: Option<f64>,
@@ -61,6 +65,7 @@ impl RedriveArgs {
         let options = RedriveOptions {
             selection: self.selection.selection(),
             to: self.to.clone(),
+            trusted_topics: self.trust_topic.clone(),
             rate: self.rate,
             until: None,
         };
@@ -93,7 +98,7 @@ impl RedriveArgs {
         };
         let mut output = Output::new();
         if self.json {
-            output.json(&json!({"group": group, "topics": counts, "redriven": count, "skipped": skipped, "execute": self.execute}))?;
+            output.json(&json!({"group": group, "topics": counts, "sources": redrive.sources, "redriven": count, "skipped": skipped, "execute": self.execute}))?;
         } else if self.execute {
             output.line(&format!(
                 "group {group}: {} redriven, {skipped} skipped",
@@ -106,6 +111,9 @@ impl RedriveArgs {
             ))?;
             for (topic, count) in counts {
                 output.line(&format!("  {count} to {}", escaped(topic)))?;
+            }
+            for (topic, count) in redrive.sources.iter().filter(|_| self.to.is_some()) {
+                output.line(&format!("  {count} from {}", escaped(topic)))?;
             }
         }
         output.finish()?;
