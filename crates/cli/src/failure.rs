@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use ottla_client::ClientError;
 
-use crate::escape::escaped;
+use crate::escape::{escaped, escaped_lines};
 
 /// Why a command failed.
 #[derive(Debug)]
@@ -44,11 +44,11 @@ impl CommandError {
             CommandError::PartlyFailed => ExitCode::from(1),
             CommandError::DiskFailed => ExitCode::from(74),
             CommandError::Failed(text) => {
-                eprintln!("ottla: {text}");
+                eprintln!("ottla: {}", escaped_lines(&text));
                 ExitCode::from(1)
             }
             CommandError::Usage(text) => {
-                eprintln!("ottla: {text}");
+                eprintln!("ottla: {}", escaped_lines(&text));
                 ExitCode::from(2)
             }
         }
@@ -59,7 +59,7 @@ impl From<ClientError> for CommandError {
     fn from(error: ClientError) -> Self {
         match error {
             ClientError::Security(error) => CommandError::Usage(error.to_string()),
-            error => CommandError::failed(error),
+            error => CommandError::Failed(escaped(&error.to_string())),
         }
     }
 }

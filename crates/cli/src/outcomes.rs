@@ -2,6 +2,7 @@
 
 use ottla_client::ClientError;
 
+use crate::escape::escaped;
 use crate::failure::CommandError;
 
 /// Prints the errors on standard error; `print` reports the successes.
@@ -14,7 +15,7 @@ pub(crate) fn report_each<T>(
         match outcome {
             Ok(value) => print(value)?,
             Err(error) => {
-                eprintln!("ottla: {error}");
+                eprintln!("ottla: {}", escaped(&error.to_string()));
                 has_failed = true;
             }
         }

@@ -1,25 +1,35 @@
 //! Standard output for data.
 
-use std::io::{self, BufWriter, StdoutLock, Write};
+use std::io::{self, BufWriter, IsTerminal, StdoutLock, Write};
 
 use serde::Serialize;
+
+use crate::escape::escaped_lines;
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
 /// Buffered standard output. [`finish`](Self::finish) flushes it when a command succeeds.
 pub(crate) struct Output {
     writer: BufWriter<StdoutLock<'static>>,
+    is_terminal: bool,
 }
 
 impl Output {
     pub(crate) fn new() -> Self {
         Output {
             writer: BufWriter::with_capacity(BUFFER_BYTES, io::stdout().lock()),
+            is_terminal: io::stdout().is_terminal(),
         }
     }
 
+    /// On a terminal, control characters other than line breaks and tabs are escaped. Files and pipes get the text as it is.
     pub(crate) fn line(&mut self, text: &str) -> io::Result<()> {
-        self.writer.write_all(text.as_bytes())?;
+        if self.is_terminal {
+            let shown = Vec::from_iter(text.split('\t').map(escaped_lines)).join("\t");
+            self.writer.write_all(shown.as_bytes())?;
+        } else {
+            self.writer.write_all(text.as_bytes())?;
+        }
         self.writer.write_all(b"\n")
     }
 

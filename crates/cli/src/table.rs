@@ -2,9 +2,19 @@
 
 use unicode_width::UnicodeWidthStr;
 
+use crate::escape::escaped;
+
+/// A longer cell is cut. `--json` prints it in full.
+const CELL_CHARACTERS_MAX: usize = 1000;
+
 /// Lines of cells, each column as wide as its widest cell. A column whose head begins with `>` is aligned to the
 /// right, the others to the left. Widths are in columns of a terminal, where a character can take none, one or two.
+/// Clients choose many of the names in cells, so all cells are escaped and shortened.
 pub(crate) fn lines(heads: &[&str], rows: &[Vec<String>]) -> Vec<String> {
+    let rows = rows
+        .iter()
+        .map(|row| row.iter().map(|cell| shown(cell)).collect());
+    let rows: &Vec<Vec<String>> = &rows.collect();
     let names: Vec<String> = heads
         .iter()
         .map(|head| head.trim_start_matches('>').to_owned())
@@ -35,9 +45,25 @@ pub(crate) fn lines(heads: &[&str], rows: &[Vec<String>]) -> Vec<String> {
     std::iter::once(&names).chain(rows).map(line).collect()
 }
 
+fn shown(cell: &str) -> String {
+    let mut shown = escaped(cell);
+    if let Some((end, _)) = shown.char_indices().nth(CELL_CHARACTERS_MAX) {
+        shown.replace_range(end.., "…");
+    }
+    shown
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_can_neither_change_the_terminal_nor_widen_a_column_without_bound() {
+        let rows = ["a\u{1b}[31m\nb\u{202e}".to_owned(), "\u{1}".repeat(14_000)].map(|it| vec![it]);
+        let lines = lines(&["GROUP"], &rows);
+        assert_eq!(lines[1], "a\\u{1b}[31m\\u{a}b\\u{202e}");
+        assert_eq!(lines[2].chars().count(), CELL_CHARACTERS_MAX + 1);
+    }
 
     #[test]
     fn columns_are_as_wide_as_their_widest_cell() {

@@ -16,6 +16,11 @@ pub fn escaped(text: &str) -> String {
     shown
 }
 
+/// The same for a text whose line breaks are its own.
+pub fn escaped_lines(text: &str) -> String {
+    Vec::from_iter(text.split('\n').map(escaped)).join("\n")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

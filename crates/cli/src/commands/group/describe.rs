@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::positions::{self, GroupPosition};
 use crate::connect::ConnectArgs;
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
@@ -54,7 +55,9 @@ impl DescribeGroupArgs {
                 output.json(&described.to_json())?;
             } else {
                 let lines = described.to_lines();
-                lines.iter().try_for_each(|line| output.line(line))?;
+                lines
+                    .iter()
+                    .try_for_each(|line| output.line(&escaped(line)))?;
             }
             Ok(())
         });

@@ -19,6 +19,7 @@ use crate::commands::backup::brokers::ClusterBrokers;
 use crate::commands::backup::file::BackupReader;
 use crate::commands::backup::manifest::{BackupManifest, BackupPart};
 use crate::commands::backup::registry::named_url;
+use crate::commands::user::surprise_in;
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
@@ -229,6 +230,17 @@ impl RestoreArgs {
             return Ok(BTreeMap::new());
         };
         let lines = properties::read_file(path)?;
+        let warn = |text: &str| eprintln!("warning: {}: {text}", path.display());
+        if std::fs::read(path).is_ok_and(|bytes| bytes.contains(&b'\\')) {
+            warn(
+                "a backslash begins an escape sequence in this file; write \\\\ for a backslash in a password",
+            );
+        }
+        for (number, line) in (1..).zip(&lines) {
+            if let Some(surprise) = surprise_in(line.value.expose()) {
+                warn(&format!("entry {number}: {surprise}"));
+            }
+        }
         // The name is not repeated: on a line without one it is the password.
         match lines
             .iter()

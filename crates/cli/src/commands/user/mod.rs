@@ -10,4 +10,5 @@ mod password;
 mod password_source;
 mod run;
 
+pub(crate) use password_source::surprise_in;
 pub(crate) use run::UserCommand;

@@ -36,7 +36,22 @@ fn read_from(from: impl Read, name: &str) -> Result<Secret, CommandError> {
     let mut limited = from.take(2 * PASSWORD_BYTES_MAX);
     let read = limited.read_to_end(&mut bytes);
     read.map_err(|error| usage(&error.to_string()))?;
-    decode(&bytes).map_err(|reason| usage(&reason))
+    let password = decode(&bytes).map_err(|reason| usage(&reason))?;
+    if let Some(surprise) = surprise_in(password.expose()) {
+        eprintln!("warning: {name}: {surprise}");
+    }
+    Ok(password)
+}
+
+/// What a password has that is hard to see in an editor.
+pub(crate) fn surprise_in(password: &str) -> Option<&'static str> {
+    if password.contains(['\n', '\r']) {
+        Some("the password includes a line break, because the file has more than one line")
+    } else if password.trim() != password {
+        Some("the password includes the white space at its start or end")
+    } else {
+        None
+    }
 }
 
 /// The password in a file as editors and shells save it: without the byte order mark and one end of a line.
