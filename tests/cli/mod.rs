@@ -25,7 +25,7 @@ mod records;
 mod recovery;
 mod recovery_with_store;
 mod redrive;
-mod run;
+pub(crate) mod run;
 mod secured;
 mod security;
 mod serve;

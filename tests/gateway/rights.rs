@@ -2,10 +2,13 @@
 
 use ottla_tests::broker::ottla_program;
 use ottla_tests::registry::RegistryClient;
+use ottla_tests::wait::until;
 use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool, standalone_cases};
 use serde_json::json;
 
-use crate::gateway::run::{HttpConsumer, NO_BODY, in_format, post, settings, with_values};
+use crate::gateway::run::{
+    HttpConsumer, NO_BODY, PATIENCE, in_format, post, settings, with_values,
+};
 
 const ADMIN: &str = "Authorization: Basic YWRtaW46c2VjcmV0"; // admin:secret
 const ANN: &str = "Authorization: Basic YW5uOnNlY3JldA=="; // ann:secret
@@ -32,6 +35,7 @@ fn start() -> (BrokerProcess, RegistryClient, RegistryClient) {
         .with("sasl.enabled.mechanisms", "SCRAM-SHA-512")
         .with("ottla.founding.user", "admin")
         .with("ottla.founding.password", "secret")
+        .with("ottla.gateway.consumers.max", "8")
         .with("authorizer.class.name", authorizer);
     let broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("the broker starts");
     administer(&broker, "user create ann --password-file -");
@@ -45,6 +49,8 @@ pub(super) fn add(suite: &mut Suite) {
     standalone_cases!(suite;
         topics_and_schemas_need_the_rights_of_any_client,
         a_consumer_belongs_to_its_user_and_has_that_users_rights,
+        each_poll_is_judged_by_its_own_host,
+        a_user_has_a_share_of_the_consumers_and_loses_them_when_deleted,
     );
 }
 
@@ -120,4 +126,45 @@ fn a_consumer_belongs_to_its_user_and_has_that_users_rights() {
     post(&admin, "orders", [3]);
     own.fail("GET /records?timeout=30000", NO_BODY, 40301);
     own.fail("POST /offsets", NO_BODY, 40301);
+}
+
+fn each_poll_is_judged_by_its_own_host() {
+    let (broker, admin, ann) = start();
+    allow(&broker, "read --group g");
+    allow(&broker, "read --topic orders --host 127.0.0.1");
+    let own = HttpConsumer::new(&ann, "g", &json!({"name": "c"}));
+    let partitions = json!({"partitions": [{"topic": "orders", "partition": 0}]});
+    own.change("POST /assignments", &partitions);
+    assert_eq!(own.values(1), [1]);
+    post(&admin, "orders", [2]);
+    let poll = own.line("GET /records?timeout=30000");
+    own.http.on_loopback_host(2).fail(&poll, NO_BODY, 40301);
+    assert_eq!(own.values(1), [2]);
+
+    let long = json!({"topic_pattern": "a".repeat(100_000)});
+    let message = own.http.fail(&own.line("POST /subscription"), &long, 422);
+    assert!(message.contains("32767 bytes"), "{message}");
+}
+
+fn a_user_has_a_share_of_the_consumers_and_loses_them_when_deleted() {
+    let (broker, admin, ann) = start();
+    allow(&broker, "read --group g");
+    for _ in 0..6 {
+        ann.succeed("POST /consumers/g", &json!({}));
+    }
+    let message = ann.fail("POST /consumers/g", &json!({}), 503);
+    assert!(message.contains("your share"), "{message}");
+    admin.succeed("POST /consumers/g", &json!({}));
+    administer(&broker, "user delete ann --yes");
+    administer(&broker, "user create ann --password-file -");
+    until(
+        "the consumers of the deleted user are gone",
+        PATIENCE,
+        || {
+            let metrics = admin.send("GET /metrics", NO_BODY).body;
+            metrics
+                .contains("\nottla_gateway_consumers 1\n")
+                .then_some(())
+        },
+    );
 }

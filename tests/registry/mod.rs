@@ -4,8 +4,11 @@
 
 mod api;
 mod bad_input;
+mod costs;
+mod detours;
 mod failover;
 mod rights;
+mod routes;
 mod run;
 mod transfer;
 mod validation;
@@ -16,8 +19,11 @@ pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
     api::add(&mut suite);
     bad_input::add(&mut suite);
+    costs::add(&mut suite);
+    detours::add(&mut suite);
     failover::add(&mut suite);
     rights::add(&mut suite);
+    routes::add(&mut suite);
     transfer::add(&mut suite);
     validation::add(&mut suite);
     suite

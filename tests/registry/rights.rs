@@ -2,17 +2,17 @@
 
 use ottla_tests::folders::key_store;
 use ottla_tests::registry::{RegistryClient, avro_record};
-use ottla_tests::{BrokerProcess, BrokerSettings, Suite, standalone_cases};
+use ottla_tests::{BrokerProcess, BrokerSettings, Suite, ToolOutput, standalone_cases};
 use serde_json::json;
 
 use crate::registry::run::{NO_BODY, and, ottla, start_with};
 
-const ADMIN: &str = "Authorization: Basic YWRtaW46c2VjcmV0"; // admin:secret
-const ANN: &str = "Authorization: Basic YW5uOnNlY3JldA=="; // ann:secret
+pub(super) const ADMIN: &str = "Authorization: Basic YWRtaW46c2VjcmV0"; // admin:secret
+pub(super) const ANN: &str = "Authorization: Basic YW5uOnNlY3JldA=="; // ann:secret
 const ANN_WRONG: &str = "Authorization: Basic YW5uOndyb25n"; // ann:wrong
 const AS_ADMIN: &str = "-X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=SCRAM-SHA-512 -X sasl.username=admin -X sasl.password=secret";
 
-fn settings() -> BrokerSettings {
+pub(super) fn settings() -> BrokerSettings {
     BrokerSettings::quick()
         .with_listener("SASL_PLAINTEXT")
         .with("sasl.enabled.mechanisms", "SCRAM-SHA-512")
@@ -24,15 +24,15 @@ fn settings() -> BrokerSettings {
         )
 }
 
-fn administer(broker: &BrokerProcess, line: &str) {
+pub(super) fn administer(broker: &BrokerProcess, line: &str) -> ToolOutput {
     let address = broker.bootstrap_with("SASL_PLAINTEXT");
     ottla(&format!("{line} {AS_ADMIN} -b {address}"))
         .stdin("secret\n")
-        .succeed();
+        .succeed()
 }
 
 /// With the subjects orders-value and secret-value, and the user ann.
-fn start(settings: BrokerSettings) -> (BrokerProcess, RegistryClient) {
+pub(super) fn start(settings: BrokerSettings) -> (BrokerProcess, RegistryClient) {
     let (broker, registry) = start_with(settings);
     administer(&broker, "user create ann --password-file -");
     let admin = registry.with(ADMIN);
@@ -67,7 +67,7 @@ fn what_a_user_may_not_read_looks_as_if_it_did_not_exist() {
         &json!({"compatibility": "NONE"}),
     );
     assert_eq!(
-        (ann.get("/subjects"), registry.get("/schemas")),
+        (ann.get("/subjects"), ann.get("/schemas")),
         (json!([]), json!([]))
     );
     administer(&broker, "acl create --allow ann -o read --topic orders");
@@ -169,7 +169,7 @@ fn each_change_needs_its_right_and_is_audited() {
     );
 }
 
-fn broker_logs(broker: &BrokerProcess, parts: &[&str]) {
+pub(super) fn broker_logs(broker: &BrokerProcess, parts: &[&str]) {
     let has_line = || {
         broker
             .log()
@@ -201,6 +201,7 @@ fn wrong_passwords_are_limited_and_a_deleted_user_is_out_at_once() {
         registry.with(ANN_WRONG).fail("GET /subjects", NO_BODY, 401);
     }
     registry.with(ANN_WRONG).fail("GET /subjects", NO_BODY, 429);
+    registry.with(ADMIN).get("/subjects");
 }
 
 fn an_address_with_tls_takes_passwords_and_certificates() {
@@ -233,7 +234,7 @@ fn an_address_with_tls_takes_passwords_and_certificates() {
     assert!(export.contains("https://"), "{export}");
     ottla(&export)
         .fail()
-        .expect_error_text("Permission denied: User:ANONYMOUS");
+        .expect_error_text("Authentication is required");
     ottla(&format!("{export} {AS_ADMIN}"))
         .succeed()
         .expect_text("secret-value");

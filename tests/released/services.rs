@@ -97,6 +97,8 @@ fn start(directory: &Path) -> BrokerProcess {
         .with("delegation.token.secret.key", "the same on all brokers")
         .with("authorizer.class.name", authorizer)
         .with("super.users", "User:ANONYMOUS")
+        // The releases let anonymous clients use the HTTP port beside a SASL listener.
+        .with("ottla.http.access", "anonymous")
         .with("ottla.metrics.kafka.names", "true");
     let broker = BrokerProcess::start(BrokerKind::Ottla, settings);
     broker.unwrap_or_else(|error| panic!("{error}"))

@@ -3,6 +3,8 @@
 use ottla_tests::metrics_page::{http_address, http_get_with, metric};
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool};
 
+use crate::cli::run::ottla_line;
+
 const ANN: &str = "Authorization: Basic YW5uOnNlY3JldA=="; // ann:secret
 const ANN_CHANGED: &str = "Authorization: Basic YW5uOmNoYW5nZWQ="; // ann:changed
 const NOBODY: &str = "Accept: */*";
@@ -10,7 +12,7 @@ const NOBODY: &str = "Accept: */*";
 pub(crate) fn add_to(suite: &mut Suite) {
     suite
         .case(
-            "metrics_are_for_users_as_soon_as_there_is_one",
+            "metrics_follow_the_rule_of_the_other_paths",
             |shared| match shared.kind() {
                 BrokerKind::Ottla => first_user(),
                 BrokerKind::Kafka => {} // it has no such port
@@ -49,8 +51,11 @@ fn first_user() {
             "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         )
         .with("super.users", "User:ANONYMOUS");
-    let broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("the broker starts");
-    let announced = "/metrics requires a user name and password";
+    let mut broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("the broker starts");
+    ottla_line(&broker, "user create bob").succeed();
+    metric(&broker, "ottla_topics").expect("a user does not close an open cluster");
+    broker.set_config("ottla.http.access", "authenticated");
+    broker.restart().expect("it starts");
     let ann = ["--alter", "--entity-type", "users", "--entity-name", "ann"];
     let alter = |option, value| {
         administer(
@@ -59,16 +64,12 @@ fn first_user() {
             &[&ann[..], &[option, value]].concat(),
         );
     };
-    check(&broker, NOBODY, 200);
-    assert!(!broker.log().contains(announced));
-
     alter("--add-config", "SCRAM-SHA-256=[password=secret]");
     let rejected = check(&broker, NOBODY, 401);
     assert!(
         rejected.contains("www-authenticate: Basic realm=\"ottla\""),
         "{rejected}"
     );
-    assert!(broker.log().contains(announced), "{}", broker.log_tail());
     let rejected = check(&broker, ANN, 403);
     assert!(
         rejected.contains("User:ann is not authorized"),
@@ -88,11 +89,12 @@ fn first_user() {
     check(&broker, ANN, 401);
     check(&broker, ANN_CHANGED, 200);
     alter("--delete-config", "SCRAM-SHA-256");
-    metric(&broker, "ottla_topics").expect("without users, everybody may read them again");
+    check(&broker, ANN_CHANGED, 401);
 }
 
 fn guesses() {
     let settings = BrokerSettings::quick()
+        .with("ottla.http.access", "authenticated")
         .with("ottla.founding.user", "ann")
         .with("ottla.founding.password", "secret");
     let broker = BrokerProcess::start(BrokerKind::Ottla, settings).expect("the broker starts");

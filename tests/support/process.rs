@@ -41,6 +41,8 @@ pub struct ResourceUsage {
     pub cpu: Duration,
     /// Resident memory, including mapped files.
     pub resident_bytes: u64,
+    /// The most resident memory so far.
+    pub peak_resident_bytes: u64,
     /// The part of the resident memory without a backing file.
     pub anonymous_bytes: u64,
 }
@@ -52,6 +54,7 @@ impl ResourceUsage {
         Ok(ResourceUsage {
             cpu: cpu_time(id)?,
             resident_bytes: kibibytes(&status, "VmRSS:").ok_or(io::ErrorKind::InvalidData)?,
+            peak_resident_bytes: kibibytes(&status, "VmHWM:").ok_or(io::ErrorKind::InvalidData)?,
             anonymous_bytes: kibibytes(&status, "RssAnon:").ok_or(io::ErrorKind::InvalidData)?,
         })
     }

@@ -1,7 +1,7 @@
 //! Requests to the schema registry of a broker.
 
 use std::io::{self, Read, Write};
-use std::net::TcpStream;
+use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -15,6 +15,8 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct RegistryClient {
     pub address: String,
     headers: String,
+    /// The address of this machine from which it connects, if that matters.
+    source: Option<Ipv4Addr>,
 }
 
 #[derive(Debug)]
@@ -29,6 +31,7 @@ impl RegistryClient {
         RegistryClient {
             address: http_address(broker).expect("the log names it"),
             headers: String::new(),
+            source: None,
         }
     }
 
@@ -36,9 +39,35 @@ impl RegistryClient {
     #[must_use]
     pub fn with(&self, header: &str) -> RegistryClient {
         RegistryClient {
-            address: self.address.clone(),
             headers: format!("{}{header}\r\n", self.headers),
+            ..self.clone()
         }
+    }
+
+    /// The same client on the host 127.0.0.`number`.
+    #[must_use]
+    pub fn on_loopback_host(&self, number: u8) -> RegistryClient {
+        RegistryClient {
+            source: Some(Ipv4Addr::new(127, 0, 0, number)),
+            ..self.clone()
+        }
+    }
+
+    fn connect(&self) -> io::Result<TcpStream> {
+        let Some(source) = self.source else {
+            return TcpStream::connect(&self.address);
+        };
+        let address = self.address.parse().map_err(io::Error::other)?;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_io()
+            .build()?;
+        let stream = runtime.block_on(async {
+            let socket = tokio::net::TcpSocket::new_v4()?;
+            socket.bind((source, 0).into())?;
+            socket.connect(address).await?.into_std()
+        })?;
+        stream.set_nonblocking(false)?;
+        Ok(stream)
     }
 
     /// `line` is the method and the path.
@@ -46,7 +75,7 @@ impl RegistryClient {
     /// # Errors
     /// The broker does not answer.
     pub fn try_send(&self, line: &str, body: &[u8]) -> io::Result<RegistryResponse> {
-        let mut stream = TcpStream::connect(&self.address)?;
+        let mut stream = self.connect()?;
         stream.set_read_timeout(Some(READ_TIMEOUT))?;
         let host = if self.headers.contains("Host:") {
             String::new()

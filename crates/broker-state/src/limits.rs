@@ -162,9 +162,14 @@ pub const REFERENCED_BYTES_MAX: usize = 8 << 20;
 /// Threads that read and compare schemas for clients of the registry, and that validate batches.
 pub const REGISTRY_JOBS_MAX: usize = 2;
 pub const VALIDATION_JOBS_MAX: usize = 4;
+/// Of those that validate, the threads that work on a record of more than [`VALIDATED_AT_ONCE_BYTES_MAX`].
+pub const LARGE_VALIDATION_JOBS_MAX: usize = 2;
 
 /// The keys, or the values, of a batch that are checked against their schemas on a network thread.
 pub const VALIDATED_AT_ONCE_BYTES_MAX: usize = 256 << 10;
 
 /// A decompressed record of a topic that validates schemas.
 pub const VALIDATED_RECORD_BYTES_MAX: usize = 64 << 20;
+
+/// The regular expression of ListTransactions.
+pub const TRANSACTION_PATTERN_BYTES_MAX: usize = 1024;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ottla_metadata::image::ScramCredential;
+use ottla_metadata::image::{ScramCredential, UserAccount};
 use ottla_network::server::{self, DelegationTokenLogin};
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::secret_bytes;
@@ -94,6 +94,15 @@ impl server::StoredUsers for ClusterUsers {
 
     fn exists(&self, user: &str) -> bool {
         user == LOCAL_ADMINISTRATOR || self.metadata_cache.current().scram_user(user).is_some()
+    }
+
+    fn account(&self, user: &str) -> Option<UserAccount> {
+        let account = self.metadata_cache.current().user_account(user);
+        account.filter(|_| user != LOCAL_ADMINISTRATOR)
+    }
+
+    fn still_exists(&self, account: &UserAccount) -> bool {
+        self.metadata_cache.current().has_account(account)
     }
 
     fn any_exists(&self) -> bool {

@@ -60,7 +60,9 @@ impl RequestHandler for Dispatch {
             return HandlerReply::Now(ResponseAction::CloseConnection);
         }
         let is_audited = call.broker.audit.is_enabled();
-        let change = is_audited.then(|| AuditedChange::of(&request)).flatten();
+        let change = is_audited
+            .then(|| AuditedChange::of(&request, peer))
+            .flatten();
         let reply: Reply = match request {
             Request::Produce(request) => records::produce::handle(call, request),
             Request::Fetch(request) => records::fetch::handle(call, request),

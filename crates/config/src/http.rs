@@ -22,7 +22,9 @@ pub struct HttpSettings {
     pub addresses: Vec<HttpAddress>,
     /// If an address is encrypted.
     pub tls: Option<TlsSettings>,
-    /// `ottla.http.authentication`: whether only users may read the metrics, if there are any.
+    /// `ottla.http.access`.
+    pub access: HttpAccessSetting,
+    /// `ottla.http.authentication`: whether the metrics are protected like the other paths.
     pub metrics_need_user: bool,
     /// `ottla.http.hosts`.
     pub hosts: Vec<String>,
@@ -42,6 +44,15 @@ pub struct HttpSettings {
     pub schema_bytes_max: usize,
     /// `ottla.schemas.bytes.max`.
     pub registry_bytes_max: usize,
+}
+
+/// Which clients the HTTP port serves.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum HttpAccessSetting {
+    /// The same as the Kafka listeners.
+    Auto,
+    Anonymous,
+    Authenticated,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -64,6 +75,11 @@ pub(super) fn http_settings(settings: &MergedSettings, report: &mut ConfigReport
     HttpSettings {
         addresses,
         tls: tls.flatten(),
+        access: match settings.text("ottla.http.access").as_deref() {
+            Some("anonymous") => HttpAccessSetting::Anonymous,
+            Some("authenticated") => HttpAccessSetting::Authenticated,
+            _ => HttpAccessSetting::Auto,
+        },
         metrics_need_user: settings.text("ottla.http.authentication").as_deref() != Some("none"),
         hosts: settings.items("ottla.http.hosts"),
         takes_plaintext_passwords: settings.boolean("ottla.http.plaintext.passwords"),

@@ -62,7 +62,7 @@ pub use error::{
     ConfigError, ConfigProblem, InvalidValueReason, ListenerProblem, SaslProblem, TlsProblem,
 };
 pub use founding::FoundingUserSettings;
-pub use http::{HTTP_LISTENER, HttpAddress, HttpSettings};
+pub use http::{HTTP_LISTENER, HttpAccessSetting, HttpAddress, HttpSettings};
 pub use internal_topics::InternalTopicSettings;
 pub use kafka::is_known_setting;
 pub use key::{

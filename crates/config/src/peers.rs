@@ -49,6 +49,19 @@ pub enum PeerSecuritySettings {
     },
 }
 
+impl PeerSecuritySettings {
+    /// Whether every connection between brokers has to be encrypted and authenticated.
+    fn is_encrypted(&self) -> bool {
+        matches!(
+            self,
+            PeerSecuritySettings::Tls {
+                accepts_plaintext: false,
+                ..
+            }
+        )
+    }
+}
+
 /// How brokers are told from others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerKeys {
@@ -72,6 +85,11 @@ pub(super) fn peers(
     let is_secured = |listener: &ListenerConfig| listener.protocol != SecurityProtocol::Plaintext;
     if listeners.iter().any(is_secured) && !listen.is_loopback() {
         report_open_port(settings, &security, &listen, report);
+    } else if !listen.is_loopback() && !security.is_encrypted() && has_authorizer(settings) {
+        report.warn(format!(
+            "ACLs do not apply to the inter-broker listener, so anyone who can connect to {listen} has full access: \
+             set {SECRET}, or make sure that only brokers can reach this address"
+        ));
     }
     let advertised = match settings.text(ADVERTISED) {
         Some(text) => address(ADVERTISED, &text, settings, report)?,
@@ -145,15 +163,8 @@ fn report_open_port(
     listen: &HostPort,
     report: &mut ConfigReport,
 ) {
-    let is_encrypted = matches!(
-        security,
-        PeerSecuritySettings::Tls {
-            accepts_plaintext: false,
-            ..
-        }
-    );
     match settings.text(SECURITY).as_deref() {
-        _ if is_encrypted => {}
+        _ if security.is_encrypted() => {}
         Some("auto") => settings.reject(LISTEN, InvalidValueReason::OpenToOthers, report),
         chosen => report.warn(format!(
             "{SECURITY}={}: anyone who can connect to {listen} has full access, so make sure that only \
@@ -161,6 +172,11 @@ fn report_open_port(
             chosen.unwrap_or_default()
         )),
     }
+}
+
+fn has_authorizer(settings: &MergedSettings) -> bool {
+    let name = settings.text("authorizer.class.name");
+    name.is_some_and(|name| !name.is_empty())
 }
 
 fn secrets(settings: &MergedSettings, report: &mut ConfigReport) -> Vec<Secret> {

@@ -2,9 +2,10 @@
 //! probes. Every broker handles these requests itself.
 //!
 //! - [`service`] lets the broker start and stop this crate's routes.
-//! - [`routes`] passes a request through [`guard`] and authentication to the handler for its path.
+//! - [`routes`] passes a request through the guard against other sites and authentication to the handler for its path.
 //! - [`body`] reads request bodies up to a size limit, and [`reply`] builds responses.
 //! - [`kept_client`] holds the Kafka client that acts as the user of a request.
+//! - [`share`] says how much one user may take of what all share.
 //! - [`registry`] implements the Confluent Schema Registry API.
 //! - [`console`] implements the web console.
 //! - [`gateway`] produces and consumes records over HTTP.
@@ -15,12 +16,14 @@
 mod body;
 mod console;
 mod gateway;
-mod guard;
 mod kept_client;
 mod registry;
 mod reply;
+#[cfg(test)]
+mod route_rules;
 mod routes;
 pub mod schemas_topic;
 mod service;
+mod share;
 
 pub use service::HttpService;

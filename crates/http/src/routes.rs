@@ -17,7 +17,8 @@ use ottla_broker_state::context::BrokerContext;
 use ottla_client::Client;
 use ottla_metadata::registry::{RegistryError, RegistryErrorCode};
 use ottla_network::http_port::{
-    HttpApplication, HttpBody, HttpCaller, HttpConnection, HttpSignIn, SignInRejection, http_peer,
+    HttpApplication, HttpBody, HttpCaller, HttpConnection, HttpSignIn, SignInRejection, SiteGuard,
+    http_peer,
 };
 use ottla_network::server::SignIn;
 use ottla_security::principal::Principal;
@@ -28,7 +29,6 @@ use crate::body::BodyMemory;
 use crate::console;
 use crate::console::StreamedPages;
 use crate::gateway::{self, GatewayService};
-use crate::guard::SiteGuard;
 use crate::kept_client::client_of;
 use crate::registry;
 use crate::reply::rejection;
@@ -213,7 +213,9 @@ impl HttpServices {
             | SignInRejection::WrongPassword { .. }
             | SignInRejection::InvalidToken(_) => RegistryErrorCode::Unauthenticated,
             SignInRejection::TooManyFailures { .. } => RegistryErrorCode::TooManyFailures,
-            SignInRejection::NotEncrypted => RegistryErrorCode::Denied,
+            SignInRejection::NotEncrypted | SignInRejection::NoCertificate => {
+                RegistryErrorCode::Denied
+            }
         };
         let mut response = rejection(&RegistryError::new(code, why.to_string()));
         if let SignInRejection::TooManyFailures { wait } = why {

@@ -20,7 +20,7 @@ pub fn compact_json(bytes: &[u8]) -> Result<String, Mismatch> {
     serde_json::from_str::<IgnoredAny>(text)
         .map_err(|why| Mismatch(format!("invalid JSON: {why}")))?;
     let (mut compact, mut start, mut depth) = (String::with_capacity(text.len()), 0, 0);
-    for (at, byte) in outside_strings(text) {
+    for (at, byte) in outside_strings(bytes) {
         depth = depth_after(depth, byte).map_err(Mismatch)?;
         if byte.is_ascii_whitespace() {
             compact.push_str(&text[start..at]);
@@ -31,8 +31,29 @@ pub fn compact_json(bytes: &[u8]) -> Result<String, Mismatch> {
     Ok(compact)
 }
 
-/// Whether a parser may build a tree from the text.
-pub(crate) fn vet_json(text: &str) -> Result<(), String> {
+/// The number of objects and arrays and of their further members, which decides how much memory a parser needs. The
+/// bytes do not have to be valid JSON.
+pub fn count_json_elements(json: &[u8]) -> usize {
+    let structure = outside_strings(json);
+    structure
+        .filter(|(_, byte)| matches!(byte, b'{' | b'[' | b','))
+        .count()
+}
+
+/// Whether a parser may build a tree from the text of a value.
+pub(crate) fn vet_json(text: &[u8]) -> Result<(), String> {
+    vet_tree(text, TREE_BYTES_MAX)
+}
+
+/// The same for the text of an Avro or JSON schema, from which several trees are built.
+///
+/// # Errors
+/// The tree would be too deep, or would take too much memory.
+pub fn vet_schema_json(text: &str) -> Result<(), String> {
+    vet_tree(text.as_bytes(), TREE_BYTES_MAX / 2)
+}
+
+fn vet_tree(text: &[u8], bytes_max: usize) -> Result<(), String> {
     let (mut depth, mut tree_bytes) = (0, 0);
     for (_, byte) in outside_strings(text) {
         depth = depth_after(depth, byte)?;
@@ -41,18 +62,22 @@ pub(crate) fn vet_json(text: &str) -> Result<(), String> {
             b'[' | b',' => tree_bytes += TREE_LEAF_BYTES,
             _ => continue,
         }
-        check_tree(tree_bytes)?;
+        check_tree_within(tree_bytes, bytes_max)?;
     }
     Ok(())
 }
 
 pub(crate) fn check_tree(tree_bytes: usize) -> Result<(), String> {
-    if tree_bytes <= TREE_BYTES_MAX {
+    check_tree_within(tree_bytes, TREE_BYTES_MAX)
+}
+
+fn check_tree_within(tree_bytes: usize, bytes_max: usize) -> Result<(), String> {
+    if tree_bytes <= bytes_max {
         Ok(())
     } else {
         Err(format!(
-            "the value has too many elements: converting it would take more than \
-             {TREE_BYTES_MAX} bytes of memory"
+            "the value has too many elements: parsing it would take more than \
+             {bytes_max} bytes of memory"
         ))
     }
 }
@@ -85,9 +110,9 @@ fn depth_after(depth: usize, byte: u8) -> Result<usize, String> {
     }
 }
 
-fn outside_strings(text: &str) -> impl Iterator<Item = (usize, u8)> {
+fn outside_strings(text: &[u8]) -> impl Iterator<Item = (usize, u8)> {
     let (mut is_inside, mut is_escaped) = (false, false);
-    text.bytes().enumerate().filter(move |&(_, byte)| {
+    text.iter().copied().enumerate().filter(move |&(_, byte)| {
         match byte {
             _ if is_escaped => is_escaped = false,
             b'\\' if is_inside => is_escaped = true,

@@ -19,5 +19,5 @@ mod ordered_json;
 mod protobuf;
 mod schema;
 
-pub use conversion::compact_json;
+pub use conversion::{compact_json, count_json_elements, vet_schema_json};
 pub use schema::{InvalidSchema, Mismatch, ReferencedText, Schema, SchemaType};

@@ -187,7 +187,7 @@ impl Schema {
     /// The opposite of [`Schema::render`]; the result passes [`Schema::check`]. In Protobuf, the value is the first message
     /// of the schema. An error may quote the JSON. May take long.
     pub fn encode(&self, json: &str, payload_bytes_max: usize) -> Result<Vec<u8>, Mismatch> {
-        vet_json(json).map_err(Mismatch)?;
+        vet_json(json.as_bytes()).map_err(Mismatch)?;
         let payload = in_its_language!(self, schema => schema.encode(json, payload_bytes_max))?;
         check_size(payload.len(), payload_bytes_max).map_err(Mismatch)?;
         self.check(&payload)?;

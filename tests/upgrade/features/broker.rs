@@ -22,6 +22,8 @@ pub(crate) fn settings(directory: &Path) -> BrokerSettings {
         .with_quick_shares()
         .with_listener(accounts::LISTENER)
         .with("sasl.enabled.mechanisms", "SCRAM-SHA-256")
+        // The releases let anonymous clients use the HTTP port beside a SASL listener.
+        .with("ottla.http.access", "anonymous")
         // Its file would contain the path of the directory.
         .with("ottla.local.administrator", "false")
         .with("delegation.token.secret.key", "the same in all releases")

@@ -4,9 +4,11 @@ use ottla_metadata::acl::{Operation, ResourceType};
 use ottla_network::server::ClientPeer;
 use serde_json::{Value, json};
 
+use super::resource::{AuditedResource, ResourceOutcome};
+
 const SCHEMA_VERSION: &str = "1.3.0";
-/// Resources of a change that are named; the others are counted.
-const RESOURCES_MAX: usize = 100;
+/// Resources that one event names; the others are counted.
+pub(super) const RESOURCES_MAX: usize = 100;
 
 /// The longest name of a topic has 249.
 const NAME_CHARACTERS_MAX: usize = 500;
@@ -18,14 +20,6 @@ pub enum Activity {
     Read = 2,
     Update = 3,
     Delete = 4,
-}
-
-/// What an event is about.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AuditedResource {
-    /// For example `topic`.
-    pub kind: &'static str,
-    pub name: String,
 }
 
 /// The outcome of an event.
@@ -86,14 +80,28 @@ pub(super) fn api_activity(
     event["api"] = json!({"operation": api, "service": {"name": &*peer.listener}});
     let named = resources.iter().take(RESOURCES_MAX);
     let named = named.map(|resource| {
-        let name: String = resource.name.chars().take(NAME_CHARACTERS_MAX).collect();
-        json!({"type": resource.kind, "name": name})
+        let mut named = json!({"type": resource.kind, "name": shortened(&resource.name)});
+        if let Some(detail) = &resource.detail {
+            named["data"]["change"] = shortened(detail).into();
+        }
+        if let Some((result, error)) = resource.outcome.map(ResourceOutcome::parts) {
+            named["data"]["result"] = result.into();
+            if let Some(error) = error {
+                named["data"]["error"] = error.into();
+            }
+        }
+        named
     });
     event["resources"] = named.collect();
     if resources.len() > RESOURCES_MAX {
         event["unmapped"] = json!({"resource_count": resources.len()});
     }
     event
+}
+
+/// As much as an event shows of a name that a client has chosen.
+pub(super) fn shortened(name: &str) -> String {
+    name.chars().take(NAME_CHARACTERS_MAX).collect()
 }
 
 fn base(

@@ -2,6 +2,7 @@
 
 use std::hash::{BuildHasher, Hash};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_metadata::acl::Operation;
 use ottla_network::server::{ClientPeer, SignIn};
@@ -10,12 +11,14 @@ use ottla_platform::seed::Hashing;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use super::event::{self, Activity, AuditedResource, EventStatus};
+use super::event::{self, Activity, EventStatus, RESOURCES_MAX, shortened};
 use super::repeats::Repeats;
+use super::resource::{AuditedResource, ResourceOutcome};
 use crate::authorizer::AclResource;
 
 /// The logger, by which people find the events and set their level.
 const LOGGER: &str = "ottla_audit";
+const REPEATS_INTERVAL: Duration = Duration::from_secs(5);
 
 pub struct AuditLog {
     is_enabled: bool,
@@ -54,16 +57,14 @@ impl AuditLog {
         }
         let now_ms = self.clock.now_ms();
         let same = (peer.address.ip(), sign_in.user, sign_in.rejection.is_some());
-        let Some(count) = self.count(peer, &same, now_ms) else {
-            return;
-        };
-        let status = EventStatus {
-            is_success: sign_in.rejection.is_none(),
-            detail: sign_in.rejection,
-            count,
-        };
-        let event = event::sign_in(peer, sign_in.user, sign_in.method, &status, now_ms);
-        write(&event);
+        self.write_unless_repeated(peer, &same, now_ms, |count| {
+            let status = EventStatus {
+                is_success: sign_in.rejection.is_none(),
+                detail: sign_in.rejection,
+                count,
+            };
+            event::sign_in(peer, sign_in.user, sign_in.method, &status, now_ms)
+        });
     }
 
     /// A client was rejected, or would have been.
@@ -76,38 +77,64 @@ impl AuditLog {
         let (resource_type, name) = rejection.resource.parts();
         let principal = &peer.principal;
         let same = (&principal.name, rejection.operation, resource_type, name);
-        let Some(count) = self.count(peer, &same, now_ms) else {
-            return;
-        };
-        let kind = event::kind(resource_type);
-        let operation = rejection.operation.name();
-        let outcome = if rejection.is_trial {
-            "would be refused (ottla.authorizer.mode=log)"
-        } else {
-            "was refused"
-        };
-        let detail =
-            format!("{operation} on {kind} {name} {outcome}: no ACL allows it, or one denies it");
-        let resource = AuditedResource {
-            kind,
-            name: name.to_owned(),
-        };
-        let status = EventStatus {
-            is_success: rejection.is_trial,
-            detail: Some(&detail),
-            count,
-        };
-        let activity = Activity::of(rejection.operation);
-        let event =
-            event::api_activity(peer, rejection.api, activity, &[resource], &status, now_ms);
-        write(&event);
+        self.write_unless_repeated(peer, &same, now_ms, |count| {
+            let (kind, operation) = (event::kind(resource_type), rejection.operation.name());
+            let outcome = if rejection.is_trial {
+                "would be refused (ottla.authorizer.mode=log)"
+            } else {
+                "was refused"
+            };
+            let name = shortened(name);
+            let detail = format!(
+                "{operation} on {kind} {name} {outcome}: no ACL allows it, or one denies it"
+            );
+            let status = EventStatus {
+                is_success: rejection.is_trial,
+                detail: Some(&detail),
+                count,
+            };
+            let (activity, resource) = (
+                Activity::of(rejection.operation),
+                AuditedResource::new(kind, name),
+            );
+            event::api_activity(peer, rejection.api, activity, &[resource], &status, now_ms)
+        });
     }
 
-    /// If the event is to be logged, returns how often it has happened since it was last logged.
-    fn count(&self, peer: &ClientPeer, event: &impl Hash, now_ms: i64) -> Option<u32> {
-        let event = self.hashing.hash_one(event);
+    /// `describe` gets the number of times that the event has happened since it was last logged.
+    fn write_unless_repeated(
+        &self,
+        peer: &ClientPeer,
+        same: &impl Hash,
+        now_ms: i64,
+        describe: impl FnOnce(u32) -> Value,
+    ) {
+        let same = self.hashing.hash_one(same);
         let client = self.hashing.hash_one(peer.address.ip());
-        self.repeats.lock().count(event, client, now_ms)
+        let count = self.repeats.lock().count(same, client, now_ms);
+        if let Some(mut event) = count.map(describe) {
+            write(&event);
+            // The repetitions of a failed change can have other resources.
+            if let Some(resources) = event.get_mut("resources").and_then(Value::as_array_mut) {
+                resources.truncate(1);
+            }
+            self.repeats.lock().remember(same, event.to_string().into());
+        }
+    }
+
+    /// Logs the repetitions of events that have not come again. It never returns.
+    pub async fn write_repeats(&self) {
+        loop {
+            tokio::time::sleep(REPEATS_INTERVAL).await;
+            let now_ms = self.clock.now_ms();
+            let due = self.repeats.lock().take_due(now_ms);
+            for (text, count) in due {
+                let mut event: Value =
+                    serde_json::from_str(&text).expect("it was printed from JSON");
+                (event["time"], event["count"]) = (now_ms.into(), count.into());
+                write(&event);
+            }
+        }
     }
 
     /// A client has changed something, or has tried to. `errors` are the names of the errors in the response.
@@ -121,19 +148,34 @@ impl AuditLog {
     ) {
         let now_ms = self.clock.now_ms();
         let errors = errors.join(", ");
-        // Changes cost their client more than us, but failures may not.
-        let is_logged = errors.is_empty() || self.count(peer, &(api, &errors), now_ms).is_some();
-        if !is_logged {
-            return;
-        }
-        let status = EventStatus {
-            is_success: errors.is_empty(),
-            detail: Some(&*errors).filter(|errors| !errors.is_empty()),
-            count: 1,
+        let describe = |resources: &[AuditedResource], count| {
+            let status = EventStatus {
+                is_success: errors.is_empty(),
+                detail: Some(&*errors).filter(|errors| !errors.is_empty()),
+                count,
+            };
+            event::api_activity(peer, api, activity, resources, &status, now_ms)
         };
-        write(&event::api_activity(
-            peer, api, activity, resources, &status, now_ms,
-        ));
+        let mut resources = resources.to_vec();
+        for resource in resources.iter_mut().filter(|_| errors.is_empty()) {
+            resource.outcome.get_or_insert(ResourceOutcome::Applied);
+        }
+        // Changes cost their client more than us, but failures may not.
+        let changed = resources.iter().filter(|it| it.may_have_changed()).count();
+        if changed == 0 && !errors.is_empty() {
+            let same = (&peer.principal.name, api, &errors);
+            return self
+                .write_unless_repeated(peer, &same, now_ms, |count| describe(&resources, count));
+        }
+        // Every change is named. The last event also has as many of the failures as fit.
+        if resources.len() > RESOURCES_MAX {
+            resources.sort_by_key(|it| !it.may_have_changed());
+        }
+        let (full, last) =
+            resources.split_at(changed.saturating_sub(1) / RESOURCES_MAX * RESOURCES_MAX);
+        for some in full.chunks(RESOURCES_MAX).chain([last]) {
+            write(&describe(some, 1));
+        }
     }
 }
 

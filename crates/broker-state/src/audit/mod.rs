@@ -7,7 +7,9 @@
 mod event;
 mod log;
 mod repeats;
+mod resource;
 
-pub use event::{Activity, AuditedResource};
+pub use event::Activity;
 pub use log::AuditLog;
 pub(crate) use log::Rejection;
+pub use resource::{AuditedResource, ResourceOutcome};

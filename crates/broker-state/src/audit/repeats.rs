@@ -1,5 +1,7 @@
 //! Keeps the audit log short: an event that comes again and again is logged at once and then each minute, with how often it
-//! has happened. From one address, only so many different events are logged in a minute.
+//! has happened. Repetitions are logged after their minute even if the event does not come again. From one address, only so many different events are logged in a minute.
+
+use std::collections::BTreeMap;
 
 use ottla_platform::seed::HashMap;
 
@@ -9,6 +11,8 @@ const INTERVAL_MS: i64 = 60_000;
 
 #[derive(Default)]
 pub(super) struct Repeats {
+    /// What was last logged for each event, in the order of their hashes.
+    logged: BTreeMap<u64, Box<str>>,
     events: HashMap<u64, RepeatCount>,
     clients: HashMap<u64, RepeatCount>,
 }
@@ -42,6 +46,29 @@ impl Repeats {
         repeat.since_ms = now_ms;
         Some(std::mem::take(&mut repeat.count))
     }
+
+    /// Keeps the text with which an event has just been logged.
+    pub(super) fn remember(&mut self, event: u64, text: Box<str>) {
+        if self.logged.len() < AUDIT_REPEATS_MAX {
+            self.logged.insert(event, text);
+        }
+    }
+
+    /// The texts of the events whose minute is over, with the number of repetitions that are not logged yet.
+    pub(super) fn take_due(&mut self, now_ms: i64) -> Vec<(Box<str>, u32)> {
+        let mut due = Vec::new();
+        self.logged
+            .retain(|event, text| match self.events.get_mut(event) {
+                Some(repeat) if !is_old(repeat.since_ms, now_ms) => true,
+                Some(repeat) if repeat.count > 0 => {
+                    due.push((text.clone(), std::mem::take(&mut repeat.count)));
+                    repeat.since_ms = now_ms;
+                    true
+                }
+                Some(_) | None => false,
+            });
+        due
+    }
 }
 
 fn is_old(since_ms: i64, now_ms: i64) -> bool {
@@ -73,6 +100,20 @@ mod tests {
         }
         assert_eq!(repeats.count(1, 0, INTERVAL_MS), Some(9));
         assert_eq!(repeats.count(1, 0, 0), Some(1), "the clock was set back");
+    }
+
+    #[test]
+    fn repetitions_are_logged_after_their_minute_even_if_no_other_follows() {
+        let mut repeats = Repeats::default();
+        for now_ms in 0..50 {
+            if repeats.count(1, 0, now_ms).is_some() {
+                repeats.remember(1, "denied".into());
+            }
+        }
+        assert_eq!(repeats.take_due(INTERVAL_MS - 1), []);
+        assert_eq!(repeats.take_due(INTERVAL_MS), [("denied".into(), 49)]);
+        assert_eq!(repeats.take_due(2 * INTERVAL_MS), []);
+        assert!(repeats.logged.is_empty());
     }
 
     #[test]

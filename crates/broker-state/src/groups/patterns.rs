@@ -11,21 +11,42 @@ use ottla_coordinator::operations::{PatternJob, PatternsResolved};
 use ottla_coordinator::topic_pattern::TopicPattern;
 use ottla_platform::work::blocking;
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 use crate::access::VisibleResources;
 use crate::authorizer::AclResource;
 use crate::context::BrokerContext;
 use crate::limits::{PATTERN_JOBS_MAX, PATTERN_TIME_MAX};
+use crate::schemas::run_in_turn;
 
-#[derive(Default)]
 pub struct PatternResolver {
     /// The groups that have a job here. Held for one lookup.
     groups: Mutex<BTreeSet<String>>,
     /// Fair: whoever has waited longest is next.
     turn: tokio::sync::Mutex<()>,
+    /// For the expressions of other requests, which must not delay groups.
+    request_turn: Arc<Semaphore>,
+}
+
+impl Default for PatternResolver {
+    fn default() -> PatternResolver {
+        PatternResolver {
+            groups: Mutex::default(),
+            turn: tokio::sync::Mutex::default(),
+            request_turn: Arc::new(Semaphore::new(1)),
+        }
+    }
 }
 
 impl PatternResolver {
+    /// Compiles and matches the expression of a request, one request at a time. `None` if the broker stops.
+    pub async fn run_for_request<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        run_in_turn(&self.request_turn, work).await
+    }
+
     /// Starts a job, with the topics that a client may see. It is dropped if there are too many, or the group has one
     /// already: its coordinator hands it out again.
     pub fn start(broker: Arc<BrokerContext>, job: PatternJob, visible: VisibleResources) {

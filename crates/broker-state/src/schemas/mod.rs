@@ -15,4 +15,5 @@ mod validation;
 pub use rendering::{RecordPart, RenderError, RenderedPart, render_record_part};
 pub use rights::{SubjectOperation, SubjectRights};
 pub use service::SchemaService;
+pub(crate) use service::run_in_turn;
 pub use validation::{BatchValidation, ValidationOutcome};

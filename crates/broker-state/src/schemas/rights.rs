@@ -3,7 +3,12 @@
 //! So a subject is the topic `subject:NAME`, a name that no real topic can have. `T-key` and `T-value` also follow the
 //! topic `T`: an ACL for either allows, and one that denies either wins.
 
-use ottla_metadata::registry::{DEFAULT_CONTEXT, RegistryState, SchemaKey, SubjectName};
+use std::collections::BTreeSet;
+
+use ottla_metadata::acl::SUBJECT_PREFIX;
+use ottla_metadata::registry::{
+    DEFAULT_CONTEXT, RegistryState, SchemaKey, StoredSchema, SubjectName,
+};
 use ottla_network::server::ClientPeer;
 
 use crate::audit::Rejection;
@@ -46,6 +51,33 @@ impl SubjectRights<'_> {
         let first = subjects.peek().copied();
         subjects.any(|it| self.shows(it))
             || first.is_some_and(|it| self.is_authorized(SubjectOperation::Read, it))
+    }
+
+    /// A subject that the client may not read, and to which the schema refers directly or by way of others.
+    pub fn unreadable_reference(
+        &self,
+        registry: &RegistryState,
+        context: &str,
+        schema: &StoredSchema,
+    ) -> Option<SubjectName> {
+        let targets = |context: &str, schema: &StoredSchema| {
+            let references = schema.references.iter();
+            Vec::from_iter(references.map(|it| (it.subject_from(context), it.version)))
+        };
+        let (mut open, mut seen) = (targets(context, schema), BTreeSet::new());
+        while let Some((subject, number)) = open.pop() {
+            if !self.is_authorized(SubjectOperation::Read, &subject) {
+                return Some(subject);
+            } else if let Some(version) = registry.version(&subject, number)
+                && seen.insert((subject.clone(), number))
+            {
+                open.extend(targets(
+                    subject.context(),
+                    registry.schema_of(&subject, version),
+                ));
+            }
+        }
+        None
     }
 
     /// Whether the client may do what it has asked for. A rejection is audited.
@@ -103,7 +135,7 @@ impl SubjectOperation {
 }
 
 fn resource_name(subject: &SubjectName) -> String {
-    format!("subject:{}", subject.as_str())
+    [SUBJECT_PREFIX, subject.as_str()].concat()
 }
 
 fn topic_of(subject: &SubjectName) -> Option<&str> {

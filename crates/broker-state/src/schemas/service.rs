@@ -13,7 +13,7 @@ use tokio::sync::Semaphore;
 
 use super::parsed::{self, ParsedSchemas};
 use crate::context::BrokerContext;
-use crate::limits::{REGISTRY_JOBS_MAX, VALIDATION_JOBS_MAX};
+use crate::limits::{LARGE_VALIDATION_JOBS_MAX, REGISTRY_JOBS_MAX, VALIDATION_JOBS_MAX};
 
 pub struct SchemaService {
     pub(super) parsed: ParsedSchemas,
@@ -21,6 +21,8 @@ pub struct SchemaService {
     /// Separate, so that clients of the registry cannot hold up producers.
     registry_jobs: Arc<Semaphore>,
     pub(super) validation_jobs: Arc<Semaphore>,
+    /// Taken before one of `validation_jobs`.
+    pub(super) large_validation_jobs: Arc<Semaphore>,
     /// How often catching up with the controller has begun.
     catch_ups: AtomicU64,
     /// Locked while it is under way: the number of the last one that has ended, and whether it has succeeded.
@@ -34,6 +36,7 @@ impl Default for SchemaService {
             rejected_batches: Counter::default(),
             registry_jobs: Arc::new(Semaphore::new(REGISTRY_JOBS_MAX)),
             validation_jobs: Arc::new(Semaphore::new(VALIDATION_JOBS_MAX)),
+            large_validation_jobs: Arc::new(Semaphore::new(LARGE_VALIDATION_JOBS_MAX)),
             catch_ups: AtomicU64::new(0),
             last_catch_up: tokio::sync::Mutex::default(),
         }
@@ -109,7 +112,7 @@ impl BrokerContext {
 }
 
 /// The turn ends with the work, even if nobody waits for that.
-pub(super) async fn run_in_turn<T: Send + 'static>(
+pub(crate) async fn run_in_turn<T: Send + 'static>(
     turns: &Arc<Semaphore>,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Option<T> {

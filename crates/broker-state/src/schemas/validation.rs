@@ -13,7 +13,7 @@ use ottla_metadata::config::{SchemaCheck, SchemaRule, SubjectStrategy};
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::registry::{DEFAULT_CONTEXT, SchemaKey, StoredSchema, SubjectName};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::records::{Batch, RecordError, RecordView};
+use ottla_protocol::records::{Batch, CompressionError, RecordError, RecordView};
 use ottla_schema::Schema;
 use smallvec::SmallVec;
 use uuid::Uuid;
@@ -57,6 +57,22 @@ enum RecordProblem {
     NeedsTime,
 }
 
+/// What the thread that walks through a batch may do.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Effort {
+    NoBlocking,
+    SmallRecords,
+    LargeRecords,
+}
+
+/// Why a walk has no outcome.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Unfinished {
+    LargeRecord,
+    /// It has to block, or needs the newest schemas.
+    Later,
+}
+
 /// Checks the keys, or the values, of one batch.
 struct FieldValidator<'a> {
     service: &'a SchemaService,
@@ -76,7 +92,11 @@ impl BatchValidation {
     /// Does not block.
     pub fn validate_now(&self, broker: &BrokerContext, batch: &Batch) -> ValidationOutcome {
         let image = broker.metadata_cache.current();
-        self.walk(&broker.schemas, &image, batch, false, false)
+        match self.walk(&broker.schemas, &image, batch, Effort::NoBlocking, false) {
+            Ok(Ok(())) => ValidationOutcome::Valid,
+            Ok(Err(error)) => ValidationOutcome::Invalid(error),
+            Err(_) => ValidationOutcome::Later,
+        }
     }
 
     /// # Errors
@@ -86,19 +106,25 @@ impl BatchValidation {
         broker: &Arc<BrokerContext>,
         batch: &Batch,
     ) -> Result<(), PartitionProduceError> {
-        for is_caught_up in [false, true] {
-            if is_caught_up && !broker.catch_up_with_registry().await {
-                break;
-            }
+        let (mut effort, mut is_caught_up) = (Effort::SmallRecords, false);
+        loop {
+            let large_turn = match effort {
+                Effort::LargeRecords => {
+                    let turns = Arc::clone(&broker.schemas.large_validation_jobs);
+                    turns.acquire_owned().await.ok()
+                }
+                Effort::NoBlocking | Effort::SmallRecords => None,
+            };
             let (rules, shared, batch) = (self.clone(), Arc::clone(broker), batch.clone());
             let outcome = run_in_turn(&broker.schemas.validation_jobs, move || {
-                let image = shared.metadata_cache.current();
-                rules.walk(&shared.schemas, &image, &batch, true, is_caught_up)
+                let (image, _turn) = (shared.metadata_cache.current(), large_turn);
+                rules.walk(&shared.schemas, &image, &batch, effort, is_caught_up)
             });
             match outcome.await {
-                Some(ValidationOutcome::Valid) => return Ok(()),
-                Some(ValidationOutcome::Invalid(error)) => return Err(error),
-                Some(ValidationOutcome::Later) | None => {}
+                Some(Ok(outcome)) => return outcome,
+                Some(Err(Unfinished::LargeRecord)) => effort = Effort::LargeRecords,
+                _ if !is_caught_up && broker.catch_up_with_registry().await => is_caught_up = true,
+                _ => break,
             }
         }
         // Producers try again.
@@ -110,9 +136,9 @@ impl BatchValidation {
         service: &SchemaService,
         image: &MetadataImage,
         batch: &Batch,
-        may_block: bool,
+        effort: Effort,
         is_caught_up: bool,
-    ) -> ValidationOutcome {
+    ) -> Result<Result<(), PartitionProduceError>, Unfinished> {
         let validator = |field, header, rule| FieldValidator {
             service,
             image,
@@ -120,7 +146,7 @@ impl BatchValidation {
             field,
             header,
             rule,
-            may_block,
+            may_block: effort != Effort::NoBlocking,
             accepted: SmallVec::new(),
             checked_bytes: 0,
         };
@@ -131,7 +157,19 @@ impl BatchValidation {
             .value
             .map(|rule| validator("value", b"__value_schema_id", rule));
         let mut rejected = Vec::new();
-        let visited = batch.visit_records(VALIDATED_RECORD_BYTES_MAX, |batch_index, record| {
+        let bytes_max = match effort {
+            Effort::NoBlocking | Effort::SmallRecords => VALIDATED_AT_ONCE_BYTES_MAX,
+            Effort::LargeRecords => VALIDATED_RECORD_BYTES_MAX,
+        };
+        let visited = batch.visit_records(bytes_max, |batch_index, record| {
+            // Without compression, the record is in memory already, but its tree is not.
+            let size_bytes = record
+                .key
+                .map_or(0, <[u8]>::len)
+                .max(record.value.map_or(0, <[u8]>::len));
+            if effort == Effort::SmallRecords && size_bytes > bytes_max {
+                return ControlFlow::Break(Some(Unfinished::LargeRecord));
+            }
             let checked = keys
                 .as_mut()
                 .map_or(Ok(()), |it| it.check(record, record.key));
@@ -144,7 +182,7 @@ impl BatchValidation {
                 Ok(()) => return ControlFlow::Continue(()),
                 Err(RecordProblem::Invalid(message)) => message,
                 Err(RecordProblem::NotRegistered(message)) if is_caught_up => message,
-                Err(_) => return ControlFlow::Break(true),
+                Err(_) => return ControlFlow::Break(Some(Unfinished::Later)),
             };
             rejected.push(RecordError {
                 batch_index,
@@ -153,24 +191,27 @@ impl BatchValidation {
             if rejected.len() < RECORD_ERRORS_MAX {
                 ControlFlow::Continue(())
             } else {
-                ControlFlow::Break(false)
+                ControlFlow::Break(None)
             }
         });
         let why = match (visited, rejected.first()) {
-            (Ok(ControlFlow::Break(true)), _) => return ValidationOutcome::Later,
-            (Ok(_), None) => return ValidationOutcome::Valid,
+            (Ok(ControlFlow::Break(Some(unfinished))), _) => return Err(unfinished),
+            (Err(CompressionError::TooLarge { .. }), _) if effort != Effort::LargeRecords => {
+                return Err(Unfinished::LargeRecord);
+            }
+            (Ok(_), None) => return Ok(Ok(())),
             (Ok(_), Some(first)) => format!("record {}: {}", first.batch_index, first.message),
             (Err(error), _) => error.to_string(),
         };
         service.rejected_batches.increment();
-        ValidationOutcome::Invalid(PartitionProduceError {
+        Ok(Err(PartitionProduceError {
             message: Some(format!(
                 "schema validation failed for topic {}: {why}",
                 self.topic
             )),
             records: rejected,
             ..ErrorCode::InvalidRecord.into()
-        })
+        }))
     }
 }
 

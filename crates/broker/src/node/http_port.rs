@@ -2,14 +2,14 @@
 //!
 //! Metrics and probes are served from the start of the node to its end, all else while Kafka's clients are.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::context::BrokerContext;
-use ottla_config::HTTP_LISTENER;
+use ottla_config::{Config, HTTP_LISTENER};
 use ottla_network::http_port::{
-    self, ApplicationSlot, HttpPasswords, HttpSignIn, MetricsAccess, Pages,
+    self, ApplicationSlot, HttpAccess, HttpSignIn, MetricsAccess, Pages, SiteGuard,
 };
 use ottla_network::metrics::{Metrics, SAMPLE_INTERVAL_MS};
 use ottla_platform::clock::Clock;
@@ -27,15 +27,16 @@ use super::token_keys::TokenKeys;
 pub(super) struct HttpPort {
     /// The bound addresses, and whether each has TLS.
     pub(super) addresses: Vec<(SocketAddr, bool)>,
-    passwords: Arc<HttpPasswords>,
+    access: HttpAccess,
     metrics_access: Arc<MetricsAccess>,
     application: ApplicationSlot,
 }
 
 impl HttpPort {
-    /// `None` if the port is disabled.
+    /// `None` if the port is disabled. `kafka_ips` are the addresses that the Kafka listeners are bound to.
     pub(super) fn start(
         bound: Vec<(Listener, SocketAddr)>,
+        kafka_ips: Vec<IpAddr>,
         context: &StartupContext,
         keys: &ListenerKeys,
         subsystems: &mut Subsystems,
@@ -43,16 +44,17 @@ impl HttpPort {
         if bound.is_empty() {
             return Ok(None);
         }
-        let passwords = Arc::default();
+        let access = HttpAccess::new(&context.config, kafka_ips);
         let mut port = HttpPort {
             addresses: Vec::new(),
-            metrics_access: metrics_access(&context.config, &passwords),
-            passwords,
+            metrics_access: metrics_access(&context.config, &access),
+            access,
             application: ApplicationSlot::default(),
         };
         let pages = Pages {
             metrics: Arc::clone(&context.metrics),
             metrics_access: Arc::clone(&port.metrics_access),
+            guard: Arc::new(SiteGuard::new(&context.config)),
             health: Arc::clone(&context.health),
             application: Arc::clone(&port.application),
         };
@@ -64,6 +66,7 @@ impl HttpPort {
         {
             let tls = keys.tls(HTTP_LISTENER).filter(|_| configured.is_encrypted);
             port.addresses.push((address, tls.is_some()));
+            log_access(address, &port.access, &context.config);
             // Probes and metrics must get through while a stalled disk blocks the main runtime.
             let listener = listener.move_to(&runtime.handle())?;
             let mut stopped = stop.subscribe();
@@ -95,16 +98,17 @@ impl HttpPort {
         tokens: &TokenKeys,
         subsystems: &mut Subsystems,
     ) -> HttpPortSlot {
-        admit_users(broker, &self.metrics_access);
         let listeners = broker.config.listeners.iter();
-        let sign_in = HttpSignIn {
+        let sign_in = Arc::new(HttpSignIn {
             config: Arc::clone(&broker.config),
             users: Arc::clone(&broker.stored_users) as _,
-            passwords: Arc::clone(&self.passwords),
+            access: self.access.clone(),
+            passwords: Arc::default(),
             token_verifiers: listeners
                 .filter_map(|it| tokens.verifier(&it.name))
                 .collect(),
-        };
+        });
+        admit_users(broker, Arc::clone(&sign_in), &self.metrics_access);
         let application = Arc::clone(&self.application);
         subsystems.started("HTTP services", async move {
             application.lock().take();
@@ -112,9 +116,28 @@ impl HttpPort {
         });
         HttpPortSlot {
             application: Arc::clone(&self.application),
-            sign_in: Arc::new(sign_in),
+            sign_in,
         }
     }
+}
+
+fn log_access(address: SocketAddr, access: &HttpAccess, config: &Config) {
+    let (what, metrics) = if config.http.metrics_need_user {
+        ("records, schemas, the console and metrics", "")
+    } else {
+        (
+            "records, schemas and the console",
+            ", and metrics to anyone",
+        )
+    };
+    let acls = match &config.authorizer {
+        Some(authorizer) if !authorizer.is_trial => "ACLs apply",
+        Some(_) | None => "no ACLs are enforced",
+    };
+    tracing::info!(
+        "The HTTP port at {address} serves {what} to {}{metrics}; {acls}",
+        access.describe(address)
+    );
 }
 
 /// All brokers sample in the middle of the same steps of time, so that their lines fit together.

@@ -14,7 +14,6 @@ use ottla_service::Relay;
 use super::collectors;
 use super::listener_keys::ListenerKeys;
 use super::local_administrator::AdministratorFile;
-use super::metrics_users::announce_users;
 use super::peer_keys::follow_listener_keys;
 use super::startup_context::StartError;
 use super::storage::NodeStorage;
@@ -59,12 +58,15 @@ pub(super) fn start_server(
         peers.set_client_streams(None);
         Ok(())
     });
-    let announcing = tokio::spawn(announce_users(Arc::clone(broker)));
-    subsystems.started("metrics authentication notice", async move {
-        announcing.abort();
-        let _ = announcing.await;
-        Ok(())
-    });
+    if broker.config.authorizer.is_some() || broker.audit.is_enabled() {
+        let audited = Arc::clone(broker);
+        let writing = tokio::spawn(async move { audited.audit.write_repeats().await });
+        subsystems.started("repeated audit events", async move {
+            writing.abort();
+            let _ = writing.await;
+            Ok(())
+        });
+    }
     let maintenance = LogMaintenance::start(broker, &network, cleaner);
     subsystems.started("log maintenance", maintenance.stop().map(Ok));
     (network, relay)

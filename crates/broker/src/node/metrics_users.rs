@@ -1,34 +1,33 @@
-//! Has the HTTP port ask for the cluster's users before it shows metrics (`ottla.http.authentication`).
+//! Protects the metrics like the other paths of the HTTP port (`ottla.http.authentication`).
 
 use std::sync::Arc;
 
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::BrokerContext;
 use ottla_config::Config;
-use ottla_network::http_port::{HttpPasswords, MetricsAccess, MetricsUsers};
-use ottla_network::server::StoredUsers;
+use ottla_network::http_port::{HttpAccess, HttpSignIn, MetricsAccess, MetricsUsers};
 
-pub(super) fn metrics_access(
-    config: &Config,
-    passwords: &Arc<HttpPasswords>,
-) -> Arc<MetricsAccess> {
-    // A broker that waits for others needs to be watched. Without SASL there are hardly any users.
-    let is_open_at_start = config
-        .listeners
-        .iter()
-        .all(|listener| listener.sasl.is_none());
-    Arc::new(if config.http.metrics_need_user {
-        MetricsAccess::for_users(is_open_at_start, Arc::clone(passwords))
-    } else {
+pub(super) fn metrics_access(config: &Config, access: &HttpAccess) -> Arc<MetricsAccess> {
+    // A broker that waits for others needs to be watched, but it cannot check ACLs yet.
+    let is_enforcing = config.authorizer.as_ref().is_some_and(|it| !it.is_trial);
+    Arc::new(if !config.http.metrics_need_user {
         MetricsAccess::open()
+    } else if is_enforcing {
+        MetricsAccess::for_users(HttpAccess::Authenticated)
+    } else {
+        MetricsAccess::for_users(access.clone())
     })
 }
 
 /// Lets those users read the metrics who may describe the cluster. Does not keep the broker alive.
-pub(super) fn admit_users(broker: &Arc<BrokerContext>, access: &MetricsAccess) {
+pub(super) fn admit_users(
+    broker: &Arc<BrokerContext>,
+    sign_in: Arc<HttpSignIn>,
+    access: &MetricsAccess,
+) {
     let weak_broker = Arc::downgrade(broker);
     access.set_users(MetricsUsers {
-        users: Arc::clone(&broker.stored_users) as _,
+        sign_in,
         is_authorized: Box::new(move |peer| {
             weak_broker.upgrade().is_some_and(|broker| {
                 let authorizer = &broker.authorizer;
@@ -37,21 +36,6 @@ pub(super) fn admit_users(broker: &Arc<BrokerContext>, access: &MetricsAccess) {
             })
         }),
     });
-}
-
-/// Logs once that monitoring needs a user: at the start, or when the cluster gets its first one.
-pub(super) async fn announce_users(broker: Arc<BrokerContext>) {
-    if broker.config.http.addresses.is_empty() || !broker.config.http.metrics_need_user {
-        return;
-    }
-    let mut images = broker.metadata_cache.subscribe();
-    let has_users = images.wait_for(|_| broker.stored_users.any_exists());
-    if has_users.await.is_ok() {
-        tracing::info!(
-            "/metrics requires a user name and password, because the cluster has users; configure basic_auth \
-             in Prometheus, or set ottla.http.authentication=none"
-        );
-    }
 }
 
 #[cfg(test)]
@@ -92,7 +76,7 @@ mod tests {
     #[tokio::test]
     async fn the_setting_keeps_metrics_open() {
         let open = "ottla.http.authentication=none";
-        let node = TestNode::start(&[&FOUNDER[..], &[open]].concat()).await;
+        let node = TestNode::start(&[&FOUNDER[..], &[AUTHORIZER, open]].concat()).await;
         assert_eq!(status(&node, "").await, "200");
         node.stop().await;
     }

@@ -130,7 +130,14 @@ impl Node {
         )?;
         let failure = context.failed.subscribe();
         let mut subsystems = Subsystems::default();
-        let http = HttpPort::start(bound.http, &context, &listener_keys, &mut subsystems)?;
+        let kafka_ips = bound.client_listeners.iter().map(|it| it.2.ip()).collect();
+        let http = HttpPort::start(
+            bound.http,
+            kafka_ips,
+            &context,
+            &listener_keys,
+            &mut subsystems,
+        )?;
         let health = Arc::clone(&context.health);
 
         let peer_listener = (bound.peer_listener, &bound.peer_advertised);

@@ -11,8 +11,8 @@ const HEAD: &str = "\
 
 Each broker serves its metrics in the Prometheus text format at `http://127.0.0.1:9680/metrics`. To scrape them from
 another machine, add an address that the machine can reach to `ottla.http.address`. Clients can also read and write
-Kafka records through this HTTP port, so protect it as you would a Kafka listener. Once you have created a user with a
-password in the cluster, Prometheus must [authenticate](security.md#metrics).
+Kafka records through this HTTP port, so protect it as you would a Kafka listener. If any Kafka listener requires
+authentication, Prometheus must [authenticate](security.md#metrics).
 
 Counters start at 0 when the broker starts. A histogram `NAME` consists of the series `NAME_bucket` (with the label
 `le`), `NAME_sum` and `NAME_count`. Some metrics are also served under deprecated names, which are listed in the

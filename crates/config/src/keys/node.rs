@@ -75,6 +75,16 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          address that starts with https:// uses TLS, configured by listener.name.http.ssl.* or ssl.*.",
     ),
     SettingDefinition::new(
+        "ottla.http.access",
+        SettingType::String,
+        Some("auto"),
+        SettingValidator::OneOf(&["auto", "anonymous", "authenticated"]),
+        "Which clients the HTTP port serves. With auto, the port is never more open than the Kafka listeners: if any \
+         listener requires authentication, so does the HTTP port, and if all such listeners require a client \
+         certificate, so does the HTTP port. With anonymous, clients without credentials are accepted as \
+         User:ANONYMOUS. With authenticated, clients need a password, an access token or a client certificate.",
+    ),
+    SettingDefinition::new(
         "ottla.http.hosts",
         SettingType::List,
         Some(""),
@@ -87,8 +97,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Boolean,
         Some("false"),
         SettingValidator::Any,
-        "Whether the HTTP port accepts passwords and access tokens from other machines without TLS. This setting does \
-         not apply to /metrics, which always accepts passwords without TLS.",
+        "Whether the HTTP port accepts passwords and access tokens from other machines without TLS.",
     ),
     SettingDefinition::new(
         "ottla.http.search.bytes.max",
@@ -117,7 +126,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Int,
         Some("256"),
         SettingValidator::Between(0, 1000),
-        "The maximum number of HTTP gateway consumers on this broker.",
+        "The maximum number of HTTP gateway consumers on this broker. If the cluster has users, one user can have at \
+         most three quarters of the consumers that the other users leave.",
     ),
     SettingDefinition::new(
         "ottla.gateway.consumer.idle.ms",
@@ -139,17 +149,17 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         Some("268435456"),
         SettingValidator::AtLeast(0),
         "The maximum total size of the schemas, versions and settings in the registry. Every broker keeps all of them \
-         in memory.",
+         in memory. A user without the ALTER_CONFIGS permission on the cluster can fill at most three quarters of \
+         the space that the other users leave.",
     ),
     SettingDefinition::new(
         "ottla.http.authentication",
         SettingType::String,
         Some("auto"),
         SettingValidator::OneOf(&["auto", "none"]),
-        "Whether /metrics requires authentication. With auto, authentication is required once the cluster has a \
-         user with a password. Clients must then use HTTP Basic authentication and need the DESCRIBE permission \
-         on the cluster. With none, anyone can read the metrics. /livez and /readyz never require \
-         authentication.",
+        "Whether /metrics is protected. With auto, /metrics authenticates clients like the other paths of the HTTP \
+         port (see ottla.http.access), and they need the DESCRIBE permission on the cluster. With none, anyone can \
+         read the metrics. /livez and /readyz never require authentication.",
     ),
     SettingDefinition::new(
         "ottla.metrics.topics.max",

@@ -31,3 +31,5 @@ mod widgets;
 
 pub(crate) use router::{respond, serves};
 pub(crate) use stream::StreamedPages;
+#[cfg(test)]
+pub(crate) use {actions::action_names, router::routes};

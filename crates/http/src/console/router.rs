@@ -81,6 +81,11 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
         .fallback(|request| serve(request, page!(no_such_page)))
 });
 
+#[cfg(test)]
+pub(crate) fn routes() -> impl Iterator<Item = (MethodFilter, String)> {
+    PATHS.iter().map(|it| (it.0, it.1.to_owned()))
+}
+
 pub(crate) fn serves(path: &str) -> bool {
     path == "/ui" || path.starts_with("/ui/")
 }

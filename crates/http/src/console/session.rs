@@ -133,7 +133,9 @@ pub(super) async fn sign_in(
             .card.padded {
                 h1 { "Sign in" }
                 @if let Some(problem) = &problem { (widgets::problem(&problem.message)) }
-                @if !services.sign_in.has_users() {
+                @if services.sign_in.lacks_certificate(connection) {
+                    (widgets::problem(&SignInRejection::NoCertificate.to_string()))
+                } @else if !services.sign_in.has_users() {
                     (no_users(services))
                 } @else if !services.sign_in.takes_secrets(connection) {
                     (widgets::problem(&SignInRejection::NotEncrypted.to_string()))

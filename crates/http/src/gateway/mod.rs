@@ -27,3 +27,5 @@ mod topics;
 
 pub(crate) use service::GatewayService;
 pub(crate) use table::router;
+#[cfg(test)]
+pub(crate) use table::routes;

@@ -64,6 +64,17 @@ const PATHS_OF_INSTANCE: &[(MethodFilter, &str, &[&str], GatewayHandler)] = &[
     (GET, "/records", &["timeout", "max_bytes"], by!(poll::poll)),
 ];
 
+#[cfg(test)]
+pub(crate) fn routes() -> impl Iterator<Item = (MethodFilter, String)> {
+    let of_instance = PATHS_OF_INSTANCE
+        .iter()
+        .map(|it| (it.0, [INSTANCE, it.1].concat()));
+    PATHS
+        .iter()
+        .map(|it| (it.0, it.1.to_owned()))
+        .chain(of_instance)
+}
+
 pub(crate) fn router() -> Router {
     let own = PATHS.iter().map(|it| ("", it));
     let of_instance = PATHS_OF_INSTANCE.iter().map(|it| (INSTANCE, it));

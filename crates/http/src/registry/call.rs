@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::{FromRequestParts, Query, RawPathParams, Request};
-use ottla_broker_state::audit::{Activity, AuditedResource};
+use ottla_broker_state::audit::{Activity, AuditedResource, ResourceOutcome};
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::schemas::{SubjectOperation, SubjectRights};
@@ -15,9 +15,12 @@ use ottla_metadata::operations::{
 use ottla_metadata::registry::{
     DEFAULT_CONTEXT, RegistryError, RegistryErrorCode, RegistryState, SubjectName, SubjectVersion,
 };
+use ottla_protocol::ErrorCode;
+use ottla_schema::count_json_elements;
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep};
 
+use super::space;
 use crate::body::RequestBody;
 use crate::routes::Admission;
 
@@ -26,6 +29,8 @@ pub(crate) const CHANGES_AT_ONCE_MAX: usize = 64;
 /// For how long a change is tried again: an election takes about a second.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(15);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// Of a request, or of a line of an import. The text of a schema is one element.
+const JSON_ELEMENTS_MAX: usize = 50_000;
 /// How much of what a client has sent is repeated in a message.
 const SHOWN_CHARACTERS_MAX: usize = 200;
 
@@ -152,6 +157,7 @@ impl RegistryCall {
     }
 
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, RegistryError> {
+        check_elements(self.body())?;
         serde_json::from_slice(self.body()).map_err(|error| {
             let code = if error.is_data() || self.body().is_empty() {
                 RegistryErrorCode::Unprocessable
@@ -297,10 +303,11 @@ impl RegistryCall {
     ) -> Result<RegistryOutcome, RegistryError> {
         let broker = self.broker();
         check_brokers_read_schemas(&self.image())?;
+        let share = space::size_bytes_max_for(&self.admission).await;
         let _turn = self.admission.services.changes.acquire().await;
         let alter = AlterRegistry {
             change,
-            size_bytes_max: broker.config.http.registry_bytes_max,
+            size_bytes_max: share.unwrap_or(broker.config.http.registry_bytes_max),
         };
         // A task, so that a client cannot keep its change out of the audit log by going away.
         let (admission, api, scope) = (self.admission.clone(), self.api, scope.clone());
@@ -309,10 +316,10 @@ impl RegistryCall {
             let outcome = broker.metadata.alter_registry(alter).await;
             let outcome = outcome.unwrap_or_else(|_| Err(no_controller()));
             if broker.audit.is_enabled() && outcome != Ok(RegistryOutcome::Outdated) {
-                let resource = AuditedResource {
-                    kind: "subject",
-                    name: scope.into(),
-                };
+                let mut resource = AuditedResource::new("subject", scope);
+                if outcome == Err(no_controller()) {
+                    resource.outcome = Some(ResourceOutcome::of(ErrorCode::RequestTimedOut));
+                }
                 let code = outcome
                     .as_ref()
                     .err()
@@ -324,7 +331,12 @@ impl RegistryCall {
             }
             outcome
         });
-        deciding.await.unwrap_or_else(|_| Err(no_controller()))
+        match deciding.await.unwrap_or_else(|_| Err(no_controller())) {
+            Err(error) if error.code == RegistryErrorCode::SchemaTooLarge && share.is_some() => {
+                Err(space::share_exceeded())
+            }
+            outcome => outcome,
+        }
     }
 
     /// The same for a change that can be repeated without harm, which it is while there is no controller.
@@ -359,6 +371,19 @@ impl RegistryCall {
             .then_some(())
             .ok_or_else(error)
     }
+}
+
+/// Rejects JSON that would take many times its size in memory.
+pub(super) fn check_elements(json: &[u8]) -> Result<(), RegistryError> {
+    if json.len() > JSON_ELEMENTS_MAX && count_json_elements(json) > JSON_ELEMENTS_MAX {
+        let message =
+            format!("The request exceeds the limit of {JSON_ELEMENTS_MAX} JSON elements.");
+        return Err(RegistryError::new(
+            RegistryErrorCode::Unprocessable,
+            message,
+        ));
+    }
+    Ok(())
 }
 
 pub(super) fn no_controller() -> RegistryError {

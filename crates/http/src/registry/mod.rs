@@ -17,6 +17,7 @@ mod lookup;
 mod register;
 mod schemas;
 mod settings;
+mod space;
 mod subjects;
 mod submitted;
 mod table;
@@ -26,3 +27,5 @@ mod view;
 pub(crate) use call::{CHANGES_AT_ONCE_MAX, shown};
 pub(crate) use register::register_text;
 pub(crate) use table::router;
+#[cfg(test)]
+pub(crate) use table::routes;

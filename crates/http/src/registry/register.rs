@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use ottla_broker_state::audit::Activity;
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::schemas::SubjectOperation;
 use ottla_metadata::operations::{RegisterSchema, RegistryChange, RegistryOutcome};
 use ottla_metadata::registry::{
@@ -81,6 +82,10 @@ fn prepare(call: &RegistryCall, registry: &RegistryState) -> Result<Registration
             registry,
             subject.context(),
         )?));
+    }
+    // All subjects of a context share its IDs.
+    if registry.mode(&subject) == RegistryMode::Import {
+        call.authorize_in_cluster(Operation::AlterConfigs)?;
     }
     // The other modes import without comparing, or reject anyway.
     if registry.mode(&subject) == RegistryMode::ReadWrite {

@@ -6,7 +6,7 @@ use ottla_metadata::registry::{
     RegistryError, RegistryErrorCode, RegistryMode, RegistryState, SchemaReference, StoredSchema,
     SubjectName,
 };
-use ottla_schema::{InvalidSchema, Schema, SchemaType};
+use ottla_schema::{InvalidSchema, Schema, SchemaType, vet_schema_json};
 
 use super::call::{RegistryCall, shown};
 use super::config::{METADATA, NORMALIZE, RULES};
@@ -76,6 +76,9 @@ impl SubmittedSchema {
         let as_sent = fields.clone().into_stored();
         check_type(&as_sent)?;
         check_size(call, &as_sent)?;
+        if as_sent.schema_type != SchemaType::Protobuf.name() {
+            vet_schema_json(&as_sent.text).map_err(RegistryError::invalid_schema)?;
+        }
         let parsed = SchemaService::parse_new(registry, subject.context(), &as_sent);
         let (parsed, flaw) = parsed.map_err(RegistryError::invalid_schema)?;
         fields.schema = Some(if is_normalized {

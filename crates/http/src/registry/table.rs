@@ -90,6 +90,14 @@ const PATHS_OF_ALL_CONTEXTS: &[(MethodFilter, &str, &str, Served)] = &[
     (POST, "/_schemas", "ImportSchemas", change!(transfer::import)),
 ];
 
+#[cfg(test)]
+pub(crate) fn routes() -> impl Iterator<Item = (MethodFilter, String)> {
+    PATHS
+        .iter()
+        .chain(PATHS_OF_ALL_CONTEXTS)
+        .map(|it| (it.0, it.1.to_owned()))
+}
+
 pub(crate) fn router() -> Router {
     let own = PATHS.iter().chain(PATHS_OF_ALL_CONTEXTS).map(|it| ("", it));
     let in_context = PATHS.iter().map(|it| ("/contexts/{context}", it));

@@ -8,7 +8,7 @@ use ottla_metadata::operations::{RegistryChange, RegistryOutcome};
 use ottla_metadata::registry::{RegistryError, RegistryErrorCode, RegistryState, SubjectName};
 use serde_json::json;
 
-use super::call::{RegistryCall, no_controller};
+use super::call::{RegistryCall, check_elements, no_controller};
 use super::submitted::check_size;
 use crate::reply::{self, Answer, response, streamed};
 use crate::schemas_topic::{self, SchemasTopic};
@@ -40,6 +40,8 @@ pub(super) async fn import(call: Arc<RegistryCall>) -> Answer {
                 |why: String| RegistryError::new(RegistryErrorCode::Unprocessable, why);
             let text = std::str::from_utf8(call.body())
                 .map_err(|_| unreadable("The request body is not valid UTF-8.".into()))?;
+            text.lines()
+                .try_for_each(|line| check_elements(line.as_bytes()))?;
             let topic = SchemasTopic::read(text).map_err(unreadable)?;
             let ignored = topic.ignored().clone();
             let mut import = topic.into_import();

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ottla_broker_state::schemas::SubjectOperation;
 use ottla_metadata::registry::{
     RegistryError, RegistryState, StoredSchema, SubjectName, SubjectVersion,
 };
@@ -49,6 +50,14 @@ impl SchemaView {
         context: &str,
     ) -> Result<SchemaView, RegistryError> {
         if let Some(format) = call.query("format") {
+            // This format includes the text of the references.
+            if format.eq_ignore_ascii_case("resolved")
+                && let Some(subject) =
+                    call.rights()
+                        .unreadable_reference(registry, context, &self.schema)
+            {
+                call.authorize(SubjectOperation::Read, &subject)?;
+            }
             let parsed = call
                 .broker()
                 .schemas

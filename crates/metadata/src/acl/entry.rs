@@ -83,6 +83,8 @@ coded! {
 
 /// The name that stands for all resources of a type, in a literal pattern.
 pub const ANY_NAME: &str = "*";
+/// The ACLs of a schema subject are those of a topic whose name is this and the subject's name.
+pub const SUBJECT_PREFIX: &str = "subject:";
 
 /// The principal that stands for all.
 pub const EVERYBODY: &str = "User:*";
@@ -134,4 +136,10 @@ impl ResourceType {
             ResourceType::User => &[CreateTokens, DescribeTokens],
         }
     }
+}
+
+/// The length that the prefix of an ACL must have to cover a resource. A topic prefix such as `sub` covers no subject.
+pub(super) fn prefix_length_min(resource_type: ResourceType, name: &str) -> usize {
+    let is_subject = resource_type == ResourceType::Topic && name.starts_with(SUBJECT_PREFIX);
+    if is_subject { SUBJECT_PREFIX.len() } else { 0 }
 }

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use super::entry::{ANY_NAME, AclEntry, Operation, PatternType, ResourceType};
+use super::entry::{ANY_NAME, AclEntry, Operation, PatternType, ResourceType, prefix_length_min};
 use super::rights::{Grants, Subject};
 use super::roles::roles_of;
 
@@ -65,7 +65,10 @@ impl AclEntry {
                 PatternType::Literal => {
                     self.resource_name == ANY_NAME || self.resource_name == name
                 }
-                PatternType::Prefixed => name.starts_with(&self.resource_name),
+                PatternType::Prefixed => {
+                    name.starts_with(&self.resource_name)
+                        && self.resource_name.len() >= prefix_length_min(resource_type, name)
+                }
             }
     }
 }

@@ -20,6 +20,7 @@ mod tests;
 
 pub use entry::{
     ANY_NAME, AclEntry, CLUSTER_NAME, EVERYBODY, Operation, PatternType, Permission, ResourceType,
+    SUBJECT_PREFIX,
 };
 pub use explain::{AccessQuestion, Explanation, explain};
 pub use filter::{AclFilter, PatternFilter};

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 
 use super::entry::{
     ANY_NAME, AclEntry, EVERYBODY, Operation, PatternType, Permission, ResourceType,
+    prefix_length_min,
 };
 
 /// Whom ACLs are compared with.
@@ -110,7 +111,8 @@ impl Rights {
             return Grants::default();
         };
         let literal = of_type.literal.get(name).copied().unwrap_or_default();
-        of_type.any.and(literal).and(of_type.of_prefixes(name))
+        let prefixed = of_type.of_prefixes(name, prefix_length_min(resource_type, name));
+        of_type.any.and(literal).and(prefixed)
     }
 
     pub(super) fn of_type(&self, resource_type: ResourceType) -> Option<&TypeRights> {
@@ -139,13 +141,19 @@ impl TypeRights {
         });
     }
 
-    /// The grants of all prefixes of a name.
-    fn of_prefixes(&self, name: &str) -> Grants {
+    /// The grants of all prefixes of a name that have at least this length.
+    fn of_prefixes(&self, name: &str, length_min: usize) -> Grants {
         let not_above = self
             .prefixed
             .partition_point(|entry| *entry.prefix <= *name);
         let longest = self.longest_prefix(not_above.checked_sub(1), name);
-        longest.map_or(Grants::default(), |at| self.prefixed[at].all)
+        if length_min == 0 {
+            return longest.map_or(Grants::default(), |at| self.prefixed[at].all);
+        }
+        std::iter::successors(longest, |at| self.prefixed[*at].parent)
+            .map(|at| &self.prefixed[at])
+            .take_while(|entry| entry.prefix.len() >= length_min)
+            .fold(Grants::default(), |all, entry| all.and(entry.own))
     }
 
     /// The longest prefix of a name, from the last entry that is not above the name: whatever is between a prefix of the name

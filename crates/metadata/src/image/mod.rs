@@ -19,7 +19,7 @@ pub use broker::{BrokerRegistration, HTTP_LISTENER};
 pub use delegation_token::DelegationToken;
 pub use delta::{MetadataDelta, TopicChange};
 pub use image::{AclsById, ConfigResourceId, Configs, MetadataImage, ResourceType};
-pub use scram::{ScramCredential, ScramCredentials};
+pub use scram::{ScramCredential, ScramCredentials, UserAccount};
 pub use topic::{
     BalanceMove, LOST_DIRECTORY, PartitionRegistration, TopicImage, TopicOrigin, Witness,
 };

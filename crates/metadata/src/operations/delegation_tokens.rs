@@ -13,6 +13,8 @@ use crate::record::{
 
 /// Expired tokens that are deleted at once.
 const EXPIRED_MAX: usize = 1000;
+/// The tokens that one principal owns or has requested. They are deleted in one batch with their user.
+const TOKENS_PER_PRINCIPAL_MAX: usize = 10_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateDelegationToken {
@@ -48,6 +50,16 @@ impl CreateDelegationToken {
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
         check_brokers_read_security(image)?;
         let CreateDelegationToken { id, token, secret } = self;
+        for principal in [&token.owner, &token.requester] {
+            let tokens = image.delegation_tokens();
+            let own = tokens.filter(|(_, it)| it.owner == *principal || it.requester == *principal);
+            if own.count() >= TOKENS_PER_PRINCIPAL_MAX {
+                let message = format!(
+                    "{principal} has reached the limit of {TOKENS_PER_PRINCIPAL_MAX} delegation tokens"
+                );
+                return Err(MetadataError::new(ErrorCode::PolicyViolation, message));
+            }
+        }
         let token = MetadataRecord::DelegationToken(DelegationTokenRecord { id, token });
         in_one_batch(vec![token], image, secret, fits)
             .map_err(|_| too_large("the delegation token has too many renewers"))

@@ -3,8 +3,8 @@
 //! Each user is changed or rejected alone, and can occur only once in a request, as in Kafka. The
 //! controller never gets a password: the broker that has the request derives the keys.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::error::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,8 @@ use super::MetadataError;
 use super::cluster_secret::{check_brokers_read_security, in_one_batch};
 use crate::image::{MetadataImage, ScramCredential};
 use crate::record::{
-    ClusterSecret, MetadataRecord, RemoveUserScramCredentialRecord, UserScramCredentialRecord,
+    ClusterSecret, MetadataRecord, RemoveDelegationTokenRecord, RemoveUserScramCredentialRecord,
+    UserScramCredentialRecord,
 };
 
 /// Kafka's codes of SCRAM-SHA-256 and SCRAM-SHA-512.
@@ -89,6 +90,7 @@ impl AlterScramUsers {
             let result = decided.map(|record| records.push(record));
             outcomes.push(ScramUserOutcome { user, result });
         }
+        records.extend(tokens_of_deleted_users(image, &records));
         let batch = in_one_batch(records, image, self.secret, fits);
         let records = batch.unwrap_or_else(|rejected| {
             let all = outcomes.iter_mut();
@@ -97,6 +99,29 @@ impl AlterScramUsers {
         });
         (records, outcomes)
     }
+}
+
+/// Removes the delegation tokens that a user owns or has requested, if these records delete the user's last password.
+fn tokens_of_deleted_users(
+    image: &MetadataImage,
+    records: &[MetadataRecord],
+) -> Vec<MetadataRecord> {
+    let deleted = records.iter().filter_map(|record| match record {
+        MetadataRecord::RemoveUserScramCredential(removal) => Some(&*removal.name),
+        _ => None,
+    });
+    let is_last = |name: &&str| image.scram_user(name).is_some_and(|it| it.len() == 1);
+    let deleted: BTreeSet<String> = deleted
+        .filter(is_last)
+        .map(|name| format!("User:{name}"))
+        .collect();
+    let tokens = image.delegation_tokens();
+    let revoked =
+        tokens.filter(|(_, it)| deleted.contains(&it.owner) || deleted.contains(&it.requester));
+    let removal = |id: &str| {
+        MetadataRecord::RemoveDelegationToken(RemoveDelegationTokenRecord { id: id.to_owned() })
+    };
+    revoked.map(|(id, _)| removal(id)).collect()
 }
 
 impl ScramDeletion {

@@ -3,11 +3,13 @@
 //! Invariants: each version names a schema of its subject's context, and each schema has a version; a subject has a
 //! version; a context's last id is at least each id that it ever had.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use uuid::Uuid;
 
+use super::schema::ENTRY_BYTES;
 use super::{RegistryMode, SchemaKey, StoredSchema, SubjectName, SubjectVersion};
 use crate::image::Configs;
 
@@ -54,6 +56,28 @@ impl RegistryState {
     /// What counts towards the limit of the whole registry.
     pub fn size_bytes(&self) -> usize {
         self.size_bytes
+    }
+
+    /// The part of [`size_bytes`](Self::size_bytes) that the versions, schemas and settings of these subjects take.
+    pub fn size_bytes_of(&self, subjects: &BTreeSet<&SubjectName>) -> usize {
+        let (mut counted, mut size_bytes) = (BTreeSet::new(), 0);
+        for &subject in subjects {
+            let entry_bytes = ENTRY_BYTES + subject.as_str().len();
+            for version in self.versions(subject) {
+                size_bytes += entry_bytes;
+                if counted.insert((subject.context(), version.id)) {
+                    size_bytes += self.schema_of(subject, version).size_bytes();
+                }
+            }
+            let settings = self
+                .own_settings(subject)
+                .into_iter()
+                .flat_map(|it| it.values());
+            size_bytes += settings
+                .map(|value| entry_bytes + value.len())
+                .sum::<usize>();
+        }
+        size_bytes
     }
 
     pub fn schema_count(&self) -> usize {

@@ -1,6 +1,6 @@
 //! The interface between the HTTP port and what it serves besides metrics and probes.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -28,6 +28,8 @@ pub trait HttpApplication: Send + Sync + 'static {
 #[derive(Clone, Debug)]
 pub struct HttpConnection {
     pub address: SocketAddr,
+    /// The address of this machine that it has connected to.
+    pub server_ip: IpAddr,
     pub is_encrypted: bool,
     /// Whom its certificate names.
     pub certified: Option<Principal>,

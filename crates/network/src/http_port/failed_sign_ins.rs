@@ -1,4 +1,6 @@
-//! Limits guessed passwords: an address, and a user, may fail [`FAILURES_MAX`] times in [`FAILURES_TIME`]. Pure.
+//! Limits guessed passwords: in [`FAILURES_TIME`], a user may fail [`PAIR_FAILURES_MAX`] times from one address. An
+//! address, or a user, may fail [`FAILURES_MAX`] times in all, so one client with an old password shuts out nobody else.
+//! Pure.
 
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
@@ -6,7 +8,8 @@ use std::time::Duration;
 use ottla_platform::seed::HashMap;
 use tokio::time::Instant;
 
-const FAILURES_MAX: u32 = 10;
+const PAIR_FAILURES_MAX: u32 = 10;
+const FAILURES_MAX: u32 = 100;
 const FAILURES_TIME: Duration = Duration::from_secs(60);
 /// Addresses and users whose failures are counted at once. When there are more, all begin anew.
 const COUNTED_MAX: usize = 10_000;
@@ -22,6 +25,7 @@ pub(super) enum Guesser {
     Address(IpAddr),
     /// A user's name, as a hash: names can be long.
     User(u64),
+    UserAtAddress(u64, IpAddr),
 }
 
 #[derive(Debug)]
@@ -31,14 +35,22 @@ struct Failures {
 }
 
 impl Guesser {
-    pub(super) fn address(address: IpAddr) -> Guesser {
-        Guesser::Address(match address.to_canonical() {
-            IpAddr::V6(address) => {
-                let network = u128::from(address) >> OWN_IPV6_BITS << OWN_IPV6_BITS;
-                Ipv6Addr::from(network).into()
-            }
-            address => address,
-        })
+    fn failures_max(self) -> u32 {
+        match self {
+            Guesser::UserAtAddress(..) => PAIR_FAILURES_MAX,
+            Guesser::Address(_) | Guesser::User(_) => FAILURES_MAX,
+        }
+    }
+}
+
+/// The same for all addresses that one machine can choose.
+pub(super) fn machine_of(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => {
+            let network = u128::from(address) >> OWN_IPV6_BITS << OWN_IPV6_BITS;
+            Ipv6Addr::from(network).into()
+        }
+        address => address,
     }
 }
 
@@ -60,7 +72,7 @@ impl FailedSignIns {
         };
         let failures = self.0.entry(guesser).or_insert(none);
         match failures.left(now) {
-            Some(left) if failures.count >= FAILURES_MAX => return Err(left),
+            Some(left) if failures.count >= guesser.failures_max() => return Err(left),
             Some(_) => failures.count += 1,
             None => {
                 *failures = Failures {
@@ -95,26 +107,27 @@ mod tests {
     use super::*;
 
     fn address(text: &str) -> Guesser {
-        Guesser::address(text.parse().unwrap())
+        Guesser::Address(machine_of(text.parse().unwrap()))
     }
 
     #[test]
     fn the_eleventh_failure_in_a_minute_is_refused_until_the_minute_is_over() {
         let (mut failed, start) = (FailedSignIns::default(), Instant::now());
+        let user = |user| Guesser::UserAtAddress(user, [10, 0, 0, 1].into());
         let after = |seconds| start + Duration::from_secs(seconds);
         for second in 0..10 {
-            assert_eq!(failed.add(Guesser::User(1), after(second)), Ok(()));
+            assert_eq!(failed.add(user(1), after(second)), Ok(()));
         }
-        let rejected = failed.add(Guesser::User(1), after(20));
+        let rejected = failed.add(user(1), after(20));
         assert_eq!(rejected, Err(Duration::from_secs(40)));
-        assert_eq!(failed.add(Guesser::User(2), after(20)), Ok(()));
-        assert_eq!(failed.add(Guesser::User(1), after(60)), Ok(()));
+        assert_eq!(failed.add(user(2), after(20)), Ok(()));
+        assert_eq!(failed.add(user(1), after(60)), Ok(()));
     }
 
     #[test]
     fn a_correct_password_does_not_count() {
         let (mut failed, now) = (FailedSignIns::default(), Instant::now());
-        for _ in 0..100 {
+        for _ in 0..1000 {
             assert_eq!(failed.add(address("10.0.0.1"), now), Ok(()));
             failed.take_back(address("10.0.0.1"));
         }

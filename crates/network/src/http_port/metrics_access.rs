@@ -1,23 +1,20 @@
-//! Decides who may read `/metrics`: everybody, or as soon as the cluster has users with passwords, those of them who may
-//! DESCRIBE the cluster.
+//! Decides who may read `/metrics`: whoever the other paths would let in, if that principal may describe the cluster.
 
-use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
-use ottla_security::http_basic::read_basic_login;
 use ottla_security::principal::Principal;
 
-use super::passwords::{HttpPasswords, PasswordRejection};
-use super::sign_in::http_peer;
-use crate::server::{ClientPeer, StoredUsers};
+use super::access::HttpAccess;
+use super::application::HttpConnection;
+use super::sign_in::{HttpSignIn, SignInRejection};
+use crate::server::ClientPeer;
 
 /// See the module documentation. Shared by `Arc`.
 pub struct MetricsAccess(Option<Guard>);
 
 /// The cluster's users, and what they may do.
 pub struct MetricsUsers {
-    pub users: Arc<dyn StoredUsers>,
+    pub sign_in: Arc<HttpSignIn>,
     /// Whether the client may read the metrics.
     pub is_authorized: Box<dyn Fn(&ClientPeer) -> bool + Send + Sync>,
 }
@@ -25,21 +22,16 @@ pub struct MetricsUsers {
 struct Guard {
     /// Unknown until the broker has read the cluster's metadata.
     users: OnceLock<MetricsUsers>,
-    /// Whether everybody may read the metrics until then.
-    is_open_at_start: bool,
-    passwords: Arc<HttpPasswords>,
+    /// Says which anonymous clients may read the metrics until then.
+    at_start: HttpAccess,
 }
 
 /// Why a client gets no metrics.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum MetricsRejection {
-    /// The broker does not know yet whether there are users.
+    /// The broker does not know the users and the ACLs yet.
     Starting,
-    NoPassword,
-    WrongPassword,
-    TooManyFailures {
-        wait: Duration,
-    },
+    NotAuthenticated(SignInRejection),
     NotAuthorized(Principal),
 }
 
@@ -49,12 +41,11 @@ impl MetricsAccess {
         MetricsAccess(None)
     }
 
-    /// Decides once [`MetricsAccess::set_users`] is called.
-    pub fn for_users(is_open_at_start: bool, passwords: Arc<HttpPasswords>) -> MetricsAccess {
+    /// Lets only the anonymous clients of `at_start` in until [`MetricsAccess::set_users`] is called.
+    pub fn for_users(at_start: HttpAccess) -> MetricsAccess {
         MetricsAccess(Some(Guard {
             users: OnceLock::new(),
-            is_open_at_start,
-            passwords,
+            at_start,
         }))
     }
 
@@ -68,35 +59,29 @@ impl MetricsAccess {
     /// `authorization` is the value of the request's header with this name.
     pub(super) async fn check(
         &self,
-        client: SocketAddr,
+        client: &HttpConnection,
         authorization: Option<&[u8]>,
     ) -> Result<(), MetricsRejection> {
         let Some(guard) = &self.0 else {
             return Ok(());
         };
-        let Some(access) = guard.users.get() else {
-            let is_open = guard.is_open_at_start.then_some(());
+        let Some(users) = guard.users.get() else {
+            let is_open = guard.at_start.admits_anonymous(client).then_some(());
             return is_open.ok_or(MetricsRejection::Starting);
         };
-        if !access.users.any_exists() {
+        // A scraper that needs no credentials is not rejected for those that it sends.
+        let unnamed = users.sign_in.identify(client, None).await;
+        if unnamed.is_ok_and(|it| (users.is_authorized)(&it.peer)) {
             return Ok(());
         }
-        let login = authorization.and_then(read_basic_login);
-        let login = login.ok_or(MetricsRejection::NoPassword)?;
-        let checked = guard
-            .passwords
-            .check(&access.users, &[], client.ip(), login);
-        let principal = checked.await.map_err(|rejection| match rejection {
-            PasswordRejection::Wrong => MetricsRejection::WrongPassword,
-            PasswordRejection::TooManyFailures { wait } => {
-                MetricsRejection::TooManyFailures { wait }
-            }
-        })?;
-        let peer = http_peer(client, principal);
-        if (access.is_authorized)(&peer) {
-            Ok(())
-        } else {
-            Err(MetricsRejection::NotAuthorized(peer.principal))
+        let caller = users.sign_in.identify(client, authorization).await;
+        let caller = caller.map_err(MetricsRejection::NotAuthenticated)?;
+        match caller.method {
+            _ if (users.is_authorized)(&caller.peer) => Ok(()),
+            Some(_) => Err(MetricsRejection::NotAuthorized(caller.peer.principal)),
+            None => Err(MetricsRejection::NotAuthenticated(
+                SignInRejection::NoCredentials,
+            )),
         }
     }
 }

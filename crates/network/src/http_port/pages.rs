@@ -1,6 +1,5 @@
 //! Builds the response to a request for one of the port's own paths, and passes on the others.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,8 +15,10 @@ use hyper::{Method, Request, Response, StatusCode};
 use parking_lot::Mutex;
 
 use super::application::{HttpApplication, HttpBody, HttpConnection};
+use super::guard::SiteGuard;
 use super::health::Health;
 use super::metrics_access::{MetricsAccess, MetricsRejection};
+use super::sign_in::SignInRejection;
 use crate::metrics::Metrics;
 
 /// The data of the pages.
@@ -26,6 +27,7 @@ pub struct Pages {
     /// For `/metrics`.
     pub metrics: Arc<Metrics>,
     pub metrics_access: Arc<MetricsAccess>,
+    pub guard: Arc<SiteGuard>,
     /// For `/livez` and `/readyz`.
     pub health: Arc<Health>,
     /// For all other paths.
@@ -45,10 +47,11 @@ const CHALLENGE: &str = "Basic realm=\"ottla\", charset=\"UTF-8\"";
 const INDEX: &str = "\
 ottla
 
-/metrics  metrics in Prometheus text format; requires authentication if the cluster has users
+/metrics  metrics in Prometheus text format
 /livez    200 if the process is healthy, 503 if it must be restarted
 /readyz   200 if the broker is ready for clients, otherwise 503 with the reason
 /subjects the schema registry (Confluent-compatible API)
+/topics   the REST gateway
 /ui/      the web console
 ";
 
@@ -60,7 +63,7 @@ impl Pages {
         client: &HttpConnection,
     ) -> Response<HttpBody> {
         let own = if OWN_PATHS.contains(&request.uri().path()) {
-            self.own_page(&request.into_parts().0, client.address).await
+            self.own_page(&request.into_parts().0, client).await
         } else {
             let application = self.application.lock().clone();
             if let Some(application) = application {
@@ -72,7 +75,7 @@ impl Pages {
         own.map(|body| body.map_err(|never| match never {}).boxed_unsync())
     }
 
-    async fn own_page(&self, request: &Parts, client: SocketAddr) -> Response<Full<Bytes>> {
+    async fn own_page(&self, request: &Parts, client: &HttpConnection) -> Response<Full<Bytes>> {
         let method = &request.method;
         if method != Method::GET && method != Method::HEAD {
             let rejection = "this path supports only GET and HEAD\n";
@@ -83,6 +86,10 @@ impl Pages {
         }
         match request.uri.path() {
             "/metrics" => {
+                if let Err(error) = self.guard.check(method, &request.headers) {
+                    let status = StatusCode::MISDIRECTED_REQUEST;
+                    return page(status, TEXT, error.message + "\n");
+                }
                 let authorization = request.headers.get(AUTHORIZATION);
                 let authorization = authorization.map(HeaderValue::as_bytes);
                 match self.metrics_access.check(client, authorization).await {
@@ -117,35 +124,33 @@ fn probe(state: Result<(), String>) -> Response<Full<Bytes>> {
 
 /// Says what to do, since people see the text in the state of Prometheus's target or from curl.
 fn rejected(rejection: &MetricsRejection) -> Response<Full<Bytes>> {
-    let text = match rejection {
-        MetricsRejection::Starting => {
-            "the broker is starting and cannot check permissions for metrics yet: see /readyz for its status".to_owned()
-        }
-        MetricsRejection::NoPassword => {
-            "authentication is required to read metrics: send a username and password (basic_auth in \
-             Prometheus, --user in curl)"
-                .to_owned()
-        }
-        MetricsRejection::WrongPassword => "invalid username or password".to_owned(),
-        MetricsRejection::TooManyFailures { wait } => {
-            format!("too many failed authentication attempts: try again in {} s", seconds(*wait))
-        }
-        MetricsRejection::NotAuthorized(principal) => format!(
-            "{principal} is not authorized to read metrics: the Describe permission on the cluster is required"
+    let (status, text) = match rejection {
+        MetricsRejection::Starting => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            "the broker is starting and cannot check permissions for metrics yet: see /readyz for its status".to_owned(),
         ),
-    };
-    let status = match rejection {
-        MetricsRejection::Starting => StatusCode::SERVICE_UNAVAILABLE,
-        MetricsRejection::NoPassword | MetricsRejection::WrongPassword => StatusCode::UNAUTHORIZED,
-        MetricsRejection::TooManyFailures { .. } => StatusCode::TOO_MANY_REQUESTS,
-        MetricsRejection::NotAuthorized(_) => StatusCode::FORBIDDEN,
+        MetricsRejection::NotAuthenticated(why) => {
+            let status = match why {
+                SignInRejection::NoCredentials
+                | SignInRejection::WrongPassword { .. }
+                | SignInRejection::InvalidToken(_) => StatusCode::UNAUTHORIZED,
+                SignInRejection::TooManyFailures { .. } => StatusCode::TOO_MANY_REQUESTS,
+                SignInRejection::NotEncrypted | SignInRejection::NoCertificate => StatusCode::FORBIDDEN,
+            };
+            (status, why.to_string())
+        }
+        MetricsRejection::NotAuthorized(principal) => (
+            StatusCode::FORBIDDEN,
+            format!("{principal} is not authorized to read metrics: the Describe permission on the cluster is required"),
+        ),
     };
     let mut response = page(status, TEXT, text + "\n");
     let headers = response.headers_mut();
     if status == StatusCode::UNAUTHORIZED {
         headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(CHALLENGE));
     }
-    if let MetricsRejection::TooManyFailures { wait } = rejection {
+    if let MetricsRejection::NotAuthenticated(SignInRejection::TooManyFailures { wait }) = rejection
+    {
         headers.insert(RETRY_AFTER, seconds(*wait).into());
     }
     response

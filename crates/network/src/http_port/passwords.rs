@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::LOGGER;
-use super::failed_sign_ins::{FailedSignIns, Guesser};
+use super::failed_sign_ins::{FailedSignIns, Guesser, machine_of};
 use super::remembered_sign_ins::{RememberedSignIns, SignInKey};
 use crate::server::{PasswordTurn, SHOWN_CHARACTERS_MAX, StoredPassword, StoredUsers};
 
@@ -47,6 +47,7 @@ struct Attempt {
     key: SignInKey,
     address: Guesser,
     user: Guesser,
+    pair: Guesser,
     stored: Option<StoredPassword>,
 }
 
@@ -75,7 +76,8 @@ impl HttpPasswords {
         let _first_in_queue = self.queues[hash as usize % USER_QUEUES].lock().await;
         let attempt = Attempt {
             key: (address, login.fingerprint(&self.key)),
-            address: Guesser::address(address),
+            address: Guesser::Address(machine_of(address)),
+            pair: Guesser::UserAtAddress(hash, machine_of(address)),
             user: Guesser::User(hash),
             stored: StoredPassword::find(&**users, &user),
         };
@@ -112,11 +114,15 @@ impl SignIns {
     /// There were too many failures: returns for how long no password is checked.
     fn begin(&mut self, attempt: &Attempt, now: Instant) -> Result<bool, Duration> {
         self.failed.add(attempt.address, now)?;
+        // A client that keeps sending an old password must not use up the attempts of its address.
+        let counted = self.failed.add(attempt.pair, now);
+        counted.inspect_err(|_| self.failed.take_back(attempt.address))?;
         let stored = attempt.stored.as_ref();
         // Failures of the user do not matter here, or others could shut out who has signed in already.
         let is_remembered = self.remembered.contains(&attempt.key, stored, now);
         if is_remembered {
-            self.failed.take_back(attempt.address)
+            self.failed.take_back(attempt.address);
+            self.failed.take_back(attempt.pair);
         } else {
             self.failed.add(attempt.user, now)?
         }
@@ -126,6 +132,7 @@ impl SignIns {
     fn succeeded(&mut self, attempt: Attempt, now: Instant) {
         self.failed.take_back(attempt.address);
         self.failed.take_back(attempt.user);
+        self.failed.take_back(attempt.pair);
         if let Some(stored) = attempt.stored {
             self.remembered.add(attempt.key, stored, now);
         }

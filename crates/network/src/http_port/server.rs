@@ -1,8 +1,8 @@
 //! Serves the connections of one address of the HTTP port. They are limited, so that they never get in the way of Kafka
 //! clients.
 //!
-//! One task accepts, and each connection has its own task. At [`CONNECTIONS_MAX`] open connections, the next one waits
-//! in the system's listen backlog. Slow clients are disconnected: request headers may take [`HEADERS_MAX`], and a whole
+//! One task accepts, and each connection has its own task. At [`CONNECTIONS_MAX`] open connections, the next one takes
+//! the [place](super::places) of another. Slow clients are disconnected: request headers may take [`HEADERS_MAX`], and a whole
 //! connection with all its requests [`CONNECTION_MAX`].
 
 use std::convert::Infallible;
@@ -11,6 +11,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::Abortable;
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, HeaderValue};
@@ -19,16 +20,16 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use ottla_platform::net::{Listener, Socket, may_keep_connection};
 use ottla_security::tls::MaybeTlsStream;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time;
 
 use super::LOGGER;
 use super::application::HttpConnection;
 use super::pages::Pages;
+use super::places::{CONNECTIONS_MAX, Place, Places};
 use crate::server::ListenerTls;
 
-const CONNECTIONS_MAX: usize = 512;
 /// With fewer free places, a connection ends after its response: clients that keep theirs must not shut out probes.
 const FREE_PLACES_MIN: usize = 64;
 /// So many are served even if file descriptors are short, since that is when metrics are needed.
@@ -50,7 +51,7 @@ const ACCEPT_REST: Duration = Duration::from_millis(100);
 struct HttpAcceptor {
     tls: Option<Arc<ListenerTls>>,
     pages: Pages,
-    places: Arc<Semaphore>,
+    places: Arc<Places>,
     stopping: watch::Sender<bool>,
 }
 
@@ -64,31 +65,29 @@ pub async fn serve(
     let acceptor = Arc::new(HttpAcceptor {
         tls,
         pages,
-        places: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+        places: Arc::default(),
         stopping: watch::Sender::new(false),
     });
     let mut connections = JoinSet::new();
     let mut stop = std::pin::pin!(stop);
     loop {
-        let place = tokio::select! {
-            () = &mut stop => break,
-            Some(_) = connections.join_next() => continue,
-            place = Arc::clone(&acceptor.places).acquire_owned() => place,
-        };
         let accepted = tokio::select! {
             () = &mut stop => break,
+            Some(_) = connections.join_next() => continue,
             accepted = listener.accept() => accepted,
         };
-        let open = CONNECTIONS_MAX - acceptor.places.available_permits();
+        let open = acceptor.places.taken();
         match accepted {
-            Ok((socket, _)) if open > CONNECTIONS_IN_SHORTAGE && !may_keep_connection(&socket) => {}
+            Ok((socket, _)) if open >= CONNECTIONS_IN_SHORTAGE && !may_keep_connection(&socket) => {
+            }
             Ok((socket, client)) => {
+                let (place, closing) = acceptor.places.enter(client.ip()).await;
                 let acceptor = Arc::clone(&acceptor);
                 connections.spawn(async move {
                     acceptor.pages.metrics.http.opened();
-                    acceptor.serve_connection(socket, client).await;
+                    let serving = acceptor.serve_connection(socket, client, &place);
+                    let _ = Abortable::new(serving, closing).await;
                     acceptor.pages.metrics.http.closed();
-                    drop(place);
                 });
             }
             Err(error) => {
@@ -106,8 +105,11 @@ pub async fn serve(
 }
 
 impl HttpAcceptor {
-    async fn serve_connection(&self, socket: Socket, address: SocketAddr) {
+    async fn serve_connection(&self, socket: Socket, address: SocketAddr, place: &Place) {
         let mut stops = self.stopping.subscribe();
+        let Ok(server) = socket.local_addr() else {
+            return;
+        };
         let (stream, certified) = match &self.tls {
             None => (MaybeTlsStream::Plain(socket), None),
             Some(tls) => match tls.accept_http(socket, address, HEADERS_MAX).await {
@@ -117,17 +119,20 @@ impl HttpAcceptor {
         };
         let client = &HttpConnection {
             address,
+            server_ip: server.ip(),
             is_encrypted: self.tls.is_some(),
             certified,
             kept: Arc::default(),
         };
         let service = service_fn(|request: Request<Incoming>| async move {
+            place.set_busy(true);
             let mut response = self.pages.respond(request, client).await;
+            place.set_busy(false);
             self.pages
                 .metrics
                 .http
                 .responded(response.status().as_u16());
-            if self.places.available_permits() < FREE_PLACES_MIN {
+            if CONNECTIONS_MAX - self.places.taken() < FREE_PLACES_MIN {
                 let close = HeaderValue::from_static("close");
                 response.headers_mut().insert(CONNECTION, close);
             }

@@ -19,7 +19,9 @@ impl HttpSignIn {
         cluster_secret: &[u8],
         now_ms: i64,
     ) -> Result<(HttpCaller, String), SignInRejection> {
-        if !self.takes_secrets(connection) {
+        if self.lacks_certificate(connection) {
+            return Err(SignInRejection::NoCertificate);
+        } else if !self.takes_secrets(connection) {
             return Err(SignInRejection::NotEncrypted);
         }
         let user = login.user().to_owned();
@@ -47,7 +49,8 @@ impl HttpSignIn {
         let claims = SessionClaims::open(token, cluster_secret, |user| self.credentials(user))?;
         let is_recent = now_ms.saturating_sub(claims.begun_ms) < self.config.http.session_ms;
         let (kind, name) = claims.principal;
-        (is_recent && self.takes_secrets(connection)).then(|| HttpCaller {
+        let is_accepted = self.takes_secrets(connection) && !self.lacks_certificate(connection);
+        (is_recent && is_accepted).then(|| HttpCaller {
             peer: http_peer(connection.address, Principal { kind, name }),
             method: Some(METHOD),
         })

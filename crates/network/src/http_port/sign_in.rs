@@ -5,19 +5,20 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_config::{Config, HTTP_LISTENER, ListenerConfig};
+use ottla_config::{Config, HTTP_LISTENER};
 use ottla_security::http_basic::read_basic_login;
 use ottla_security::principal::Principal;
 use ottla_security::sasl::PlainLogin;
 use ottla_security::secret::Secret;
-use ottla_security::tls::ClientAuth;
 
+use super::access::HttpAccess;
 use super::application::HttpConnection;
 use super::passwords::{HttpPasswords, PasswordRejection};
 use crate::server::{ClientGroups, ClientPeer, SHOWN_CHARACTERS_MAX, StoredUsers, TokenVerifier};
 
 pub struct HttpSignIn {
     pub config: Arc<Config>,
+    pub access: HttpAccess,
     pub users: Arc<dyn StoredUsers>,
     pub passwords: Arc<HttpPasswords>,
     /// Of the listeners with OAUTHBEARER.
@@ -50,6 +51,11 @@ pub enum SignInRejection {
          ottla.http.address, or set ottla.http.plaintext.passwords=true."
     )]
     NotEncrypted,
+    #[error(
+        "A client certificate is required, as on the Kafka listeners: connect with one to an https:// address that \
+         has listener.name.http.ssl.client.auth=required, or set ottla.http.access=authenticated."
+    )]
+    NoCertificate,
 }
 
 enum HttpCredentials {
@@ -65,6 +71,9 @@ impl HttpSignIn {
         connection: &HttpConnection,
         authorization: Option<&[u8]>,
     ) -> Result<HttpCaller, SignInRejection> {
+        if self.lacks_certificate(connection) {
+            return Err(SignInRejection::NoCertificate);
+        }
         // Clients that come from another registry may still send its password.
         let credentials = authorization.filter(|_| self.has_users());
         let Some(credentials) = credentials.map(HttpCredentials::read) else {
@@ -86,24 +95,23 @@ impl HttpSignIn {
         is_private || self.config.http.takes_plaintext_passwords
     }
 
+    /// Whether no credentials help this client, because it needs a certificate.
+    pub fn lacks_certificate(&self, connection: &HttpConnection) -> bool {
+        self.access == HttpAccess::Certified && connection.certified.is_none()
+    }
+
     pub fn has_users(&self) -> bool {
         let mut listeners = self.config.listeners.iter();
         self.users.any_exists() || listeners.any(|listener| listener.sasl.is_some())
     }
 
-    /// Anonymous clients are let in where a Kafka listener would let them in.
     fn without_credentials(
         &self,
         connection: &HttpConnection,
     ) -> Result<HttpCaller, SignInRejection> {
-        let lets_in = |listener: &ListenerConfig| {
-            let client_auth = listener.tls.as_ref().map(|tls| tls.client_auth);
-            let is_open = listener.sasl.is_none() && client_auth != Some(ClientAuth::Required);
-            is_open && (connection.is_local() || !listener.bind.is_loopback())
-        };
         let (principal, method) = match &connection.certified {
             Some(principal) => (principal.clone(), Some("TLS")),
-            None if self.config.listeners.iter().any(lets_in) => (Principal::anonymous(), None),
+            None if self.access.admits_anonymous(connection) => (Principal::anonymous(), None),
             None => return Err(SignInRejection::NoCredentials),
         };
         let peer = http_peer(connection.address, principal);
@@ -191,17 +199,12 @@ pub fn http_peer(address: SocketAddr, principal: Principal) -> ClientPeer {
 
 #[cfg(test)]
 mod tests {
-    use ottla_config::{Flags, Sources};
     use ottla_security::sasl::{Credential, ScramMechanism, UnknownUsers};
 
     use super::*;
+    use crate::http_port::testing::{SASL, connection, sign_in};
 
     const ANN: &str = "Basic YW5uOnNlY3JldA=="; // ann:secret
-    const SASL: [&str; 3] = [
-        "listeners=SASL_PLAINTEXT://0.0.0.0:0",
-        "sasl.enabled.mechanisms=PLAIN",
-        "listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_ann=\"secret\";",
-    ];
 
     struct NoStoredUsers(UnknownUsers);
 
@@ -228,27 +231,11 @@ mod tests {
         from: &str,
         header: Option<&str>,
     ) -> Result<String, SignInRejection> {
-        let flags = Flags {
-            set: settings.iter().map(ToString::to_string).collect(),
-            ..Flags::default()
-        };
-        let sources = Sources {
-            flags,
-            host_name: "broker".into(),
-            ..Sources::default()
-        };
-        let sign_in = HttpSignIn {
-            config: Arc::new(Config::build(sources).unwrap().config),
-            users: Arc::new(NoStoredUsers(UnknownUsers::new(b"test"))),
-            passwords: Arc::default(),
-            token_verifiers: Vec::new(),
-        };
-        let connection = HttpConnection {
-            address: SocketAddr::new(from.parse().unwrap(), 1),
-            is_encrypted: false,
-            certified: None,
-            kept: Arc::default(),
-        };
+        let sign_in = sign_in(
+            settings,
+            Arc::new(NoStoredUsers(UnknownUsers::new(b"test"))),
+        );
+        let connection = connection(from);
         let caller = sign_in
             .identify(&connection, header.map(str::as_bytes))
             .await;
@@ -265,6 +252,23 @@ mod tests {
         assert_eq!(name(&open, "10.0.0.1", None).await, anonymous);
         assert_eq!(name(&SASL, "127.0.0.1", None).await, rejected);
         assert_eq!(name(&SASL, "127.0.0.1", Some("Digest x")).await, rejected);
+    }
+
+    #[tokio::test]
+    async fn a_password_does_not_replace_a_certificate_that_the_listeners_require() {
+        let login = SASL[2].replace("sasl_plaintext", "sasl_ssl");
+        let mut settings = vec![
+            "listeners=SASL_SSL://0.0.0.0:0",
+            "ssl.keystore.location=key.pem",
+            "listener.name.sasl_ssl.ssl.client.auth=required",
+            SASL[1],
+            &login,
+        ];
+        let rejected = name(&settings, "127.0.0.1", Some(ANN)).await;
+        assert_eq!(rejected, Err(SignInRejection::NoCertificate));
+        settings.push("ottla.http.access=authenticated");
+        let accepted = name(&settings, "127.0.0.1", Some(ANN)).await;
+        assert_eq!(accepted, Ok("ann".into()));
     }
 
     #[tokio::test]

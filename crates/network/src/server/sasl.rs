@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_metadata::image::UserAccount;
 use ottla_platform::seed::secret_bytes;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{SaslHandshakeRequest, SaslHandshakeResponse, StrBytes};
@@ -28,6 +29,16 @@ pub trait StoredUsers: Send + Sync {
 
     /// Whether the user has any credential.
     fn exists(&self, user: &str) -> bool;
+
+    /// `None` for a user that is not in the cluster metadata.
+    fn account(&self, _user: &str) -> Option<UserAccount> {
+        None
+    }
+
+    /// Whether the user has not been deleted since, whether or not another one has got its name.
+    fn still_exists(&self, _account: &UserAccount) -> bool {
+        false
+    }
 
     /// Whether the cluster has users with passwords.
     fn any_exists(&self) -> bool;
@@ -73,6 +84,8 @@ pub struct ListenerSasl {
 pub(super) struct SaslExchange {
     listener: ListenerSasl,
     state: SaslState,
+    /// It is looked up before the password, so that the session does not outlive the user that had the password.
+    account: Option<UserAccount>,
 }
 
 #[expect(
@@ -117,6 +130,8 @@ pub(super) struct Authenticated {
 /// What a client has authenticated itself with. Its session ends if that is deleted.
 pub(super) enum SessionCredential {
     /// The password of one of the cluster's users.
+    Account(UserAccount),
+    /// The password of a user that only this broker has, or that was created during the authentication.
     StoredUser(String),
     DelegationToken(String),
     /// A user of the listener's settings, or an access token.
@@ -162,6 +177,7 @@ impl SaslExchange {
         SaslExchange {
             listener,
             state: SaslState::Start,
+            account: None,
         }
     }
 
@@ -202,6 +218,7 @@ impl SaslExchange {
                 let login = PlainLogin::read(token)
                     .map_err(|why| rejected(why, Mechanism::Plain, String::new()))?;
                 let user = login.user().to_owned();
+                self.account = self.listener.users.account(&user);
                 match self.check_password(login).await {
                     Ok(()) => Ok(self.authenticated(Vec::new(), Mechanism::Plain, user)),
                     Err(why) => Err(rejected(why, Mechanism::Plain, user)),
@@ -248,6 +265,7 @@ impl SaslExchange {
                     (user, login, credential)
                 }
                 ServerStep::LookUp { user, token: false } => {
+                    self.account = self.listener.users.account(&user);
                     let credential = self.listener.users.credential(mechanism, &user);
                     (user, None, credential)
                 }
@@ -356,10 +374,10 @@ impl SaslExchange {
                 } else {
                     Principal::user(user.clone())
                 },
-                credential: if is_stored {
-                    SessionCredential::StoredUser(user)
-                } else {
-                    SessionCredential::Other
+                credential: match self.account.clone() {
+                    _ if !is_stored => SessionCredential::Other,
+                    Some(account) => SessionCredential::Account(account),
+                    None => SessionCredential::StoredUser(user),
                 },
                 session_max: self.session_max(mechanism),
             }),

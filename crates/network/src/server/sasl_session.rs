@@ -60,6 +60,7 @@ impl SaslSession {
         validity.is_rejected
             || validity.until.is_some_and(|until| until <= Instant::now())
             || match &validity.credential {
+                SessionCredential::Account(account) => !self.listener.users.still_exists(account),
                 SessionCredential::StoredUser(user) => !self.listener.users.exists(user),
                 SessionCredential::DelegationToken(id) => {
                     !self.listener.users.has_delegation_token(id)

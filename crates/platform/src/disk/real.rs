@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io::{self, IoSlice};
 use std::os::fd::AsFd;
+use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -67,7 +68,10 @@ impl Disk for RealDisk {
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        fs::create_dir_all(path).map_err(|error| with_path(path, error))
+        // The logs hold records, the users' keys and the cluster's secret.
+        let mut builder = fs::DirBuilder::new();
+        let created = builder.recursive(true).mode(0o750).create(path);
+        created.map_err(|error| with_path(path, error))
     }
 
     fn read_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>> {

@@ -11,8 +11,12 @@ use super::limits::{
 };
 use super::node::{ANYTHING, JsonNodeId};
 use super::schema::JsonSchema;
+use crate::conversion::{TREE_BYTES_MAX, TREE_NODE_BYTES, vet_json};
 
 pub(super) fn check(schema: &JsonSchema, payload: &[u8]) -> Result<(), String> {
+    if payload.len() > TREE_BYTES_MAX / TREE_NODE_BYTES {
+        vet_json(payload)?;
+    }
     let record: Value =
         serde_json::from_slice(payload).map_err(|why| format!("invalid JSON: {why}"))?;
     if schema.record_depth_max < RECORD_DEPTH_MAX {

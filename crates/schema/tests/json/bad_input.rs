@@ -182,7 +182,8 @@ fn records_of_recursive_schemas_are_as_deep_as_the_stack_allows() {
         assert_ne!(mismatch(&long_way, "[1]"), "");
     }
     assert_eq!(mismatch(&schema(last), &nested("[@]", 127, "")), "");
-    assert!(mismatch(&schema(last), &nested("[@]", 100_000, "")).contains("recursion limit"));
+    assert!(mismatch(&schema(last), &nested("[@]", 128, "")).contains("recursion limit"));
+    assert!(mismatch(&schema(last), &nested("[@]", 100_000, "")).contains("nested deeper"));
 }
 
 #[test]

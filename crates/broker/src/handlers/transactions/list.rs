@@ -1,9 +1,13 @@
 //! ListTransactions: the transactional ids that this broker coordinates.
 
+use std::sync::Arc;
+
 use futures::future::join_all;
 use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::limits::{PATTERN_TIME_MAX, TRANSACTION_PATTERN_BYTES_MAX};
+use ottla_platform::clock::Clock;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::list_transactions_response::TransactionState;
 use ottla_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse, StrBytes};
@@ -18,10 +22,14 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ListTransactionsRequest)
         let code = ErrorCode::CoordinatorLoadInProgress;
         return Access::open(Open::Rejection).now(rejection(code));
     }
-    let Ok(pattern) = pattern(request.transactional_id_pattern.as_deref()) else {
+    let pattern = request.transactional_id_pattern.filter(|it| !it.is_empty());
+    if pattern
+        .as_ref()
+        .is_some_and(|it| it.len() > TRANSACTION_PATTERN_BYTES_MAX)
+    {
         let code = ErrorCode::InvalidRegularExpression;
         return Access::open(Open::Rejection).now(rejection(code));
-    };
+    }
     let named = |name: &StrBytes| {
         TransactionPhase::ALL
             .into_iter()
@@ -47,6 +55,10 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ListTransactionsRequest)
     });
     let answers = join_all(answers.collect::<Vec<_>>());
     let (access, visible) = call.visible(Operation::Describe);
+    let (patterns, clock) = (
+        Arc::clone(&call.broker.pattern_resolver),
+        Arc::clone(&call.broker.clock),
+    );
     access.later(async move {
         let mut all = Vec::new();
         for answer in answers.await {
@@ -55,25 +67,35 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ListTransactionsRequest)
                 all.extend(listed);
             }
         }
-        let is_shown = |it: &TransactionListing| {
-            let id = AclResource::TransactionalId(&it.transactional_id);
-            let matches_pattern = pattern
-                .as_ref()
-                .is_none_or(|it_is| it_is.is_match(&it.transactional_id));
-            matches_pattern && visible.contain(id)
-        };
-        let states = all.into_iter().filter(is_shown).map(shown).collect();
+        all.retain(|it| visible.contain(AclResource::TransactionalId(&it.transactional_id)));
+        if let Some(pattern) = pattern {
+            let matched = patterns.run_for_request(move || matching(&pattern, all, &*clock));
+            all = match matched.await {
+                Some(Some(matched)) => matched,
+                Some(None) => return rejection(ErrorCode::InvalidRegularExpression),
+                None => return rejection(ErrorCode::CoordinatorNotAvailable),
+            };
+        }
+        let states = all.into_iter().map(shown).collect();
         ListTransactionsResponse::default()
             .with_unknown_state_filters(unknown)
             .with_transaction_states(states)
     })
 }
 
-/// The pattern that whole ids have to match; `None` matches all.
-fn pattern(text: Option<&str>) -> Result<Option<Regex>, regex::Error> {
-    let text = text.filter(|text| !text.is_empty());
-    text.map(|text| Regex::new(&format!("^(?:{text})$")))
-        .transpose()
+/// Those whose whole ID matches. `None` if the pattern is invalid, or takes too long. Blocks.
+fn matching(
+    pattern: &str,
+    mut all: Vec<TransactionListing>,
+    clock: &dyn Clock,
+) -> Option<Vec<TransactionListing>> {
+    let pattern = Regex::new(&format!("^(?:{pattern})$")).ok()?;
+    let (deadline, mut is_late) = (clock.monotonic() + PATTERN_TIME_MAX, false);
+    all.retain(|it| {
+        is_late = is_late || clock.monotonic() > deadline;
+        !is_late && pattern.is_match(&it.transactional_id)
+    });
+    (!is_late).then_some(all)
 }
 
 fn shown(listed: TransactionListing) -> TransactionState {

@@ -96,6 +96,13 @@ fn of_disk(disk: &DiskFacts) -> Vec<CheckFinding> {
             "use a volume with ext4 or XFS",
         )
     }));
+    found.extend(disk.is_open_to_others.then(|| {
+        Warning.finding(
+            "permissions",
+            format!("other users of this machine can read the records, password hashes and cluster secret in {path}"),
+            format!("run `chmod o-rwx {path}`"),
+        )
+    }));
     let faster = "use a faster disk, or dedicate a disk to the broker";
     match (&disk.sync_error, disk.sync_median_ms) {
         (Some(error), _) => found.push(Warning.finding(

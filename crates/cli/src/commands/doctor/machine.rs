@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -34,6 +35,8 @@ pub(super) struct DiskFacts {
     pub(super) total_bytes: u64,
     pub(super) free_bytes: u64,
     pub(super) segments: u64,
+    /// Whether any user of this machine can enter the directory and one of its logs.
+    pub(super) is_open_to_others: bool,
     /// Of an append of 4 KiB with its sync.
     pub(super) sync_median_ms: Option<f64>,
     pub(super) sync_max_ms: Option<f64>,
@@ -92,11 +95,19 @@ fn disk(path: &Path) -> io::Result<DiskFacts> {
         total_bytes: RealDisk.total_bytes(&path)?,
         free_bytes: RealDisk.free_bytes(&path)?,
         segments: directories.flatten().flatten().filter(is_segment).count() as u64,
+        is_open_to_others: is_open_to_others(&path),
         sync_median_ms: ms(|sorted| sorted[sorted.len() / 2]),
         sync_max_ms: ms(|sorted| sorted[sorted.len() - 1]),
         sync_error: syncs.as_ref().err().map(ToString::to_string),
         path,
     })
+}
+
+fn is_open_to_others(log_dir: &Path) -> bool {
+    let is_open =
+        |path: &Path| fs::metadata(path).is_ok_and(|it| it.is_dir() && it.mode() & 0o001 != 0);
+    let mut logs = fs::read_dir(log_dir).into_iter().flatten().flatten();
+    log_dir.ancestors().all(is_open) && logs.any(|it| is_open(&it.path()))
 }
 
 /// Sorted, and at least one.

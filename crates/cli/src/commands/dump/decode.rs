@@ -219,7 +219,7 @@ fn metadata_json(record: &metadata::MetadataRecord) -> Value {
             "resource_type": record.resource_type,
             "resource": record.resource_name,
             "name": record.name,
-            "value": record.value,
+            "value": record.value.as_deref().map(|value| shown_config(record, value)),
         }),
         metadata::MetadataRecord::RemoveTopic(record) => json!({
             "type": "remove_topic",
@@ -325,6 +325,16 @@ fn metadata_json(record: &metadata::MetadataRecord) -> Value {
 
 fn nodes(nodes: &[NodeId]) -> Vec<i32> {
     nodes.iter().map(|node| node.0).collect()
+}
+
+/// As in DescribeConfigs, a broker config that Ottla does not know counts as a secret.
+fn shown_config<'a>(record: &metadata::ConfigRecord, value: &'a str) -> &'a str {
+    let is_of_broker = record.resource_type == ottla_metadata::image::ResourceType::Broker.code();
+    if is_of_broker && !ottla_config::is_known_setting(&record.name) {
+        "(hidden)"
+    } else {
+        value
+    }
 }
 
 #[cfg(test)]

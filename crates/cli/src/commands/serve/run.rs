@@ -151,6 +151,7 @@ fn log_addresses(node: &Node) {
         let scheme = if *is_encrypted { "https" } else { "http" };
         tracing::info!("Serving metrics on {scheme}://{address}/metrics");
         tracing::info!("Serving the schema registry on {scheme}://{address}");
+        tracing::info!("Serving the REST gateway on {scheme}://{address}/topics");
         tracing::info!("Serving the console on {scheme}://{address}/ui/");
     }
 }

@@ -16,7 +16,8 @@ use crate::output::Output;
 
 /// Delete users, so that they can no longer authenticate
 ///
-/// A deleted user's ACLs are kept, and would apply to a new user with the same name. To remove them, use `ottla
+/// This also ends the user's connections and deletes the delegation tokens that the user owns or has requested. A
+/// deleted user's ACLs are kept, and would apply to a new user with the same name. To remove them, use `ottla
 /// acl delete --principal`.
 #[derive(Args, Debug)]
 #[command(after_help = "\

@@ -9,4 +9,6 @@ mod table;
 mod topics;
 mod users;
 
+#[cfg(test)]
+pub(crate) use table::action_names;
 pub(super) use table::{done_message, serve};

@@ -35,3 +35,8 @@ pub(in crate::console) async fn serve(visit: &PageRequest) -> PageResult {
 pub(in crate::console) fn done_message(action: &str) -> Option<&'static str> {
     ACTIONS.iter().find(|it| it.0 == action).map(|it| it.1)
 }
+
+#[cfg(test)]
+pub(crate) fn action_names() -> impl Iterator<Item = &'static str> {
+    ACTIONS.iter().map(|it| it.0)
+}

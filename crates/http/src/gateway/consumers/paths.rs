@@ -20,7 +20,7 @@ use super::table::InstanceInUse;
 use crate::gateway::call::{GatewayCall, kafka_json, partition_of};
 use crate::gateway::error::{GatewayError, GatewayErrorCode, GatewayResult};
 use crate::gateway::json_slices::unprocessable;
-use crate::gateway::limits::{CONSUMER_BODY_BYTES_MAX, NAME_BYTES_MAX};
+use crate::gateway::limits::{CONSUMER_BODY_BYTES_MAX, NAME_BYTES_MAX, PATTERN_BYTES_MAX};
 use crate::registry::shown;
 
 #[derive(Deserialize)]
@@ -97,6 +97,24 @@ pub(in crate::gateway) async fn subscription(call: Arc<GatewayCall>) -> GatewayR
 pub(in crate::gateway) async fn subscribe(call: Arc<GatewayCall>) -> GatewayResult {
     let instance = InstanceInUse::of(&call)?;
     let sent: SubscriptionBody = body(&call)?;
+    let too_long = |what, bytes_max| {
+        Err(GatewayErrorCode::Unprocessable
+            .because(format!("{what} must not be longer than {bytes_max} bytes.")))
+    };
+    if sent
+        .topic_pattern
+        .as_ref()
+        .is_some_and(|it| it.len() > PATTERN_BYTES_MAX)
+    {
+        return too_long("'topic_pattern'", PATTERN_BYTES_MAX);
+    } else if sent
+        .topics
+        .iter()
+        .flatten()
+        .any(|it| it.len() > NAME_BYTES_MAX)
+    {
+        return too_long("A topic name", NAME_BYTES_MAX);
+    }
     let topics = sent.topics.filter(|it| !it.is_empty());
     let subscription = match (topics, sent.topic_pattern.filter(|it| !it.is_empty())) {
         (Some(topics), None) => GroupSubscription::Topics(topics),

@@ -3,6 +3,7 @@
 //! A request is dropped when its client goes away, so each method leaves a valid state wherever it waits.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +32,8 @@ pub(super) struct ConsumerState {
     client: Client,
     /// The owner's groups, whose rights the clients have.
     owner_groups: Arc<Vec<String>>,
+    /// The address of the owner's last request, by which ACLs judge the clients.
+    owner_ip: IpAddr,
     /// `None` without a subscription: the partitions are assigned by hand then.
     membership: Option<ConsumerMembership>,
     /// Why the last heartbeat was rejected.
@@ -48,6 +51,7 @@ impl ConsumerState {
             options,
             client: call.client.with_own_connections(),
             owner_groups: call.admission.caller.peer.groups.current(),
+            owner_ip: call.admission.caller.peer.address.ip(),
             membership: None,
             rejection: None,
             revoking_since: None,
@@ -57,14 +61,15 @@ impl ConsumerState {
         }
     }
 
-    /// A newer access token of the owner may name other groups.
+    /// A newer access token of the owner may name other groups, and a request may come from another host.
     pub(super) fn take_rights_of(&mut self, call: &GatewayCall) {
         let groups = call.admission.caller.peer.groups.current();
-        if groups != self.owner_groups {
+        let ip = call.admission.caller.peer.address.ip();
+        if groups != self.owner_groups || ip != self.owner_ip {
             self.client.close();
             self.client = call.client.with_own_connections();
             self.fetches = ConsumerFetches::new(&call.client, call.service().buffer.clone());
-            self.owner_groups = groups;
+            (self.owner_groups, self.owner_ip) = (groups, ip);
         }
     }
 

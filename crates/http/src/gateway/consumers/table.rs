@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ottla_config::Config;
+use ottla_metadata::image::UserAccount;
 use ottla_network::metrics::{Counter, MetricsPage};
+use ottla_network::server::StoredUsers;
 use ottla_security::principal::Principal;
 use parking_lot::Mutex;
 use tokio::sync::{MappedMutexGuard, MutexGuard};
@@ -18,6 +20,7 @@ use super::state::ConsumerState;
 use crate::gateway::call::GatewayCall;
 use crate::gateway::error::{GatewayError, GatewayErrorCode};
 use crate::gateway::service::GatewayService;
+use crate::share::share_of;
 
 /// A task looks at its consumer at least this often.
 const TICK_MAX: Duration = Duration::from_millis(500);
@@ -37,6 +40,8 @@ pub(in crate::gateway) struct ConsumerTable {
 
 struct ConsumerInstance {
     key: InstanceKey,
+    /// Set if the owner is one of the cluster's users. The consumer is deleted with that user.
+    account: Option<UserAccount>,
     /// Held while brokers are asked, so that one thing happens at a time. `None` once it is deleted.
     state: tokio::sync::Mutex<Option<ConsumerState>>,
     /// The requests under way, and when the last one has ended.
@@ -80,13 +85,28 @@ impl ConsumerTable {
                 self.count_max
             )));
         }
+        let (sign_in, caller) = (&call.admission.services.sign_in, &call.admission.caller);
+        let own = instances.keys().filter(|it| it.0 == key.0).count();
+        // Without users, all clients are the same principal.
+        if (caller.method.is_some() || sign_in.has_users())
+            && own >= share_of(self.count_max, instances.len() - own)
+        {
+            return Err(GatewayErrorCode::Busy.because(format!(
+                "Your {own} consumer instances are your share of this broker's limit \
+                 (ottla.gateway.consumers.max={}). Delete unused instances, or use another broker.",
+                self.count_max
+            )));
+        }
+        let account = sign_in.users.account(&key.0.name);
         let instance = Arc::new(ConsumerInstance {
+            account: account.filter(|_| caller.method == Some("Basic")),
             key: key.clone(),
             state: tokio::sync::Mutex::new(Some(state)),
             usage: Mutex::new((0, Instant::now())),
         });
         instances.insert(key, Arc::clone(&instance));
-        tokio::spawn(keep(Arc::clone(call.service()), instance));
+        let users = Arc::clone(&sign_in.users);
+        tokio::spawn(keep(Arc::clone(call.service()), users, instance));
         Ok(())
     }
 
@@ -125,8 +145,20 @@ fn remove(
 }
 
 /// The task of a consumer.
-async fn keep(service: Arc<GatewayService>, instance: Arc<ConsumerInstance>) {
+async fn keep(
+    service: Arc<GatewayService>,
+    users: Arc<dyn StoredUsers>,
+    instance: Arc<ConsumerInstance>,
+) {
     while !service.consumers.remove_if_idle(&instance) {
+        if instance
+            .account
+            .as_ref()
+            .is_some_and(|it| !users.still_exists(it))
+        {
+            remove(&mut service.consumers.instances.lock(), &instance);
+            return instance.close(false).await;
+        }
         let due_at = match &mut *instance.state.lock().await {
             Some(state) => state.maintain().await,
             None => return,

@@ -9,8 +9,8 @@ use super::change::RegistryDraft;
 use crate::image::Configs;
 use crate::record::{MetadataRecord, SchemaRecord, SubjectVersionRecord};
 use crate::registry::{
-    RegistryError, RegistryErrorCode, RegistryMode, SchemaKey, StoredSchema, SubjectName,
-    SubjectVersion,
+    RegistryError, RegistryErrorCode, RegistryMode, RegistryState, SchemaKey, StoredSchema,
+    SubjectName, SubjectVersion,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,12 +51,17 @@ impl RegisterSchema {
         draft.check_writable(subject)?;
         let is_import = state.mode(subject) == RegistryMode::Import;
         let last = state.versions(subject).next_back();
-        let next = following(last.map_or(0, |it| it.version), "versions")?;
+        let next = last.map_or(0, |it| it.version).checked_add(1);
+        let next = next.ok_or_else(|| {
+            RegistryError::not_permitted(format!(
+                "Subject {subject} has run out of version numbers."
+            ))
+        })?;
         let id = match (self.id, is_import) {
             (Some(id), true) => id,
             (None, false) => match state.id_of(subject.context(), &self.schema) {
                 Some(id) => id,
-                None => following(state.last_id(subject.context()), "IDs")?,
+                None => new_id(state, subject.context(), &self.schema),
             },
             (Some(_), false) => {
                 let message = format!(
@@ -136,8 +141,16 @@ pub(super) fn add_version(
     Ok(before != Some(version))
 }
 
-fn following(last: i32, what: &str) -> Result<i32, RegistryError> {
-    let used_up =
-        || RegistryError::not_permitted(format!("The registry has run out of schema {what}."));
-    last.checked_add(1).ok_or_else(used_up)
+/// The ID after the highest one that the context has ever had.
+///
+/// If an import has taken the highest possible one, the ID is derived from the schema's content instead. It then
+/// lies among a billion IDs, so it is very unlikely to be that of a different schema that was deleted.
+fn new_id(state: &RegistryState, context: &str, schema: &StoredSchema) -> i32 {
+    const DERIVED_MIN: i32 = 1 << 30;
+    state.last_id(context).checked_add(1).unwrap_or_else(|| {
+        let derived = DERIVED_MIN + (schema.guid.as_u128() % (1 << 30)) as i32;
+        let mut ids = (derived..=i32::MAX).chain(DERIVED_MIN..derived);
+        let free = ids.find(|id| state.schema(&SchemaKey::new(context, *id)).is_none());
+        free.expect("no registry has a billion schemas")
+    })
 }

@@ -206,7 +206,9 @@ fn ids_are_chosen_only_in_the_mode_import_and_never_for_another_schema() {
     assert_eq!(with_id(harness, 50, Some(7), "y"), Ok((7, 50)));
     assert_eq!(register(harness, "b", "z"), Ok((1, 51)));
     assert_eq!(with_id(harness, i32::MAX, None, "last"), Ok((8, i32::MAX)));
-    assert_eq!(register(harness, "b", "more"), Err(42205));
+    let (_, derived) = register(harness, "b", "more").unwrap();
+    let (_, next) = register(harness, "b", "even more").unwrap();
+    assert!(derived >= 1 << 30 && next >= 1 << 30 && derived != next);
 }
 
 #[test]

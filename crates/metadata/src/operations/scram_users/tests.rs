@@ -214,3 +214,15 @@ fn keys_and_salts_are_not_printed() {
          credential: ScramCredential { iterations: 4096, .. } }], secret: ClusterSecret([hidden]) }"
     );
 }
+
+#[test]
+fn an_account_outlives_a_new_password_but_not_a_new_user_with_its_name() {
+    let mut harness = cluster(1);
+    alter(&mut harness, vec![], vec![set("eve", SHA_256, 4096)]);
+    let account = harness.state().user_account("eve").unwrap();
+    alter(&mut harness, vec![], vec![set("eve", SHA_256, 5000)]);
+    assert!(harness.state().has_account(&account));
+    alter(&mut harness, vec![delete("eve", SHA_256)], vec![]);
+    alter(&mut harness, vec![], vec![set("eve", SHA_256, 6000)]);
+    assert!(!harness.state().has_account(&account));
+}

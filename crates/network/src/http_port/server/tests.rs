@@ -4,7 +4,8 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::http_port::{Health, MetricsAccess};
+use crate::http_port::testing::config;
+use crate::http_port::{Health, MetricsAccess, SiteGuard};
 use crate::metrics::Metrics;
 use crate::metrics::exposition::parse;
 
@@ -25,6 +26,7 @@ impl HttpHarness {
         let pages = Pages {
             metrics: Arc::clone(&metrics),
             metrics_access: Arc::new(MetricsAccess::open()),
+            guard: Arc::new(SiteGuard::new(&config(&[]))),
             health: Arc::clone(&health),
             application: Arc::default(),
         };
@@ -163,6 +165,32 @@ async fn clients_that_keep_their_connections_leave_room_for_probes() {
     let samples = parse(&server.metrics.render());
     let open = samples.iter().find(|it| it.0 == "ottla_http_connections");
     assert!(open.unwrap().1 < CONNECTIONS_MAX as f64);
+}
+
+#[tokio::test]
+async fn silent_clients_do_not_shut_out_probes() {
+    ottla_platform::process::raise_open_files();
+    let server = HttpHarness::start().await;
+    let mut silent = Vec::new();
+    for _ in 0..CONNECTIONS_MAX {
+        silent.push(connect("127.0.0.1", server.port).await.unwrap());
+    }
+    server.check("GET", "/livez", 200, "ok\n").await;
+    let mut last = silent.pop().unwrap();
+    let request = b"GET /livez HTTP/1.1\r\nhost: a\r\n\r\n";
+    last.write_all(request).await.unwrap();
+    assert!(last.read_u8().await.is_ok(), "it has not timed out yet");
+}
+
+#[tokio::test]
+async fn a_browser_needs_a_known_host_name_for_metrics_but_not_for_probes() {
+    let server = HttpHarness::start().await;
+    for (path, status) in [("/metrics", " 421 "), ("/livez", " 200 ")] {
+        let request =
+            format!("GET {path} HTTP/1.0\r\nhost: other.example\r\naccept-language: en\r\n\r\n");
+        let response = server.exchange(&request).await;
+        assert!(response.contains(status), "{response}");
+    }
 }
 
 #[tokio::test]

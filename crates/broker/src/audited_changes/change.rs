@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use ottla_broker_state::audit::{Activity, AuditedResource};
+use ottla_broker_state::audit::{Activity, AuditedResource, ResourceOutcome};
 use ottla_broker_state::context::BrokerContext;
 use ottla_metadata::acl::{Operation, PatternType, ResourceType};
 use ottla_network::server::{ClientPeer, HandlerReply, ResponseAction};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::api::ApiSpec;
 use ottla_protocol::request::{Request, RequestHeader};
+
+use super::outcomes::set_outcomes;
 
 /// A change that a client has asked for.
 pub(crate) struct AuditedChange {
@@ -19,7 +21,7 @@ pub(crate) struct AuditedChange {
 impl AuditedChange {
     /// `None` for requests that change nothing, or only records and offsets.
     #[expect(clippy::too_many_lines, reason = "one arm for each request")]
-    pub(crate) fn of(request: &Request) -> Option<AuditedChange> {
+    pub(crate) fn of(request: &Request, peer: &ClientPeer) -> Option<AuditedChange> {
         let (activity, kind, names): (_, _, Vec<String>) = match request {
             Request::CreateTopics(request) if !request.validate_only => {
                 let topics = request.topics.iter();
@@ -93,25 +95,53 @@ impl AuditedChange {
             Request::AlterUserScramCredentials(request) => {
                 let deleted = request.deletions.iter().map(|user| user.name.to_string());
                 let set = request.upsertions.iter().map(|user| user.name.to_string());
-                (Activity::Update, "user", deleted.chain(set).collect())
+                let activity = if request.upsertions.is_empty() {
+                    Activity::Delete
+                } else {
+                    Activity::Update
+                };
+                (activity, "user", deleted.chain(set).collect())
             }
             Request::AlterClientQuotas(request) if !request.validate_only => {
                 let entities = request.entries.iter().map(|entry| {
-                    let parts = entry.entity.iter().map(|part| {
-                        let name = part.entity_name.as_deref().unwrap_or("default");
-                        format!("{} {name}", &*part.entity_type)
-                    });
-                    parts.collect::<Vec<_>>().join(", ")
+                    quota_entity(
+                        entry
+                            .entity
+                            .iter()
+                            .map(|it| (&*it.entity_type, it.entity_name.as_deref())),
+                    )
                 });
                 (Activity::Update, "quota", entities.collect())
             }
             // The id of a new token is not known yet, and a token's HMAC is its secret.
-            Request::CreateDelegationToken(_) => (Activity::Create, "delegation token", Vec::new()),
+            Request::CreateDelegationToken(request) => {
+                let owner = match (&request.owner_principal_type, &request.owner_principal_name) {
+                    (Some(kind), Some(name)) if !name.is_empty() => format!("{kind}:{name}"),
+                    _ => peer.principal.to_string(),
+                };
+                (
+                    Activity::Create,
+                    "delegation token",
+                    vec![format!("token of {owner}")],
+                )
+            }
             Request::RenewDelegationToken(_) => (Activity::Update, "delegation token", Vec::new()),
             Request::ExpireDelegationToken(_) => (Activity::Delete, "delegation token", Vec::new()),
             Request::DeleteGroups(request) => {
                 let names = request.groups_names.iter().map(|name| name.to_string());
                 (Activity::Delete, "group", names.collect())
+            }
+            Request::OffsetDelete(request) => {
+                let names = request.topics.iter().map(|topic| topic.name.to_string());
+                (Activity::Delete, "committed offsets", names.collect())
+            }
+            Request::AlterReplicaLogDirs(request) => {
+                let topics = request.dirs.iter().flat_map(|dir| &dir.topics);
+                (
+                    Activity::Update,
+                    "topic",
+                    topics.map(|topic| topic.name.to_string()).collect(),
+                )
             }
             Request::AlterShareGroupOffsets(request) => (
                 Activity::Update,
@@ -156,7 +186,14 @@ impl AuditedChange {
             }
             _ => return None,
         };
-        let resources = names.into_iter().map(|name| AuditedResource { kind, name });
+        let details = details(request).into_iter().chain(std::iter::repeat(None));
+        let resources = names
+            .into_iter()
+            .zip(details)
+            .map(|(name, detail)| AuditedResource {
+                detail,
+                ..AuditedResource::new(kind, name)
+            });
         Some(AuditedChange {
             activity,
             resources: resources.collect(),
@@ -196,7 +233,7 @@ impl AuditedChange {
     }
 
     fn log(
-        &self,
+        mut self,
         broker: &BrokerContext,
         peer: &ClientPeer,
         api: &ApiSpec,
@@ -204,6 +241,7 @@ impl AuditedChange {
     ) {
         let mut errors = Vec::new();
         if let ResponseAction::Send(response) = action {
+            set_outcomes(&mut self.resources, response);
             response.for_each_error(|code| {
                 let name = ErrorCode::from_code(code).name();
                 if !errors.contains(&name) {
@@ -211,14 +249,43 @@ impl AuditedChange {
                 }
             });
         }
-        let Self {
-            activity,
-            resources,
-        } = self;
-        broker
-            .audit
-            .changed(peer, api.name, *activity, resources, &errors);
+        if errors.contains(&ErrorCode::RequestTimedOut.name()) {
+            let unknown = ResourceOutcome::of(ErrorCode::RequestTimedOut);
+            self.resources
+                .iter_mut()
+                .for_each(|it| _ = it.outcome.get_or_insert(unknown));
+        }
+        let audit = &broker.audit;
+        audit.changed(peer, api.name, self.activity, &self.resources, &errors);
     }
+}
+
+/// What the names of a request's resources do not say, in the same order.
+fn details(request: &Request) -> Vec<Option<String>> {
+    match request {
+        Request::CreateTopics(request) => Vec::from_iter(request.topics.iter().map(|topic| {
+            let source = topic
+                .configs
+                .iter()
+                .find(|it| &*it.name == "ottla.clone.of")?;
+            Some(format!("clone of {}", source.value.as_ref()?))
+        })),
+        Request::AlterUserScramCredentials(request) => {
+            let deleted = request.deletions.iter().map(|_| "password deleted");
+            let set = request.upsertions.iter().map(|_| "password set");
+            deleted.chain(set).map(|it| Some(it.to_owned())).collect()
+        }
+        Request::OffsetDelete(request) => {
+            let group = event_name(&request.group_id);
+            vec![Some(format!("deleted from group {group}")); request.topics.len()]
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// The beginning of a name that is repeated for many resources.
+fn event_name(name: &str) -> &str {
+    &name[..name.floor_char_boundary(255)]
 }
 
 /// A change whose outcome is not known yet. It is logged in any case: the client may not wait for the answer.
@@ -239,7 +306,10 @@ impl PendingChange {
 
 impl Drop for PendingChange {
     fn drop(&mut self) {
-        if let Some(change) = self.change.take() {
+        if let Some(mut change) = self.change.take() {
+            for resource in &mut change.resources {
+                resource.outcome = Some(ResourceOutcome::Unknown("the client has disconnected"));
+            }
             let unknown = [
                 "the client did not wait for the outcome, so the change may or may not have \
                  been applied",
@@ -252,7 +322,7 @@ impl Drop for PendingChange {
 }
 
 /// Kafka's types of resources with configurations.
-fn configured(resource_type: i8, name: &str) -> String {
+pub(super) fn configured(resource_type: i8, name: &str) -> String {
     let kind = match resource_type {
         2 => "topic",
         4 => "broker",
@@ -262,4 +332,13 @@ fn configured(resource_type: i8, name: &str) -> String {
         _ => "unknown",
     };
     format!("{kind} {name}")
+}
+
+/// Names a quota by the type and the name of each part of its entity.
+pub(super) fn quota_entity<'a>(parts: impl Iterator<Item = (&'a str, Option<&'a str>)>) -> String {
+    let parts = parts.map(|(kind, name)| format!("{kind} {}", name.unwrap_or("default")));
+    let mut parts = Vec::from_iter(parts);
+    // A response need not have the order of its request.
+    parts.sort_by(|a, b| b.cmp(a));
+    parts.join(", ")
 }

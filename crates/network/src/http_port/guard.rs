@@ -12,12 +12,12 @@ use hyper::{Method, Uri};
 use ottla_config::Config;
 use ottla_metadata::registry::{RegistryError, RegistryErrorCode};
 
-pub(crate) struct SiteGuard {
+pub struct SiteGuard {
     known_hosts: Vec<String>,
 }
 
 impl SiteGuard {
-    pub(crate) fn new(config: &Config) -> SiteGuard {
+    pub fn new(config: &Config) -> SiteGuard {
         let advertised = config.listeners.iter().map(|it| it.advertised(0).host);
         let bound = config.http.addresses.iter().map(|it| it.bind.host.clone());
         let named = config.http.hosts.iter().filter_map(|it| host_of(it));
@@ -26,7 +26,9 @@ impl SiteGuard {
         }
     }
 
-    pub(crate) fn check(&self, method: &Method, headers: &HeaderMap) -> Result<(), RegistryError> {
+    /// # Errors
+    /// The request may come from the page of another site.
+    pub fn check(&self, method: &Method, headers: &HeaderMap) -> Result<(), RegistryError> {
         let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
         let host = text(HOST.as_str()).unwrap_or_default();
         let (site, origin) = (text("sec-fetch-site"), text(ORIGIN.as_str()));
