@@ -188,6 +188,19 @@ fn secrets_on_disk_are_hidden_from_other_users_and_from_dumps() {
     let metadata = metadata.expect("there is a metadata log");
     let mode = metadata.metadata().expect("it exists").permissions().mode();
     assert_eq!(mode & 0o007, 0, "{mode:o}");
+    let warns = || {
+        let doctor = ottla("doctor --no-cluster --data").arg(broker.data_directory());
+        doctor.run().stdout.contains("chmod o-rwx")
+    };
+    assert!(!warns());
+    for directory in metadata.ancestors().take(3) {
+        std::fs::set_permissions(directory, PermissionsExt::from_mode(0o755)).expect("it is ours");
+    }
+    let is_open = |it: &std::path::Path| {
+        it.metadata()
+            .is_ok_and(|it| it.permissions().mode() & 0o001 != 0)
+    };
+    assert_eq!(warns(), metadata.ancestors().all(is_open));
     let dump = ottla("dump --records").arg(&metadata).succeed();
     dump.expect_text("my.plugin.password")
         .expect_text("123456789");

@@ -107,3 +107,15 @@ fn the_port_of_brokers_is_not_left_open_beside_secured_clients() {
         ]
     );
 }
+
+#[test]
+fn acls_beside_an_open_inter_broker_port_cause_a_warning() {
+    let acls = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let warnings = built(set(&[acls, REMOTE])).warnings;
+    assert!(
+        warnings[0].starts_with("ACLs do not apply to the inter-broker listener"),
+        "{warnings:?}"
+    );
+    let secret = format!("ottla.peer.secret={SECRET}");
+    assert!(built(set(&[acls, REMOTE, &secret])).warnings.is_empty());
+}

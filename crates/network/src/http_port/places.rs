@@ -63,7 +63,7 @@ impl Places {
     fn try_enter(self: &Arc<Self>, client: IpAddr) -> Result<(Place, AbortRegistration), Instant> {
         let (mut state, now) = (self.state.lock(), Instant::now());
         if state.taken.len() >= CONNECTIONS_MAX {
-            let (number, until) = state.next_to_close();
+            let (number, until) = state.next_to_close(now);
             if until > now {
                 return Err(until);
             } else if let Some(closed) = state.taken.remove(&number) {
@@ -90,13 +90,15 @@ impl Places {
 
 impl PlacesState {
     /// The oldest connection of the machine that has the most, an idle one if possible, and when it may be closed.
-    fn next_to_close(&self) -> (u64, Instant) {
+    fn next_to_close(&self, now: Instant) -> (u64, Instant) {
         let mut counts: BTreeMap<IpAddr, usize> = BTreeMap::new();
         for occupant in self.taken.values() {
             *counts.entry(occupant.machine).or_default() += 1;
         }
         let all = self.taken.iter();
-        let found = all.min_by_key(|(_, it)| (Reverse(counts[&it.machine]), it.is_busy));
+        // To wait for a new idle connection would let its client slow down all who are accepted after it.
+        let is_spare = |it: &Occupant| !it.is_busy && it.since + PLACE_TIME_MIN <= now;
+        let found = all.min_by_key(|(_, it)| Reverse((counts[&it.machine], is_spare(it))));
         let (number, occupant) = found.expect("all places are taken");
         (*number, occupant.since + PLACE_TIME_MIN)
     }
@@ -138,6 +140,10 @@ mod tests {
         let is_closed = |at: &usize| held[*at].1.handle().is_aborted();
         assert!((0..CONNECTIONS_MAX).filter(is_closed).eq([2]));
         assert_eq!(places.taken(), CONNECTIONS_MAX);
+        held.iter().for_each(|(place, _)| place.set_busy(true));
+        for _ in 0..3 {
+            held.push(enter(greedy).now_or_never().expect("a busy one is closed"));
+        }
         held.clear();
         assert_eq!(places.taken(), 1);
     }

@@ -97,6 +97,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn white_space_that_is_hard_to_see_causes_a_warning() {
+        assert_eq!(surprise_in("two words"), None);
+        assert!(surprise_in("secret ").is_some_and(|it| it.contains("white space")));
+        assert!(surprise_in("secret\n").is_some_and(|it| it.contains("line break")));
+    }
+
+    #[test]
     fn a_file_may_have_a_byte_order_mark_and_one_end_of_a_line() {
         for (bytes, expected) in [
             (&b"secret"[..], "secret"),
