@@ -67,6 +67,7 @@ fn vet_tree(text: &[u8], bytes_max: usize) -> Result<(), String> {
     Ok(())
 }
 
+#[cfg(feature = "schemas")]
 pub(crate) fn check_tree(tree_bytes: usize) -> Result<(), String> {
     check_tree_within(tree_bytes, TREE_BYTES_MAX)
 }
