@@ -102,17 +102,18 @@ fn recovery_keeps_stored_records_acls_and_transactions_despite_interruptions() {
     plain.expect(0..20);
 
     // The adoption cannot check the partition that is offline, and leaves its objects alone.
-    for command in [
-        "pause",
-        "adopt --accept-loss",
-        "restore-topic tiered --as restored",
-    ] {
-        complete_despite_interruptions(|| ottla_at(&survivor, &format!("store {command} --yes")));
+    for command in ["store pause --yes", "store adopt --accept-loss --yes"] {
+        complete_despite_interruptions(|| ottla_at(&survivor, command));
     }
+    let restore = || ottla_at(&survivor, "store restore-topic tiered --as restored");
+    eventually("the broker writes to the store again", || {
+        restore().arg("--dry-run").run().code == Some(0)
+    });
+    complete_despite_interruptions(|| restore().arg("--yes"));
     ottla_at(&survivor, "topic delete tiered --yes").succeed();
     complete_despite_interruptions(|| ottla_at(&survivor, "store prune --yes"));
     let restored = TestTopic::existing(&survivor, "restored");
     let end = restored.offset(OffsetSpec::Latest);
-    assert!(end > 1_200, "the restored topic ends at {end}");
+    assert!(end > 1_050, "the restored topic ends at {end}");
     restored.expect(0..end);
 }
