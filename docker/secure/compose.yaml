@@ -21,7 +21,7 @@ x-environment: &environment
   OTTLA_SSL_KEYSTORE_LOCATION: /etc/ottla/broker.pem
   OTTLA_SSL_TRUSTSTORE_LOCATION: /etc/ottla/authority.pem
   OTTLA_AUTHORIZER_CLASS_NAME: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-  # The HTTP ports are published only to this machine, whose connections come from the network of the containers.
+  # The HTTP ports are published only on this machine, but a broker sees those connections as remote.
   OTTLA_HTTP_PLAINTEXT_PASSWORDS: "true"
   # It has TLS, so its certificate is also that by which brokers know each other on 9093.
   OTTLA_INTER_BROKER_LISTENER_NAME: INSIDE

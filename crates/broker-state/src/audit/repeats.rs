@@ -1,5 +1,6 @@
 //! Keeps the audit log short: an event that comes again and again is logged at once and then each minute, with how often it
-//! has happened. Repetitions are logged after their minute even if the event does not come again. From one address, only so many different events are logged in a minute.
+//! has happened. Repetitions are logged after their minute even if the event does not come again.
+//! From one address, only so many different events are logged in a minute.
 
 use std::collections::BTreeMap;
 

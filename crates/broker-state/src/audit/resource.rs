@@ -13,7 +13,7 @@ pub struct AuditedResource {
     pub outcome: Option<ResourceOutcome>,
 }
 
-/// The texts name errors.
+/// The result of a change for one resource. Each string is the name of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResourceOutcome {
     Applied,

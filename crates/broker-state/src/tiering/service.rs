@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use super::status::StoreProblems;
 use crate::context::BrokerContext;
 
-/// How long a step that others wait for may wait for the store.
+/// The timeout for reading from the store while a recovery or the creation of a replica is waiting.
 pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct TieredStorage {

@@ -36,5 +36,5 @@ pub(super) const READ_WAIT_MAX: Duration = Duration::from_secs(30);
 pub(super) const NAME_BYTES_MAX: usize = 255;
 /// The body of a request about a consumer, which limits its topics and partitions.
 pub(super) const CONSUMER_BODY_BYTES_MAX: usize = 256 << 10;
-/// The longest `topic_pattern`. Kafka's protocol has no longer strings.
+/// The longest `topic_pattern`. It is the maximum length of a string in Kafka's protocol.
 pub(super) const PATTERN_BYTES_MAX: usize = i16::MAX as usize;

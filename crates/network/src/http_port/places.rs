@@ -96,7 +96,7 @@ impl PlacesState {
             *counts.entry(occupant.machine).or_default() += 1;
         }
         let all = self.taken.iter();
-        // To wait for a new idle connection would let its client slow down all who are accepted after it.
+        // Waiting until a new idle connection may be closed would delay every client that connects after it.
         let is_spare = |it: &Occupant| !it.is_busy && it.since + PLACE_TIME_MIN <= now;
         let found = all.min_by_key(|(_, it)| Reverse((counts[&it.machine], is_spare(it))));
         let (number, occupant) = found.expect("all places are taken");
