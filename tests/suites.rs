@@ -22,6 +22,7 @@ mod java_client;
 mod kafka_tools;
 #[path = "compat/kcat.rs"]
 mod kcat;
+mod kerberos;
 mod machine;
 mod manual;
 mod monitoring;
@@ -58,6 +59,7 @@ const SUITES: &[NamedSuite] = &[
     ("java_client", java_client::suite),
     ("kafka_tools", kafka_tools::suite),
     ("security", security::suite),
+    ("kerberos", kerberos::suite),
     ("monitoring", monitoring::suite),
     ("machine", machine::suite),
     ("registry", registry::suite),

@@ -236,6 +236,19 @@ tests:
               runbook: docs/alerts.md#ottlacertificateexpiring
   - interval: 1m
     input_series:
+      - { series: 'ottla_oauth_signing_keys{instance="b1", listener="OAUTH"}', values: 0+0x30 }
+      - { series: 'ottla_oauth_signing_keys{instance="b2", listener="OAUTH"}', values: 0 2+0x30 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: OttlaNoSigningKeys }
+      - eval_time: 25m
+        alertname: OttlaNoSigningKeys
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b1, listener: OAUTH }
+            exp_annotations:
+              summary: "Listener OAUTH on b1 has no OAuth signing keys, so it accepts no access token."
+              runbook: docs/alerts.md#ottlanosigningkeys
+  - interval: 1m
+    input_series:
       - { series: 'process_open_fds{job="ottla", instance="b1"}', values: 900+0x30 }
       - { series: 'process_max_fds{job="ottla", instance="b1"}', values: 1000+0x30 }
       - { series: 'process_open_fds{job="ottla", instance="b2"}', values: 100+0x30 }

@@ -118,6 +118,13 @@ groups:
         annotations:
           summary: "The TLS certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within two weeks."
           runbook: docs/alerts.md#ottlacertificateexpiring
+      - alert: OttlaNoSigningKeys
+        expr: ottla_oauth_signing_keys == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Listener {{ $labels.listener }} on {{ $labels.instance }} has no OAuth signing keys, so it accepts no access token."
+          runbook: docs/alerts.md#ottlanosigningkeys
       - alert: OttlaFileDescriptors
         expr: process_open_fds{job="ottla"} / process_max_fds > 0.8
         for: 5m

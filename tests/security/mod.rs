@@ -7,6 +7,8 @@ mod certificates;
 mod clients;
 mod delegation_tokens;
 mod http;
+mod key_sets;
+mod key_stores;
 mod peers;
 mod quotas;
 mod roles;
@@ -67,6 +69,8 @@ pub(crate) fn suite() -> Suite {
     roles::add_to(&mut suite);
     quotas::add_to(&mut suite);
     certificates::add_to(&mut suite);
+    key_stores::add_to(&mut suite);
+    key_sets::add_to(&mut suite);
     peers::add_to(&mut suite);
     running_cluster::add_to(&mut suite);
     tokens::add_to(&mut suite);

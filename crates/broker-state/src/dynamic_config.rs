@@ -10,19 +10,34 @@ use ottla_config::Config;
 use ottla_metadata::config::DynamicBrokerConfigs;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::operations::CreationDefaults;
-use tokio::sync::watch;
+use parking_lot::Mutex;
+use tokio::sync::{mpsc, oneshot, watch};
+
+/// Asks the task that owns the listeners' keys whether it could use the key stores of a configuration.
+pub struct KeyStoreCheck {
+    pub config: Config,
+    /// If they are usable, the task also reloads the current files, as Kafka does when a path is set again.
+    pub reloads: bool,
+    pub result: oneshot::Sender<Result<(), String>>,
+}
 
 /// See the module documentation.
 pub struct DynamicConfig {
     static_config: Arc<Config>,
     topic_defaults: ArcSwap<CreationDefaults>,
     broker_config: watch::Sender<Arc<Config>>,
+    /// It has room for one check. Further requests wait, until their timeout.
+    key_store_checks: mpsc::Sender<KeyStoreCheck>,
+    unclaimed_checks: Mutex<Option<mpsc::Receiver<KeyStoreCheck>>>,
 }
 
 impl DynamicConfig {
     /// Starts with the static configuration.
     pub fn new(static_config: Arc<Config>, topics: CreationDefaults) -> Self {
+        let (key_store_checks, checks) = mpsc::channel(1);
         DynamicConfig {
+            key_store_checks,
+            unclaimed_checks: Mutex::new(Some(checks)),
             topic_defaults: ArcSwap::from_pointee(topics),
             broker_config: watch::Sender::new(Arc::clone(&static_config)),
             static_config,
@@ -32,6 +47,35 @@ impl DynamicConfig {
     /// The broker's current configuration, and each change of it.
     pub fn watch_broker_config(&self) -> watch::Receiver<Arc<Config>> {
         self.broker_config.subscribe()
+    }
+
+    /// Checks that the listeners could use the key stores of this configuration. See [`KeyStoreCheck`].
+    ///
+    /// # Errors
+    /// They could not, for this reason.
+    pub async fn check_key_stores(&self, config: Config, reloads: bool) -> Result<(), String> {
+        let (result, checked) = oneshot::channel();
+        let check = KeyStoreCheck {
+            config,
+            reloads,
+            result,
+        };
+        // A check that cannot be sent is dropped, which the receiver notices.
+        let _ = self.key_store_checks.send(check).await;
+        checked
+            .await
+            .unwrap_or_else(|_| Err("the broker is shutting down".to_owned()))
+    }
+
+    /// The checks, for the one task that answers them.
+    ///
+    /// # Panics
+    /// It is called twice.
+    pub fn take_key_store_checks(&self) -> mpsc::Receiver<KeyStoreCheck> {
+        self.unclaimed_checks
+            .lock()
+            .take()
+            .expect("one task owns the keys of the listeners")
     }
 
     /// The current defaults for topics and groups.

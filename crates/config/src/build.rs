@@ -15,6 +15,7 @@ use super::error::{ConfigError, InvalidValueReason};
 use super::founding::founding_user;
 use super::groups::groups;
 use super::internal_topics::{InternalTopicSettings, internal_topic};
+use super::jaas_file::JaasFile;
 use super::listeners;
 use super::log_dirs;
 use super::numbers::{int, size, time};
@@ -51,6 +52,7 @@ impl Config {
         let providers = ConfigProviders::take(&mut given, environment, files);
         let mut settings = MergedSettings::merge(given, &providers, &mut report);
         report.check()?;
+        settings.jaas_file = JaasFile::read(&settings, files, &mut report);
 
         let listeners = listeners::resolve_listeners(&mut settings, &host_name, &mut report)
             .unwrap_or_default();

@@ -3,6 +3,7 @@
 
 use ottla_metadata::config::{BrokerSettingStatus, DynamicBrokerConfigs, LEAVING_BROKERS};
 
+use super::dynamic_key_stores::key_store_setting;
 use super::kafka::is_known_setting;
 use super::key::SettingDefinition;
 use super::keys;
@@ -46,6 +47,8 @@ pub fn is_dynamic(name: &str) -> bool {
 pub fn classify_setting(name: &str, text: &str) -> BrokerSettingStatus {
     match keys::find(name).filter(|_| is_dynamic(name)) {
         Some(key) => BrokerSettingStatus::Dynamic(check(key, text)),
+        // The broker that such a config is for validates it, because only that broker can read the files.
+        None if key_store_setting(name).is_some() => BrokerSettingStatus::Dynamic(Ok(())),
         None if is_known_setting(name) => BrokerSettingStatus::ReadOnly,
         None => BrokerSettingStatus::Unknown,
     }
@@ -78,12 +81,17 @@ impl Config {
             .flatten()
             .flatten()
         {
-            if classify_setting(name, text) == BrokerSettingStatus::Dynamic(Ok(())) {
+            if is_dynamic(name)
+                && classify_setting(name, text) == BrokerSettingStatus::Dynamic(Ok(()))
+            {
                 settings.override_value(name, text);
             }
         }
         // The values have been validated before, so the report stays empty.
         let mut report = ConfigReport::default();
+        let with_key_stores = dynamic
+            .per_broker
+            .and_then(|own| self.with_key_stores(own).ok());
         Config {
             network: build::network(&settings, &mut report),
             log: build::log(&settings),
@@ -92,7 +100,7 @@ impl Config {
             balance: balance::balance(&settings),
             producers: build::producers(&settings),
             share_groups: super::share::share_groups(&settings),
-            ..self.clone()
+            ..with_key_stores.unwrap_or_else(|| self.clone())
         }
     }
 }

@@ -9,6 +9,7 @@
 
 use std::path::Path;
 
+use super::jaas_file::JAAS_FILE;
 use super::kafka::{SettingSupport, own_suggestion, setting_support, suggestion};
 use super::providers::FileReader;
 use super::raw_setting::{RawSetting, SettingSource};
@@ -134,11 +135,14 @@ fn from_kafka_variables(
             || SECRET_FILES.iter().any(|(name, ..)| name == variable)
             || is_kubernetes_service(rest, value)
             || value.is_empty();
-        if variable == JVM_OPTIONS && value.contains("java.security.auth.login.config") {
-            report.warn(format!(
-                "{variable} (environment) names a JAAS file, which Ottla does not read: define SASL/PLAIN \
-                 users in listener.name.<listener>.plain.sasl.jaas.config"
-            ));
+        if let Some(path) = jaas_file(value).filter(|_| variable == JVM_OPTIONS) {
+            given.push(RawSetting {
+                key: JAAS_FILE.to_owned(),
+                value: path.to_owned(),
+                source: SettingSource::Environment {
+                    variable: variable.clone(),
+                },
+            });
         }
         if is_other {
             continue;
@@ -161,6 +165,17 @@ fn from_kafka_variables(
         }
     }
     given
+}
+
+/// The JAAS file in the options of a JVM. A second `=` tells Java to read no other file.
+fn jaas_file(options: &str) -> Option<&str> {
+    let mut options = options
+        .split_whitespace()
+        .rev()
+        .map(|it| it.trim_matches(['"', '\'']));
+    let path = options.find_map(|it| it.strip_prefix("-Djava.security.auth.login.config="))?;
+    let path = path.trim_start_matches(['=', '"', '\'']);
+    Some(path.strip_prefix("file:").unwrap_or(path))
 }
 
 /// As in Kafka's images, these override the variables of the settings themselves.
@@ -297,10 +312,9 @@ mod tests {
         let mistaken = "KAFKA_LOG_RETENTON_MS (environment) is ignored: there is no such setting; did you mean \
                         KAFKA_LOG_RETENTION_MS?";
         check("KAFKA_LOG_RETENTON_MS", "1", None, Some(mistaken));
-        let jaas = "KAFKA_OPTS (environment) names a JAAS file, which Ottla does not read: define SASL/PLAIN users in \
-             listener.name.<listener>.plain.sasl.jaas.config";
         let options = "-Djava.security.auth.login.config=/etc/kafka/secrets/jaas.conf";
-        check("KAFKA_OPTS", options, None, Some(jaas));
+        check("KAFKA_OPTS", options, Some(JAAS_FILE), None);
+        check("KAFKA_OPTS", "-Xmx1g", None, None);
     }
 
     #[test]

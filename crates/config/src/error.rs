@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use ottla_security::jaas::{JaasError, PLAIN_MODULE};
+use ottla_security::jaas::JaasError;
 use ottla_security::name_mapping::RulesError;
 use ottla_security::protocol::SecurityProtocol;
 use ottla_security::tls::options::{CERTIFICATES, KEY, TlsOptionError};
@@ -225,16 +225,32 @@ pub enum TlsProblem {
 /// Why a SASL setting is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SaslProblem {
-    #[error("GSSAPI (Kerberos) is not supported: use SCRAM-SHA-512, OAUTHBEARER or mTLS")]
-    OnlyGssapi,
+    #[error(
+        "GSSAPI (Kerberos) requires a Krb5LoginModule in {setting} or in a JAAS file; if you do not use Kerberos, \
+         list only other mechanisms, such as SCRAM-SHA-512, in sasl.enabled.mechanisms"
+    )]
+    NoKerberosLogin { setting: String },
+    #[error("the Krb5LoginModule requires the option {0}")]
+    NoKerberosOption(&'static str),
+    #[error("this setting differs from the JAAS option serviceName: remove one of them")]
+    OtherServiceName,
+    #[error(transparent)]
+    MappingRules(#[from] RulesError),
     #[error("listener {listener} requires a SASL mechanism, for example SCRAM-SHA-512")]
     NoMechanism { listener: String },
-    #[error("`{0}` is not one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER")]
+    #[error("`{0}` is not one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI")]
     UnknownMechanism(String),
     #[error(
-        "OAUTHBEARER requires the authorization server's public keys (JWKS): specify their https: or file: URL"
+        "OAUTHBEARER requires the authorization server's public keys (JWKS): specify their https: or file: URL. \
+         To accept unsigned tokens in tests, set ottla.sasl.oauthbearer.allow.unsigned=true"
     )]
     NoTokenKeys,
+    #[error("this setting conflicts with sasl.oauthbearer.jwks.endpoint.url: remove one of them")]
+    UnsignedWithKeys,
+    #[error(
+        "the option unsecuredValidatorAllowableClockSkewMs must be a number that is not negative"
+    )]
+    UnsignedClockSkew,
     #[error("the URL must begin with https:, http: or file:")]
     TokenKeysUrl,
     #[error(
@@ -246,8 +262,8 @@ pub enum SaslProblem {
     TrustStore(#[from] TlsOptionError),
     #[error(transparent)]
     Jaas(#[from] JaasError),
-    #[error("the login module must be {PLAIN_MODULE}")]
-    OtherModule,
+    #[error("the login module must be {0}")]
+    OtherModule(&'static str),
 }
 
 fn did_you_mean(nearest: Option<&str>) -> String {

@@ -8,22 +8,26 @@
 //! - `providers` resolves placeholders in values.
 //! - `settings` and `merge` apply the precedence of the sources.
 //! - `listeners`, `listener_setting_names` and `listener_settings` configure the listeners.
-//! - `tls`, `sasl` and `oauth` configure encryption and authentication.
+//! - `tls`, `sasl`, `oauth`, `kerberos` and `jaas_file` configure encryption and authentication.
 //! - `peers` configures the connections between brokers, and `founding` the first user of a new cluster.
-//! - `build` creates the typed configuration, `dynamic` applies changes at run time, and `print` displays it.
+//! - `build` creates the typed configuration, `dynamic` and `dynamic_key_stores` apply changes at run time, and
+//!   `print` displays it.
 
 mod address;
 mod authorizer;
 mod balance;
 mod build;
 mod dynamic;
+mod dynamic_key_stores;
 mod environment;
 mod error;
 mod founding;
 mod groups;
 mod http;
 mod internal_topics;
+mod jaas_file;
 mod kafka;
+mod kerberos;
 mod key;
 pub mod keys;
 mod listener_setting_names;
@@ -58,6 +62,7 @@ pub use authorizer::AuthorizerSettings;
 pub use balance::BalanceSettings;
 pub use build::BuiltConfig;
 pub use dynamic::{classify_setting, is_dynamic};
+pub use dynamic_key_stores::{KeyStoreConfigError, is_dynamic_for_listeners, key_store_setting};
 pub use error::{
     ConfigError, ConfigProblem, InvalidValueReason, ListenerProblem, SaslProblem, TlsProblem,
 };

@@ -12,6 +12,7 @@ use ottla_security::sasl::Mechanism;
 use ottla_security::secret::Secret;
 
 use super::error::InvalidValueReason;
+use super::jaas_file::JaasFile;
 use super::key::SettingValue;
 use super::listener_setting_names::full_name;
 use super::report::ConfigReport;
@@ -54,6 +55,10 @@ impl<'a> ListenerSettings<'a> {
     /// Whether the listener, or its mechanism if there is one, has a value of its own.
     pub(super) fn has_own(&self, key: &str) -> bool {
         self.settings.is_explicit(&self.own_name(key))
+    }
+
+    pub(super) fn jaas_file(&self) -> &JaasFile {
+        &self.settings.jaas_file
     }
 
     /// The name of the strongest setting that is set.

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use ottla_security::secret::Secret;
+use ottla_security::tls::KeyMaterial;
+
 use super::error::InvalidValueReason;
 use super::numbers::{size, time};
 use super::report::ConfigReport;
@@ -18,7 +21,9 @@ pub struct ObservabilitySettings {
     /// `ottla.slow.request.ms`; `None` if no request is logged.
     pub slow_request: Option<Duration>,
     /// `ottla.traces.endpoint`.
-    pub traces_endpoint: Option<String>,
+    pub traces_endpoint: Option<Secret>,
+    /// `ottla.traces.ssl.ca.location`.
+    pub traces_trust_store: Option<KeyMaterial>,
     /// `ottla.traces.sample.ratio`.
     pub traces_ratio: f64,
 }
@@ -30,17 +35,24 @@ pub(super) fn observability(
     let traces_endpoint = settings.text(ENDPOINT).filter(|it| !it.is_empty());
     if traces_endpoint
         .as_ref()
-        .is_some_and(|it| !it.starts_with("http://"))
+        .is_some_and(|it| !it.starts_with("http://") && !it.starts_with("https://"))
     {
-        let rule = "a collector URL that begins with http://";
+        let rule = "a collector URL that begins with http:// or https://";
         settings.reject(ENDPOINT, InvalidValueReason::OutOfRange(rule), report);
     }
+    let trust_store = settings
+        .text("ottla.traces.ssl.ca.location")
+        .filter(|it| !it.is_empty());
     ObservabilitySettings {
         listed_topics_max: size(settings.number("ottla.metrics.topics.max")),
         has_kafka_names: settings.boolean("ottla.metrics.kafka.names"),
         slow_request: Some(time(settings.number("ottla.slow.request.ms")))
             .filter(|it| !it.is_zero()),
-        traces_endpoint,
+        traces_endpoint: traces_endpoint.map(Secret::new),
+        traces_trust_store: trust_store.map(|path| KeyMaterial::File {
+            path: path.into(),
+            password: None,
+        }),
         traces_ratio: settings.double("ottla.traces.sample.ratio"),
     }
 }

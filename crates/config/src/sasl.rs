@@ -12,12 +12,12 @@ use ottla_security::sasl_settings::{EnabledMechanism, SaslSettings};
 use ottla_security::secret::Secret;
 
 use super::error::SaslProblem;
+use super::kerberos::kerberos_settings;
 use super::listener_settings::{JAAS, ListenerSettings};
 use super::oauth::oauth_settings;
 use super::report::ConfigReport;
 
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
-const GSSAPI: &str = "GSSAPI";
 const USER_PREFIX: &str = "user_";
 
 /// The settings of a listener with SASL; `None` if they are invalid, which is then in the report.
@@ -25,13 +25,33 @@ pub(super) fn sasl_settings(
     settings: ListenerSettings<'_>,
     report: &mut ConfigReport,
 ) -> Option<SaslSettings> {
-    let mechanisms = match mechanisms(settings, report) {
+    let mut mechanisms = match mechanisms(settings) {
         Ok(mechanisms) => mechanisms,
         Err(why) => {
             settings.reject(MECHANISMS, why, report);
             return None;
         }
     };
+    let mut kerberos = None;
+    if mechanisms.contains(&Mechanism::Gssapi) {
+        let own = settings.with_mechanism(Mechanism::Gssapi);
+        match kerberos_settings(own, report) {
+            Ok(found) => kerberos = Some(found),
+            Err((key, why)) if mechanisms.len() == 1 => {
+                own.reject(key.unwrap_or(MECHANISMS), why, report);
+                return None;
+            }
+            // Many lists have GSSAPI only because it is Kafka's default.
+            Err((key, why)) => {
+                report.warn(format!(
+                    "{}: GSSAPI is disabled on listener {}: {why}",
+                    own.origin(key.unwrap_or(MECHANISMS)),
+                    settings.listener
+                ));
+                mechanisms.retain(|it| *it != Mechanism::Gssapi);
+            }
+        }
+    }
     let mut plain_users = None;
     for mechanism in &mechanisms {
         match users(settings.with_mechanism(*mechanism), *mechanism, report) {
@@ -62,44 +82,27 @@ pub(super) fn sasl_settings(
             .collect(),
         plain_users,
         oauth,
+        kerberos,
         receive_bytes_max: receive_bytes_max
             .or_else(|_negative| usize::try_from(request_bytes_max))
             .unwrap_or(usize::MAX),
     })
 }
 
-fn mechanisms(
-    settings: ListenerSettings<'_>,
-    report: &mut ConfigReport,
-) -> Result<Vec<Mechanism>, SaslProblem> {
-    let names = settings.items(MECHANISMS);
-    let is_gssapi = |name: &&String| name.eq_ignore_ascii_case(GSSAPI);
+fn mechanisms(settings: ListenerSettings<'_>) -> Result<Vec<Mechanism>, SaslProblem> {
     let mut mechanisms = Vec::new();
-    for name in names.iter().filter(|name| !is_gssapi(name)) {
+    for name in settings.items(MECHANISMS) {
         let mechanism = Mechanism::from_name(&name.to_ascii_uppercase());
-        let mechanism = mechanism.ok_or_else(|| SaslProblem::UnknownMechanism(name.clone()))?;
+        let mechanism = mechanism.ok_or(SaslProblem::UnknownMechanism(name))?;
         if !mechanisms.contains(&mechanism) {
             mechanisms.push(mechanism);
         }
     }
-    match (
-        mechanisms.is_empty(),
-        names.iter().any(|name| is_gssapi(&name)),
-    ) {
-        (true, true) => Err(SaslProblem::OnlyGssapi),
-        (true, false) => Err(SaslProblem::NoMechanism {
-            listener: settings.listener.to_owned(),
-        }),
-        (false, has_gssapi) => {
-            if has_gssapi {
-                let origin = settings.origin(MECHANISMS);
-                report.warn(format!(
-                    "{origin}: GSSAPI (Kerberos) is not supported and is ignored"
-                ));
-            }
-            Ok(mechanisms)
-        }
+    if mechanisms.is_empty() {
+        let listener = settings.listener.to_owned();
+        return Err(SaslProblem::NoMechanism { listener });
     }
+    Ok(mechanisms)
 }
 
 /// The users of PLAIN in the mechanism's JAAS text, if there are any.
@@ -124,7 +127,7 @@ fn users(
         return Ok(None);
     }
     if module.class != PLAIN_MODULE {
-        return Err(SaslProblem::OtherModule);
+        return Err(SaslProblem::OtherModule(PLAIN_MODULE));
     }
     let options = module.options.into_iter();
     let users = options.filter_map(|(name, password)| {

@@ -9,9 +9,10 @@
 
 use std::collections::BTreeMap;
 
-use ottla_security::secret::Secret;
+use ottla_security::secret::{Secret, without_url_credentials};
 
 use super::error::{ConfigProblem, InvalidValueReason};
+use super::jaas_file::JaasFile;
 use super::kafka::is_internal_setting;
 use super::key::{SettingDefinition, SettingType, SettingValue};
 use super::keys;
@@ -52,6 +53,8 @@ pub(super) struct MergedSettings {
     explicit: BTreeMap<String, Setting>,
     /// Effective values that differ from what was configured, for display.
     effective: BTreeMap<&'static str, String>,
+    /// The content of the JAAS file that they name.
+    pub(super) jaas_file: JaasFile,
 }
 
 /// A setting with its effective value, for DescribeConfigs and `--print-config`.
@@ -70,6 +73,10 @@ impl DescribedSetting<'_> {
     pub fn is_hidden(&self) -> bool {
         matches!(self.source, SettingSource::Default) && is_internal_setting(self.name)
     }
+}
+
+fn shown(value: &SettingValue) -> String {
+    without_url_credentials(&value.to_string())
 }
 
 impl MergedSettings {
@@ -109,6 +116,16 @@ impl MergedSettings {
     /// Changes the value of a setting and keeps its source; ignores an invalid value.
     pub(super) fn override_value(&mut self, name: &str, text: &str) {
         let key = keys::find(name).expect("only names of the table are changed");
+        self.override_with(name, key, text);
+    }
+
+    /// The same for a name that may have the prefix of a listener.
+    pub(super) fn override_with(
+        &mut self,
+        name: &str,
+        key: &'static SettingDefinition,
+        text: &str,
+    ) {
         if let Ok(value) = key.parse(text) {
             let source = self.source(name).clone();
             let setting = Setting { key, value, source };
@@ -260,7 +277,7 @@ impl MergedSettings {
             key: name.to_owned(),
             value: self
                 .get(name)
-                .map(|value| value.to_string())
+                .map(|value| shown(&value))
                 .unwrap_or_default(),
             origin: self.source(name).clone(),
             why: why.into(),
@@ -274,7 +291,7 @@ impl MergedSettings {
         let of_listeners = of_listeners.map(|(name, setting)| DescribedSetting {
             name,
             key: setting.key,
-            value: Some(setting.value.to_string()),
+            value: Some(shown(&setting.value)),
             source: &setting.source,
         });
         let of_broker = keys::all().map(|key| self.view_of(key));
@@ -292,7 +309,7 @@ impl MergedSettings {
         DescribedSetting {
             name: key.name,
             key,
-            value: effective.or_else(|| self.get(name).map(|value| value.to_string())),
+            value: effective.or_else(|| self.get(name).map(|value| shown(&value))),
             source: self.source(name),
         }
     }

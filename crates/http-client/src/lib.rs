@@ -1,7 +1,7 @@
 //! Sends HTTP/1.1 requests to servers that are named in the settings, such as authorization servers.
 //!
-//! Each request has its own connection, timeout and size limit. The client does not use proxies, follow redirects
-//! or retry.
+//! Each request has its own connection, timeout and size limit. The client does not retry. Only requests to an
+//! authorization server use a proxy or follow redirects.
 //!
 //! - [`request`] defines the kinds of requests and their limits.
 //! - [`transport`] sends a request with reqwest, which is not compiled for the simulator.
@@ -13,4 +13,7 @@ mod request;
 mod transport;
 
 pub use error::HttpError;
-pub use request::{Form, HeaderValue, Url, fetch, is_encrypted, parse_url, post_json, transfer};
+pub use request::{
+    AuthorizationRequest, HeaderValue, Url, ask_authorization_server, fetch, is_encrypted,
+    is_loopback, parse_url, post_json, transfer,
+};

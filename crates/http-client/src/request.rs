@@ -1,17 +1,22 @@
 //! A request, from the address to the response's body.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, Limited};
 pub use hyper::Uri as Url;
 pub use hyper::header::HeaderValue;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use hyper::http::uri::Scheme;
 use hyper::{Method, Request, Response, StatusCode};
 use ottla_security::tls::ClientConfig;
+use percent_encoding::percent_decode_str;
+use serde::Deserialize;
 use tokio::time::timeout;
 
 use crate::error::{BODY_BYTES_MAX, HttpError};
@@ -21,10 +26,23 @@ const EXCHANGE_MAX: Duration = Duration::from_secs(10);
 /// For a transfer of any size.
 const TRANSFER_MAX: Duration = Duration::from_secs(300);
 
-/// A form to be sent, with the value of the header `Authorization`.
-pub struct Form {
+/// How much of a server's reason for an error is shown.
+const REASON_CHARACTERS_MAX: usize = 300;
+
+/// What is asked of an authorization server.
+pub struct AuthorizationRequest {
+    /// The value of the header `Authorization`.
     pub authorization: Option<HeaderValue>,
-    pub body: String,
+    /// A form to post; `None` for a GET request.
+    pub form: Option<String>,
+}
+
+/// How a request reaches its server.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Route {
+    Direct,
+    /// Through the proxy that the environment names, and along the redirects of a GET request.
+    Web,
 }
 
 /// Checks an address of `http:` or `https:`.
@@ -46,37 +64,48 @@ pub fn is_encrypted(url: &Url) -> bool {
     url.scheme() == Some(&Scheme::HTTPS)
 }
 
-/// Gets the document at an address, or posts a form there. Only the status 200 counts. `tls` is for `https:`.
-///
-/// # Errors
-/// See [`HttpError`].
-pub async fn fetch(
-    url: &Url,
-    form: Option<Form>,
-    tls: Option<&Arc<ClientConfig>>,
-) -> Result<Bytes, HttpError> {
-    let body = form.map(|form| (form, "application/x-www-form-urlencoded"));
-    timeout(EXCHANGE_MAX, exchange(url, body, tls))
-        .await
-        .unwrap_or(Err(HttpError::TimedOut(EXCHANGE_MAX)))
+/// Whether the address names this machine.
+pub fn is_loopback(url: &Url) -> bool {
+    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+    host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|it: IpAddr| it.is_loopback())
 }
 
-/// Posts a JSON document to an address of `http:`. Only the status 200 counts.
+/// Gets the document at an address. `tls` is for `https:`.
 ///
 /// # Errors
 /// See [`HttpError`].
-pub async fn post_json(url: &Url, body: String) -> Result<Bytes, HttpError> {
-    let form = Form {
-        authorization: None,
-        body,
-    };
-    let posted = timeout(
-        EXCHANGE_MAX,
-        exchange(url, Some((form, "application/json")), None),
-    );
-    posted
-        .await
-        .unwrap_or(Err(HttpError::TimedOut(EXCHANGE_MAX)))
+pub async fn fetch(url: &Url, tls: Option<&Arc<ClientConfig>>) -> Result<Bytes, HttpError> {
+    exchange(request(url, None, None)?, Route::Direct, tls).await
+}
+
+/// Gets a key set or posts the form for a token. The request uses the proxy that `https_proxy`, `http_proxy` and
+/// `no_proxy` name, unless the server is on this machine. A GET request follows redirects, but never from `https:` to
+/// `http:`, and its credentials go to no other server.
+///
+/// # Errors
+/// See [`HttpError`].
+pub async fn ask_authorization_server(
+    url: &Url,
+    asked: AuthorizationRequest,
+    tls: Option<&Arc<ClientConfig>>,
+) -> Result<Bytes, HttpError> {
+    let body = asked
+        .form
+        .map(|form| (form, "application/x-www-form-urlencoded"));
+    exchange(request(url, asked.authorization, body)?, Route::Web, tls).await
+}
+
+/// Posts a JSON document.
+///
+/// # Errors
+/// See [`HttpError`].
+pub async fn post_json(
+    url: &Url,
+    body: String,
+    tls: Option<&Arc<ClientConfig>>,
+) -> Result<Bytes, HttpError> {
+    let request = request(url, None, Some((body, "application/json")))?;
+    exchange(request, Route::Direct, tls).await
 }
 
 /// Gets a document of any size, or posts a text. `take` gets each piece of the response's body, whatever the status, and
@@ -91,16 +120,10 @@ pub async fn transfer(
     tls: Option<&Arc<ClientConfig>>,
     mut take: impl FnMut(StatusCode, &[u8]) -> bool,
 ) -> Result<StatusCode, HttpError> {
-    let form = text.map(|body| Form {
-        authorization: None,
-        body,
-    });
-    let mut request = request(url, form.map(|form| (form, "text/plain; charset=utf-8")))?;
-    request
-        .headers_mut()
-        .extend(authorization.map(|it| (AUTHORIZATION, it.clone())));
+    let body = text.map(|text| (text, "text/plain; charset=utf-8"));
+    let request = request(url, authorization.cloned(), body)?;
     let sending = async {
-        let mut response = send(request, tls).await?;
+        let mut response = send(request, Route::Direct, tls).await?;
         while let Some(frame) = response.frame().await {
             if !take(response.status(), &frame?.into_data().unwrap_or_default()) {
                 break;
@@ -112,24 +135,55 @@ pub async fn transfer(
     sent.unwrap_or(Err(HttpError::TimedOut(TRANSFER_MAX)))
 }
 
-/// `form` comes with its content type.
+/// Returns the body of a response with a status from 200 to 299.
 async fn exchange(
-    url: &Url,
-    form: Option<(Form, &str)>,
+    request: Request<Bytes>,
+    route: Route,
     tls: Option<&Arc<ClientConfig>>,
 ) -> Result<Bytes, HttpError> {
-    let response = send(request(url, form)?, tls).await?;
-    if response.status() != StatusCode::OK {
-        return Err(HttpError::Status(response.status()));
+    let exchanging = async {
+        let response = send(request, route, tls).await?;
+        let status = response.status();
+        if !status.is_success() && route == Route::Direct {
+            return Err(HttpError::Status(status));
+        }
+        let body = Limited::new(response.into_body(), BODY_BYTES_MAX);
+        let body = body.collect().await.map(|body| body.to_bytes());
+        if status.is_success() {
+            return body.map_err(|_| HttpError::Body);
+        }
+        Err(match body.ok().and_then(|body| oauth_error(&body)) {
+            Some(reason) => HttpError::Rejected(status, reason),
+            None => HttpError::Status(status),
+        })
+    };
+    let exchanged = timeout(EXCHANGE_MAX, exchanging).await;
+    exchanged.unwrap_or(Err(HttpError::TimedOut(EXCHANGE_MAX)))
+}
+
+/// The reason in an error response of an authorization server (RFC 6749, section 5.2).
+fn oauth_error(body: &[u8]) -> Option<String> {
+    #[derive(Deserialize)]
+    struct ErrorResponse {
+        error: String,
+        error_description: Option<String>,
     }
-    let body = Limited::new(response.into_body(), BODY_BYTES_MAX);
-    let body = body.collect().await.map_err(|_| HttpError::Body)?;
-    Ok(body.to_bytes())
+    let response: ErrorResponse = serde_json::from_slice(body).ok()?;
+    let reason = match response.error_description {
+        Some(description) => format!("{}: {description}", response.error),
+        None => response.error,
+    };
+    Some(reason.chars().take(REASON_CHARACTERS_MAX).collect())
 }
 
 /// Returns when the head of the response has arrived.
+#[cfg_attr(
+    ottla_sim,
+    expect(unused_variables, reason = "the simulator sends nothing")
+)]
 async fn send(
     request: Request<Bytes>,
+    route: Route,
     tls: Option<&Arc<ClientConfig>>,
 ) -> Result<Response<BoxBody<Bytes, HttpError>>, HttpError> {
     if is_encrypted(request.uri()) && tls.is_none() {
@@ -138,37 +192,49 @@ async fn send(
     #[cfg(ottla_sim)]
     return Err(HttpError::Connect(std::io::ErrorKind::Unsupported.into()));
     #[cfg(not(ottla_sim))]
-    Box::pin(crate::transport::send(request, tls.map(Arc::as_ref))).await
+    {
+        let may_use_proxy = !is_loopback(request.uri());
+        let tls = tls.map(Arc::as_ref);
+        Box::pin(crate::transport::send(request, route, may_use_proxy, tls)).await
+    }
 }
 
-fn request(url: &Url, form: Option<(Form, &str)>) -> Result<Request<Bytes>, HttpError> {
-    let host = url.authority().ok_or(HttpError::Url)?.as_str();
-    // A user and password in the URL are never sent.
-    let host = host.rsplit('@').next().unwrap_or(host);
+/// `body` comes with its content type. Without `authorization`, the user and password of the URL are sent.
+fn request(
+    url: &Url,
+    authorization: Option<HeaderValue>,
+    body: Option<(String, &str)>,
+) -> Result<Request<Bytes>, HttpError> {
+    let authority = url.authority().ok_or(HttpError::Url)?.as_str();
+    let (credentials, host) = match authority.rsplit_once('@') {
+        Some((credentials, host)) => (Some(credentials), host),
+        None => (None, authority),
+    };
     let path = url.path_and_query().map_or("/", |path| path.as_str());
     let scheme = url.scheme().ok_or(HttpError::Url)?;
-    let request = Request::builder()
+    let mut request = Request::builder()
         .uri(format!("{scheme}://{host}{path}"))
-        .header(HOST, host);
-    let request = match form {
+        .header(USER_AGENT, concat!("ottla/", env!("CARGO_PKG_VERSION")));
+    if let Some(authorization) = authorization.or_else(|| credentials.map(basic)) {
+        request = request.header(AUTHORIZATION, authorization);
+    }
+    let request = match body {
         None => request.body(Bytes::new()),
-        Some((
-            Form {
-                authorization,
-                body,
-            },
-            content_type,
-        )) => {
-            let mut request = request
-                .method(Method::POST)
-                .header(CONTENT_TYPE, content_type);
-            if let Some(authorization) = authorization {
-                request = request.header(AUTHORIZATION, authorization);
-            }
-            request.body(Bytes::from(body))
-        }
+        Some((body, content_type)) => request
+            .method(Method::POST)
+            .header(CONTENT_TYPE, content_type)
+            .body(Bytes::from(body)),
     };
     request.map_err(|_| HttpError::Url)
+}
+
+fn basic(credentials: &str) -> HeaderValue {
+    let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
+    let decoded: Vec<u8> = percent_decode_str(&format!("{user}:{password}")).collect();
+    let header = HeaderValue::try_from(format!("Basic {}", BASE64_STANDARD.encode(decoded)));
+    let mut header = header.expect("base64 is valid in a header");
+    header.set_sensitive(true);
+    header
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Sends a request with reqwest, and translates its errors. Limits for time and size are up to the caller.
 //!
-//! reqwest adds the header `Accept: */*`, and normalizes the URL as a browser does. Its other defaults are turned off.
+//! reqwest adds the header `Accept: */*`, and normalizes the URL as a browser does. It removes the header
+//! `Authorization` when a redirect leads to another server. Its other defaults are turned off.
 
 use std::error::Error;
 use std::io;
@@ -8,28 +9,50 @@ use std::io;
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use http_body_util::combinators::BoxBody;
-use hyper::{Request, Response};
+use hyper::{Method, Request, Response};
 use ottla_security::tls::ClientConfig;
-use reqwest::{Client, redirect, retry};
+use reqwest::{Client, ClientBuilder, redirect, retry};
 
 use crate::error::HttpError;
+use crate::request::Route;
+
+const REDIRECTS_MAX: usize = 5;
 
 /// Sends the request on a new connection, and returns when the head of the response has arrived.
 pub(crate) async fn send(
     request: Request<Bytes>,
+    route: Route,
+    may_use_proxy: bool,
     tls: Option<&ClientConfig>,
 ) -> Result<Response<BoxBody<Bytes, HttpError>>, HttpError> {
+    let mut builder = Client::builder().referer(false);
+    if route == Route::Direct || !may_use_proxy {
+        // By default reqwest uses the proxies that environment variables name.
+        builder = builder.no_proxy();
+    }
+    let builder = builder.redirect(match (route, request.method()) {
+        (Route::Web, &Method::GET) => redirect::Policy::custom(follow),
+        _ => redirect::Policy::none(),
+    });
     let request = request.try_into().map_err(|_| HttpError::Url)?;
-    let client = client(tls).map_err(|error| HttpError::Tls(root_cause(&error)))?;
+    let client = client(builder, tls).map_err(|error| HttpError::Tls(root_cause(&error)))?;
     let response = client.execute(request).await.map_err(translate)?;
     Ok(Response::from(response).map(|body| body.map_err(translate).boxed()))
 }
 
-fn client(tls: Option<&ClientConfig>) -> reqwest::Result<Client> {
-    let builder = Client::builder()
-        // By default reqwest uses the proxies that environment variables name.
-        .no_proxy()
-        .redirect(redirect::Policy::none())
+fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
+    let was_encrypted = attempt.previous().iter().any(|url| url.scheme() == "https");
+    if was_encrypted && attempt.url().scheme() != "https" {
+        attempt.error("it leads from https:// to a URL without TLS")
+    } else if attempt.previous().len() > REDIRECTS_MAX {
+        attempt.error(format!("there are more than {REDIRECTS_MAX} redirects"))
+    } else {
+        attempt.follow()
+    }
+}
+
+fn client(builder: ClientBuilder, tls: Option<&ClientConfig>) -> reqwest::Result<Client> {
+    let builder = builder
         .retry(retry::never())
         .http1_only()
         .pool_max_idle_per_host(0)
@@ -48,6 +71,9 @@ fn client(tls: Option<&ClientConfig>) -> reqwest::Result<Client> {
 
 /// Uses only the causes of the error, because its own message has the URL, whose query may be a secret.
 fn translate(error: reqwest::Error) -> HttpError {
+    if error.is_redirect() {
+        return HttpError::Redirect(root_cause(&error));
+    }
     if !error.is_connect() {
         let cause = find_cause::<hyper::Error>(&error);
         return HttpError::Http(cause.map_or_else(|| root_cause(&error), ToString::to_string));

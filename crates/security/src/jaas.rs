@@ -1,4 +1,4 @@
-//! Parses the values of `sasl.jaas.config`, for example
+//! Parses JAAS files and the values of `sasl.jaas.config`, for example
 //! `org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="secret";`.
 //!
 //! A text is `class flag name="value" … ;`. The tokens are those of Java's `StreamTokenizer`, with which Kafka reads it:
@@ -21,6 +21,12 @@ use crate::secret::Secret;
 pub const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 /// The login module for SCRAM.
 pub const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
+
+/// The login modules for Kerberos, of OpenJDK and of IBM's Java.
+pub const KERBEROS_MODULES: [&str; 2] = [
+    "com.sun.security.auth.module.Krb5LoginModule",
+    "com.ibm.security.auth.module.Krb5LoginModule",
+];
 
 /// The maximum length of a text.
 pub const TEXT_BYTES_MAX: usize = 1 << 20;
@@ -56,6 +62,9 @@ pub enum JaasError {
     BadOption(usize),
     #[error("the JAAS configuration must end with a semicolon that is outside comments and quotes")]
     NoSemicolon,
+    /// Counted from 1.
+    #[error("section {0} of the JAAS file must have the format NAME {{ LOGIN MODULES }};")]
+    BadSection(usize),
 }
 
 /// Parses a text that has exactly one login module, as Kafka requires.
@@ -75,6 +84,33 @@ pub fn parse(text: &str) -> Result<LoginModule, JaasError> {
             Err(JaasError::ManyModules)
         }
     }
+}
+
+/// Parses a JAAS file, which has sections such as `KafkaServer { … };`. Returns the login modules by section.
+pub fn parse_file(text: &str) -> Result<BTreeMap<String, Vec<LoginModule>>, JaasError> {
+    if text.len() > TEXT_BYTES_MAX {
+        return Err(JaasError::TooLong);
+    }
+    let (mut tokens, mut sections) = (Tokens::new(text), BTreeMap::new());
+    for number in 1.. {
+        let name = match (tokens.next_token(), tokens.next_token()) {
+            (Token::End, _) => break,
+            (Token::Text(name), Token::Sign('{')) => name,
+            _ => return Err(JaasError::BadSection(number)),
+        };
+        let modules: &mut Vec<_> = sections.entry(name).or_default();
+        loop {
+            match tokens.next_token() {
+                Token::Sign('}') => break,
+                Token::End => return Err(JaasError::BadSection(number)),
+                first => modules.push(login_module(first, &mut tokens)?),
+            }
+        }
+        if !matches!(tokens.next_token(), Token::Sign(';')) {
+            return Err(JaasError::BadSection(number));
+        }
+    }
+    Ok(sections)
 }
 
 fn login_module(first: Token, tokens: &mut Tokens<'_>) -> Result<LoginModule, JaasError> {

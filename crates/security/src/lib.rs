@@ -8,7 +8,7 @@
 //! - [`principal`], [`distinguished_name`] and [`name_mapping`] represent the identity of a client, and derive it
 //!   from a certificate.
 //! - [`tls`] handles keys, certificates and handshakes.
-//! - [`sasl_settings`], [`jaas`], [`sasl`] and [`oauth`] configure and implement the SASL mechanisms.
+//! - [`sasl_settings`], [`jaas`], [`sasl`], [`oauth`] and [`kerberos`] configure and implement the SASL mechanisms.
 //! - [`http_basic`] implements HTTP Basic authentication.
 //! - [`cluster_key`] derives keys from the secret that all brokers share.
 //! - [`session_token`] defines the tokens for console sessions.
@@ -17,6 +17,7 @@ pub mod cluster_key;
 pub mod distinguished_name;
 pub mod http_basic;
 pub mod jaas;
+pub mod kerberos;
 pub mod name_mapping;
 pub mod oauth;
 pub mod principal;

@@ -1,8 +1,10 @@
 //! Kafka's settings `sasl.…` of one listener.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::kerberos::ServicePrincipal;
 use crate::oauth::TokenRules;
 use crate::sasl::Mechanism;
 use crate::secret::Secret;
@@ -17,6 +19,8 @@ pub struct SaslSettings {
     pub plain_users: Option<BTreeMap<String, Secret>>,
     /// If OAUTHBEARER is enabled.
     pub oauth: Option<OauthSettings>,
+    /// If GSSAPI is enabled.
+    pub kerberos: Option<KerberosSettings>,
     /// `sasl.server.max.receive.size`: the maximum size of a request before a client is authenticated.
     pub receive_bytes_max: usize,
 }
@@ -32,8 +36,18 @@ pub struct EnabledMechanism {
 /// Kafka's settings `sasl.oauthbearer.…` of one listener.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OauthSettings {
-    /// `sasl.oauthbearer.jwks.endpoint.url`: where the keys of the authorization server are.
-    pub keys_url: String,
+    /// `None` with `ottla.sasl.oauthbearer.allow.unsigned`.
+    pub keys: Option<KeySetSettings>,
+    pub rules: TokenRules,
+}
+
+/// Where the signing keys of an authorization server are, and when they are fetched.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KeySetSettings {
+    /// `sasl.oauthbearer.jwks.endpoint.url`, which may contain a password.
+    pub url: Secret,
+    /// `ottla.sasl.oauthbearer.jwks.endpoint.token.location`: a file with a bearer token for that URL.
+    pub token_file: Option<PathBuf>,
     /// The authorities of that server's certificate; `None` for those that the operating system trusts.
     pub trust_store: Option<KeyMaterial>,
     /// `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
@@ -42,5 +56,19 @@ pub struct OauthSettings {
     pub retry_backoff: Duration,
     /// `sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms`.
     pub retry_backoff_max: Duration,
-    pub rules: TokenRules,
+}
+
+/// The settings of GSSAPI on one listener.
+#[derive(Clone, Debug, PartialEq)]
+pub struct KerberosSettings {
+    /// The JAAS option `keyTab`.
+    pub keytab: PathBuf,
+    /// The JAAS option `principal`.
+    pub principal: ServicePrincipal,
+    /// `sasl.kerberos.principal.to.local.rules`, not parsed.
+    pub mapping_rules: Vec<String>,
+    /// `ottla.sasl.kerberos.default.realm`; `None` for the realm of the broker's principal.
+    pub default_realm: Option<String>,
+    /// `ottla.sasl.kerberos.clock.skew.seconds`. It is the same on all listeners, because they share a replay cache.
+    pub clock_skew: Duration,
 }

@@ -106,6 +106,8 @@ impl HttpPort {
             passwords: Arc::default(),
             token_verifiers: listeners
                 .filter_map(|it| tokens.verifier(&it.name))
+                // This port may be reachable from where a listener for tests is not.
+                .filter(|verifier| !verifier.is_unsigned())
                 .collect(),
         });
         admit_users(broker, Arc::clone(&sign_in), &self.metrics_access);

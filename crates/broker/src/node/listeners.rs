@@ -12,6 +12,7 @@ use ottla_replication::transport::PeerSecurity;
 use ottla_service::Relay;
 
 use super::collectors;
+use super::keytabs::Keytabs;
 use super::listener_keys::ListenerKeys;
 use super::local_administrator::AdministratorFile;
 use super::peer_keys::follow_listener_keys;
@@ -27,6 +28,7 @@ use crate::observer::RequestObserver;
 pub(super) struct ListenerCredentials {
     pub(super) listener_keys: ListenerKeys,
     pub(super) token_keys: TokenKeys,
+    pub(super) keytabs: Keytabs,
     /// Connections between brokers can use the keys of a listener, and then follow their changes.
     pub(super) peer_security: Arc<PeerSecurity>,
     pub(super) administrator: Option<Arc<AdministratorFile>>,
@@ -81,11 +83,16 @@ pub(super) fn open(
     subsystems: &mut Subsystems,
 ) -> Result<Vec<(String, SocketAddr)>, StartError> {
     let ListenerCredentials {
-        listener_keys,
+        mut listener_keys,
         token_keys,
+        keytabs,
         peer_security,
         administrator,
     } = credentials;
+    let current = Arc::clone(&broker.dynamic_config.watch_broker_config().borrow());
+    if listener_keys.start_with(&current) {
+        follow_listener_keys(&broker.config, &listener_keys, &peer_security);
+    }
     let mut listening = Vec::new();
     let mut listeners = Vec::new();
     for (name, reserved, address) in bound {
@@ -97,7 +104,7 @@ pub(super) fn open(
             },
             source,
         })?;
-        let security = listener_security(broker, &listener_keys, &token_keys, &name);
+        let security = listener_security(broker, &listener_keys, &token_keys, &keytabs, &name);
         listening.push(network.listen(listener, &name, security));
         listeners.push((name, address));
     }
@@ -105,6 +112,8 @@ pub(super) fn open(
         file.write(&listeners, &listener_keys);
     }
     listener_keys.register_expiry(&broker.metrics);
+    token_keys.register_metrics(&broker.metrics);
+    keytabs.register_metrics(&broker.metrics);
     let (file, bound) = (administrator.clone(), listeners.clone());
     let config = Arc::clone(&broker.config);
     let on_change = move |keys: &ListenerKeys| {
@@ -113,7 +122,7 @@ pub(super) fn open(
             file.write(&bound, keys);
         }
     };
-    let following = listener_keys.follow_changes(Arc::clone(&broker.config), on_change);
+    let following = listener_keys.follow_changes(Arc::clone(&broker.dynamic_config), on_change);
     let following = tokio::spawn(following);
     subsystems.started("client listeners", async move {
         following.abort();
@@ -132,6 +141,7 @@ fn listener_security(
     broker: &BrokerContext,
     keys: &ListenerKeys,
     token_keys: &TokenKeys,
+    keytabs: &Keytabs,
     name: &str,
 ) -> Arc<ListenerSecurity> {
     let config = &broker.config;
@@ -143,6 +153,7 @@ fn listener_security(
             settings: Arc::new(settings),
             users: Arc::clone(&broker.stored_users) as _,
             tokens: token_keys.verifier(name),
+            tickets: keytabs.verifier(name),
         }),
         authentication_timeout: config.security.authentication_timeout,
         failed_authentication_delay: config.security.failed_authentication_delay,

@@ -41,7 +41,7 @@ impl AdministratorFile {
                     // It knows the cluster's users only where the listener has none of its own.
                     Mechanism::Plain if sasl.plain_users.is_none() => "plain.PlainLoginModule",
                     Mechanism::Scram(_) => "scram.ScramLoginModule",
-                    Mechanism::Plain | Mechanism::OauthBearer => return None,
+                    Mechanism::Plain | Mechanism::OauthBearer | Mechanism::Gssapi => return None,
                 };
                 Some((enabled.mechanism, module))
             });

@@ -4,6 +4,7 @@
 //! - [`bound_listeners`]: binds the ports;
 //! - [`listener_keys`]: keys and certificates of listeners with TLS;
 //! - [`peer_keys`]: the keys by which brokers know each other;
+//! - [`keytabs`]: the keys of listeners with Kerberos;
 //! - [`token_keys`]: the keys of authorization servers;
 //! - [`metrics_users`]: who may read the metrics;
 //! - [`local_administrator`]: a user for whoever can read the broker's files;
@@ -38,6 +39,7 @@ mod cordon_tests;
 mod disk_status;
 mod founding_user;
 mod http_port;
+mod keytabs;
 mod listener_keys;
 mod listeners;
 mod local_administrator;

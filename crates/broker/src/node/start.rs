@@ -31,6 +31,7 @@ use super::broker_tasks;
 use super::cluster_components::ClusterComponents;
 use super::coordinators::Coordinators;
 use super::http_port::HttpPort;
+use super::keytabs::Keytabs;
 use super::listener_keys::ListenerKeys;
 use super::listeners::{self, ListenerCredentials};
 use super::local_administrator::AdministratorFile;
@@ -112,6 +113,7 @@ impl Node {
         let observer = Arc::new(observer.map_err(StartError::TracesEndpoint)?);
         let listener_keys = ListenerKeys::load(&config)?;
         let peer_security = peer_security(&config, &listener_keys)?;
+        let keytabs = Keytabs::check(&config, &clock)?;
         let token_keys = TokenKeys::start(&config, &clock)?;
         let tiering = config
             .tiering
@@ -175,6 +177,7 @@ impl Node {
         let credentials = ListenerCredentials {
             listener_keys,
             token_keys,
+            keytabs,
             peer_security,
             administrator,
         };

@@ -45,6 +45,8 @@ pub enum StartError {
     /// Keys or certificates of a listener cannot be used.
     #[error("listener {listener}: {source}")]
     Tls { listener: String, source: TlsError },
+    #[error("listener {listener}: the Kerberos keytab cannot be used: {reason}")]
+    Keytab { listener: String, reason: String },
     /// The keys of an authorization server have no usable address.
     #[error("sasl.oauthbearer.jwks.endpoint.url={url}: {source}")]
     TokenKeys { url: String, source: HttpError },
@@ -82,9 +84,8 @@ pub enum StartError {
         replicas: usize,
         example: String,
     },
-    /// The collector of traces has no usable address.
-    #[error("ottla.traces.endpoint: {0}")]
-    TracesEndpoint(HttpError),
+    #[error(transparent)]
+    TracesEndpoint(crate::observer::TracesError),
     #[error("ottla.remote.url: {0}")]
     Store(io::Error),
     #[error("ottla.remote.restore.cluster.id: {0}")]

@@ -7,16 +7,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_config::{Config, ListenerConfig};
-use ottla_http_client::{HttpError, Url, fetch, is_encrypted, parse_url};
+use ottla_http_client::{
+    AuthorizationRequest, HeaderValue, HttpError, Url, ask_authorization_server, is_encrypted,
+    parse_url,
+};
+use ottla_network::metrics::{Counter, Metrics};
 use ottla_network::server::TokenVerifier;
 use ottla_platform::clock::Clock;
 use ottla_platform::files;
 use ottla_platform::work::blocking;
 use ottla_security::oauth::{SigningKeys, SigningKeysError};
-use ottla_security::sasl_settings::OauthSettings;
-use ottla_security::tls::{
-    ClientConfig, FILE_BYTES_MAX, TlsError, TlsFiles, TlsSettings, TlsVersion, client_config,
-};
+use ottla_security::sasl_settings::KeySetSettings;
+use ottla_security::secret::without_url_credentials;
+use ottla_security::tls::{ClientConfig, FILE_BYTES_MAX, web_client_config};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -28,13 +31,23 @@ const EARLY_INTERVAL_MIN: Duration = Duration::from_secs(10);
 /// The verifiers of the listeners, and the tasks that read their keys.
 #[derive(Default)]
 pub(super) struct TokenKeys {
-    verifiers: Vec<(String, Arc<TokenVerifier>)>,
+    listeners: Vec<Arc<TokenListener>>,
     tasks: JoinSet<()>,
+}
+
+struct TokenListener {
+    name: String,
+    verifier: Arc<TokenVerifier>,
+    failed_fetches: Counter,
 }
 
 enum KeySource {
     File(PathBuf),
-    Server(Url, Option<Arc<ClientConfig>>),
+    Server {
+        url: Url,
+        tls: Option<Arc<ClientConfig>>,
+        token_file: Option<PathBuf>,
+    },
 }
 
 /// Why keys could not be read.
@@ -44,6 +57,8 @@ enum KeysError {
     Http(#[from] HttpError),
     #[error(transparent)]
     File(#[from] io::Error),
+    #[error("the bearer token in {} cannot be used: {why}", file.display())]
+    Token { file: PathBuf, why: io::Error },
     #[error(transparent)]
     Keys(#[from] SigningKeysError),
 }
@@ -57,25 +72,47 @@ impl TokenKeys {
             let Some(settings) = sasl.and_then(|sasl| sasl.oauth.as_ref()) else {
                 continue;
             };
-            let source = KeySource::open(listener, settings)?;
-            let verifier = TokenVerifier::new(settings.rules.clone(), Arc::clone(clock));
-            let verifier = Arc::new(verifier);
-            let name = listener.name.clone();
-            keys.tasks.spawn(refresh(
-                name.clone(),
-                Arc::clone(&verifier),
-                source,
-                settings.clone(),
-            ));
-            keys.verifiers.push((name, verifier));
+            let served = Arc::new(TokenListener {
+                name: listener.name.clone(),
+                verifier: Arc::new(TokenVerifier::new(settings, Arc::clone(clock))),
+                failed_fetches: Counter::default(),
+            });
+            if let Some(settings) = &settings.keys {
+                let source = KeySource::open(listener, settings)?;
+                keys.tasks
+                    .spawn(refresh(Arc::clone(&served), source, settings.clone()));
+            }
+            keys.listeners.push(served);
         }
         Ok(keys)
     }
 
     /// The verifier of the listener with this name, if it has OAUTHBEARER.
     pub(super) fn verifier(&self, listener: &str) -> Option<Arc<TokenVerifier>> {
-        let found = self.verifiers.iter().find(|(name, _)| name == listener);
-        found.map(|(_, verifier)| Arc::clone(verifier))
+        let found = self.listeners.iter().find(|it| it.name == listener);
+        found.map(|it| Arc::clone(&it.verifier))
+    }
+
+    /// Shows whether the listeners have keys.
+    pub(super) fn register_metrics(&self, metrics: &Metrics) {
+        let mut listeners = self.listeners.clone();
+        listeners.retain(|it| !it.verifier.is_unsigned());
+        metrics.register_collector(move |page| {
+            let mut family = page.family("ottla_oauth_signing_keys");
+            for listener in &listeners {
+                family.sample(
+                    &[("listener", &listener.name)],
+                    listener.verifier.key_count(),
+                );
+            }
+            let mut family = page.family("ottla_oauth_jwks_fetch_failures_total");
+            for listener in &listeners {
+                family.sample(
+                    &[("listener", &listener.name)],
+                    listener.failed_fetches.get(),
+                );
+            }
+        });
     }
 
     pub(super) async fn stop(mut self) {
@@ -83,17 +120,13 @@ impl TokenKeys {
     }
 }
 
-async fn refresh(
-    listener: String,
-    verifier: Arc<TokenVerifier>,
-    source: KeySource,
-    settings: OauthSettings,
-) {
+async fn refresh(served: Arc<TokenListener>, source: KeySource, settings: KeySetSettings) {
+    let (listener, verifier) = (&served.name, &served.verifier);
+    let url = without_url_credentials(settings.url.expose());
     let mut backoff = settings.retry_backoff;
     let mut logged = None;
     let mut last_early: Option<Instant> = None;
     loop {
-        let url = &settings.keys_url;
         let pause = match source.read().await {
             Ok(keys) => {
                 if logged.take().is_some() {
@@ -107,6 +140,7 @@ async fn refresh(
                 settings.refresh_interval
             }
             Err(error) => {
+                served.failed_fetches.add(1);
                 let reason = error.to_string();
                 if logged.as_ref() != Some(&reason) {
                     tracing::warn!(
@@ -139,48 +173,72 @@ async fn refresh(
 }
 
 impl KeySource {
-    fn open(listener: &ListenerConfig, settings: &OauthSettings) -> Result<KeySource, StartError> {
-        if let Some(path) = settings.keys_url.strip_prefix("file:") {
+    fn open(listener: &ListenerConfig, settings: &KeySetSettings) -> Result<KeySource, StartError> {
+        let text = settings.url.expose();
+        if let Some(path) = text.strip_prefix("file:") {
             // file:///keys.json and file:/keys.json are the same.
             let path = path.strip_prefix("//").unwrap_or(path);
             return Ok(KeySource::File(PathBuf::from(path)));
         }
-        let url = parse_url(&settings.keys_url).map_err(|source| StartError::TokenKeys {
-            url: settings.keys_url.clone(),
+        let url = parse_url(text).map_err(|source| StartError::TokenKeys {
+            url: without_url_credentials(text),
             source,
         })?;
-        let tls = if is_encrypted(&url) {
-            Some(server_trust(settings))
-        } else {
-            None
+        let read = |path: &Path| files::read_limited(path, FILE_BYTES_MAX);
+        let tls = match web_client_config(settings.trust_store.clone(), read) {
+            Ok(tls) => Some(tls),
+            // Only a redirect could lead to a server with TLS.
+            Err(_) if !is_encrypted(&url) => None,
+            Err(source) => {
+                let listener = listener.name.clone();
+                return Err(StartError::Tls { listener, source });
+            }
         };
-        let tls = tls.transpose().map_err(|source| StartError::Tls {
-            listener: listener.name.clone(),
-            source,
-        })?;
-        Ok(KeySource::Server(url, tls))
+        let token_file = settings.token_file.clone();
+        Ok(KeySource::Server {
+            url,
+            tls,
+            token_file,
+        })
     }
 
     async fn read(&self) -> Result<SigningKeys, KeysError> {
         match self {
-            KeySource::File(path) => {
-                let path = path.clone();
-                let json = blocking(move || files::read_limited(&path, FILE_BYTES_MAX)).await??;
+            KeySource::File(path) => Ok(SigningKeys::read(&read_file(path).await?)?),
+            KeySource::Server {
+                url,
+                tls,
+                token_file,
+            } => {
+                let authorization = match token_file {
+                    Some(file) => Some(bearer(file).await.map_err(|why| KeysError::Token {
+                        file: file.clone(),
+                        why,
+                    })?),
+                    None => None,
+                };
+                let request = AuthorizationRequest {
+                    authorization,
+                    form: None,
+                };
+                let json = ask_authorization_server(url, request, tls.as_ref()).await?;
                 Ok(SigningKeys::read(&json)?)
-            }
-            KeySource::Server(url, tls) => {
-                Ok(SigningKeys::read(&fetch(url, None, tls.as_ref()).await?)?)
             }
         }
     }
 }
 
-fn server_trust(settings: &OauthSettings) -> Result<Arc<ClientConfig>, TlsError> {
-    let tls = TlsSettings {
-        trust_store: settings.trust_store.clone(),
-        versions: vec![TlsVersion::Tls12, TlsVersion::Tls13],
-        ..TlsSettings::default()
-    };
-    let read = |path: &Path| files::read_limited(path, FILE_BYTES_MAX);
-    client_config(&tls, &TlsFiles::read(&tls, read)?)
+async fn bearer(file: &Path) -> io::Result<HeaderValue> {
+    let bytes = read_file(file).await?;
+    let token = ottla_config::text::decode(&bytes).map_err(io::Error::other)?;
+    let header = HeaderValue::try_from(format!("Bearer {}", token.text.trim()));
+    let mut header =
+        header.map_err(|_| io::Error::other("it must be one line of ASCII characters"))?;
+    header.set_sensitive(true);
+    Ok(header)
+}
+
+async fn read_file(path: &Path) -> io::Result<Vec<u8>> {
+    let path = path.to_owned();
+    blocking(move || files::read_limited(&path, FILE_BYTES_MAX)).await?
 }

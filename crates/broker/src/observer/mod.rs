@@ -7,3 +7,4 @@ mod requests;
 mod traces;
 
 pub(crate) use requests::RequestObserver;
+pub(crate) use traces::TracesError;

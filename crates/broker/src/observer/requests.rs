@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_config::Config;
-use ottla_http_client::{HttpError, parse_url};
 use ottla_network::metrics::{Counter, MetricsPage};
 use ottla_network::server::CompletedRequest;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::{Random, mix};
 use parking_lot::Mutex;
 
-use super::traces::{RequestSpan, SpanExporter};
+use super::traces::{RequestSpan, SpanExporter, TracesError};
 
 /// The logger by which users set the level of these lines.
 const LOGGER: &str = "ottla_broker::slow_requests";
@@ -56,25 +55,21 @@ impl LogWindow {
 
 impl RequestObserver {
     /// # Errors
-    /// `ottla.traces.endpoint` is no address.
+    /// `ottla.traces.endpoint` or its CA certificates cannot be used.
     pub(crate) fn new(
         config: &Config,
         clock: &Arc<dyn Clock>,
         random: &mut Random,
-    ) -> Result<RequestObserver, HttpError> {
+    ) -> Result<RequestObserver, TracesError> {
         let settings = &config.observability;
-        let url = settings
-            .traces_endpoint
-            .as_deref()
-            .map(parse_url)
-            .transpose()?;
+        let exporter = SpanExporter::open(config)?;
         Ok(RequestObserver {
             clock: Arc::clone(clock),
             slow_after: settings.slow_request,
             slow_requests: Counter::default(),
             logged: Mutex::default(),
-            seed: url.as_ref().map_or(0, |_| random.next_u64()),
-            exporter: url.map(|url| SpanExporter::new(url, config.node_id)),
+            seed: exporter.as_ref().map_or(0, |_| random.next_u64()),
+            exporter,
             sampled_below: (settings.traces_ratio * u64::MAX as f64) as u64,
         })
     }

@@ -2,13 +2,18 @@
 //! no trace context, so each span is a trace of its own. Requests never wait for the collector.
 
 use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_http_client::{Url, post_json};
+use ottla_config::Config;
+use ottla_http_client::{HttpError, Url, is_encrypted, parse_url, post_json};
 use ottla_network::metrics::Counter;
 use ottla_network::server::CompletedRequest;
+use ottla_platform::files::read_limited;
 use ottla_platform::seed::mix;
 use ottla_protocol::NodeId;
+use ottla_security::tls::{ClientConfig, FILE_BYTES_MAX, TlsError, web_client_config};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -89,21 +94,48 @@ fn number(key: &str, value: impl ToString) -> Value {
     json!({"key": key, "value": {"intValue": value.to_string()}})
 }
 
+/// Why spans cannot be exported.
+#[derive(Debug, thiserror::Error)]
+pub enum TracesError {
+    #[error("ottla.traces.endpoint: {0}")]
+    Url(#[from] HttpError),
+    #[error("ottla.traces.ssl.ca.location: {0}")]
+    Tls(TlsError),
+    #[error(
+        "ottla.traces.ssl.ca.location is not set, and this machine has no system CA certificates"
+    )]
+    NoTrustStore,
+}
+
 pub(super) struct SpanExporter {
     url: Url,
+    tls: Option<Arc<ClientConfig>>,
     node_id: NodeId,
     waiting: Mutex<Vec<RequestSpan>>,
     dropped: Counter,
 }
 
 impl SpanExporter {
-    pub(super) fn new(url: Url, node_id: NodeId) -> SpanExporter {
-        SpanExporter {
+    /// `None` without `ottla.traces.endpoint`.
+    pub(super) fn open(config: &Config) -> Result<Option<SpanExporter>, TracesError> {
+        let settings = &config.observability;
+        let Some(url) = &settings.traces_endpoint else {
+            return Ok(None);
+        };
+        let url = parse_url(url.expose())?;
+        let read = |path: &Path| read_limited(path, FILE_BYTES_MAX);
+        let tls = is_encrypted(&url)
+            .then(|| web_client_config(settings.traces_trust_store.clone(), read));
+        Ok(Some(SpanExporter {
             url,
-            node_id,
+            tls: tls.transpose().map_err(|error| match error {
+                TlsError::NoTrustStore => TracesError::NoTrustStore,
+                other => TracesError::Tls(other),
+            })?,
+            node_id: config.node_id,
             waiting: Mutex::default(),
             dropped: Counter::default(),
-        }
+        }))
     }
 
     pub(super) fn push(&self, span: RequestSpan) {
@@ -129,7 +161,8 @@ impl SpanExporter {
                 .step_by(SPANS_PER_POST_MAX)
                 .zip(spans.chunks(SPANS_PER_POST_MAX))
             {
-                let Err(error) = post_json(&self.url, self.body(some)).await else {
+                let Err(error) = post_json(&self.url, self.body(some), self.tls.as_ref()).await
+                else {
                     is_failing = false;
                     continue;
                 };

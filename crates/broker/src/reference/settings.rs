@@ -32,8 +32,9 @@ You can set a broker setting in five places. The table lists them from the lowes
 | Dynamic setting for one broker | `ottla config alter broker 1 --set log.retention.ms=86400000` |
 
 The tables of broker settings give each setting's update mode. A `cluster-wide` setting can be changed dynamically, for
-all brokers or for one, and the change takes effect immediately. To change a `read-only` setting, edit the configuration
-file, environment variable or flag that sets it, and restart the broker.
+all brokers or for one, and the change takes effect immediately. A `per-listener` setting can be
+[changed dynamically](security.md#replace-a-certificate) for one listener of one broker. To change a `read-only` setting,
+edit the configuration file, environment variable or flag that sets it, and restart the broker.
 
 If you give a Kafka setting that is not listed on this page, the broker ignores it and logs a note or a warning. If
 neither Ottla nor Kafka knows a setting's name, the result depends on where you set it. In the configuration file or a
@@ -99,7 +100,6 @@ ottla.flush=async                                           # environment OTTLA_
 | `socket.send.buffer.bytes`, `socket.receive.buffer.bytes` | By default, the operating system chooses the buffer sizes. |
 | `process.roles`, `controller.listener.names` | There are no separate controllers, and controller listeners are not opened. |
 | `inter.broker.listener.name`, `security.inter.broker.protocol` | Brokers always connect to each other at `ottla.peer.listener`. These settings only select the TLS certificates. |
-| `sasl.enabled.mechanisms` | GSSAPI (Kerberos) is not supported. |
 | Settings that name a Java class | Custom classes cannot be loaded. The description of each setting says which of Kafka's classes it accepts. |
 ";
 
@@ -183,6 +183,8 @@ fn brokers(keys: impl IntoIterator<Item = &'static SettingDefinition>) -> String
             },
             if is_dynamic {
                 "cluster-wide"
+            } else if ottla_config::is_dynamic_for_listeners(key.name) {
+                "per-listener"
             } else {
                 "read-only"
             }

@@ -202,7 +202,8 @@ async fn a_client_shows_its_certificate() {
 
 #[tokio::test]
 async fn users_authenticate_with_their_passwords() {
-    let has_password = |mechanism: &Mechanism| *mechanism != Mechanism::OauthBearer;
+    let has_password =
+        |mechanism: &Mechanism| !matches!(mechanism, Mechanism::OauthBearer | Mechanism::Gssapi);
     for mechanism in Mechanism::ALL.into_iter().filter(has_password) {
         check(sasl(mechanism), &login(mechanism, PASSWORD), None).await;
         let rejected = Some("Authentication failed");

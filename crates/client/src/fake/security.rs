@@ -137,7 +137,7 @@ impl FakeSession {
         }
         self.state = match mechanism {
             Mechanism::Plain => FakeSaslState::Plain,
-            Mechanism::OauthBearer => panic!("its only user has a password"),
+            Mechanism::OauthBearer | Mechanism::Gssapi => panic!("its only user has a password"),
             Mechanism::Scram(mechanism) => {
                 FakeSaslState::Scram(Box::new(ScramServer::new(mechanism)))
             }

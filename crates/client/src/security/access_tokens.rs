@@ -2,24 +2,26 @@
 //! grants them for the client's own id and secret (RFC 6749, section 4.4).
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use ottla_http_client::{Form, HeaderValue, HttpError, Url, fetch, is_encrypted, parse_url};
+use ottla_http_client::{
+    AuthorizationRequest, HeaderValue, HttpError, Url, ask_authorization_server, is_encrypted,
+    parse_url,
+};
 use ottla_platform::files::read_limited;
 use ottla_platform::work::blocking;
 use ottla_security::jaas::LoginModule;
 use ottla_security::secret::Secret;
 use ottla_security::tls::options::trust_store_in_jaas;
-use ottla_security::tls::{ClientConfig, TlsSettings, TlsVersion};
+use ottla_security::tls::{ClientConfig, FILE_BYTES_MAX, web_client_config};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 
 use super::error::SecurityError;
 use super::settings::SecuritySettings;
-use super::tls_settings::client_config;
 
 const URL: &str = "sasl.oauthbearer.token.endpoint.url";
 const CLIENT_ID: (&str, &str) = (
@@ -99,13 +101,9 @@ impl AccessTokens {
                 .map_err(|why| SecurityError::from(("ssl.truststore.location", why)))?,
             None => None,
         };
-        let tls = TlsSettings {
-            trust_store,
-            versions: vec![TlsVersion::Tls12, TlsVersion::Tls13],
-            ..TlsSettings::default()
-        };
         let tls = if is_encrypted(&url) {
-            Some(client_config(&tls).map_err(Arc::new)?)
+            let read = |path: &Path| read_limited(path, FILE_BYTES_MAX);
+            Some(web_client_config(trust_store, read).map_err(Arc::new)?)
         } else {
             None
         };
@@ -143,14 +141,14 @@ impl TokenEndpoint {
         let mut header = HeaderValue::try_from(header).expect("base64 is valid in a header");
         header.set_sensitive(true);
         let scope = self.scope.as_deref().map(url_encoded);
-        let form = Form {
+        let request = AuthorizationRequest {
             authorization: Some(header),
-            body: match scope {
+            form: Some(match scope {
                 Some(scope) => format!("grant_type=client_credentials&scope={scope}"),
                 None => "grant_type=client_credentials".to_owned(),
-            },
+            }),
         };
-        let response = fetch(&self.url, Some(form), self.tls.as_ref()).await?;
+        let response = ask_authorization_server(&self.url, request, self.tls.as_ref()).await?;
         let response: TokenResponse =
             serde_json::from_slice(&response).map_err(|_| AccessTokenError::NoToken)?;
         Ok(Secret::new(response.access_token))

@@ -23,6 +23,11 @@ pub enum SecurityError {
         "sasl.mechanism: {0} is not supported: use SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER"
     )]
     Mechanism(String),
+    #[error(
+        "sasl.mechanism: GSSAPI is not supported by the ottla command: use Kafka's tools with Kerberos, or use \
+         SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER"
+    )]
+    Kerberos,
     #[error("{0} is missing: set sasl.username and sasl.password, or sasl.jaas.config")]
     NoCredentials(&'static str),
     #[error("sasl.oauthbearer.token.endpoint.url must begin with https:, http: or file:")]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use ottla_http_client::{HeaderValue, Url, is_encrypted};
+use ottla_http_client::{HeaderValue, Url, is_encrypted, is_loopback};
 use ottla_security::tls;
 
 use super::login::SaslLogin;
@@ -66,12 +66,4 @@ impl HttpSecurity {
             authorization: Some(header),
         })
     }
-}
-
-fn is_loopback(url: &Url) -> bool {
-    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-    host == "localhost"
-        || host
-            .parse()
-            .is_ok_and(|it: std::net::IpAddr| it.is_loopback())
 }

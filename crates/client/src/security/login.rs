@@ -53,6 +53,9 @@ impl SecuritySettings {
         let name = self.either(MECHANISM, "sasl.mechanisms")?;
         let name = name.ok_or(SecurityError::NoMechanism)?;
         let mechanism = Mechanism::from_name(&name.expose().to_ascii_uppercase());
+        if mechanism == Some(Mechanism::Gssapi) {
+            return Err(SecurityError::Kerberos);
+        }
         let mechanism =
             mechanism.ok_or_else(|| SecurityError::Mechanism(name.expose().to_owned()))?;
         if mechanism == Mechanism::OauthBearer {

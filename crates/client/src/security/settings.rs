@@ -118,7 +118,7 @@ impl SecuritySettings {
         let name = name.or_else(|| self.text("sasl.mechanisms"))?;
         match Mechanism::from_name(&name.to_ascii_uppercase())? {
             Mechanism::Scram(mechanism) => Some(mechanism),
-            Mechanism::Plain | Mechanism::OauthBearer => None,
+            Mechanism::Plain | Mechanism::OauthBearer | Mechanism::Gssapi => None,
         }
     }
 

@@ -192,8 +192,16 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::String,
         None,
         SettingValidator::Any,
-        "The URL to which the broker sends request traces, using OTLP over HTTP. An example is \
-         http://localhost:4318/v1/traces.",
+        "The URL to which the broker sends request traces, using OTLP over HTTP or HTTPS. An example is \
+         http://localhost:4318/v1/traces. A user and password in the URL are sent with HTTP Basic authentication.",
+    ),
+    SettingDefinition::new(
+        "ottla.traces.ssl.ca.location",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "A PEM file with the CA certificates for an https:// URL in ottla.traces.endpoint. By default, those of the \
+         operating system are trusted.",
     ),
     SettingDefinition::new(
         "ottla.traces.sample.ratio",

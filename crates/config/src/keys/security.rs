@@ -15,9 +15,11 @@ const PRINCIPAL_BUILDER: SettingValidator = SettingValidator::Class {
 };
 const SERVER_CALLBACK_HANDLER: SettingValidator = SettingValidator::Class {
     known: &[
+        "org.apache.kafka.common.security.authenticator.SaslServerCallbackHandler",
         "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
         // Its name before Kafka 4.
         "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+        "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
         "org.apache.kafka.common.security.plain.internals.PlainServerCallbackHandler",
         "org.apache.kafka.common.security.scram.internals.ScramServerCallbackHandler",
     ],
@@ -217,8 +219,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::List,
         Some("GSSAPI"),
         SettingValidator::Any,
-        "The SASL mechanisms that clients can use: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER. Kafka's \
-         default, GSSAPI (Kerberos), is not supported, so you must set this for a SASL listener.",
+        "The SASL mechanisms that clients can use: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and GSSAPI \
+         (Kerberos).",
     ),
     of_mechanisms(
         "sasl.jaas.config",
@@ -228,7 +230,45 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         "The JAAS configuration of one mechanism on one listener. It takes effect only in the form \
          listener.name.LISTENER.MECHANISM.sasl.jaas.config. For PLAIN, it lists the users, each as an option user_NAME \
          whose value is the password. For OAUTHBEARER, the option ssl.truststore.location names the CA of the \
-         authorization server.",
+         authorization server. For GSSAPI, the options keyTab and principal name the broker's keys.",
+    ),
+    SettingDefinition::new(
+        "ottla.sasl.jaas.file",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "A JAAS file whose section LISTENER.KafkaServer or KafkaServer has the Krb5LoginModule for GSSAPI. By default, \
+         this is the file that -Djava.security.auth.login.config names in the KAFKA_OPTS environment variable.",
+    ),
+    of_mechanisms(
+        "sasl.kerberos.service.name",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "The first part of the broker's Kerberos principal, such as kafka. If the JAAS option principal is *, the \
+         broker uses only the keys of this service.",
+    ),
+    of_listeners(
+        "sasl.kerberos.principal.to.local.rules",
+        SettingType::List,
+        Some("DEFAULT"),
+        SettingValidator::Any,
+        "The rules that map a Kerberos principal to a user name. The first rule that applies is used. The rule DEFAULT \
+         gives the first part of a principal in the default realm.",
+    ),
+    of_listeners(
+        "ottla.sasl.kerberos.default.realm",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "The realm to which the rule DEFAULT applies. By default, this is the realm of the broker's principal.",
+    ),
+    SettingDefinition::new(
+        "ottla.sasl.kerberos.clock.skew.seconds",
+        SettingType::Int,
+        Some("300"),
+        SettingValidator::AtLeast(1),
+        "The maximum allowed difference between the clock of the broker and those of Kerberos clients and the KDC.",
     ),
     of_mechanisms(
         "sasl.server.callback.handler.class",
@@ -251,6 +291,22 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingValidator::Any,
         "The URL of the authorization server's public keys (JWKS) for OAUTHBEARER. The scheme can be https, http or \
          file.",
+    ),
+    of_mechanisms(
+        "ottla.sasl.oauthbearer.jwks.endpoint.token.location",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "A file with a bearer token that the broker sends when it fetches the JWKS, as the Kubernetes API server \
+         requires. The file is read for each request.",
+    ),
+    of_mechanisms(
+        "ottla.sasl.oauthbearer.allow.unsigned",
+        SettingType::Boolean,
+        Some("false"),
+        SettingValidator::Any,
+        "Whether OAUTHBEARER accepts unsigned tokens instead of signed ones. Anyone can then authenticate as any \
+         user, so use this only for tests.",
     ),
     of_mechanisms(
         "sasl.oauthbearer.jwks.endpoint.refresh.ms",
@@ -321,7 +377,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::String,
         None,
         SettingValidator::Any,
-        "The access token claim that contains the user's groups. ACLs can refer to these groups as Group:NAME.",
+        "The access token claim that contains the user's groups. For a nested claim, give its path, such as \
+         realm_access.roles. ACLs can refer to these groups as Group:NAME.",
     ),
     of_mechanisms(
         "sasl.oauthbearer.clock.skew.seconds",

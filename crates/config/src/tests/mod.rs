@@ -6,6 +6,7 @@ mod listeners;
 mod peers;
 mod precedence;
 mod refusals;
+mod sasl_sources;
 mod security;
 mod values;
 

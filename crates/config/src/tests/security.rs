@@ -4,7 +4,7 @@ use std::time::Duration;
 use ottla_security::oauth::TokenRules;
 use ottla_security::protocol::SecurityProtocol;
 use ottla_security::sasl::{Mechanism, ScramMechanism};
-use ottla_security::sasl_settings::{EnabledMechanism, OauthSettings};
+use ottla_security::sasl_settings::{EnabledMechanism, KeySetSettings, OauthSettings};
 use ottla_security::secret::Secret;
 use ottla_security::tls::{ClientAuth, KeyMaterial, ServerCheck, TlsSettings, TlsVersion};
 
@@ -121,7 +121,9 @@ fn a_file_for_sasl_with_jaas_texts_is_read() {
         built.warnings,
         [
             &without_effect("INTERNAL"),
-            "sasl.enabled.mechanisms (file server.properties:13): GSSAPI (Kerberos) is not supported and is ignored",
+            "sasl.enabled.mechanisms (file server.properties:13): GSSAPI is disabled on listener INTERNAL: GSSAPI \
+             (Kerberos) requires a Krb5LoginModule in listener.name.internal.gssapi.sasl.jaas.config or in a JAAS file; \
+             if you do not use Kerberos, list only other mechanisms, such as SCRAM-SHA-512, in sasl.enabled.mechanisms",
             &without_effect("CLIENT"),
         ]
     );
@@ -374,8 +376,9 @@ fn invalid_sasl_settings_are_rejected() {
     for (sets, expected) in [
         (
             &[][..],
-            "sasl.enabled.mechanisms=GSSAPI (default): GSSAPI (Kerberos) is not supported: use SCRAM-SHA-512, \
-             OAUTHBEARER or mTLS",
+            "sasl.enabled.mechanisms=GSSAPI (default): GSSAPI (Kerberos) requires a Krb5LoginModule in \
+             listener.name.sasl_plaintext.gssapi.sasl.jaas.config or in a JAAS file; if you do not use Kerberos, list \
+             only other mechanisms, such as SCRAM-SHA-512, in sasl.enabled.mechanisms",
         ),
         (
             &["sasl.enabled.mechanisms="],
@@ -385,7 +388,7 @@ fn invalid_sasl_settings_are_rejected() {
         (
             &["sasl.enabled.mechanisms=SCRAM-SHA512"],
             "sasl.enabled.mechanisms=SCRAM-SHA512 (flag --set): `SCRAM-SHA512` is not one of PLAIN, SCRAM-SHA-256, \
-             SCRAM-SHA-512, OAUTHBEARER",
+             SCRAM-SHA-512, OAUTHBEARER, GSSAPI",
         ),
         (
             &["sasl.enabled.mechanisms=plain", &jaas("a.B required")],
@@ -428,15 +431,19 @@ fn settings_for_access_tokens_are_read() {
     );
     assert_eq!(warnings, [""; 0]);
     let settings = OauthSettings {
-        keys_url: "https://login.example/keys".to_owned(),
-        trust_store: Some(KeyMaterial::File {
-            path: PathBuf::from("/t"),
-            password: None,
+        keys: Some(KeySetSettings {
+            url: Secret::new("https://login.example/keys"),
+            token_file: None,
+            trust_store: Some(KeyMaterial::File {
+                path: PathBuf::from("/t"),
+                password: None,
+            }),
+            refresh_interval: Duration::from_secs(3600),
+            retry_backoff: Duration::from_millis(100),
+            retry_backoff_max: Duration::from_secs(10),
         }),
-        refresh_interval: Duration::from_secs(3600),
-        retry_backoff: Duration::from_millis(100),
-        retry_backoff_max: Duration::from_secs(10),
         rules: TokenRules {
+            required_scopes: Vec::new(),
             audiences: Some(["a", "b"].map(str::to_owned).into()),
             issuer: Some("https://login.example".to_owned()),
             subject_claim: "name".to_owned(),
@@ -455,7 +462,8 @@ fn tokens_that_nobody_checks_have_to_be_allowed() {
         rejected(set(&[address, OAUTH])),
         [
             "sasl.oauthbearer.jwks.endpoint.url= (default): OAUTHBEARER requires the authorization server's \
-             public keys (JWKS): specify their https: or file: URL",
+             public keys (JWKS): specify their https: or file: URL. To accept unsigned tokens in tests, set \
+             ottla.sasl.oauthbearer.allow.unsigned=true",
             "sasl.oauthbearer.expected.audience= (default): OAUTHBEARER requires this setting; to accept access \
              tokens without verifying the corresponding claim, set \
              sasl.oauthbearer.allow.unverified.audience=true",

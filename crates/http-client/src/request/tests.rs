@@ -36,11 +36,23 @@ async fn respond(listener: &Listener, response: &str) -> (String, Socket) {
     )
 }
 
-/// The request that a server gets, and what `fetch` makes of this response.
-async fn exchange(response: &str, form: Option<Form>) -> (String, Result<Bytes, String>) {
+async fn ask(url: &Url, form: Option<&str>) -> Result<Bytes, HttpError> {
+    let request = AuthorizationRequest {
+        authorization: Some(HeaderValue::from_static("Basic YTpi")),
+        form: form.map(str::to_owned),
+    };
+    ask_authorization_server(url, request, None).await
+}
+
+fn redirect(status: u16, location: &str) -> String {
+    format!("HTTP/1.1 {status} Moved\r\nlocation: {location}\r\ncontent-length: 0\r\n\r\n")
+}
+
+/// The request that a server gets, and what a request to an authorization server makes of this response.
+async fn exchange(response: &str, form: Option<&str>) -> (String, Result<Bytes, String>) {
     let (listener, url) = server("http://").await;
     let serving = async { respond(&listener, response).await.0 };
-    let (request, fetched) = tokio::join!(serving, fetch(&url, form, None));
+    let (request, fetched) = tokio::join!(serving, ask(&url, form));
     (request, fetched.map_err(|error| error.to_string()))
 }
 
@@ -49,15 +61,11 @@ async fn a_document_is_fetched_and_a_form_posted() {
     let found = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
     let (request, fetched) = exchange(found, None).await;
     assert!(
-        request.starts_with("GET /keys?a=b HTTP/1.1\r\nhost: 127.0.0.1:"),
+        request.starts_with("GET /keys?a=b HTTP/1.1\r\nuser-agent: ottla/"),
         "{request}"
     );
     assert_eq!(fetched, Ok(Bytes::from_static(b"{}")));
-    let form = Form {
-        authorization: Some(HeaderValue::from_static("Basic YTpi")),
-        body: "a=b".to_owned(),
-    };
-    let (request, fetched) = exchange(found, Some(form)).await;
+    let (request, fetched) = exchange(found, Some("a=b")).await;
     assert!(
         request.starts_with("POST /keys?a=b HTTP/1.1\r\n"),
         "{request}"
@@ -78,10 +86,10 @@ async fn other_answers_are_errors() {
         failure(missing).await,
         "the server returned HTTP status 404 Not Found"
     );
-    let moved = "HTTP/1.1 302 Found\r\nlocation: /other\r\ncontent-length: 0\r\n\r\n";
+    let explained = "HTTP/1.1 400 Bad Request\r\n\r\n{\"error\":\"invalid_scope\",\"error_description\":\"No\\nsuch\"}";
     assert_eq!(
-        failure(moved).await,
-        "the server returned HTTP status 302 Found"
+        failure(explained).await,
+        "the server returned HTTP status 400 Bad Request: \"invalid_scope: No\\nsuch\""
     );
     let long = "HTTP/1.1 200 OK\r\ncontent-length: 9999999\r\n\r\n{}";
     assert!(failure(long).await.contains("exceeds"));
@@ -96,40 +104,77 @@ async fn other_answers_are_errors() {
 }
 
 #[tokio::test]
-async fn a_redirect_is_not_followed() {
-    // Nothing responds to a second request, so a client that sent one would time out.
+async fn only_a_get_request_to_an_authorization_server_follows_redirects() {
     for status in [301, 302, 303, 307, 308] {
-        let moved =
-            format!("HTTP/1.1 {status} Moved\r\nlocation: /other\r\ncontent-length: 0\r\n\r\n");
-        let status = StatusCode::from_u16(status).unwrap();
-        assert_eq!(
-            exchange(&moved, None).await.1,
-            Err(format!("the server returned HTTP status {status}"))
+        let ((first, url), (second, target)) = (server("http://").await, server("http://").await);
+        let serving = async {
+            let (_, _open) = respond(&first, &redirect(status, "/other")).await;
+            let (same_server, _open) =
+                respond(&first, &redirect(status, &target.to_string())).await;
+            (same_server, respond(&second, FOUND).await.0)
+        };
+        let ((same_server, other_server), fetched) = tokio::join!(serving, ask(&url, None));
+        assert_eq!(fetched.unwrap(), "{}");
+        assert!(
+            same_server.contains("authorization: Basic YTpi"),
+            "{same_server}"
         );
+        assert!(!other_server.contains("authorization"), "{other_server}");
+
+        // Nothing responds to a second request, so a client that sent one would time out.
+        let moved = redirect(status, "/other");
+        let expected = format!(
+            "the server returned HTTP status {}",
+            StatusCode::from_u16(status).unwrap()
+        );
+        assert_eq!(exchange(&moved, Some("a=b")).await.1, Err(expected.clone()));
+        let (_, fetched) = tokio::join!(respond(&first, &moved), fetch(&url, None));
+        assert_eq!(fetched.unwrap_err().to_string(), expected);
     }
+}
+
+#[tokio::test]
+async fn a_loop_of_redirects_ends() {
+    let (listener, url) = server("http://").await;
+    let serving = async {
+        for _ in 0..6 {
+            respond(&listener, &redirect(302, "/again")).await;
+        }
+    };
+    let ((), fetched) = tokio::join!(serving, ask(&url, None));
+    assert!(
+        fetched
+            .unwrap_err()
+            .to_string()
+            .ends_with("more than 5 redirects")
+    );
 }
 
 /// Runs itself again in a child process, because a test cannot safely change its own environment.
 #[tokio::test]
-async fn proxy_variables_are_ignored() {
+async fn a_proxy_is_used_only_for_authorization_servers_on_other_machines() {
     const IS_CHILD: &str = "HTTP_CLIENT_TEST_IS_CHILD";
     if std::env::var_os(IS_CHILD).is_some() {
         assert_eq!(exchange(FOUND, None).await.1.unwrap(), "{}");
+        let distant = parse_url("http://login.invalid/keys").unwrap();
+        assert_eq!(ask(&distant, None).await.unwrap(), "{}");
         return;
     }
-    // This proxy never responds.
     let proxy = Listener::bind("127.0.0.1", 0).await.unwrap();
     let proxy_url = format!("http://{}", proxy.local_addr().unwrap());
-    let variables = ["http_proxy", "HTTP_PROXY", "all_proxy", "ALL_PROXY"];
-    let child = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "request::tests::proxy_variables_are_ignored"])
-        .envs(variables.map(|name| (name, &proxy_url)))
-        .env_remove("no_proxy")
-        .env_remove("NO_PROXY")
-        .env(IS_CHILD, "1")
-        .output()
-        .unwrap();
-    let output = String::from_utf8_lossy(&child.stdout);
+    let name = "request::tests::a_proxy_is_used_only_for_authorization_servers_on_other_machines";
+    let mut child = Command::new(std::env::current_exe().unwrap());
+    child
+        .args(["--exact", name])
+        .env_clear()
+        .envs([("http_proxy", &*proxy_url), (IS_CHILD, "1")]);
+    let child = std::thread::spawn(move || child.output().unwrap());
+    let (request, _open) = respond(&proxy, FOUND).await;
+    assert!(
+        request.starts_with("GET http://login.invalid/keys "),
+        "{request}"
+    );
+    let output = String::from_utf8(child.join().unwrap().stdout).unwrap();
     assert!(output.contains("ok. 1 passed"), "{output}");
 }
 
@@ -170,7 +215,7 @@ async fn a_server_that_stalls_before_or_within_its_response_times_out() {
             socket
         };
         let started = Instant::now();
-        let (_socket, fetched) = tokio::join!(stalling, fetch(&url, None, None));
+        let (_socket, fetched) = tokio::join!(stalling, fetch(&url, None));
         assert_eq!(
             fetched.unwrap_err().to_string(),
             "the server did not respond within 10 s"
@@ -181,15 +226,20 @@ async fn a_server_that_stalls_before_or_within_its_response_times_out() {
 }
 
 #[tokio::test]
-async fn a_user_and_password_in_the_url_are_not_sent() {
-    let (listener, url) = server("http://ann:secret@").await;
-    let ((request, _), fetched) = tokio::join!(respond(&listener, FOUND), fetch(&url, None, None));
-    assert_eq!(fetched.unwrap(), "{}");
-    let host = listener.local_addr().unwrap();
-    assert_eq!(
-        request,
-        format!("GET /keys?a=b HTTP/1.1\r\nhost: {host}\r\naccept: */*\r\n\r\n")
+async fn a_post_sends_the_user_and_password_of_the_url_and_accepts_any_success() {
+    let (listener, url) = server("http://ann:s%40cret@").await;
+    let accepted = "HTTP/1.1 202 Accepted\r\ncontent-length: 0\r\n\r\n";
+    let ((request, _), posted) = tokio::join!(
+        respond(&listener, accepted),
+        post_json(&url, "{}".to_owned(), None)
     );
+    assert_eq!(posted.unwrap(), "");
+    assert!(
+        request.contains("authorization: Basic YW5uOnNAY3JldA==\r\n"),
+        "{request}"
+    );
+    let host = listener.local_addr().unwrap();
+    assert!(request.contains(&format!("host: {host}\r\n")), "{request}");
 }
 
 #[tokio::test]
@@ -197,7 +247,7 @@ async fn a_refused_connection_is_reported_in_the_words_of_the_system() {
     let closed = BoundAddress::bind("127.0.0.1", 0, ListenOptions::default());
     let closed = closed.await.unwrap();
     let url = parse_url(&format!("http://{}/", closed.local_addr().unwrap())).unwrap();
-    let error = fetch(&url, None, None).await.unwrap_err().to_string();
+    let error = fetch(&url, None).await.unwrap_err().to_string();
     assert!(
         error.starts_with("the server cannot be reached: Connection refused"),
         "{error}"
@@ -207,7 +257,7 @@ async fn a_refused_connection_is_reported_in_the_words_of_the_system() {
 #[tokio::test]
 async fn a_failed_handshake_is_reported_as_a_tls_error() {
     let (listener, url) = server("https://").await;
-    let error = fetch(&url, None, None).await.unwrap_err();
+    let error = fetch(&url, None).await.unwrap_err();
     assert_eq!(
         error.to_string(),
         "the TLS handshake failed: TLS is not configured"
@@ -220,7 +270,7 @@ async fn a_failed_handshake_is_reported_as_a_tls_error() {
         .with_root_certificates(rustls::RootCertStore::empty())
         .with_no_client_auth();
     let tls = Arc::new(tls);
-    let (_, fetched) = tokio::join!(respond(&listener, FOUND), fetch(&url, None, Some(&tls)));
+    let (_, fetched) = tokio::join!(respond(&listener, FOUND), fetch(&url, Some(&tls)));
     assert_eq!(
         fetched.unwrap_err().to_string(),
         "the TLS handshake failed: received corrupt message of type InvalidContentType"

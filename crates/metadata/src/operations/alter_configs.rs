@@ -234,7 +234,11 @@ fn invalid(message: impl Into<String>) -> MetadataError {
 }
 
 impl ConfigAlteration {
-    fn applied_to(&self, current: &Configs, kind: ResourceType) -> Result<Configs, MetadataError> {
+    pub fn applied_to(
+        &self,
+        current: &Configs,
+        kind: ResourceType,
+    ) -> Result<Configs, MetadataError> {
         let changes = match self {
             ConfigAlteration::Replace(next) => return Ok(next.clone()),
             ConfigAlteration::Update(changes) => changes,

@@ -153,7 +153,8 @@ impl HttpSignIn {
         address: SocketAddr,
         token: &Secret,
     ) -> Result<HttpCaller, SignInRejection> {
-        let mut why = "OAUTHBEARER is not enabled on any listener of this broker".to_owned();
+        let mut why =
+            "no listener of this broker accepts signed access tokens (OAUTHBEARER)".to_owned();
         for verifier in &self.token_verifiers {
             match verifier.verify(token).await {
                 Ok(token) => {

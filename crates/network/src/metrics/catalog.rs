@@ -117,6 +117,20 @@ const REQUESTS: &[MetricDefinition] = &[
         "Expiry time of a listener's certificate, in seconds since the Unix epoch.",
     )
     .by(&["listener"]),
+    gauge(
+        "ottla_oauth_signing_keys",
+        "Signing keys that a listener has from the authorization server. At 0, it accepts no access token.",
+    )
+    .by(&["listener"]),
+    counter(
+        "ottla_oauth_jwks_fetch_failures_total",
+        "Failed attempts to fetch the signing keys (JWKS) of a listener.",
+    )
+    .by(&["listener"]),
+    gauge(
+        "ottla_kerberos_replay_cache_entries",
+        "Kerberos authenticators that the broker remembers in order to reject replays. The limit is 250,000.",
+    ),
 ];
 
 const FETCHES: &[MetricDefinition] = &[
@@ -405,7 +419,7 @@ const HTTP: &[MetricDefinition] = &[
     ),
     gauge(
         "ottla_schema_cache_bytes",
-        "Size of this broker's cache of parsed schemas, measured as schema text (limit 16 MiB).",
+        "Estimated memory of this broker's cache of parsed schemas (limit 128 MiB).",
     ),
     counter(
         "ottla_schema_refused_batches_total",

@@ -5,7 +5,8 @@
 //! - [`request_handler`], [`handler_reply`]: the interface to the request handlers;
 //! - [`listener`]: accepts connections within the configured limits;
 //! - [`greeting`], [`sasl_greeting`], [`sasl`]: what comes before the first request;
-//! - [`password_check`], [`token_verifier`]: whether passwords and access tokens hold;
+//! - [`password_check`], [`token_verifier`], [`ticket_verifier`]: whether passwords, access tokens and Kerberos tickets
+//!   are valid;
 //! - [`sasl_session`]: how long a client stays authenticated;
 //! - [`unauthenticated`]: how many clients can be there;
 //! - [`connection`]: the task of one connection;
@@ -33,6 +34,7 @@ mod sasl;
 mod sasl_greeting;
 mod sasl_session;
 mod send_queue;
+mod ticket_verifier;
 mod token_verifier;
 mod unauthenticated;
 mod work_time;
@@ -48,6 +50,7 @@ pub use relayed::introduce;
 pub use request_handler::{ClientPeer, CompletedRequest, HandledRequest, RequestHandler, SignIn};
 pub(crate) use sasl::SHOWN_CHARACTERS_MAX;
 pub use sasl::{DelegationTokenLogin, ListenerSasl, StoredUsers};
+pub use ticket_verifier::{TicketVerifier, UsedAuthenticators};
 pub use token_verifier::TokenVerifier;
 
 /// The logger of this module, by which users set its level.

@@ -8,6 +8,7 @@ use ottla_metadata::image::UserAccount;
 use ottla_platform::seed::secret_bytes;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{SaslHandshakeRequest, SaslHandshakeResponse, StrBytes};
+use ottla_security::kerberos::{GssapiServer, GssapiStep, KerberosRejection};
 use ottla_security::oauth::{BearerMessage, TokenError};
 use ottla_security::principal::Principal;
 use ottla_security::sasl::{
@@ -18,6 +19,7 @@ use ottla_security::sasl_settings::SaslSettings;
 use ottla_security::secret::Secret;
 
 use super::password_check::{PasswordTurn, StoredPassword};
+use super::ticket_verifier::TicketVerifier;
 use super::token_verifier::TokenVerifier;
 
 /// How much of a name that a client has sent gets into the log.
@@ -78,6 +80,8 @@ pub struct ListenerSasl {
     pub users: Arc<dyn StoredUsers>,
     /// If OAUTHBEARER is enabled.
     pub tokens: Option<Arc<TokenVerifier>>,
+    /// If GSSAPI is enabled.
+    pub tickets: Option<Arc<TicketVerifier>>,
 }
 
 /// One client's way through SASL.
@@ -107,6 +111,9 @@ enum SaslState {
     Bearer,
     /// The client was told that its token is invalid, and has to confirm that before the rejection.
     InvalidToken(TokenError),
+    Ticket,
+    /// The Kerberos ticket of this user is valid.
+    Gssapi(GssapiServer, String),
     Ended,
 }
 
@@ -134,7 +141,7 @@ pub(super) enum SessionCredential {
     /// The password of a user that only this broker has, or that was created during the authentication.
     StoredUser(String),
     DelegationToken(String),
-    /// A user of the listener's settings, or an access token.
+    /// A user of the listener's settings, an access token or a Kerberos ticket.
     Other,
 }
 
@@ -168,7 +175,10 @@ impl Rejected {
 
     /// Whether another attempt may succeed. Clients only try again if they get no answer.
     pub(super) fn is_temporary(&self) -> bool {
-        matches!(self.why, ServerError::Token(TokenError::NoKeys))
+        match &self.why {
+            ServerError::Kerberos(why) => why.is_temporary(),
+            why => *why == ServerError::Token(TokenError::NoKeys),
+        }
     }
 }
 
@@ -191,6 +201,7 @@ impl SaslExchange {
         self.state = match chosen {
             Some(Mechanism::Plain) => SaslState::Plain,
             Some(Mechanism::OauthBearer) => SaslState::Bearer,
+            Some(Mechanism::Gssapi) => SaslState::Ticket,
             Some(Mechanism::Scram(mechanism)) => SaslState::Scram {
                 mechanism,
                 server: ScramServer::new(mechanism),
@@ -231,6 +242,8 @@ impl SaslExchange {
                 token: login,
             } => self.scram(token, mechanism, server, (user, login)).await,
             SaslState::Bearer => self.bearer(token).await,
+            SaslState::Ticket => self.ticket(token).await,
+            SaslState::Gssapi(server, user) => self.gssapi(token, server, user),
             SaslState::InvalidToken(why) => {
                 let why = ServerError::Token(why);
                 Err(rejected(why, Mechanism::OauthBearer, String::new()))
@@ -322,6 +335,61 @@ impl SaslExchange {
                 session_max: Some(session_max.map_or(token.lifetime, |it| it.min(token.lifetime))),
             }),
         })
+    }
+
+    async fn ticket(&mut self, message: &[u8]) -> Result<TokenResponse, Rejected> {
+        let Some(verifier) = &self.listener.tickets else {
+            return Err(rejected(
+                ServerError::UnexpectedMessage,
+                Mechanism::Gssapi,
+                String::new(),
+            ));
+        };
+        let accepted =
+            verifier
+                .accept(message)
+                .await
+                .map_err(|KerberosRejection { why, client }| {
+                    rejected(ServerError::Kerberos(why), Mechanism::Gssapi, client)
+                })?;
+        self.state = SaslState::Gssapi(accepted.server, accepted.user);
+        Ok(TokenResponse {
+            token: accepted.response,
+            authenticated: None,
+        })
+    }
+
+    /// As in Kafka, the session does not end when the ticket expires.
+    fn gssapi(
+        &mut self,
+        message: &[u8],
+        server: GssapiServer,
+        user: String,
+    ) -> Result<TokenResponse, Rejected> {
+        match server.step(message) {
+            Ok(GssapiStep::Continue(server, token)) => {
+                self.state = SaslState::Gssapi(server, user);
+                Ok(TokenResponse {
+                    token,
+                    authenticated: None,
+                })
+            }
+            Ok(GssapiStep::Authenticated) => Ok(TokenResponse {
+                token: Vec::new(),
+                authenticated: Some(Authenticated {
+                    mechanism: Mechanism::Gssapi,
+                    groups: Vec::new(),
+                    principal: Principal::user(user),
+                    credential: SessionCredential::Other,
+                    session_max: self.session_max(Mechanism::Gssapi),
+                }),
+            }),
+            Err(why) => Err(rejected(
+                ServerError::Kerberos(why),
+                Mechanism::Gssapi,
+                user,
+            )),
+        }
     }
 
     fn session_max(&self, mechanism: Mechanism) -> Option<Duration> {

@@ -1,20 +1,28 @@
 //! Verifies access tokens with the authorization server's keys, which the broker refreshes.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use ottla_platform::clock::Clock;
 use ottla_security::oauth::{AccessToken, SigningKeys, TokenError, TokenRules};
+use ottla_security::sasl_settings::OauthSettings;
 use ottla_security::secret::Secret;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
+
+use super::LOGGER;
 
 /// How long a client waits for keys if its token is signed with an unknown one.
 const NEW_KEYS_MAX: Duration = Duration::from_secs(5);
 
 pub struct TokenVerifier {
     rules: TokenRules,
+    /// Tokens have no signature, so there are no keys.
+    is_unsigned: bool,
+    /// The log says only once that the claim for groups is missing.
+    has_warned: AtomicBool,
     clock: Arc<dyn Clock>,
     keys: ArcSwap<SigningKeys>,
     /// Somebody waits for new keys.
@@ -25,14 +33,26 @@ pub struct TokenVerifier {
 
 impl TokenVerifier {
     /// Knows no keys yet.
-    pub fn new(rules: TokenRules, clock: Arc<dyn Clock>) -> TokenVerifier {
+    pub fn new(settings: &OauthSettings, clock: Arc<dyn Clock>) -> TokenVerifier {
         TokenVerifier {
-            rules,
+            rules: settings.rules.clone(),
+            is_unsigned: settings.keys.is_none(),
+            has_warned: AtomicBool::new(false),
             clock,
             keys: ArcSwap::default(),
             wanted: Notify::new(),
             refreshed: watch::Sender::default(),
         }
+    }
+
+    /// Whether anybody can make a token that it accepts.
+    pub fn is_unsigned(&self) -> bool {
+        self.is_unsigned
+    }
+
+    /// The number of signing keys that it knows.
+    pub fn key_count(&self) -> usize {
+        self.keys.load().len()
     }
 
     /// Waits until a token is signed with an unknown key. Has to be answered with [`refreshed`](Self::refreshed).
@@ -68,7 +88,19 @@ impl TokenVerifier {
     fn verify_now(&self, token: &Secret) -> Result<AccessToken, TokenError> {
         let now = u64::try_from(self.clock.now_ms()).unwrap_or_default();
         let now = Duration::from_millis(now);
-        AccessToken::verify(token, &self.keys.load(), &self.rules, now)
+        let token = if self.is_unsigned {
+            AccessToken::read_unsigned(token, &self.rules, now)?
+        } else {
+            AccessToken::verify(token, &self.keys.load(), &self.rules, now)?
+        };
+        if token.lacks_groups_claim && !self.has_warned.swap(true, Ordering::Relaxed) {
+            tracing::warn!(
+                target: LOGGER, user = ?token.subject, claim = self.rules.groups_claim,
+                "An access token lacks the claim named in ottla.sasl.oauthbearer.groups.claim.name, so its user is \
+                 in no group; this warning is not repeated"
+            );
+        }
+        Ok(token)
     }
 }
 
@@ -76,12 +108,29 @@ impl TokenVerifier {
 mod tests {
     use ottla_platform::clock::SystemClock;
 
+    use ottla_security::sasl_settings::KeySetSettings;
+
     use super::*;
+
+    fn settings() -> OauthSettings {
+        let keys = KeySetSettings {
+            url: Secret::new("file:/keys"),
+            token_file: None,
+            trust_store: None,
+            refresh_interval: Duration::MAX,
+            retry_backoff: Duration::MAX,
+            retry_backoff_max: Duration::MAX,
+        };
+        OauthSettings {
+            keys: Some(keys),
+            rules: TokenRules::default(),
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn clients_wait_for_the_first_keys() {
         let clock = Arc::new(SystemClock::default());
-        let verifier = TokenVerifier::new(TokenRules::default(), clock);
+        let verifier = TokenVerifier::new(&settings(), clock);
         let token = Secret::new("x");
         let mut waiting = std::pin::pin!(verifier.verify(&token));
         verifier.refreshed(None);

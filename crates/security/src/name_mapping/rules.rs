@@ -8,13 +8,7 @@
 //! A slash in a pattern or a replacement follows a backslash. The first rule whose pattern matches the
 //! whole name counts; then each match in the name is replaced.
 
-use fancy_regex::{Regex, RegexBuilder};
-
-use super::java_pattern::translate;
-use super::java_replacement::Replacement;
-
-/// Steps for one name. Certificates are trusted, but a rule may be slow for a long name.
-const BACKTRACKS_MAX: usize = 1_000_000;
+use super::java_regex::{Case, Substitution, TooSlow, WholePattern};
 
 /// The rules of `ssl.principal.mapping.rules`.
 #[derive(Clone, Debug)]
@@ -40,17 +34,9 @@ enum Rule {
 
 #[derive(Clone, Debug)]
 struct Replace {
-    whole: Regex,
-    part: Regex,
-    replacement: Replacement,
+    whole: WholePattern,
+    substitution: Substitution,
     case: Case,
-}
-
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Case {
-    Kept,
-    Lower,
-    Upper,
 }
 
 /// A rule that cannot be used.
@@ -104,7 +90,7 @@ impl NameMapping {
     }
 }
 
-fn error(rule: &str, reason: impl ToString) -> RulesError {
+pub(super) fn error(rule: &str, reason: impl ToString) -> RulesError {
     RulesError {
         rule: rule.to_owned(),
         reason: reason.to_string(),
@@ -129,11 +115,7 @@ fn read_rule(text: &str) -> Result<(Option<Rule>, &str), RulesError> {
             "a rule must be DEFAULT or RULE:pattern/replacement/, optionally followed by L or U";
         return Err(error(text, form));
     };
-    let (case, rest) = match (rest.strip_prefix('L'), rest.strip_prefix('U')) {
-        (Some(rest), _) => (Case::Lower, rest),
-        (_, Some(rest)) => (Case::Upper, rest),
-        _ => (Case::Kept, rest),
-    };
+    let (case, rest) = Case::read(rest);
     let replace = Replace::new(pattern, replacement, case)
         .map_err(|reason| error(&format!("RULE:{pattern}/{replacement}/"), reason))?;
     Ok((Some(Rule::Replace(Box::new(replace))), rest))
@@ -153,59 +135,18 @@ fn split_at_slash(text: &str) -> Option<(&str, &str)> {
 
 impl Replace {
     fn new(pattern: &str, replacement: &str, case: Case) -> Result<Replace, String> {
-        let pattern = translate(pattern).map_err(|error| error.to_string())?;
-        let compile = |pattern: &str| {
-            RegexBuilder::new(pattern)
-                .backtrack_limit(BACKTRACKS_MAX)
-                .build()
-                .map_err(|error| error.to_string())
-        };
-        let part = compile(&pattern)?;
         Ok(Replace {
-            whole: compile(&format!(r"\A(?:{pattern})\z"))?,
-            replacement: Replacement::parse(replacement, &part)?,
-            part,
+            substitution: Substitution::new(pattern, replacement)?,
+            whole: WholePattern::new(pattern)?,
             case,
         })
     }
 
-    fn apply(&self, name: &str) -> Result<Option<String>, Box<fancy_regex::Error>> {
-        if !self.whole.is_match(name)? {
+    fn apply(&self, name: &str) -> Result<Option<String>, TooSlow> {
+        if !self.whole.matches(name)? {
             return Ok(None);
         }
-        let replaced = self.replace_all(name)?;
-        Ok(Some(match self.case {
-            Case::Kept => replaced,
-            Case::Lower => replaced.to_lowercase(),
-            Case::Upper => replaced.to_uppercase(),
-        }))
-    }
-
-    /// Java's `replaceAll`: other than in `fancy-regex`, an empty match may follow another match.
-    fn replace_all(&self, name: &str) -> Result<String, Box<fancy_regex::Error>> {
-        let mut replaced = String::new();
-        let mut copied = 0;
-        let mut next = Some(0);
-        while let Some(start) = next {
-            let Some(found) = self.part.captures_from_pos(name, start)? else {
-                break;
-            };
-            let Some(part) = found.get(0) else {
-                break;
-            };
-            replaced.push_str(name.get(copied..part.start()).unwrap_or_default());
-            self.replacement.write(&mut replaced, &found);
-            copied = part.end();
-            next = match part.as_str() {
-                "" => name
-                    .get(copied..)
-                    .and_then(|rest| rest.chars().next())
-                    .map(|character| copied + character.len_utf8()),
-                _ => Some(copied),
-            };
-        }
-        replaced.push_str(name.get(copied..).unwrap_or_default());
-        Ok(replaced)
+        Ok(Some(self.case.apply(self.substitution.apply(name, true)?)))
     }
 }
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::{DecodingKey, Validation, decode, decode_header};
 use serde_json::{Map, Value};
 
+use super::signature::{Claims, unsigned_claims, verified_claims};
 use super::signing_keys::SigningKeys;
+use super::token_error::TokenError;
 use crate::secret::Secret;
 
 /// What a listener demands of tokens, besides the signature.
@@ -21,6 +21,8 @@ pub struct TokenRules {
     pub subject_claim: String,
     /// `sasl.oauthbearer.scope.claim.name`.
     pub scope_claim: String,
+    /// The scopes that every token needs. Kafka has this only for unsigned tokens.
+    pub required_scopes: Vec<String>,
     /// `ottla.sasl.oauthbearer.groups.claim.name`: the claim with the user's groups, if they count.
     pub groups_claim: Option<String>,
     /// `sasl.oauthbearer.clock.skew.seconds`: by how much clocks may differ.
@@ -34,42 +36,10 @@ pub struct AccessToken {
     pub subject: String,
     /// The principals of the user's groups, for example `Group:sales`.
     pub groups: Vec<String>,
+    /// The rules name a claim for groups, and the token does not have it.
+    pub lacks_groups_claim: bool,
     /// How long the token is still valid.
     pub lifetime: Duration,
-}
-
-/// Why a token is not accepted. The client only learns that it is invalid.
-#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum TokenError {
-    #[error("the token is malformed, or is signed with an unsupported algorithm")]
-    Malformed,
-    /// The authorization server could not be asked since the broker started.
-    #[error(
-        "the token cannot be verified, because the authorization server's signing keys have not been \
-         loaded yet"
-    )]
-    NoKeys,
-    /// The authorization server may have a new key.
-    #[error("the authorization server has no signing key with the ID {0:?}")]
-    UnknownKey(String),
-    #[error("the token has no key ID (kid) to identify its signing key")]
-    NoKeyId,
-    #[error("the token's signature is invalid")]
-    InvalidSignature,
-    #[error("the token's signature algorithm is not supported for its signing key")]
-    Algorithm,
-    #[error("the token's `{0}` claim is missing or has the wrong type")]
-    Claim(String),
-    #[error("the token has expired")]
-    Expired,
-    #[error(
-        "the token is not valid yet: check the clocks of the broker and the authorization server"
-    )]
-    NotYetValid,
-    #[error("the token's audience does not match sasl.oauthbearer.expected.audience")]
-    Audience,
-    #[error("the token's issuer does not match sasl.oauthbearer.expected.issuer")]
-    Issuer,
 }
 
 impl AccessToken {
@@ -84,66 +54,68 @@ impl AccessToken {
         now: Duration,
     ) -> Result<AccessToken, TokenError> {
         let claims = verified_claims(token.expose(), keys)?;
-        let time = |name: &str| claims.get(name).map(|time| seconds(time, name)).transpose();
-        let expected = |name: &str| time(name)?.ok_or_else(|| TokenError::Claim(name.to_owned()));
-        let (expires, issued) = (expected("exp")?, expected("iat")?);
+        let issued = time(&claims, "iat")?.ok_or_else(|| TokenError::Claim("iat".to_owned()))?;
+        AccessToken::judge(&claims, issued, rules, now)
+    }
+
+    /// Reads a token without a signature, as Kafka's default validator does. Anybody can make such a token.
+    ///
+    /// # Errors
+    /// The token is not accepted.
+    pub fn read_unsigned(
+        token: &Secret,
+        rules: &TokenRules,
+        now: Duration,
+    ) -> Result<AccessToken, TokenError> {
+        let claims = unsigned_claims(token.expose())?;
+        let issued = time(&claims, "iat")?.unwrap_or_default();
+        AccessToken::judge(&claims, issued, rules, now)
+    }
+
+    fn judge(
+        claims: &Claims,
+        issued: Duration,
+        rules: &TokenRules,
+        now: Duration,
+    ) -> Result<AccessToken, TokenError> {
+        let expires = time(claims, "exp")?.ok_or_else(|| TokenError::Claim("exp".to_owned()))?;
         if now >= expires.saturating_add(rules.clock_skew) {
             return Err(TokenError::Expired);
         }
-        let valid_from = issued.max(time("nbf")?.unwrap_or_default());
+        let valid_from = issued.max(time(claims, "nbf")?.unwrap_or_default());
         if now.saturating_add(rules.clock_skew) < valid_from {
             return Err(TokenError::NotYetValid);
         }
-        check_audience(&claims, rules)?;
+        check_audience(claims, rules)?;
         let issuer = claims.get("iss").and_then(Value::as_str);
         if rules.issuer.is_some() && rules.issuer.as_deref() != issuer {
             return Err(TokenError::Issuer);
         }
-        check_scope(&claims, &rules.scope_claim)?;
+        check_scope(claims, rules)?;
         let subject = claims.get(&rules.subject_claim).and_then(Value::as_str);
         let subject = subject.filter(|subject| !subject.trim().is_empty());
         let subject = subject.ok_or_else(|| TokenError::Claim(rules.subject_claim.clone()))?;
+        let groups = groups(claims, rules)?;
         Ok(AccessToken {
             subject: subject.to_owned(),
-            groups: groups(&claims, rules)?,
+            lacks_groups_claim: groups.is_none(),
+            groups: groups.unwrap_or_default(),
             lifetime: expires.saturating_sub(now),
         })
     }
 }
 
-fn verified_claims(token: &str, keys: &SigningKeys) -> Result<Map<String, Value>, TokenError> {
-    if keys.is_empty() {
-        return Err(TokenError::NoKeys);
-    }
-    let header = decode_header(token).map_err(|_| TokenError::Malformed)?;
-    let key = keys.find(header.kid.as_deref()).ok_or(match header.kid {
-        Some(id) => TokenError::UnknownKey(id.chars().take(SHOWN_CHARACTERS_MAX).collect()),
-        None => TokenError::NoKeyId,
-    })?;
-    let key = DecodingKey::from_jwk(key).map_err(|_| TokenError::Algorithm)?;
-    // Times and names are judged by the caller: the crate only looks at claims that are there, and reads the clock.
-    let mut signature_only = Validation::new_for_family(key.family());
-    signature_only.required_spec_claims.clear();
-    signature_only.validate_exp = false;
-    signature_only.validate_aud = false;
-    let decoded = decode(token, &key, &signature_only).map_err(|error| match error.kind() {
-        ErrorKind::InvalidSignature => TokenError::InvalidSignature,
-        ErrorKind::InvalidAlgorithm => TokenError::Algorithm,
-        _ => TokenError::Malformed,
-    })?;
-    Ok(decoded.claims)
+fn time(claims: &Claims, name: &str) -> Result<Option<Duration>, TokenError> {
+    let time = claims.get(name).map(|time| {
+        let time = time
+            .as_f64()
+            .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        time.ok_or_else(|| TokenError::Claim(name.to_owned()))
+    });
+    time.transpose()
 }
 
-/// How much of a key's id gets into the log.
-const SHOWN_CHARACTERS_MAX: usize = 100;
-
-fn seconds(time: &Value, claim: &str) -> Result<Duration, TokenError> {
-    let seconds = time.as_f64();
-    let time = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    time.ok_or_else(|| TokenError::Claim(claim.to_owned()))
-}
-
-fn check_audience(claims: &Map<String, Value>, rules: &TokenRules) -> Result<(), TokenError> {
+fn check_audience(claims: &Claims, rules: &TokenRules) -> Result<(), TokenError> {
     let Some(expected) = &rules.audiences else {
         return Ok(());
     };
@@ -156,33 +128,50 @@ fn check_audience(claims: &Map<String, Value>, rules: &TokenRules) -> Result<(),
     is_for_us.then_some(()).ok_or(TokenError::Audience)
 }
 
-fn groups(claims: &Map<String, Value>, rules: &TokenRules) -> Result<Vec<String>, TokenError> {
+/// `None` if the token lacks the claim that the rules name.
+fn groups(claims: &Claims, rules: &TokenRules) -> Result<Option<Vec<String>>, TokenError> {
     let Some(claim) = &rules.groups_claim else {
-        return Ok(Vec::new());
+        return Ok(Some(Vec::new()));
     };
     let principal = |group: &Value| {
         let name = group.as_str().filter(|name| !name.is_empty());
         name.map(|name| format!("Group:{name}"))
             .ok_or_else(|| TokenError::Claim(claim.clone()))
     };
-    match claims.get(claim) {
-        None => Ok(Vec::new()),
-        Some(Value::Array(groups)) => groups.iter().map(principal).collect(),
-        Some(group) => Ok(vec![principal(group)?]),
+    match nested(claims, claim) {
+        None | Some(Value::Null) => Ok(None),
+        Some(Value::Array(groups)) => groups
+            .iter()
+            .map(principal)
+            .collect::<Result<_, _>>()
+            .map(Some),
+        Some(group) => Ok(Some(vec![principal(group)?])),
     }
 }
 
-/// Kafka has no use for scopes, but rejects tokens with empty ones.
-fn check_scope(claims: &Map<String, Value>, claim: &str) -> Result<(), TokenError> {
-    let is_scope = |scope: &Value| scope.as_str().is_some_and(|scope| !scope.trim().is_empty());
-    let is_valid = match claims.get(claim) {
-        None => true,
-        Some(Value::Array(scopes)) => scopes.iter().all(is_scope),
-        Some(scope) => is_scope(scope),
+/// Finds a claim by a path such as `realm_access.roles`. Names can contain dots themselves, and longer ones come first.
+fn nested<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
+    claims.get(path).or_else(|| {
+        path.rmatch_indices('.').find_map(|(dot, _)| {
+            let inner = claims.get(path.get(..dot)?)?.as_object()?;
+            nested(inner, path.get(dot + 1..)?)
+        })
+    })
+}
+
+/// As in Kafka, a token with an empty scope is rejected.
+fn check_scope(claims: &Claims, rules: &TokenRules) -> Result<(), TokenError> {
+    let scopes: Option<Vec<&str>> = match claims.get(&rules.scope_claim) {
+        None | Some(Value::Null) => Some(Vec::new()),
+        Some(Value::Array(scopes)) => scopes.iter().map(Value::as_str).collect(),
+        Some(scope) => scope.as_str().map(|scope| vec![scope]),
     };
-    if is_valid {
-        Ok(())
-    } else {
-        Err(TokenError::Claim(claim.to_owned()))
+    let scopes = scopes.filter(|scopes| scopes.iter().all(|scope| !scope.trim().is_empty()));
+    let scopes = scopes.ok_or_else(|| TokenError::Claim(rules.scope_claim.clone()))?;
+    let granted = || scopes.iter().flat_map(|scope| scope.split_whitespace());
+    let mut required = rules.required_scopes.iter();
+    match required.find(|required| granted().all(|scope| scope != *required)) {
+        Some(missing) => Err(TokenError::Scope(missing.clone())),
+        None => Ok(()),
     }
 }

@@ -2,14 +2,18 @@
 //!
 //! - [`bearer_message`]: how a client sends its token;
 //! - [`signing_keys`]: the public keys of the authorization server;
-//! - [`access_token`]: whether a token holds, and whom it names.
+//! - [`signature`]: whether one of them has signed a token;
+//! - [`access_token`], [`token_error`]: whether a token holds, and whom it names.
 
 mod access_token;
 mod bearer_message;
+mod signature;
 mod signing_keys;
 #[cfg(test)]
 mod tests;
+mod token_error;
 
-pub use access_token::{AccessToken, TokenError, TokenRules};
+pub use access_token::{AccessToken, TokenRules};
 pub use bearer_message::{BearerMessage, bearer_message};
 pub use signing_keys::{SigningKeys, SigningKeysError};
+pub use token_error::TokenError;

@@ -3,7 +3,13 @@
 use std::time::Duration;
 
 use aws_lc_rs::rand::SystemRandom;
-use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
+use aws_lc_rs::rsa::{KeySize, PublicKeyComponents};
+use aws_lc_rs::signature::{
+    ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P521_SHA512_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _,
+    RSA_PKCS1_SHA256, RsaKeyPair,
+};
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE, URL_SAFE_NO_PAD};
 use jsonwebtoken::jwk::Jwk;
 use jsonwebtoken::{Algorithm, EncodingKey, Header, encode};
 use serde_json::{Value, json};
@@ -59,6 +65,7 @@ fn rules() -> TokenRules {
         issuer: Some("https://login.example".to_owned()),
         subject_claim: "sub".to_owned(),
         scope_claim: "scope".to_owned(),
+        required_scopes: Vec::new(),
         groups_claim: Some("groups".to_owned()),
         clock_skew: Duration::from_secs(30),
     }
@@ -115,6 +122,7 @@ fn a_token_has_to_fit_the_rules() {
         let found = verify(&issuer, &token, &rules());
         let expected = expected.map(|seconds| AccessToken {
             groups: Vec::new(),
+            lacks_groups_claim: true,
             subject: "ann".to_owned(),
             lifetime: Duration::from_secs(seconds),
         });
@@ -157,7 +165,12 @@ fn a_token_has_to_be_signed_with_a_known_key() {
     );
     let unknown = issuer.sign(0, Some("third"), &claims());
     check(&unknown, Some(TokenError::UnknownKey("third".to_owned())));
-    check(&issuer.sign(0, None, &claims()), Some(TokenError::NoKeyId));
+    check(&issuer.sign(0, None, &claims()), None);
+    check(&issuer.sign(1, None, &claims()), None);
+    check(
+        &TokenIssuer::new().sign(1, None, &claims()),
+        Some(TokenError::InvalidSignature),
+    );
     // With its key as a password, everybody could sign.
     let header = Header {
         kid: Some("first".to_owned()),
@@ -178,6 +191,138 @@ fn a_token_has_to_be_signed_with_a_known_key() {
     for text in ["", ".", "..", "a.b.c", "e30.e30.e30"] {
         check(&Secret::new(text), Some(TokenError::Malformed));
     }
+}
+
+#[test]
+fn groups_are_found_in_nested_claims() {
+    let issuer = TokenIssuer::new();
+    let mut claims = claims();
+    claims["realm_access"] = json!({"roles": ["writer"]});
+    claims["resource_access"] = json!({"my.app": {"roles": "reader"}});
+    claims["https://example.com/roles"] = json!(["admin"]);
+    claims["scope"] = Value::Null;
+    let token = issuer.sign(0, Some("first"), &claims);
+    for (path, group) in [
+        ("realm_access.roles", Some("Group:writer")),
+        ("resource_access.my.app.roles", Some("Group:reader")),
+        ("https://example.com/roles", Some("Group:admin")),
+        ("realm_access.groups", None),
+        ("sub.roles", None),
+    ] {
+        let rules = TokenRules {
+            groups_claim: Some(path.to_owned()),
+            ..rules()
+        };
+        let found = verify(&issuer, &token, &rules).unwrap();
+        assert_eq!(found.groups, group.as_slice(), "{path}");
+        assert_eq!(found.lacks_groups_claim, group.is_none(), "{path}");
+    }
+}
+
+/// A token that `sign` signs.
+fn token_with(algorithm: &str, claims: &Value, sign: impl FnOnce(&[u8]) -> Vec<u8>) -> Secret {
+    let parts =
+        [&json!({"alg": algorithm}), claims].map(|it| URL_SAFE_NO_PAD.encode(it.to_string()));
+    let signed = parts.join(".");
+    Secret::new(format!(
+        "{signed}.{}",
+        URL_SAFE_NO_PAD.encode(sign(signed.as_bytes()))
+    ))
+}
+
+fn verify_with_key(key: &Value, token: &Secret) -> Result<(), TokenError> {
+    let keys = SigningKeys::read(json!({"keys": [key]}).to_string().as_bytes()).unwrap();
+    AccessToken::verify(token, &keys, &rules(), Duration::from_secs(NOW)).map(drop)
+}
+
+#[test]
+fn es512_is_verified() {
+    let [pair, other] =
+        [(); 2].map(|()| EcdsaKeyPair::generate(&ECDSA_P521_SHA512_FIXED_SIGNING).unwrap());
+    let (x, y) = pair.public_key().as_ref()[1..].split_at(66);
+    let [x, y] = [x, y].map(|it| URL_SAFE_NO_PAD.encode(it.strip_prefix(&[0]).unwrap_or(it)));
+    let key = json!({"kty": "EC", "crv": "P-521", "alg": "ES512", "x": x, "y": y});
+    let sign = |pair: &EcdsaKeyPair| {
+        token_with("ES512", &claims(), |it| {
+            pair.sign(&SystemRandom::new(), it)
+                .unwrap()
+                .as_ref()
+                .to_vec()
+        })
+    };
+    assert_eq!(verify_with_key(&key, &sign(&pair)), Ok(()));
+    assert_eq!(
+        verify_with_key(&key, &sign(&other)),
+        Err(TokenError::InvalidSignature)
+    );
+    let issuer = TokenIssuer::new();
+    assert_eq!(
+        verify(&issuer, &sign(&pair), &rules()),
+        Err(TokenError::Algorithm)
+    );
+}
+
+#[test]
+fn a_modulus_may_have_a_leading_zero_or_padding() {
+    let pair = RsaKeyPair::generate(KeySize::Rsa2048).unwrap();
+    let token = token_with("RS256", &claims(), |signed| {
+        let mut signature = vec![0; 256];
+        pair.sign(
+            &RSA_PKCS1_SHA256,
+            &SystemRandom::new(),
+            signed,
+            &mut signature,
+        )
+        .unwrap();
+        signature
+    });
+    let modulus = PublicKeyComponents::<Vec<u8>>::from(pair.public_key()).n;
+    let signed = [&[0], &*modulus].concat();
+    for n in [
+        URL_SAFE_NO_PAD.encode(&signed),
+        URL_SAFE.encode(&modulus),
+        STANDARD.encode(&signed),
+    ] {
+        assert_eq!(
+            verify_with_key(&json!({"kty": "RSA", "n": n, "e": "AQAB"}), &token),
+            Ok(()),
+            "{n}"
+        );
+    }
+}
+
+#[test]
+fn unsigned_tokens_are_judged_by_their_claims_only_where_they_are_allowed() {
+    let rules = TokenRules {
+        audiences: None,
+        issuer: None,
+        required_scopes: vec!["write".to_owned()],
+        ..rules()
+    };
+    let read = |token: &Secret| {
+        AccessToken::read_unsigned(token, &rules, Duration::from_secs(NOW)).map(|it| it.subject)
+    };
+    let unsigned = |claims: Value| token_with("none", &claims, |_| Vec::new());
+    assert_eq!(
+        read(&unsigned(
+            json!({"sub": "ann", "exp": NOW + 1, "scope": "read write"})
+        )),
+        Ok("ann".to_owned())
+    );
+    assert_eq!(
+        read(&unsigned(json!({"sub": "ann", "exp": NOW + 1}))),
+        Err(TokenError::Scope("write".to_owned()))
+    );
+    assert_eq!(
+        read(&unsigned(json!({"sub": "ann", "exp": NOW - 30}))),
+        Err(TokenError::Expired)
+    );
+    let issuer = TokenIssuer::new();
+    assert_eq!(
+        read(&issuer.sign(0, None, &claims())),
+        Err(TokenError::Signed)
+    );
+    assert!(verify(&issuer, &unsigned(claims()), &self::rules()).is_err());
 }
 
 #[test]

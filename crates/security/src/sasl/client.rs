@@ -1,4 +1,4 @@
-//! The client's end of all mechanisms.
+//! The client's end of all mechanisms except GSSAPI.
 
 use super::error::SaslClientError;
 use super::mechanism::Mechanism;
@@ -20,6 +20,9 @@ enum Exchange {
 impl SaslClient {
     /// Returns the first message, too. With `token`, the user is the id of a delegation token and the
     /// password its HMAC; only SCRAM has such tokens. With OAUTHBEARER the password is the access token, and names the user.
+    ///
+    /// # Panics
+    /// The mechanism is GSSAPI.
     pub fn start(
         mechanism: Mechanism,
         user: &str,
@@ -36,6 +39,7 @@ impl SaslClient {
                 let message = bearer_message(&password);
                 (SaslClient(Exchange::TokenSent), message)
             }
+            Mechanism::Gssapi => unreachable!("the settings of a client do not accept GSSAPI"),
             Mechanism::Scram(mechanism) => {
                 let (client, message) = ScramClient::start(mechanism, user, password, token, nonce);
                 (SaslClient(Exchange::Scram(client)), message)

@@ -1,6 +1,7 @@
 //! Why an authentication failed, for the log and for the other end.
 
 use super::mechanism::Mechanism;
+use crate::kerberos::KerberosError;
 use crate::oauth::TokenError;
 
 /// Why the server rejects a client. All are answered with SASL_AUTHENTICATION_FAILED.
@@ -39,6 +40,8 @@ pub enum ServerError {
          principal name ({subject})"
     )]
     OtherTokenUser { requested: String, subject: String },
+    #[error(transparent)]
+    Kerberos(KerberosError),
     #[error("the client sent an unexpected SASL message")]
     UnexpectedMessage,
 }
@@ -53,6 +56,7 @@ impl ServerError {
             | ServerError::MalformedFinalMessage
             | ServerError::InvalidNonce
             | ServerError::MalformedBearerMessage
+            | ServerError::Kerberos(KerberosError::Malformed | KerberosError::TooLong(_))
             | ServerError::UnexpectedMessage => true,
             ServerError::NoUsername
             | ServerError::NoPassword
@@ -60,6 +64,7 @@ impl ServerError {
             | ServerError::OtherAuthorizationId
             | ServerError::InvalidProof
             | ServerError::Token(_)
+            | ServerError::Kerberos(_)
             | ServerError::OtherTokenUser { .. } => false,
         }
     }
@@ -80,6 +85,7 @@ impl ServerError {
             | ServerError::InvalidNonce
             | ServerError::InvalidProof
             | ServerError::MalformedBearerMessage
+            | ServerError::Kerberos(_)
             | ServerError::UnexpectedMessage => {
                 let during = if reauthentication {
                     "re-authentication"

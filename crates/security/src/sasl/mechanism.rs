@@ -11,6 +11,8 @@ pub enum Mechanism {
     Plain,
     Scram(ScramMechanism),
     OauthBearer,
+    /// Kerberos.
+    Gssapi,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
@@ -20,11 +22,12 @@ pub enum ScramMechanism {
 }
 
 impl Mechanism {
-    pub const ALL: [Mechanism; 4] = [
+    pub const ALL: [Mechanism; 5] = [
         Mechanism::Plain,
         Mechanism::Scram(ScramMechanism::Sha256),
         Mechanism::Scram(ScramMechanism::Sha512),
         Mechanism::OauthBearer,
+        Mechanism::Gssapi,
     ];
 
     /// The name in Kafka's settings and in SaslHandshake.
@@ -33,6 +36,7 @@ impl Mechanism {
             Mechanism::Plain => "PLAIN",
             Mechanism::Scram(mechanism) => mechanism.name(),
             Mechanism::OauthBearer => "OAUTHBEARER",
+            Mechanism::Gssapi => "GSSAPI",
         }
     }
 

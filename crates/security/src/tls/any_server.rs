@@ -9,6 +9,8 @@ use rustls::crypto::{
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{DigitallySignedStruct, Error, SignatureScheme};
 
+use super::normalized::readable;
+
 /// Only verifies that the server has the key of the certificate that it shows.
 #[derive(Debug)]
 pub(super) struct AnyServerVerifier {
@@ -41,7 +43,7 @@ impl ServerCertVerifier for AnyServerVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+        verify_tls12_signature(message, &readable(certificate), signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -50,7 +52,7 @@ impl ServerCertVerifier for AnyServerVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+        verify_tls13_signature(message, &readable(certificate), signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

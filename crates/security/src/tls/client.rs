@@ -1,20 +1,37 @@
 //! A client's end of TLS.
 
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
+use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 
 use super::any_server::AnyServerVerifier;
 use super::error::TlsError;
 use super::files::TlsFiles;
+use super::normalized::HostNames;
 use super::provider;
-use super::settings::{ServerCheck, TlsSettings};
-use super::trust_store::TrustStore;
+use super::settings::{KeyMaterial, ServerCheck, TlsSettings, TlsVersion};
+use super::trust_store::{Purpose, TrustStore};
+
+/// Builds the TLS configuration for requests to a web server. Without a trust store, that of the operating system is used.
+///
+/// # Errors
+/// The trust store cannot be read with `read` or cannot be used, or there is none.
+pub fn web_client_config(
+    trust_store: Option<KeyMaterial>,
+    read: impl FnMut(&Path) -> io::Result<Vec<u8>>,
+) -> Result<Arc<ClientConfig>, TlsError> {
+    let settings = TlsSettings {
+        trust_store,
+        versions: vec![TlsVersion::Tls12, TlsVersion::Tls13],
+        ..TlsSettings::default()
+    };
+    client_config(&settings, &TlsFiles::read(&settings, read)?)
+}
 
 /// Builds a client's TLS configuration.
 ///
@@ -28,49 +45,44 @@ pub fn client_config(
     let verifier: Arc<dyn ServerCertVerifier> = match settings.server_check {
         ServerCheck::Host | ServerCheck::Authority => trusted_server(
             files.trusted(settings)?,
-            files.revocation_lists(settings)?,
+            &files.revocation_lists(settings)?,
             &provider,
-            settings.server_check == ServerCheck::Authority,
+            host_names(settings),
         )?,
         ServerCheck::Nothing => Arc::new(AnyServerVerifier::new(&provider)),
     };
+    let own = files.own_key(settings, &provider)?;
     let builder = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&provider::versions(&settings.versions))?
         .dangerous() // see the verifiers
         .with_custom_certificate_verifier(verifier);
-    let config = match files.identity(settings)? {
-        Some(identity) => builder
-            .with_client_auth_cert(identity.chain, identity.key)
-            .map_err(|error| match error {
-                Error::InconsistentKeys(_) => TlsError::KeyMismatch,
-                other => other.into(),
-            })?,
+    let config = match own {
+        Some((key, _)) => builder.with_client_cert_resolver(key),
         None => builder.with_no_client_auth(),
     };
     Ok(Arc::new(config))
 }
 
+/// Where the server's certificate has to name the host; `None` if it need not.
+fn host_names(settings: &TlsSettings) -> Option<HostNames> {
+    match (settings.server_check, &settings.trust_store) {
+        (ServerCheck::Authority | ServerCheck::Nothing, _) => None,
+        (ServerCheck::Host, Some(_)) => Some(HostNames::AlsoCommonName),
+        // Public CAs verify host names only in the subject alternative names.
+        (ServerCheck::Host, None) => Some(HostNames::AlternativeNames),
+    }
+}
+
 pub(super) fn trusted_server(
     trusted: Vec<CertificateDer<'static>>,
-    revoked: Vec<CertificateRevocationListDer<'static>>,
+    revoked: &[CertificateRevocationListDer<'static>],
     provider: &Arc<CryptoProvider>,
-    any_host: bool,
+    host_names: Option<HostNames>,
 ) -> Result<Arc<TrustedServerVerifier>, TlsError> {
-    let trust_store = TrustStore::new(trusted);
-    let by_authority = trust_store.authorities.as_ref().map(|authorities| {
-        WebPkiServerVerifier::builder_with_provider(Arc::clone(authorities), Arc::clone(provider))
-            .with_crls(revoked)
-            .allow_unknown_revocation_status()
-            .build()
-    });
-    let by_authority = by_authority
-        .transpose()
-        .map_err(|error| Error::General(error.to_string()))?;
     Ok(Arc::new(TrustedServerVerifier {
-        trust_store,
-        by_authority,
+        trust_store: TrustStore::new(trusted, revoked, provider)?,
         signatures: AnyServerVerifier::new(provider),
-        any_host,
+        host_names,
     }))
 }
 
@@ -78,11 +90,10 @@ pub(super) fn trusted_server(
 #[derive(Debug)]
 pub(super) struct TrustedServerVerifier {
     trust_store: TrustStore,
-    by_authority: Option<Arc<WebPkiServerVerifier>>,
     /// Verifies that the server has the key of its certificate.
     signatures: AnyServerVerifier,
-    /// The host's name need not be in the certificate.
-    any_host: bool,
+    /// `None` if the certificate need not name the host.
+    host_names: Option<HostNames>,
 }
 
 impl ServerCertVerifier for TrustedServerVerifier {
@@ -91,33 +102,16 @@ impl ServerCertVerifier for TrustedServerVerifier {
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
+        _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let verified = match &self.by_authority {
-            Some(verifier) => verifier.verify_server_cert(
-                end_entity,
-                intermediates,
-                server_name,
-                ocsp_response,
-                now,
-            ),
-            None => Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)),
+        let purpose = match self.host_names {
+            Some(names) => Purpose::Server(server_name, names),
+            None => Purpose::AnyServer,
         };
-        match verified {
-            // The name is checked last.
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) if self.any_host => Ok(ServerCertVerified::assertion()),
-            Err(error) => {
-                self.trust_store.accept_directly(end_entity, now, error)?;
-                if !self.any_host {
-                    verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
-                }
-                Ok(ServerCertVerified::assertion())
-            }
-            verified => verified,
-        }
+        self.trust_store
+            .verify(end_entity, intermediates, purpose, now)?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(

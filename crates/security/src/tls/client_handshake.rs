@@ -128,8 +128,10 @@ fn rejected_certificate(why: &CertificateError, formatter: &mut fmt::Formatter<'
             "the broker's certificate is not valid yet: check this machine's clock"
         }
         Certificate::Revoked => "the broker's certificate is revoked",
-        // The last one is a certificate that is its own authority.
-        Certificate::UnknownIssuer | Certificate::Other(_) => {
+        Certificate::Other(why) => {
+            return write!(formatter, "the broker's certificate was rejected: {why}");
+        }
+        Certificate::UnknownIssuer => {
             "the broker's certificate is not signed by a trusted CA: set ssl.truststore.location to a file \
              that contains the CA certificate"
         }

@@ -1,4 +1,4 @@
-//! Private keys that are encrypted with a password (PKCS#8, PBES2), as `openssl pkcs8 -topk8` writes them.
+//! Private keys that are encrypted with a password (PKCS#8), as `openssl pkcs8 -topk8` writes them.
 
 use rustls::pki_types::PrivateKeyDer;
 
@@ -12,11 +12,11 @@ pub(super) fn decrypt(
 ) -> Result<PrivateKeyDer<'static>, KeyStoreError> {
     use rustls::pki_types::PrivatePkcs8KeyDer;
 
-    let info = pkcs8::EncryptedPrivateKeyInfoRef::try_from(encrypted)
-        .map_err(|_| KeyStoreError::OldEncryption)?;
-    if info.encryption_algorithm.pbes2().is_none() {
-        return Err(KeyStoreError::OldEncryption);
-    }
+    let info = pkcs8::EncryptedPrivateKeyInfoRef::try_from(encrypted).ok();
+    let Some(info) = info.filter(|info| info.encryption_algorithm.pbes2().is_some()) else {
+        let key = super::pkcs12::decrypt_key(encrypted, password)?;
+        return Ok(PrivatePkcs8KeyDer::from(key).into());
+    };
     let key = info
         .decrypt(password.expose())
         .map_err(|_| KeyStoreError::WrongKeyPassword)?;

@@ -13,8 +13,6 @@ pub enum TlsError {
     /// The file, or the setting that has its content.
     #[error("{file} cannot be used: {why}")]
     Unusable { file: String, why: KeyStoreError },
-    #[error("the private key does not match the certificate")]
-    KeyMismatch,
     #[error("ssl.keystore.location is missing")]
     NoKeyStore,
     #[error("ssl.truststore.location is not set, and this machine has no system CA certificates")]

@@ -2,8 +2,11 @@
 
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer};
+use rustls::sign::SingleCertAndKey;
 
 use super::error::TlsError;
 use super::identity::Identity;
@@ -90,7 +93,7 @@ impl TlsFiles {
     }
 
     /// Our own key and certificates, if there are any.
-    pub(super) fn identity(&self, settings: &TlsSettings) -> Result<Option<Identity>, TlsError> {
+    fn identity(&self, settings: &TlsSettings) -> Result<Option<Identity>, TlsError> {
         let (Some(bytes), Some(material)) = (&self.key_store, &settings.key_store) else {
             return Ok(None);
         };
@@ -107,6 +110,22 @@ impl TlsFiles {
         key_store::identity(bytes, password(material), key_password)
             .map(Some)
             .map_err(|why| TlsError::unusable(name(material, options::KEY), why))
+    }
+
+    /// Our own key for handshakes, if there is one, and its certificate.
+    pub(super) fn own_key(
+        &self,
+        settings: &TlsSettings,
+        provider: &CryptoProvider,
+    ) -> Result<Option<(Arc<SingleCertAndKey>, CertificateDer<'static>)>, TlsError> {
+        let (Some(identity), Some(material)) = (self.identity(settings)?, &settings.key_store)
+        else {
+            return Ok(None);
+        };
+        let certificate = identity.chain.first().cloned();
+        let key = identity.load(provider);
+        let key = key.map_err(|why| TlsError::unusable(name(material, options::KEY), why))?;
+        Ok(certificate.map(|certificate| (key, certificate)))
     }
 
     /// Our own certificates in PEM and in one line, as Kafka's settings take them.

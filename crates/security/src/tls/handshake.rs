@@ -68,6 +68,12 @@ fn cause(error: &Error) -> String {
         Error::InvalidCertificate(Certificate::UnknownIssuer) => {
             "the client's certificate is not signed by a CA in this broker's trust store"
         }
+        Error::InvalidCertificate(Certificate::BadSignature) => {
+            "the signature of the client's certificate or handshake is invalid"
+        }
+        Error::InvalidCertificate(Certificate::Other(why)) => {
+            return format!("the client's certificate was rejected: {why}");
+        }
         Error::PeerIncompatible(why) => {
             return format!("client and broker have no TLS version or cipher in common: {why:?}");
         }

@@ -1,12 +1,41 @@
 //! What a key store holds, and why one cannot be used, whatever its format.
 
+use std::sync::Arc;
+
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{Error, InconsistentKeys};
+
+use super::normalized::readable;
 
 /// A private key with its certificates.
 pub(super) struct Identity {
     pub key: PrivateKeyDer<'static>,
     /// The certificate of the key first, then those of the authorities that signed it.
     pub chain: Vec<CertificateDer<'static>>,
+}
+
+impl Identity {
+    /// Prepares the key for handshakes.
+    ///
+    /// # Errors
+    /// The key is not supported or does not match the certificate, or the certificate is malformed.
+    pub(super) fn load(
+        self,
+        provider: &CryptoProvider,
+    ) -> Result<Arc<SingleCertAndKey>, KeyStoreError> {
+        let key = provider.key_provider.load_private_key(self.key);
+        let key = key.map_err(|_| KeyStoreError::UnsupportedKey)?;
+        let own = readable(self.chain.first().ok_or(KeyStoreError::NoCertificate)?);
+        match CertifiedKey::new(vec![own.into_owned()], Arc::clone(&key)).keys_match() {
+            Ok(()) | Err(Error::InconsistentKeys(InconsistentKeys::Unknown)) => {
+                Ok(Arc::new(CertifiedKey::new(self.chain, key).into()))
+            }
+            Err(Error::InconsistentKeys(_)) => Err(KeyStoreError::KeyMismatch),
+            Err(other) => Err(KeyStoreError::Damaged(other.to_string())),
+        }
+    }
 }
 
 /// Why a key store cannot be used. The texts complete "FILE cannot be used: …".
@@ -32,6 +61,13 @@ pub enum KeyStoreError {
          -in OLD -out NEW"
     )]
     OldEncryption,
+    #[error(
+        "the private key is corrupt or not supported: use an RSA key of 2048 to 8192 bits, an ECDSA key or an \
+         Ed25519 key"
+    )]
+    UnsupportedKey,
+    #[error("the private key does not match the certificate")]
+    KeyMismatch,
     #[error("the key store has no private key")]
     NoPrivateKey,
     #[error("the key store has no certificate for the private key")]

@@ -18,11 +18,12 @@ pub(super) fn identity(
 ) -> Result<Identity, KeyStoreError> {
     let identity = match StoreFormat::of(bytes)? {
         StoreFormat::Pem => pem::identity(bytes, key_password.or(store_password)),
-        StoreFormat::Pkcs12 => pkcs12::identity(bytes, required(store_password)?),
-        StoreFormat::Jks => {
-            let password = required(store_password)?;
-            jks::identity(bytes, password, key_password.unwrap_or(password))
+        StoreFormat::Pkcs12 => {
+            or_empty(store_password, |password| pkcs12::identity(bytes, password))
         }
+        StoreFormat::Jks => or_empty(store_password, |password| {
+            jks::identity(bytes, password, key_password.unwrap_or(password))
+        }),
     }?;
     if identity.chain.is_empty() {
         Err(KeyStoreError::NoCertificate)
@@ -52,7 +53,14 @@ pub(super) fn trusted_certificates(
 ) -> Result<Vec<CertificateDer<'static>>, KeyStoreError> {
     let certificates = match StoreFormat::of(bytes)? {
         StoreFormat::Pem => pem::certificates(bytes),
-        StoreFormat::Pkcs12 => pkcs12::certificates(bytes, required(password)?),
+        StoreFormat::Pkcs12 => or_empty(password, |given| {
+            // As in Java, the integrity of a trust store is not verified without its password.
+            let unverified = pkcs12::without_integrity(bytes).filter(|_| password.is_none());
+            pkcs12::certificates(bytes, given).or_else(|error| match unverified {
+                Some(bytes) => pkcs12::certificates(&bytes, given).map_err(|_| error),
+                None => Err(error),
+            })
+        }),
         StoreFormat::Jks => jks::certificates(bytes, password),
     }?;
     if certificates.is_empty() {
@@ -99,6 +107,13 @@ impl StoreFormat {
     }
 }
 
-fn required(password: Option<&Secret>) -> Result<&Secret, KeyStoreError> {
-    password.ok_or(KeyStoreError::NoStorePassword)
+/// Opens a store with its password, or with the empty one if none is set.
+fn or_empty<T>(
+    password: Option<&Secret>,
+    open: impl FnOnce(&Secret) -> Result<T, KeyStoreError>,
+) -> Result<T, KeyStoreError> {
+    match (open(password.unwrap_or(&Secret::new(""))), password) {
+        (Err(KeyStoreError::WrongStorePassword), None) => Err(KeyStoreError::NoStorePassword),
+        (opened, _) => opened,
+    }
 }

@@ -7,6 +7,7 @@
 //! - [`key_store`]: keys and certificates from it, by format: [`pem`], [`pkcs12`], [`jks`];
 //! - [`provider`]: the cryptography, and Java's names for it;
 //! - [`trust_store`]: which certificates are accepted;
+//! - [`normalized`], [`signatures`], [`der_parts`]: certificates that Java accepts and webpki alone would not;
 //! - [`server`]: a listener's configuration;
 //! - [`replacement`]: what a new certificate of a listener may change;
 //! - [`client`]: a client's;
@@ -17,6 +18,7 @@
 mod any_server;
 mod client;
 mod client_handshake;
+mod der_parts;
 mod encrypted_key;
 mod error;
 mod files;
@@ -24,6 +26,7 @@ mod handshake;
 mod identity;
 mod jks;
 mod key_store;
+mod normalized;
 pub mod options;
 pub mod peer;
 mod pem;
@@ -32,13 +35,16 @@ mod provider;
 mod replacement;
 mod server;
 mod settings;
+mod signatures;
 mod stream;
 #[cfg(test)]
 mod tests;
 mod trust_store;
+#[cfg(test)]
+mod trust_tests;
 mod trusted_client;
 
-pub use client::client_config;
+pub use client::{client_config, web_client_config};
 pub use client_handshake::{TlsConnectError, TlsRejection, connect};
 pub use error::TlsError;
 pub use files::{FILE_BYTES_MAX, TlsFiles};

@@ -2,12 +2,52 @@
 
 use rustls::pki_types::CertificateDer;
 
+use super::der_parts::{SEQUENCE, elements, encode};
 use super::identity::{Identity, KeyStoreError};
 use crate::secret::Secret;
 
 /// PKCS12 is one DER sequence whose length takes two bytes or more.
 pub(super) fn is_pkcs12(bytes: &[u8]) -> bool {
     matches!(bytes, [0x30, 0x80..=0x84, ..])
+}
+
+/// The same file without the checksum that only the password can verify, if it has one.
+pub(super) fn without_integrity(bytes: &[u8]) -> Option<Vec<u8>> {
+    match *elements(bytes)? {
+        [version, content, _checksum] => Some(encode(SEQUENCE, &[version, content])),
+        _ => None,
+    }
+}
+
+/// Decrypts a private key with one of the ciphers of PKCS12, such as PBE-SHA1-3DES. The library has them only for whole
+/// files, so the key is put into one (RFC 7292, section 4).
+#[cfg(feature = "keystores")]
+pub(super) fn decrypt_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeyStoreError> {
+    use p12_keystore::error::Error;
+
+    use super::der_parts::{INTEGER, OBJECT_ID, OCTET_STRING, field};
+
+    const PKCS: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1];
+    let typed = |id: &[u8], value: &[u8]| {
+        encode(
+            SEQUENCE,
+            &[&encode(OBJECT_ID, &[PKCS, id]), &encode(field(0), &[value])],
+        )
+    };
+    let data = |only: &[u8]| {
+        typed(
+            &[7, 1],
+            &encode(OCTET_STRING, &[&encode(SEQUENCE, &[only])]),
+        )
+    };
+    let key_bag = typed(&[12, 10, 1, 2], encrypted);
+    let file = encode(SEQUENCE, &[&[INTEGER, 1, 3], &data(&data(&key_bag))]);
+    match p12_keystore::Pkcs12Archive::from_pkcs12(&file, password.expose()) {
+        Ok(archive) => archive.keys.first().map(|it| it.key.as_der().to_vec()),
+        Err(Error::UnsupportedEncryptionScheme) => return Err(KeyStoreError::OldEncryption),
+        Err(_) => None,
+    }
+    .ok_or(KeyStoreError::WrongKeyPassword)
 }
 
 #[cfg(feature = "keystores")]

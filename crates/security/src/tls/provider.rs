@@ -1,4 +1,4 @@
-//! The cryptography behind TLS. Only this file names the library.
+//! The cryptography behind TLS. Only this file and [`super::signatures`] name the library.
 
 use std::sync::Arc;
 

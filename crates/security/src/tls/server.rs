@@ -11,6 +11,7 @@ use super::error::TlsError;
 use super::files::TlsFiles;
 use super::provider;
 use super::settings::{ClientAuth, TlsSettings};
+use super::trust_store::TrustStore;
 use super::trusted_client::TrustedClientVerifier;
 use crate::distinguished_name::CertificateSubject;
 
@@ -27,9 +28,9 @@ pub struct ServerTls {
 /// A key store or trust store cannot be used, or is missing.
 pub fn server_tls(settings: &TlsSettings, files: &TlsFiles) -> Result<ServerTls, TlsError> {
     let provider = provider::provider(&settings.cipher_suites)?;
-    let identity = files.identity(settings)?.ok_or(TlsError::NoKeyStore)?;
-    let first = identity.chain.first().ok_or(TlsError::NoKeyStore)?;
-    let subject = CertificateSubject::read(first)?;
+    let own = files.own_key(settings, &provider)?;
+    let (key, certificate) = own.ok_or(TlsError::NoKeyStore)?;
+    let subject = CertificateSubject::read(&certificate)?;
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&provider::versions(&settings.versions))?;
     let builder = match settings.client_auth {
@@ -38,12 +39,7 @@ pub fn server_tls(settings: &TlsSettings, files: &TlsFiles) -> Result<ServerTls,
             builder.with_client_cert_verifier(client_verifier(settings, files, &provider)?)
         }
     };
-    let mut config = builder
-        .with_single_cert(identity.chain, identity.key)
-        .map_err(|error| match error {
-            rustls::Error::InconsistentKeys(_) => TlsError::KeyMismatch,
-            other => other.into(),
-        })?;
+    let mut config = builder.with_cert_resolver(key);
     match settings.client_auth {
         ClientAuth::None => config.ticketer = provider::tickets()?,
         // A resumed session would skip the certificate, which may have expired or been revoked.
@@ -63,6 +59,7 @@ fn client_verifier(
 ) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
     let (trusted, revoked) = (files.trusted(settings)?, files.revocation_lists(settings)?);
     let is_mandatory = settings.client_auth == ClientAuth::Required;
-    let verifier = TrustedClientVerifier::new(trusted, revoked, provider, is_mandatory)?;
+    let trust_store = TrustStore::new(trusted, &revoked, provider)?;
+    let verifier = TrustedClientVerifier::new(trust_store, provider, is_mandatory);
     Ok(Arc::new(verifier))
 }

@@ -5,18 +5,20 @@
 //! that broker, because only it can validate its settings.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use futures::future::Either;
 use ottla_broker_state::authorizer::Operation;
-use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::limits::ALTER_CONFIGS_TIMEOUT;
-use ottla_config::CORDON_RULE;
+use ottla_config::{CORDON_RULE, Config};
 use ottla_metadata::config::CORDONED_LOG_DIRS;
 use ottla_metadata::image::{ConfigResourceId, ResourceType};
 use ottla_metadata::operations::{AlterConfigs, ConfigAlteration, KeyChange, ResourceChange};
 use ottla_protocol::ErrorCode;
 use tokio::time::timeout;
 
+use super::key_stores;
 use super::resource::{ConfigFailure, ConfigurableResource, check_broker};
 
 /// A resource with the requested change.
@@ -100,39 +102,94 @@ pub(super) fn apply_changes(
     validate_only: bool,
 ) -> impl Future<Output = Vec<AlterationResult>> + use<> {
     let mut outcomes = Vec::new();
-    let mut positions = Vec::new();
-    let mut resources = Vec::new();
+    let mut changes = Vec::new();
     for (position, one) in wanted.into_iter().enumerate() {
         let kind = ResourceType::from_code(one.kind);
-        let change = one.change.and_then(|change| {
-            if let (Some(change), Some(ResourceType::Broker)) = (&change, kind) {
-                check_cordon(call, &one.name, change)?;
+        let name = one.name;
+        outcomes.push(one.change.and_then(|change| {
+            let (Some(change), Some(kind)) = (change, kind) else {
+                return Ok(());
+            };
+            let mut key_stores = None;
+            if kind == ResourceType::Broker {
+                check_cordon(call, &name, &change)?;
+                key_stores = key_stores::changed_config(call, &name, &change)?.map(Box::new);
             }
-            Ok(change)
-        });
-        outcomes.push(match (change, kind) {
-            (Ok(Some(change)), Some(kind)) => {
-                let name = one.name;
-                let resource = ConfigResourceId { kind, name };
-                resources.push(ResourceChange { resource, change });
-                positions.push(position);
-                Ok(())
-            }
-            (Ok(_), _) => Ok(()),
-            (Err(failure), _) => Err(failure),
-        });
+            let resource = ConfigResourceId { kind, name };
+            changes.push(PendingChange {
+                position,
+                change: ResourceChange { resource, change },
+                key_stores,
+            });
+            Ok(())
+        }));
     }
-    if resources.is_empty() {
+    if changes.is_empty() {
         return Either::Left(std::future::ready(outcomes));
     }
-    let broker = &call.broker;
+    let broker = Arc::clone(call.broker);
+    // Unless key stores have to be checked first, changes reach the controller in the order of their requests.
+    let storing = if changes.iter().all(|it| it.key_stores.is_none()) {
+        Either::Left(store(&broker, changes, outcomes, validate_only))
+    } else {
+        Either::Right(async move {
+            let changes = check_key_stores(&broker, changes, &mut outcomes, validate_only).await;
+            store(&broker, changes, outcomes, validate_only).await
+        })
+    };
+    Either::Right(storing)
+}
+
+/// A change that has passed the checks that need no waiting.
+struct PendingChange {
+    /// Of its resource in the request.
+    position: usize,
+    change: ResourceChange,
+    /// This broker's next configuration, if the change concerns key stores.
+    key_stores: Option<Box<Config>>,
+}
+
+/// Returns the changes whose key stores are usable, and records why the others fail.
+async fn check_key_stores(
+    broker: &BrokerContext,
+    changes: Vec<PendingChange>,
+    outcomes: &mut [AlterationResult],
+    validate_only: bool,
+) -> Vec<PendingChange> {
+    let mut usable = Vec::new();
+    for mut pending in changes {
+        if let Some(config) = pending.key_stores.take() {
+            let checking = broker
+                .dynamic_config
+                .check_key_stores(*config, !validate_only);
+            outcomes[pending.position] =
+                match timeout(ALTER_CONFIGS_TIMEOUT, Box::pin(checking)).await {
+                    Ok(checked) => checked.map_err(ConfigFailure::invalid),
+                    Err(_elapsed) => Err(ErrorCode::RequestTimedOut.into()),
+                };
+        }
+        if outcomes[pending.position].is_ok() {
+            usable.push(pending);
+        }
+    }
+    usable
+}
+
+fn store(
+    broker: &BrokerContext,
+    changes: Vec<PendingChange>,
+    mut outcomes: Vec<AlterationResult>,
+    validate_only: bool,
+) -> impl Future<Output = Vec<AlterationResult>> + use<> {
+    let changes = changes.into_iter().map(|it| (it.position, it.change));
+    let (positions, resources): (Vec<_>, Vec<_>) = changes.unzip();
     let altered = broker.metadata.alter_configs(AlterConfigs {
         resources,
         validate_only,
         broker: broker.node_id,
         defaults: broker.dynamic_config.topic_defaults(),
     });
-    Either::Right(async move {
+    async move {
         let failed = match timeout(ALTER_CONFIGS_TIMEOUT, altered).await {
             Ok(Ok(decided)) => {
                 for (position, result) in positions.into_iter().zip(decided) {
@@ -147,5 +204,5 @@ pub(super) fn apply_changes(
             outcomes[position] = Err(failed.into());
         }
         outcomes
-    })
+    }
 }

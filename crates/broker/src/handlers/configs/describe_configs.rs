@@ -115,6 +115,7 @@ fn describe(
             ] {
                 entries::set_default(&mut entries, name, wanted);
             }
+            entries::add_key_stores(&mut entries, &own, shown);
             entries.extend(entries::unknown_settings(&dynamic, shown));
             Ok(entries)
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_broker_state::loggers::LogLevel;
 use ottla_config::{
     DescribedSetting, SettingDefinition, SettingSource, SettingType, is_dynamic, is_known_setting,
-    keys,
+    key_store_setting, keys,
 };
 use ottla_metadata::config::{
     ConfigValueSource, DescribedConfig, DescribedSynonym, TopicConfigDefaults,
@@ -77,7 +77,11 @@ pub(super) fn of_broker(
             .with_value(
                 broker_value(view.key, view.value.clone(), &values).map(StrBytes::from_string),
             )
-            .with_read_only(dynamic_topic_default_setting(name).is_none() && !is_dynamic(name))
+            .with_read_only(
+                dynamic_topic_default_setting(name).is_none()
+                    && !is_dynamic(name)
+                    && key_store_setting(name).is_none(),
+            )
             .with_config_source(source.code())
             .with_synonyms(synonyms(values, shown))
             .with_config_type(view.key.kind.code())
@@ -93,6 +97,41 @@ pub(super) fn of_broker(
         }
     });
     entries.collect()
+}
+
+/// Puts the key stores that a broker's dynamic configs name before those that it was started with.
+pub(super) fn add_key_stores(entries: &mut ConfigEntries, own: &Configs, shown: EntryOptions) {
+    for (name, value) in own {
+        let Some((_, key)) = key_store_setting(name) else {
+            continue;
+        };
+        let started = match entries.iter().position(|entry| *entry.name == **name) {
+            Some(position) => Some(entries.remove(position)),
+            None => entries
+                .iter()
+                .find(|entry| *entry.name == *key.name)
+                .cloned(),
+        };
+        let source = ConfigValueSource::DynamicBroker;
+        let first = DescribedSynonym {
+            name: key.name,
+            value: value.clone(),
+            source,
+        };
+        let mut synonyms = synonyms(vec![first], shown);
+        synonyms.extend(started.into_iter().flat_map(|entry| entry.synonyms));
+        let entry = DescribeConfigsResourceResult::default()
+            .with_name(StrBytes::from_string(name.clone()))
+            .with_value(Some(StrBytes::from_string(value.clone())))
+            .with_config_source(source.code())
+            .with_synonyms(synonyms)
+            .with_config_type(key.kind.code())
+            .with_documentation(documentation(key.doc, shown));
+        entries.push(match key.kind {
+            SettingType::Password => without_values(named_for_listener(entry)),
+            _ => named_for_listener(entry),
+        });
+    }
 }
 
 /// The entry of a single listener's setting, whose first synonym is itself.

@@ -140,7 +140,7 @@ async fn open(
              --registry";
         return Err(failed(why.to_owned()));
     }
-    let anonymous = fetch(&id_url, None, security.tls.as_ref()).await;
+    let anonymous = fetch(&id_url, security.tls.as_ref()).await;
     let registry = RegistryConnection { url, security };
     let response = match anonymous {
         Ok(response) => response.to_vec(),

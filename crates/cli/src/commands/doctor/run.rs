@@ -146,7 +146,7 @@ impl DoctorArgs {
         bundle["time"] = json!(format_timestamp(SystemClock::default().now_ms()));
         bundle["cluster"] = cluster;
         if let Some(url) = &self.http {
-            bundle["metrics"] = match ottla_http_client::fetch(url, None, None).await {
+            bundle["metrics"] = match ottla_http_client::fetch(url, None).await {
                 Ok(page) => {
                     let page = String::from_utf8_lossy(&page);
                     // Clients choose the labels of their own metrics, and quotas name users.

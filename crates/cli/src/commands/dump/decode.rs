@@ -327,10 +327,12 @@ fn nodes(nodes: &[NodeId]) -> Vec<i32> {
     nodes.iter().map(|node| node.0).collect()
 }
 
-/// As in DescribeConfigs, a broker config that Ottla does not know counts as a secret.
+/// As in DescribeConfigs, passwords are hidden, and so is a broker config that Ottla does not know.
 fn shown_config<'a>(record: &metadata::ConfigRecord, value: &'a str) -> &'a str {
     let is_of_broker = record.resource_type == ottla_metadata::image::ResourceType::Broker.code();
-    if is_of_broker && !ottla_config::is_known_setting(&record.name) {
+    let is_password = ottla_config::key_store_setting(&record.name)
+        .is_some_and(|(_, key)| key.kind == ottla_config::SettingType::Password);
+    if is_of_broker && (is_password || !ottla_config::is_known_setting(&record.name)) {
         "(hidden)"
     } else {
         value

@@ -54,6 +54,7 @@ async fn start_with_sessions_of(lifetime: Duration) -> NetworkHarness {
     let settings = SaslSettings {
         mechanisms: vec![enabled(Mechanism::Plain), enabled(SCRAM)],
         oauth: None,
+        kerberos: None,
         plain_users: None,
         receive_bytes_max: 10_000,
     };
@@ -62,6 +63,7 @@ async fn start_with_sessions_of(lifetime: Duration) -> NetworkHarness {
             settings: Arc::new(settings),
             users: Arc::new(UserAnn(UnknownUsers::new(b"test"))),
             tokens: None,
+            tickets: None,
         }),
         authentication_timeout: TIMEOUT,
         ..ListenerSecurity::default()

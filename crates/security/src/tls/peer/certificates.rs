@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::{CertificateDer, UnixTime};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{CertificateError, Error, OtherError};
 
 use super::super::client::{TrustedServerVerifier, trusted_server};
@@ -40,24 +39,20 @@ impl PeerTls {
         names: BrokerNames,
     ) -> Result<PeerTls, TlsError> {
         let provider = provider::provider(&[])?;
-        let identity = files.identity(settings)?.ok_or(TlsError::NoKeyStore)?;
-        let key = provider.key_provider.load_private_key(identity.key)?;
-        let own = CertifiedKey::new(identity.chain, key);
-        own.keys_match().map_err(|_| TlsError::KeyMismatch)?;
-        let certificate = own.cert.first().ok_or(TlsError::NoKeyStore)?;
-        let subject = CertificateSubject::read(certificate)?;
+        let own = files.own_key(settings, &provider)?;
+        let (own, certificate) = own.ok_or(TlsError::NoKeyStore)?;
+        let subject = CertificateSubject::read(&certificate)?;
         let trusted = match files.trusted(settings) {
             // Images without an operating system have none. Then only copies of this certificate are accepted.
-            Err(TlsError::NoTrustStore) => vec![certificate.clone()],
+            Err(TlsError::NoTrustStore) => vec![certificate],
             trusted => trusted?,
         };
         let revoked = files.revocation_lists(settings)?;
         let accepted = BrokerCertificates {
-            trusted: trusted_server(trusted, revoked, &provider, true)?,
+            trusted: trusted_server(trusted, &revoked, &provider, None)?,
             own_name: names.mapping.map(&subject.distinguished_name).ok(),
             names,
         };
-        let own = Arc::new(SingleCertAndKey::from(own));
         PeerTls::new(provider, accepted, Arc::clone(&own) as _, own)
     }
 }

@@ -12,6 +12,8 @@ use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, Uni
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, PeerIncompatible, SignatureScheme};
 
+use super::super::normalized::readable;
+
 /// The keys of brokers.
 pub(super) trait BrokerKeys: fmt::Debug + Send + Sync + 'static {
     /// Whether a key comes without a certificate.
@@ -55,7 +57,7 @@ impl<K: BrokerKeys> PeerVerifier<K> {
                 &self.algorithms,
             )
         } else {
-            verify_tls13_signature(message, shown, signature, &self.algorithms)
+            verify_tls13_signature(message, &readable(shown), signature, &self.algorithms)
         }
     }
 }
