@@ -97,6 +97,32 @@ fn a_json_record_with_too_many_elements_is_rejected_before_it_is_parsed() {
             );
         });
     }
+    // A record may take 64 MiB after decompression.
+    let length = if cfg!(debug_assertions) {
+        1 << 20
+    } else {
+        63 << 20
+    };
+    let value = with_id(id, format!("[\"{}\"]", "a".repeat(length)).as_bytes());
+    measure(
+        &format!("a record with a string of {length} bytes"),
+        &broker,
+        || {
+            let response = block_on(async {
+                produce(
+                    &connection_to(&broker).await.1,
+                    "t",
+                    batch_of(Compression::Zstd, &[&value]),
+                )
+                .await
+            });
+            assert_eq!(
+                ErrorCode::from_code(response.error_code),
+                ErrorCode::None,
+                "{response:?}"
+            );
+        },
+    );
 }
 
 fn a_registry_request_with_too_many_elements_is_rejected_before_it_is_parsed() {
@@ -109,6 +135,17 @@ fn a_registry_request_with_too_many_elements_is_rejected_before_it_is_parsed() {
     let schema = |count| {
         let text = format!(r#"{{"type": "array", "examples": {}}}"#, objects(count));
         json!({"schemaType": "JSON", "schema": text}).to_string()
+    };
+    let patterns = |patterns: Vec<String>| {
+        let all: Vec<_> = patterns.iter().map(|it| json!({"pattern": it})).collect();
+        json!({"schemaType": "JSON", "schema": json!({"allOf": all}).to_string()}).to_string()
+    };
+    let classes = |count| patterns(vec![format!("(?i){}", r"[\u0000-\uFFFF]".repeat(count))]);
+    // A debug build takes too long for the largest patterns.
+    let (classes_max, repeats_max) = if cfg!(debug_assertions) {
+        (2, 10)
+    } else {
+        (100, 9_000)
     };
     let compatibility = "POST /compatibility/subjects/s/versions";
     for (what, line, body, expected) in [
@@ -134,6 +171,28 @@ fn a_registry_request_with_too_many_elements_is_rejected_before_it_is_parsed() {
             "a schema with 40,000 objects",
             compatibility,
             schema(40_000),
+            r#""is_compatible":true"#,
+        ),
+        (
+            "a schema with 101 classes that ignore case",
+            compatibility,
+            classes(101),
+            "limit of 100 character classes",
+        ),
+        (
+            "a schema with the most classes that ignore case",
+            compatibility,
+            classes(classes_max),
+            r#""is_compatible":true"#,
+        ),
+        (
+            "a schema with the largest compiled patterns",
+            compatibility,
+            patterns(
+                (0..12)
+                    .map(|it| format!("^.{{1,{}}}$", repeats_max + it))
+                    .collect(),
+            ),
             r#""is_compatible":true"#,
         ),
     ] {

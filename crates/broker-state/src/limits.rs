@@ -152,8 +152,8 @@ pub const TELEMETRY_PUSHES_AT_ONCE_MAX: usize = 1;
 pub const TOPOLOGY_DESCRIPTION_BYTES_MAX: usize = 1 << 20;
 pub const TOPOLOGY_DESCRIPTIONS_BYTES_MAX: usize = 16 << 20;
 
-/// The texts of the schemas that are kept parsed.
-pub const PARSED_SCHEMAS_BYTES_MAX: usize = 16 << 20;
+/// The estimated memory of the schemas that are kept parsed.
+pub const PARSED_SCHEMAS_BYTES_MAX: usize = 128 << 20;
 
 /// What one schema may refer to, also by way of others.
 pub const REFERENCED_SCHEMAS_MAX: usize = 500;

@@ -53,15 +53,28 @@ pub fn vet_schema_json(text: &str) -> Result<(), String> {
     vet_tree(text.as_bytes(), TREE_BYTES_MAX / 2)
 }
 
+/// The same estimate for a text whose tree has been built.
+#[cfg(feature = "schemas")]
+pub(crate) fn tree_bytes(text: &str) -> usize {
+    outside_strings(text.as_bytes())
+        .map(|(_, byte)| element_bytes(byte))
+        .sum()
+}
+
+/// What the element that begins with this byte adds to a tree.
+const fn element_bytes(byte: u8) -> usize {
+    match byte {
+        b'{' => TREE_NODE_BYTES,
+        b'[' | b',' => TREE_LEAF_BYTES,
+        _ => 0,
+    }
+}
+
 fn vet_tree(text: &[u8], bytes_max: usize) -> Result<(), String> {
     let (mut depth, mut tree_bytes) = (0, 0);
     for (_, byte) in outside_strings(text) {
         depth = depth_after(depth, byte)?;
-        match byte {
-            b'{' => tree_bytes += TREE_NODE_BYTES,
-            b'[' | b',' => tree_bytes += TREE_LEAF_BYTES,
-            _ => continue,
-        }
+        tree_bytes += element_bytes(byte);
         check_tree_within(tree_bytes, bytes_max)?;
     }
     Ok(())

@@ -18,7 +18,8 @@ pub enum SchemaType {
 pub(crate) enum SchemaRules {
     #[default]
     New,
-    /// Older registries took Avro with any names, and with defaults that do not fit. Its records still have to be read.
+    /// Older registries took Avro with any names, and with defaults that do not fit, and JSON schemas with patterns
+    /// that are slow to compile. Their records still have to be read.
     Stored,
 }
 
@@ -118,7 +119,7 @@ impl Schema {
         let language = match schema_type {
             SchemaType::Avro => Language::Avro(AvroSchema::parse(text, references, rules)?),
             #[cfg(feature = "schemas")]
-            SchemaType::Json => Language::Json(JsonSchema::parse(text, references)?),
+            SchemaType::Json => Language::Json(JsonSchema::parse(text, references, rules)?),
             #[cfg(feature = "schemas")]
             SchemaType::Protobuf => Language::Protobuf(ProtobufSchema::parse(text, references)?),
             #[cfg(not(feature = "schemas"))]
@@ -201,6 +202,16 @@ impl Schema {
             #[cfg(feature = "schemas")]
             Language::Json(_) => false,
             _ => true,
+        }
+    }
+
+    /// An estimate of the memory that the schema takes. `text_bytes` is the size of its text and of its references.
+    pub fn size_bytes(&self, text_bytes: usize) -> usize {
+        const BYTES_PER_TEXT_BYTE: usize = 8;
+        match &self.0 {
+            #[cfg(feature = "schemas")]
+            Language::Json(schema) => schema.size_bytes,
+            _ => BYTES_PER_TEXT_BYTE * text_bytes,
         }
     }
 

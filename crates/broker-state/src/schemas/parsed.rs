@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use crate::limits::{PARSED_SCHEMAS_BYTES_MAX, REFERENCED_BYTES_MAX, REFERENCED_SCHEMAS_MAX};
 
 /// What a parsed schema takes at least, whatever its text.
-const PARSED_BYTES_MIN: usize = 1024;
+const PARSED_BYTES_MIN: usize = 8 << 10;
 
 type SchemaParser = fn(SchemaType, &str, &[ReferencedText<'_>]) -> Result<Schema, InvalidSchema>;
 
@@ -22,7 +22,7 @@ pub(super) struct ParsedSchemas(Mutex<ParsedTable>);
 #[derive(Default)]
 struct ParsedTable {
     entries: HashMap<usize, (Arc<StoredSchema>, Arc<Schema>)>,
-    /// Of the texts. When there are too many, all are forgotten.
+    /// An estimate of their memory. When it gets too large, all are forgotten.
     size_bytes: usize,
 }
 
@@ -47,8 +47,9 @@ impl ParsedSchemas {
         if let Some(schema) = self.cached(stored) {
             return Ok(schema);
         }
-        let (schema, size_bytes) = parse(registry, context, stored, Schema::parse_stored)?;
-        let (schema, size_bytes) = (Arc::new(schema), size_bytes + PARSED_BYTES_MIN);
+        let (schema, text_bytes) = parse(registry, context, stored, Schema::parse_stored)?;
+        let size_bytes = schema.size_bytes(text_bytes) + PARSED_BYTES_MIN;
+        let schema = Arc::new(schema);
         let mut table = self.0.lock();
         let is_full = table.size_bytes + size_bytes > PARSED_SCHEMAS_BYTES_MAX;
         let forgotten = is_full.then(|| std::mem::take(&mut *table));

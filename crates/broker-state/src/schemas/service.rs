@@ -8,7 +8,7 @@ use ottla_metadata::operations::{AlterRegistry, RegistryChange, check_brokers_re
 use ottla_metadata::registry::{RegistryState, StoredSchema};
 use ottla_network::metrics::{Counter, MetricsPage};
 use ottla_platform::work::blocking;
-use ottla_schema::{InvalidSchema, Schema};
+use ottla_schema::{InvalidSchema, Schema, SchemaType};
 use tokio::sync::Semaphore;
 
 use super::parsed::{self, ParsedSchemas};
@@ -63,6 +63,8 @@ impl SchemaService {
     ) -> Result<(Schema, Option<InvalidSchema>), InvalidSchema> {
         match parsed::parse(registry, context, schema, Schema::parse) {
             Ok((parsed, _)) => Ok((parsed, None)),
+            // The laxer rules for stored JSON schemas would allow the work that the error has just prevented.
+            Err(why) if schema.schema_type != SchemaType::Avro.name() => Err(why),
             Err(why) => match parsed::parse(registry, context, schema, Schema::parse_stored) {
                 Ok((parsed, _)) => Ok((parsed, Some(why))),
                 Err(_) => Err(why),

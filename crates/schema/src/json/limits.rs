@@ -29,6 +29,13 @@ pub(super) const PATTERN_BYTES_MAX: usize = 4096;
 /// The patterns of a schema share it equally.
 pub(super) const COMPILED_PATTERNS_BYTES_MAX: usize = 128 << 20;
 pub(super) const COMPILED_PATTERN_BYTES_MAX: usize = 10 << 20;
+/// The compiler is given these limits for a pattern in turn, so that the size of the result is known roughly.
+pub(super) const COMPILED_PATTERN_BYTES_STEPS: [usize; 4] =
+    [16 << 10, 256 << 10, 2 << 20, COMPILED_PATTERN_BYTES_MAX];
+/// A smaller cache would make matching slow. It is only filled as needed.
+pub(super) const MATCHER_CACHE_BYTES_MIN: usize = 128 << 10;
+/// In all patterns of a new schema that ignore letter case. Each class can take milliseconds to compile.
+pub(super) const CASE_INSENSITIVE_CLASSES_MAX: usize = 100;
 pub(super) const COMPARISON_STEPS_MAX: usize = 2_000_000;
 pub(super) const COMPARISON_DEPTH_MAX: usize = 400;
 pub(super) const INCOMPATIBILITIES_MAX: usize = 100;

@@ -7,11 +7,14 @@ use super::documents::{
     BASE_URI, JsonReferences, invalid_at, not_json, parse_document, unresolved,
 };
 use super::graph::JsonGraph;
-use super::limits::{COMPILED_PATTERN_BYTES_MAX, COMPILED_PATTERNS_BYTES_MAX, excerpt};
+use super::limits::{
+    CASE_INSENSITIVE_CLASSES_MAX, COMPILED_PATTERN_BYTES_STEPS, COMPILED_PATTERNS_BYTES_MAX,
+    MATCHER_CACHE_BYTES_MIN, at_most, excerpt,
+};
 use super::{check, compare, cost};
-use crate::conversion::compact_json;
+use crate::conversion::{compact_json, tree_bytes};
 use crate::ordered_json::OrderedJson;
-use crate::schema::{InvalidSchema, Mismatch, ReferencedText};
+use crate::schema::{InvalidSchema, Mismatch, ReferencedText, SchemaRules};
 
 pub(crate) struct JsonSchema {
     text: String,
@@ -19,17 +22,24 @@ pub(crate) struct JsonSchema {
     pub(super) graph: JsonGraph,
     pub(super) validator: Validator,
     pub(super) record_depth_max: usize,
+    /// An estimate of the memory that the graph and the validator take.
+    pub(crate) size_bytes: usize,
 }
 
 impl JsonSchema {
     pub(crate) fn parse(
         text: &str,
         references: &[ReferencedText<'_>],
+        rules: SchemaRules,
     ) -> Result<Self, InvalidSchema> {
-        Self::read(text, references).map_err(InvalidSchema)
+        Self::read(text, references, rules).map_err(InvalidSchema)
     }
 
-    fn read(text: &str, references: &[ReferencedText<'_>]) -> Result<Self, String> {
+    fn read(
+        text: &str,
+        references: &[ReferencedText<'_>],
+        rules: SchemaRules,
+    ) -> Result<Self, String> {
         let (document, draft) = parse_document(text)?;
         let registry = Registry::new()
             .retriever(JsonReferences::new(references))
@@ -38,7 +48,20 @@ impl JsonSchema {
             .map_err(|error| unresolved(&error))?;
         let graph = JsonGraph::of(&registry, &document, draft)?;
         let record_depth_max = cost::vet(&graph)?;
-        let validator = compile(&document, draft, &registry, &graph)?;
+        if rules == SchemaRules::New {
+            let classes = graph
+                .patterns()?
+                .into_iter()
+                .map(case_insensitive_classes)
+                .sum();
+            at_most(
+                classes,
+                CASE_INSENSITIVE_CLASSES_MAX,
+                "character classes in patterns that ignore letter case",
+            )?;
+        }
+        let (validator, pattern_bytes) = compile(&document, draft, &registry, &graph)?;
+        let texts = references.iter().map(|it| it.text).chain([text]);
         Ok(JsonSchema {
             text: OrderedJson::parse(text).map_err(not_json)?.to_string(),
             title: document
@@ -48,6 +71,7 @@ impl JsonSchema {
             graph,
             validator,
             record_depth_max,
+            size_bytes: pattern_bytes + texts.map(|it| it.len() + tree_bytes(it)).sum::<usize>(),
         })
     }
 
@@ -98,7 +122,7 @@ fn sort_keys(json: &mut OrderedJson) {
 fn options<'a>(pattern_bytes_max: usize) -> ValidationOptions<'a> {
     let patterns = PatternOptions::regex()
         .size_limit(pattern_bytes_max)
-        .dfa_size_limit(pattern_bytes_max);
+        .dfa_size_limit(pattern_bytes_max.max(MATCHER_CACHE_BYTES_MIN));
     jsonschema::options()
         .offline()
         .with_pattern_options(patterns)
@@ -112,30 +136,61 @@ pub(super) fn pattern_validator(pattern: &str, bytes_max: usize) -> Option<Valid
         .ok()
 }
 
+/// At least the number of character classes in the pattern, if it turns on the flag `i`.
+fn case_insensitive_classes(pattern: &str) -> usize {
+    let ignores_case = pattern.split("(?").skip(1).any(|group| {
+        let mut flags = group.chars().take_while(char::is_ascii_alphabetic);
+        flags.any(|flag| flag == 'i')
+    });
+    if !ignores_case {
+        return 0;
+    }
+    let starts = ["[", r"\p", r"\P", r"\D", r"\S", r"\W"];
+    starts
+        .iter()
+        .map(|start| pattern.matches(start).count())
+        .sum()
+}
+
+/// Returns the validator, and an estimate of the memory that its patterns take.
 fn compile(
     document: &Value,
     draft: Draft,
     registry: &Registry<'_>,
     graph: &JsonGraph,
-) -> Result<Validator, String> {
+) -> Result<(Validator, usize), String> {
     let patterns = graph.patterns()?;
-    let bytes_max =
-        (COMPILED_PATTERNS_BYTES_MAX / patterns.len().max(1)).min(COMPILED_PATTERN_BYTES_MAX);
-    let options = options(bytes_max)
-        .with_draft(draft)
-        .with_registry(registry)
-        .with_base_uri(BASE_URI);
-    options.build(document).map_err(|error| {
-        match patterns
+    let share = COMPILED_PATTERNS_BYTES_MAX / patterns.len().max(1);
+    let mut steps = COMPILED_PATTERN_BYTES_STEPS
+        .into_iter()
+        .map(|it| it.min(share))
+        .peekable();
+    loop {
+        let bytes_max = steps.next().expect("the last step returns");
+        let options = options(bytes_max)
+            .with_draft(draft)
+            .with_registry(registry)
+            .with_base_uri(BASE_URI);
+        let error = match options.build(document) {
+            // A pattern is compiled forwards and backwards.
+            Ok(validator) => return Ok((validator, 2 * bytes_max * patterns.len())),
+            Err(_)
+                if !patterns.is_empty() && steps.peek().is_some_and(|next| *next > bytes_max) =>
+            {
+                continue;
+            }
+            Err(error) => error,
+        };
+        let invalid = patterns
             .iter()
-            .find(|it| pattern_validator(it, bytes_max).is_none())
-        {
+            .find(|it| pattern_validator(it, bytes_max).is_none());
+        return Err(match invalid {
             Some(pattern) => format!(
                 "the pattern '{}' is invalid, uses look-around or backreferences (which are not \
                  supported), or exceeds the limit of {bytes_max} bytes when compiled",
                 excerpt(pattern)
             ),
             None => invalid_at(&error),
-        }
-    })
+        });
+    }
 }

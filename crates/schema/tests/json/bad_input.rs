@@ -1,5 +1,6 @@
 //! What is circular or too much is rejected with a short message, and nothing panics or takes long.
 
+use ottla_schema::{Schema, SchemaType};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -320,4 +321,27 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn patterns_that_are_slow_to_compile_are_limited_only_in_new_schemas() {
+    let with = |flags: &str, classes| {
+        json!({"pattern": format!("{flags}{}", "[a-z]".repeat(classes))}).to_string()
+    };
+    let parse = |text: &str| Schema::parse(SchemaType::Json, text, &[]).map(drop);
+    assert_eq!(parse(&with("(?i)", 100)), Ok(()));
+    assert_eq!(parse(&with("(?:i)", 101)), Ok(()));
+    let error = parse(&with("(?si)", 101)).unwrap_err();
+    assert!(
+        error.0.contains("limit of 100 character classes"),
+        "{error}"
+    );
+    assert!(Schema::parse_stored(SchemaType::Json, &with("(?i)", 101), &[]).is_ok());
+}
+
+#[test]
+fn the_size_of_a_schema_includes_its_compiled_patterns() {
+    let size = |pattern: &str| schema(&format!("{{'pattern':'{pattern}'}}")).size_bytes(0);
+    assert!(size("^[a-z]+$") < 64 << 10);
+    assert!(size("^.{1,2000}$") > 1 << 20);
 }
