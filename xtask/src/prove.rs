@@ -11,7 +11,7 @@ use clap::{Args, Subcommand};
 use crate::results::{new_seed, run_and_record};
 use crate::shell::{self, CommandResult};
 
-const FUZZ_TARGETS: [&str; 7] = [
+const FUZZ_TARGETS: [&str; 11] = [
     "frame_and_header",
     "request_body",
     "record_batch",
@@ -19,6 +19,10 @@ const FUZZ_TARGETS: [&str; 7] = [
     "greeting",
     "jaas",
     "key_stores",
+    "certificates",
+    "kerberos",
+    "http_inputs",
+    "schemas",
 ];
 
 /// The faults that the chaos test can inject.

@@ -1,5 +1,7 @@
 //! Writes inputs to start from, made of Kafka's wire vectors and of sound batches: `seeds TARGET`, in `fuzz/`.
 
+mod written;
+
 use std::io::Read as _;
 use std::path::Path;
 
@@ -17,6 +19,10 @@ fn main() -> std::io::Result<()> {
         "greeting" => greetings(),
         "jaas" => jaas_texts(),
         "key_stores" => key_stores()?,
+        "certificates" => written::certificates()?,
+        "kerberos" => written::kerberos(),
+        "http_inputs" => written::http_inputs(),
+        "schemas" => written::schemas(),
         _ => return Err(std::io::Error::other("which target?")),
     };
     let directory = Path::new("corpus").join(target);
@@ -37,7 +43,7 @@ const CODECS: [Compression; 5] = [
 
 /// API, version and body of every request vector of a served API.
 fn request_vectors() -> std::io::Result<Vec<(&'static ApiSpec, i16, Vec<u8>)>> {
-    let packed = include_bytes!("../../crates/protocol/tests/data/kafka-4.4-vectors.tsv.gz");
+    let packed = include_bytes!("../../../crates/protocol/tests/data/kafka-4.4-vectors.tsv.gz");
     let mut text = String::new();
     flate2::read::GzDecoder::new(&packed[..]).read_to_string(&mut text)?;
     Ok(text.lines().filter_map(request_vector).collect())
@@ -132,7 +138,7 @@ fn key_stores() -> std::io::Result<Vec<Vec<u8>>> {
 
 /// Messages that Kafka's own classes have read, for each state.
 fn greetings() -> Vec<Vec<u8>> {
-    let table = include_str!("../../crates/security/tests/data/scram-messages.tsv");
+    let table = include_str!("../../../crates/security/tests/data/scram-messages.tsv");
     let mut seeds = vec![
         b"\x02\0ann\0secret".to_vec(),
         b"\x02ann\0ann\0secret".to_vec(),

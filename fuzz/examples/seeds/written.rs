@@ -1,0 +1,137 @@
+//! The seeds that need nothing of Kafka's protocol.
+
+#[allow(dead_code, reason = "only the encoder is used")]
+#[path = "../../../crates/security/src/tls/der_parts.rs"]
+mod der_parts;
+
+use der_parts::{INTEGER, OCTET_STRING, SEQUENCE, encode, field};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+
+pub fn certificates() -> std::io::Result<Vec<Vec<u8>>> {
+    let mut seeds = Vec::new();
+    for file in std::fs::read_dir("../crates/security/tests/certificates")? {
+        seeds.extend(CertificateDer::from_pem_file(file?.path()).map(|it| it.to_vec()));
+    }
+    Ok(seeds)
+}
+
+pub fn kerberos() -> Vec<Vec<u8>> {
+    let sequence = |fields: &[&[u8]]| {
+        let fields: Vec<_> = (0..)
+            .zip(fields)
+            .map(|(number, value)| encode(field(number), &[value]))
+            .collect();
+        encode(SEQUENCE, &[&fields.concat()])
+    };
+    let (five, realm, time): (&[u8], &[u8], &[u8]) =
+        (&[INTEGER, 1, 5], b"\x1b\x01R", b"\x18\x0f20270115080000Z");
+    let client = sequence(&[five, &encode(SEQUENCE, &[b"\x1b\x03ann\x1b\x01h"])]);
+    let bytes =
+        |kind: u8, bytes: &[u8]| sequence(&[&[INTEGER, 1, kind], &encode(OCTET_STRING, &[bytes])]);
+    let flags = [3, 5, 0, 0, 8, 0, 0];
+    let ticket = sequence(&[
+        &flags,
+        &bytes(17, &[7; 16]),
+        realm,
+        &client,
+        &bytes(1, b""),
+        time,
+        time,
+        time,
+    ]);
+    let mut seeds = vec![b"\0\x05\x02\0\0\0\x25\0\x01\0\x01R\0\x01k\0\0\0\x01\0\0\0\0\x01\0\x11\0\x100123456789abcdef".to_vec(), vec![2, 0, 0x60]];
+    for (choice, kind, flags) in [(3, 17, 0), (3, 19, 2), (0x23, 17, 6), (0x23, 19, 4)] {
+        let authenticator = sequence(&[
+            five,
+            realm,
+            &client,
+            &bytes(1, b"sum"),
+            five,
+            time,
+            &bytes(kind, &[9; 16]),
+            five,
+        ]);
+        let last = [&[5, 4, flags, 255, 0, 12, 0, 0][..], &[1; 60]].concat();
+        let parts = [
+            [&[choice], &*encode(0x63, &[&ticket])].concat(),
+            encode(0x62, &[&authenticator]),
+            last,
+        ];
+        seeds.push(parts.join(&[255, 255][..]));
+    }
+    seeds
+}
+
+pub fn http_inputs() -> Vec<Vec<u8>> {
+    let seeds = [
+        "\0{\"records\": [{\"key\": \"a\\u00e4\", \"value\": {\"b\": [1.5e3, null, true]}, \"partition\": 0}]}",
+        "\x01Basic YW5uOnNlY3JldA==",
+        "\x01n,a=ann,\x01auth=Bearer abc\x01\x01",
+        "\x01eyJhbGciOiJub25lIn0.eyJzdWIiOiJhbm4iLCJleHAiOjk5OTk5OTk5OTl9.",
+        "\x01eyJhbGciOiJFUzUxMiJ9.e30.AAAA",
+        "\x01eyJhbGciOiJSUzI1NiIsImtpZCI6InIifQ.e30.AAAA",
+        "\x01{\"keys\": [{\"kty\": \"RSA\", \"n\": \"AAEC+/8=\", \"e\": \"AQAB\"}]}",
+        "\x02$.items[*].price > 10\n{\"items\": [{\"price\": 11}]}",
+        "\x02$['a b'][0] != \"x\"\n{\"a b\": [\"y\"]}",
+    ];
+    seeds.map(|it| it.as_bytes().to_vec()).into()
+}
+
+pub fn schemas() -> Vec<Vec<u8>> {
+    let seed = |choice: u8, schema: &str, record: &[u8]| {
+        [
+            &[choice],
+            schema.as_bytes(),
+            &[0],
+            schema.as_bytes(),
+            &[0],
+            record,
+        ]
+        .concat()
+    };
+    let avro = include_str!("../../../crates/schema/tests/avro_java.jsonl").lines();
+    let avro = avro.filter_map(|line| {
+        Some(
+            serde_json::from_str::<serde_json::Value>(line).ok()?["text"]
+                .as_str()?
+                .to_owned(),
+        )
+    });
+    let mut seeds: Vec<_> = avro
+        .filter(|it| it.len() < 600)
+        .take(100)
+        .map(|it| seed(0, &it, b"\x02\x02a\0"))
+        .collect();
+    for schema in JSON_SCHEMAS {
+        seeds.push(seed(
+            1,
+            schema,
+            br#"{"a": "abc", "b": [1, 2.5, {"c": null}]}"#,
+        ));
+    }
+    for record in [
+        &b"\0\x0a\x01a\x12\x02\x01\x02\x1a\x05\x0a\x01k\x10\x01"[..],
+        br#"{"a": "x", "b": [1], "m": {"k": "B"}}"#,
+    ] {
+        seeds.extend(PROTOBUF_SCHEMAS.map(|schema| seed(2, schema, record)));
+    }
+    seeds
+}
+
+const JSON_SCHEMAS: [&str; 3] = [
+    r#"{"type":"object","properties":{"a":{"type":"string","pattern":"^a.c$","maxLength":5},"b":{"type":"array","items":{"minimum":1,"multipleOf":0.5},"uniqueItems":true}},"required":["a"],"additionalProperties":false}"#,
+    r##"{"$schema":"https://json-schema.org/draft/2020-12/schema","$defs":{"n":{"anyOf":[{"const":1},{"prefixItems":[{"$ref":"#/$defs/n"}]}]}},"patternProperties":{"^b":{"$ref":"#/$defs/n"}},"unevaluatedProperties":{"enum":["abc"]}}"##,
+    r#"{"oneOf":[{"not":{"type":"null"}},{"allOf":[true]}],"if":{"minProperties":1},"then":{"dependencies":{"a":["b"]}},"propertyNames":{"format":"email"}}"#,
+];
+
+const PROTOBUF_SCHEMAS: [&str; 2] = [
+    r#"syntax = "proto3"; package p.q; import "google/protobuf/any.proto"; option java_package = "x"; /* c */
+       message M { string a = 1 [json_name = "a"]; repeated sint64 b = 2; map<string, E> m = 3;
+       oneof o { M self = 4; google.protobuf.Any any = 5; } reserved 9 to 11, 20; reserved "z"; }
+       enum E { A = 0; B = 1 [deprecated = true]; } service S { rpc R (M) returns (stream M); }"#,
+    r#"syntax = "proto2"; import "google/protobuf/descriptor.proto";
+       message M { required bytes a = 1 [default = "\x01\n"]; repeated int32 b = 2 [packed = true, (o) = { a: "x" b: [1, 2] }];
+       optional group G = 4 { optional double d = 1 [default = -inf]; } extensions 100 to max; }
+       extend M { optional fixed32 e = 100; } extend google.protobuf.FieldOptions { optional M o = 5000; }"#,
+];

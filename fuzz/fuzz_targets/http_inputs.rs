@@ -1,0 +1,127 @@
+//! What the HTTP port parses with our own code: credentials, the JSON of the gateway, and the console's conditions. The
+//! first byte chooses the parser.
+//!
+//! The files of `ottla-http` are included by their paths, because that crate would bring the whole broker into the build.
+
+#![no_main]
+
+#[path = "../../crates/http/src/console/messages/json_path.rs"]
+mod json_path;
+#[allow(dead_code, reason = "only the parser is used")]
+#[path = "../../crates/http/src/gateway/json_slices.rs"]
+mod json_slices;
+#[allow(dead_code, reason = "only the limits of the parser are used")]
+#[path = "../../crates/http/src/gateway/limits.rs"]
+mod limits;
+
+/// Stands in for the gateway's errors.
+mod error {
+    pub struct GatewayError;
+
+    pub enum GatewayErrorCode {
+        BadRequest,
+        TooLarge,
+        Unprocessable,
+    }
+
+    impl GatewayErrorCode {
+        pub fn because(self, _: impl Into<String>) -> GatewayError {
+            GatewayError
+        }
+    }
+}
+
+mod registry {
+    pub fn shown(text: &str) -> &str {
+        text
+    }
+}
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use json_path::JsonCondition;
+use json_slices::JsonSlice;
+use libfuzzer_sys::fuzz_target;
+use ottla_security::http_basic::read_basic_login;
+use ottla_security::oauth::{AccessToken, BearerMessage, SigningKeys, TokenRules};
+use ottla_security::secret::Secret;
+use ottla_security::session_token::SessionClaims;
+use serde_json::Value;
+
+/// Nobody has the private keys.
+static KEYS: LazyLock<SigningKeys> = LazyLock::new(|| {
+    let set = br#"{"keys": [
+        {"kty": "RSA", "kid": "r", "n": "AQAB", "e": "AQAB"},
+        {"kty": "EC", "kid": "e", "crv": "P-521", "x": "AQ", "y": "Ag"}
+    ]}"#;
+    SigningKeys::read(set).expect("it is a key set")
+});
+
+/// The slices have to be what a parser of whole values finds.
+fn compare(slice: JsonSlice<'_>, value: &Value) {
+    assert_eq!(slice.scalar::<Value>().as_ref(), Some(value));
+    if let Ok(items) = slice.items("") {
+        let expected = value.as_array().expect("only arrays have items");
+        assert_eq!(items.len(), expected.len());
+        items
+            .into_iter()
+            .zip(expected)
+            .for_each(|(item, value)| compare(item, value));
+    }
+    if let Ok(members) = slice.members("") {
+        let expected = value.as_object().expect("only objects have members");
+        assert_eq!(
+            members.len(),
+            expected.values().filter(|it| !it.is_null()).count()
+        );
+        members
+            .into_iter()
+            .for_each(|(name, member)| compare(member, &expected[&name]));
+    }
+}
+
+fn gateway_json(text: &str) {
+    match (JsonSlice::parse(text), serde_json::from_str(text)) {
+        (Ok(slice), Ok(value)) => compare(slice, &value),
+        // Values that are too deep for a tree, or numbers that are too large, stay text.
+        (Ok(slice), Err(_)) => drop((slice.items(""), slice.members(""))),
+        (Err(_), value) => assert!(value.is_err()),
+    }
+}
+
+fn credentials(text: &str) {
+    let _ = (
+        read_basic_login(text.as_bytes()),
+        BearerMessage::read(text.as_bytes()),
+        SigningKeys::read(text.as_bytes()),
+    );
+    assert!(SessionClaims::open(text, b"secret", |_| vec![vec![1]]).is_none());
+    let rules = TokenRules {
+        subject_claim: "sub".to_owned(),
+        scope_claim: "scope".to_owned(),
+        groups_claim: Some("realm_access.roles".to_owned()),
+        ..TokenRules::default()
+    };
+    let (token, now) = (Secret::new(text), Duration::from_secs(1000));
+    assert!(AccessToken::verify(&token, &KEYS, &rules, now).is_err());
+    let _ = AccessToken::read_unsigned(&token, &rules, now);
+}
+
+fn condition(text: &str) {
+    let (condition, json) = text.split_once('\n').unwrap_or((text, "null"));
+    if let (Ok(condition), Ok(json)) = (JsonCondition::parse(condition), serde_json::from_str(json))
+    {
+        let _ = condition.holds(&json);
+    }
+}
+
+fuzz_target!(|input: &[u8]| {
+    let Some((choice, Ok(text))) = input
+        .split_first()
+        .map(|(first, rest)| (first, str::from_utf8(rest)))
+    else {
+        return;
+    };
+    [gateway_json, credentials, condition][usize::from(choice % 3)](text);
+});
