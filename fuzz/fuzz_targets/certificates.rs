@@ -14,10 +14,9 @@ use ottla_security::distinguished_name::CertificateSubject;
 
 /// The serial number, algorithm, issuer, validity, subject and public key in the signed part.
 fn fields(body: &[u8]) -> Vec<&[u8]> {
-    let all = elements(body).expect("it has been rewritten").into_iter();
-    all.skip_while(|it| it[0] == der_parts::field(0))
-        .take(6)
-        .collect()
+    let all = elements(body).expect("it has been rewritten");
+    let has_version = all[0][0] == der_parts::field(0);
+    all.into_iter().skip(has_version.into()).take(6).collect()
 }
 
 fuzz_target!(|input: &[u8]| {

@@ -27,6 +27,11 @@ pub(super) fn add(suite: &mut Suite) {
     );
 }
 
+/// Whether the broker is a debug build, which takes too long for the largest inputs. `OTTLA_BIN` selects a release build.
+fn is_debug_build() -> bool {
+    !std::env::var("OTTLA_BIN").is_ok_and(|path| path.contains("/release/"))
+}
+
 fn block_on<T>(work: impl Future<Output = T>) -> T {
     Runtime::new().expect("a runtime").block_on(work)
 }
@@ -98,11 +103,7 @@ fn a_json_record_with_too_many_elements_is_rejected_before_it_is_parsed() {
         });
     }
     // A record may take 64 MiB after decompression.
-    let length = if cfg!(debug_assertions) {
-        1 << 20
-    } else {
-        63 << 20
-    };
+    let length = if is_debug_build() { 1 << 20 } else { 63 << 20 };
     let value = with_id(id, format!("[\"{}\"]", "a".repeat(length)).as_bytes());
     measure(
         &format!("a record with a string of {length} bytes"),
@@ -138,14 +139,16 @@ fn a_registry_request_with_too_many_elements_is_rejected_before_it_is_parsed() {
     };
     let patterns = |patterns: Vec<String>| {
         let all: Vec<_> = patterns.iter().map(|it| json!({"pattern": it})).collect();
-        json!({"schemaType": "JSON", "schema": json!({"allOf": all}).to_string()}).to_string()
+        // Older drafts allow no flags in patterns.
+        let schema =
+            json!({"$schema": "https://json-schema.org/draft/2020-12/schema", "allOf": all});
+        json!({"schemaType": "JSON", "schema": schema.to_string()}).to_string()
     };
     let classes = |count| patterns(vec![format!("(?i){}", r"[\u0000-\uFFFF]".repeat(count))]);
-    // A debug build takes too long for the largest patterns.
-    let (classes_max, repeats_max) = if cfg!(debug_assertions) {
+    let (classes_max, repeats_max) = if is_debug_build() {
         (2, 10)
     } else {
-        (100, 9_000)
+        (100, 6_000)
     };
     let compatibility = "POST /compatibility/subjects/s/versions";
     for (what, line, body, expected) in [
@@ -190,7 +193,7 @@ fn a_registry_request_with_too_many_elements_is_rejected_before_it_is_parsed() {
             compatibility,
             patterns(
                 (0..12)
-                    .map(|it| format!("^.{{1,{}}}$", repeats_max + it))
+                    .map(|it| format!("^(?:.,){{1,{}}}$", repeats_max + it))
                     .collect(),
             ),
             r#""is_compatible":true"#,
@@ -213,11 +216,11 @@ fn a_long_pattern_of_transactional_ids_is_rejected() {
             ErrorCode::InvalidRegularExpression,
         ),
         (r"\W".repeat(16_000), ErrorCode::InvalidRegularExpression),
-        // Each class takes milliseconds to compile, and much longer in a debug build.
+        // Each class takes milliseconds to compile.
         (
             format!(
                 "(?i){}",
-                r"[\s\S]".repeat(if cfg!(debug_assertions) { 2 } else { 170 })
+                r"[\s\S]".repeat(if is_debug_build() { 2 } else { 170 })
             ),
             ErrorCode::None,
         ),

@@ -326,7 +326,10 @@ proptest! {
 #[test]
 fn patterns_that_are_slow_to_compile_are_limited_only_in_new_schemas() {
     let with = |flags: &str, classes| {
-        json!({"pattern": format!("{flags}{}", "[a-z]".repeat(classes))}).to_string()
+        let pattern = format!("{flags}{}", "[a-z]".repeat(classes));
+        // Older drafts allow no flags in patterns.
+        json!({"$schema": "https://json-schema.org/draft/2020-12/schema", "pattern": pattern})
+            .to_string()
     };
     let parse = |text: &str| Schema::parse(SchemaType::Json, text, &[]).map(drop);
     assert_eq!(parse(&with("(?i)", 100)), Ok(()));
@@ -343,5 +346,5 @@ fn patterns_that_are_slow_to_compile_are_limited_only_in_new_schemas() {
 fn the_size_of_a_schema_includes_its_compiled_patterns() {
     let size = |pattern: &str| schema(&format!("{{'pattern':'{pattern}'}}")).size_bytes(0);
     assert!(size("^[a-z]+$") < 64 << 10);
-    assert!(size("^.{1,2000}$") > 1 << 20);
+    assert!(size("^(?:.,){1,500}$") > 1 << 20);
 }
