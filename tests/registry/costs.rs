@@ -192,7 +192,7 @@ fn a_registry_request_with_too_many_elements_is_rejected_before_it_is_parsed() {
             "a schema with the largest compiled patterns",
             compatibility,
             patterns(
-                (0..12)
+                (0..3)
                     .map(|it| format!("^(?:.,){{1,{}}}$", repeats_max + it))
                     .collect(),
             ),

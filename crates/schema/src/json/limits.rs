@@ -32,6 +32,16 @@ pub(super) const COMPILED_PATTERN_BYTES_MAX: usize = 10 << 20;
 /// The compiler is given these limits for a pattern in turn, so that the size of the result is known roughly.
 pub(super) const COMPILED_PATTERN_BYTES_STEPS: [usize; 4] =
     [16 << 10, 256 << 10, 2 << 20, COMPILED_PATTERN_BYTES_MAX];
+/// For all patterns of a new schema together. They are measured with these limits if the steps above are too rough.
+pub(super) const NEW_COMPILED_PATTERNS_BYTES_MAX: usize = 32 << 20;
+pub(super) const MEASURED_PATTERN_BYTES_STEPS: [usize; 6] = [
+    16 << 10,
+    64 << 10,
+    256 << 10,
+    1 << 20,
+    4 << 20,
+    COMPILED_PATTERN_BYTES_MAX,
+];
 /// A smaller cache would make matching slow. It is only filled as needed.
 pub(super) const MATCHER_CACHE_BYTES_MIN: usize = 128 << 10;
 /// In all patterns of a new schema that ignore letter case. Each class can take milliseconds to compile.

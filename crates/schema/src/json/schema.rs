@@ -9,7 +9,8 @@ use super::documents::{
 use super::graph::JsonGraph;
 use super::limits::{
     CASE_INSENSITIVE_CLASSES_MAX, COMPILED_PATTERN_BYTES_STEPS, COMPILED_PATTERNS_BYTES_MAX,
-    MATCHER_CACHE_BYTES_MIN, at_most, excerpt,
+    MATCHER_CACHE_BYTES_MIN, MEASURED_PATTERN_BYTES_STEPS, NEW_COMPILED_PATTERNS_BYTES_MAX,
+    at_most, excerpt,
 };
 use super::{check, compare, cost};
 use crate::conversion::{compact_json, tree_bytes};
@@ -60,7 +61,7 @@ impl JsonSchema {
                 "character classes in patterns that ignore letter case",
             )?;
         }
-        let (validator, pattern_bytes) = compile(&document, draft, &registry, &graph)?;
+        let (validator, pattern_bytes) = compile(&document, draft, &registry, &graph, rules)?;
         let texts = references.iter().map(|it| it.text).chain([text]);
         Ok(JsonSchema {
             text: OrderedJson::parse(text).map_err(not_json)?.to_string(),
@@ -152,12 +153,32 @@ fn case_insensitive_classes(pattern: &str) -> usize {
         .sum()
 }
 
+/// Compiles the patterns of a new schema one at a time, and returns an upper bound of their sizes. It stops at an invalid
+/// pattern, which the caller reports.
+fn compiled_bytes<'a>(patterns: impl Iterator<Item = &'a str>) -> Result<usize, String> {
+    let mut sum = 0;
+    for pattern in patterns {
+        let mut sizes = MEASURED_PATTERN_BYTES_STEPS.into_iter();
+        let Some(size) = sizes.find(|size| pattern_validator(pattern, *size).is_some()) else {
+            break;
+        };
+        sum += size;
+        at_most(
+            sum,
+            NEW_COMPILED_PATTERNS_BYTES_MAX,
+            "bytes for compiled patterns",
+        )?;
+    }
+    Ok(sum)
+}
+
 /// Returns the validator, and an estimate of the memory that its patterns take.
 fn compile(
     document: &Value,
     draft: Draft,
     registry: &Registry<'_>,
     graph: &JsonGraph,
+    rules: SchemaRules,
 ) -> Result<(Validator, usize), String> {
     let patterns = graph.patterns()?;
     let share = COMPILED_PATTERNS_BYTES_MAX / patterns.len().max(1);
@@ -165,15 +186,23 @@ fn compile(
         .into_iter()
         .map(|it| it.min(share))
         .peekable();
+    let mut measured = None;
     loop {
         let bytes_max = steps.next().expect("the last step returns");
+        let estimate = bytes_max * patterns.len();
+        if rules == SchemaRules::New
+            && estimate > NEW_COMPILED_PATTERNS_BYTES_MAX
+            && measured.is_none()
+        {
+            measured = Some(compiled_bytes(patterns.iter().copied())?);
+        }
         let options = options(bytes_max)
             .with_draft(draft)
             .with_registry(registry)
             .with_base_uri(BASE_URI);
         let error = match options.build(document) {
             // A pattern is compiled forwards and backwards.
-            Ok(validator) => return Ok((validator, 2 * bytes_max * patterns.len())),
+            Ok(validator) => return Ok((validator, 2 * measured.unwrap_or(estimate))),
             Err(_)
                 if !patterns.is_empty() && steps.peek().is_some_and(|next| *next > bytes_max) =>
             {

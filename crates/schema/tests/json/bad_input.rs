@@ -348,3 +348,16 @@ fn the_size_of_a_schema_includes_its_compiled_patterns() {
     assert!(size("^[a-z]+$") < 64 << 10);
     assert!(size("^(?:.,){1,500}$") > 1 << 20);
 }
+
+#[test]
+fn the_compiled_patterns_of_a_new_schema_are_limited_by_their_own_sizes() {
+    let with = |large: usize, small: usize| {
+        let large = (0..large).map(|it| format!("^(?:.,){{1,{}}}$", 1_100 + it));
+        let patterns = large.chain((0..small).map(|it| format!("^[a-z]+{it}$")));
+        let all: Vec<_> = patterns.map(|it| json!({"pattern": it})).collect();
+        Schema::parse(SchemaType::Json, &json!({"allOf": all}).to_string(), &[]).map(drop)
+    };
+    assert_eq!(with(1, 40), Ok(()));
+    let error = with(17, 0).unwrap_err();
+    assert!(error.0.contains("bytes for compiled patterns"), "{error}");
+}
