@@ -28,8 +28,9 @@ pub(crate) enum Contender {
 
 impl Contender {
     /// The contenders by default.
-    pub(crate) const USUAL: [Contender; 3] = [
+    pub(crate) const USUAL: [Contender; 4] = [
         Contender::Kafka,
+        Contender::KafkaFsync,
         Contender::OttlaAsync,
         Contender::OttlaFsync,
     ];

@@ -1,5 +1,7 @@
 //! Describes the machine that the figures were measured on.
 
+use std::path::Path;
+
 use ottla_tests::compat::Toolchain;
 
 use crate::VersusOptions;
@@ -40,4 +42,17 @@ fn first_value(path: &str, key: &str) -> String {
     line.and_then(|line| line.split_once(':'))
         .map_or("unknown", |(_, value)| value.trim())
         .to_owned()
+}
+
+/// Syncs all file systems, and returns the bytes written so far to the device that holds a directory; `None` if the
+/// directory is not on a block device.
+pub(crate) fn disk_written_bytes(directory: &Path) -> Option<u64> {
+    const SECTOR_BYTES: u64 = 512;
+    const WRITTEN_SECTORS_FIELD: usize = 6;
+    rustix::fs::sync();
+    let device = rustix::fs::stat(directory).ok()?.st_dev;
+    let (major, minor) = (rustix::fs::major(device), rustix::fs::minor(device));
+    let counters = std::fs::read_to_string(format!("/sys/dev/block/{major}:{minor}/stat")).ok()?;
+    let sectors = counters.split_whitespace().nth(WRITTEN_SECTORS_FIELD)?;
+    Some(sectors.parse::<u64>().ok()? * SECTOR_BYTES)
 }

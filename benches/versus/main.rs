@@ -21,6 +21,7 @@ mod peer;
 mod report;
 mod scenario;
 mod scenarios;
+mod warm_up;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -126,7 +127,12 @@ fn run(options: &VersusOptions) -> Result<(), String> {
                 let lacks_plugin = scenario == VersusScenario::Tiering
                     && contender.kind() == Some(BrokerKind::Kafka)
                     && options.kafka_store_plugin.is_none();
-                if lacks_plugin || (contender == Contender::Peer && !scenario.suits_peer()) {
+                let is_too_large = scenario == VersusScenario::Failover20000
+                    && contender.kind() == Some(BrokerKind::Kafka);
+                if lacks_plugin
+                    || is_too_large
+                    || (contender == Contender::Peer && !scenario.suits_peer())
+                {
                     continue;
                 }
                 let begun = Instant::now();

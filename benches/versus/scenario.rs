@@ -7,8 +7,8 @@ use clap::ValueEnum;
 use crate::brokers::ContenderBrokers;
 use crate::figures::MeasuredFigures;
 use crate::scenarios::{
-    bulk, cleaning, cold, group, handshakes, idle, leader_faults, paced, queue, tiering,
-    transactions, validation,
+    bulk, cleaning, cold, failover, group, handshakes, idle, leader_faults, paced, partitions,
+    queue, tiering, transactions, validation,
 };
 
 /// A scenario. The order is that of the table; the comments are the titles there.
@@ -34,6 +34,24 @@ pub(crate) enum VersusScenario {
     Single,
     /// One record a request, 5,000 a second, whether the broker is fast or not
     Paced,
+    /// 5,000 requests a second, each with one record of 1 KiB, to one partition
+    #[value(name = "paced-1")]
+    Paced1,
+    /// The same to 100 partitions
+    #[value(name = "paced-100")]
+    Paced100,
+    /// The same to 1,000 partitions
+    #[value(name = "paced-1000")]
+    Paced1000,
+    /// Batches of one record of 100 B at full speed to one partition, and a consumer group that reads them
+    #[value(name = "small-1")]
+    Small1,
+    /// The same with 100 partitions
+    #[value(name = "small-100")]
+    Small100,
+    /// The same with 1,000 partitions
+    #[value(name = "small-1000")]
+    Small1000,
     /// 1,000 records a second, from when each was to be sent to when a consumer has it
     EndToEnd,
     /// 100 records a second to one of 100 partitions, on all of which 20 consumers wait
@@ -72,6 +90,15 @@ pub(crate) enum VersusScenario {
     ClusterPartitions,
     /// Three brokers: the leader is killed, or stopped by SIGSTOP
     ClusterDeaths,
+    /// Three brokers with 1,000 partitions: one is killed, and starts again
+    #[value(name = "failover-1000")]
+    Failover1000,
+    /// The same with 5,000 partitions
+    #[value(name = "failover-5000")]
+    Failover5000,
+    /// The same with 20,000 partitions, without Kafka, which would need more open files than a process may have
+    #[value(name = "failover-20000")]
+    Failover20000,
 }
 
 impl VersusScenario {
@@ -90,7 +117,10 @@ impl VersusScenario {
             | VersusScenario::ClusterPaced
             | VersusScenario::ClusterEndToEnd
             | VersusScenario::ClusterPartitions
-            | VersusScenario::ClusterDeaths => 3,
+            | VersusScenario::ClusterDeaths
+            | VersusScenario::Failover1000
+            | VersusScenario::Failover5000
+            | VersusScenario::Failover20000 => 3,
             _ => 1,
         }
     }
@@ -110,6 +140,9 @@ impl VersusScenario {
                 | Self::Zstd
                 | Self::Single
                 | Self::Paced
+                | Self::Paced1
+                | Self::Paced100
+                | Self::Paced1000
                 | Self::EndToEnd
                 | Self::FanOut
                 | Self::Parallel
@@ -142,6 +175,12 @@ impl VersusScenario {
             VersusScenario::Validation => validation::measure(brokers).await,
             VersusScenario::Single => paced::single(brokers).await,
             VersusScenario::Paced => paced::paced(brokers, 5_000).await,
+            VersusScenario::Paced1 => partitions::paced(brokers, 1).await,
+            VersusScenario::Paced100 => partitions::paced(brokers, 100).await,
+            VersusScenario::Paced1000 => partitions::paced(brokers, 1_000).await,
+            VersusScenario::Small1 => partitions::small_batches(brokers, 1).await,
+            VersusScenario::Small100 => partitions::small_batches(brokers, 100).await,
+            VersusScenario::Small1000 => partitions::small_batches(brokers, 1_000).await,
             VersusScenario::EndToEnd | VersusScenario::ClusterEndToEnd => {
                 paced::end_to_end(brokers).await
             }
@@ -164,6 +203,9 @@ impl VersusScenario {
             VersusScenario::ClusterPaced => paced::paced(brokers, 3_000).await,
             VersusScenario::ClusterPartitions => bulk::many_partitions(brokers).await,
             VersusScenario::ClusterDeaths => leader_faults::measure(brokers).await,
+            VersusScenario::Failover1000 => failover::measure(brokers, 1_000).await,
+            VersusScenario::Failover5000 => failover::measure(brokers, 5_000).await,
+            VersusScenario::Failover20000 => failover::measure(brokers, 20_000).await,
         }
     }
 }

@@ -2,6 +2,7 @@
 //! brokers, but its own CPU time is not counted.
 
 pub(crate) mod bulk;
+pub(crate) mod group;
 pub(crate) mod paced;
 pub(crate) mod reading;
 pub(crate) mod topics;

@@ -10,11 +10,13 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use crate::brokers::ContenderBrokers;
 use crate::latencies::Latencies;
 
 /// The largest number of deliveries that are not processed yet. Beyond it the loop would no longer
 /// be open, and it panics.
 const WAITING_MAX: usize = 1 << 20;
+const WARM_UP_STEP: Duration = Duration::from_secs(3);
 
 /// One record per request, at a fixed rate, to each partition in turn.
 #[derive(Clone, Copy, Debug)]
@@ -51,9 +53,48 @@ impl PacedLoad {
         }
     }
 
+    /// Sends this load in short steps until the brokers' figures are stable.
+    pub(crate) async fn warm_up(
+        self,
+        brokers: &ContenderBrokers,
+        client: &Client,
+        topic: &str,
+    ) -> Result<(), String> {
+        let step = self.warm_up_step();
+        let send = async || {
+            step.send(client, topic, step.schedule()).await;
+            Ok(step.records())
+        };
+        brokers.warm_up(send).await
+    }
+
+    pub(crate) fn warm_up_step(self) -> PacedLoad {
+        PacedLoad {
+            duration: WARM_UP_STEP,
+            ..self
+        }
+    }
+
     /// Sends the records to an existing topic and returns their latencies. A value starts with the
     /// record's number.
     pub(crate) async fn send(self, client: &Client, topic: &str, schedule: Schedule) -> Latencies {
+        self.send_skipping(client, topic, schedule, 0).await
+    }
+
+    /// Like [`PacedLoad::send`], without the latencies of the first second, in which each producer asks for its id.
+    pub(crate) async fn send_settled(self, client: &Client, topic: &str) -> Latencies {
+        let skipped = self.per_second.div_ceil(self.partitions.unsigned_abs());
+        self.send_skipping(client, topic, self.schedule(), skipped as usize)
+            .await
+    }
+
+    async fn send_skipping(
+        self,
+        client: &Client,
+        topic: &str,
+        schedule: Schedule,
+        skipped_per_partition: usize,
+    ) -> Latencies {
         let mut lanes: Vec<PacedProducer> = Vec::new();
         for partition in 0..self.partitions {
             lanes.push(PacedProducer::start(client, partition));
@@ -81,7 +122,8 @@ impl PacedLoad {
         let ended = ended.expect("waiting for a thread does not panic");
         let mut latencies = Latencies::default();
         for lane in ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
-            latencies.merge(lane.await.expect("a collector does not panic"));
+            let of_lane = lane.await.expect("a collector does not panic");
+            latencies.merge(of_lane.without_first(skipped_per_partition));
         }
         latencies
     }

@@ -61,14 +61,14 @@ pub(crate) async fn follow(
     latencies
 }
 
-fn config() -> ConsumerConfig {
+pub(super) fn config() -> ConsumerConfig {
     ConsumerConfig {
         check_crcs: false, // the load generator shares the cores with the broker
         ..ConsumerConfig::default()
     }
 }
 
-async fn next(consumer: &mut Consumer) -> ottla_client::consumer::FetchedRecords {
+pub(super) async fn next(consumer: &mut Consumer) -> ottla_client::consumer::FetchedRecords {
     let fetched = timeout(NEXT_RECORDS_MAX, consumer.next()).await;
     fetched
         .unwrap_or_else(|_| panic!("no records for {NEXT_RECORDS_MAX:?}"))

@@ -17,7 +17,7 @@ pub(crate) const LZ4: Compression = Compression::Lz4;
 pub(crate) const ZSTD: Compression = Compression::Zstd;
 
 const PRODUCE_SPEED: Figure = higher_is_better("produce, MiB/s");
-const PRODUCE_RECORDS: Figure = higher_is_better("produce, records/s");
+pub(super) const PRODUCE_RECORDS: Figure = higher_is_better("produce, records/s");
 const PRODUCE_CPU: Figure = lower_is_better("produce, CPU s/GiB");
 const RECORD_CPU: Figure = lower_is_better("produce, CPU s per million records");
 const CONSUME_SPEED: Figure = higher_is_better("consume, MiB/s");
@@ -25,8 +25,8 @@ const CONSUME_CPU: Figure = lower_is_better("consume, CPU s/GiB");
 const LOADED: Figure = lower_is_better("memory after it, resident, MiB");
 const LOADED_ANONYMOUS: Figure = lower_is_better("memory after it, no file's, MiB");
 
-/// The warm-up gives a JVM time to compile its code.
-const WARM_UP_PART: f64 = 0.5;
+/// The part of the load that each step of the warm-up sends.
+const WARM_UP_PART: f64 = 0.2;
 const NO_CONFIGS: &[(&str, &str)] = &[];
 
 /// Records of 1 KiB.
@@ -55,7 +55,8 @@ pub(crate) async fn after_restart(
     Client::close(&client);
     brokers.by_id(1).restart()?;
     let client = brokers.connect().await;
-    read_all(&client, WARM_UP, load.partitions).await;
+    let read = async || Ok(read_all(&client, WARM_UP, load.partitions).await);
+    brokers.warm_up(read).await?;
     let mut turn = MeasuredFigures::new();
     consume(brokers, &client, load, &mut turn).await?;
     turn.push((LOADED, mib(brokers.usage()?.resident_bytes)));
@@ -159,9 +160,12 @@ async fn warmed_up(
     for topic in [WARM_UP, TOPIC] {
         create(client, topic, load.partitions, configs).await;
     }
-    send(brokers, client, WARM_UP, load.fraction(WARM_UP_PART)).await?;
+    let step = load.fraction(WARM_UP_PART);
+    let produce = async || Ok(send(brokers, client, WARM_UP, step).await?.records);
+    brokers.warm_up(produce).await?;
     if load.compression == Compression::None {
-        read_all(client, WARM_UP, load.partitions).await;
+        let read = async || Ok(read_all(client, WARM_UP, load.partitions).await);
+        brokers.warm_up(read).await?;
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
     let replicas = brokers.all().len().max(1) as u64;

@@ -36,7 +36,7 @@ pub(crate) async fn measure(brokers: &ContenderBrokers) -> Result<MeasuredFigure
         create(&client, topic, 6, &[]).await;
     }
     cold.send(&client, COLD).await;
-    PACE.send(&client, WARM_UP, PACE.schedule()).await;
+    PACE.warm_up(brokers, &client, WARM_UP).await?;
     let mut alone = PACE.send(&client, TOPIC, PACE.schedule()).await;
     for partition in 0..cold.partitions.unsigned_abs() {
         drop_from_page_cache(&brokers.all()[0].partition_directory(COLD, partition))

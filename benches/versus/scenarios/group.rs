@@ -30,7 +30,8 @@ const PARTITIONS: i32 = 1_000;
 const JOINS: usize = 10;
 /// 25 times as often as by default, so that the heartbeats outweigh what an idle broker does.
 const PERIOD: Duration = Duration::from_millis(200);
-const WARM_UP_ROUNDS: usize = 150;
+/// In each step of the warm-up.
+const WARM_UP_ROUNDS: usize = 25;
 const MEASURED_ROUNDS: usize = 100;
 /// A little more than the default time between two assignments.
 const ASSIGNMENT_INTERVAL: Duration = Duration::from_millis(1_100);
@@ -56,7 +57,13 @@ pub(crate) async fn measure(brokers: &ContenderBrokers) -> Result<MeasuredFigure
     settle(&mut members).await?;
     let added_bytes = brokers.usage()?.anonymous_bytes.saturating_sub(before);
 
-    let (members, _) = keep_alive(members, WARM_UP_ROUNDS).await?;
+    let step = async || {
+        members = keep_alive(std::mem::take(&mut members), WARM_UP_ROUNDS)
+            .await?
+            .0;
+        Ok((MEMBERS * WARM_UP_ROUNDS) as u64)
+    };
+    brokers.warm_up(step).await?;
     let measured = brokers.measure(keep_alive(members, MEASURED_ROUNDS));
     let ((mut members, mut latencies), watched) = measured.await?;
     let mut joins = Latencies::default();

@@ -6,11 +6,11 @@ use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, lower_is_better};
 
 const CPU: Figure = lower_is_better("CPU, ms/connection");
-/// As many again are the warm-up, which gives a JVM time to compile its code.
 const CONNECTIONS: u32 = 2_000;
 
 pub(crate) async fn measure(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {
-    connect_often(brokers).await?;
+    let step = async || connect_often(brokers).await.map(|()| CONNECTIONS.into());
+    brokers.warm_up(step).await?;
     let ((), watched) = brokers.measure(connect_often(brokers)).await?;
     let each = watched.cpu.as_secs_f64() * 1e3 / f64::from(CONNECTIONS);
     Ok(vec![(CPU, each)])

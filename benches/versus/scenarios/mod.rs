@@ -1,13 +1,15 @@
-//! The scenarios. Each starts with a warm-up, which gives a JVM time to compile its code.
+//! The scenarios. Each starts with a [warm-up](crate::warm_up).
 
 pub(crate) mod bulk;
 pub(crate) mod cleaning;
 pub(crate) mod cold;
+pub(crate) mod failover;
 pub(crate) mod group;
 pub(crate) mod handshakes;
 pub(crate) mod idle;
 pub(crate) mod leader_faults;
 pub(crate) mod paced;
+pub(crate) mod partitions;
 pub(crate) mod queue;
 pub(crate) mod tiering;
 pub(crate) mod transactions;

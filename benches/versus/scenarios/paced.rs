@@ -16,10 +16,9 @@ use crate::load::reading::follow;
 use crate::load::topics::create;
 
 const REQUESTS: Figure = higher_is_better("requests/s");
-const REQUEST_CPU: Figure = lower_is_better("CPU, µs/request");
+pub(super) const REQUEST_CPU: Figure = lower_is_better("CPU, µs/request");
 const RECORD_CPU: Figure = lower_is_better("CPU, µs/record");
 
-const WARM_UP_DURATION: Duration = Duration::from_secs(5);
 const DURATION: Duration = Duration::from_secs(10);
 
 /// As fast as possible, with five requests in flight.
@@ -30,7 +29,11 @@ pub(crate) async fn single(brokers: &ContenderBrokers) -> Result<MeasuredFigures
         create(&client, topic, 1, &[]).await;
     }
     let value = [b'v'; 100];
-    send_single_records(&client, WARM_UP, 0, RECORDS / 2, &value).await;
+    let step = async || {
+        send_single_records(&client, WARM_UP, 0, RECORDS / 4, &value).await;
+        Ok(RECORDS / 4)
+    };
+    brokers.warm_up(step).await?;
     let load = async {
         send_single_records(&client, TOPIC, 0, RECORDS, &value).await;
         Ok(())
@@ -53,8 +56,9 @@ pub(crate) async fn parallel(brokers: &ContenderBrokers) -> Result<MeasuredFigur
     }
     let load = async |topic: &'static str, records| {
         let mut running = JoinSet::new();
-        for (partition, client) in (0..).zip(clients.iter().cloned()) {
-            let from = vec![(TopicPartition::new(topic, partition), Offset::ZERO)];
+        let ends = end_offsets(&clients[0], topic, PRODUCERS.into()).await;
+        for ((partition, client), end) in (0..).zip(clients.iter().cloned()).zip(ends) {
+            let from = vec![(TopicPartition::new(topic, partition), Offset(end))];
             running.spawn(async move {
                 let sending = send_single_records(&client, topic, partition, records, &[b'v'; 100]);
                 tokio::join!(sending, follow(client.clone(), from, records, None));
@@ -63,7 +67,9 @@ pub(crate) async fn parallel(brokers: &ContenderBrokers) -> Result<MeasuredFigur
         running.join_all().await;
         Ok(records * u64::from(PRODUCERS))
     };
-    load(WARM_UP, RECORDS_EACH / 2).await?;
+    brokers
+        .warm_up(async || load(WARM_UP, RECORDS_EACH / 4).await)
+        .await?;
     let (records, watched) = brokers.measure(load(TOPIC, RECORDS_EACH)).await?;
     clients.iter().for_each(Client::close);
     Ok(vec![
@@ -87,11 +93,7 @@ pub(crate) async fn paced(
     for topic in [WARM_UP, TOPIC] {
         create(&client, topic, pace.partitions, &[]).await;
     }
-    let warm_up = PacedLoad {
-        duration: WARM_UP_DURATION,
-        ..pace
-    };
-    warm_up.send(&client, WARM_UP, warm_up.schedule()).await;
+    pace.warm_up(brokers, &client, WARM_UP).await?;
     let load = async { Ok(pace.send(&client, TOPIC, pace.schedule()).await) };
     let (mut latencies, watched) = brokers.measure(load).await?;
     Client::close(&client);
@@ -124,11 +126,11 @@ async fn deliver(
         duration: DURATION,
     };
     create(&clients[0], TOPIC, partitions, &[]).await;
-    let warm_up = PacedLoad {
-        duration: WARM_UP_DURATION,
-        ..pace
+    let step = async || {
+        produce_and_consume(clients, partitions, pace.warm_up_step()).await;
+        Ok(pace.warm_up_step().records())
     };
-    produce_and_consume(clients, partitions, warm_up).await;
+    brokers.warm_up(step).await?;
     let load = async { Ok(produce_and_consume(clients, partitions, pace).await) };
     let (mut latencies, watched) = brokers.measure(load).await?;
     clients.iter().for_each(Client::close);
@@ -161,6 +163,6 @@ async fn connect(brokers: &ContenderBrokers, count: u8) -> Vec<Client> {
     clients
 }
 
-fn cpu_micros(watched: &MeasuredUsage, count: u64) -> f64 {
+pub(super) fn cpu_micros(watched: &MeasuredUsage, count: u64) -> f64 {
     watched.cpu.as_secs_f64() * 1e6 / count as f64
 }

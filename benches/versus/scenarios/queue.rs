@@ -34,7 +34,6 @@ const MEMORY: Figure = lower_is_better("memory that 1,000 share partitions add, 
 
 const WORKERS: usize = 16;
 /// Groups that read a topic before the one that is measured.
-const WARM_UP_GROUPS: usize = 3;
 const ACCEPT: i8 = 1;
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -94,11 +93,15 @@ pub(crate) async fn measure(brokers: &ContenderBrokers) -> Result<MeasuredFigure
         ),
     ] {
         load.fill(&client).await;
-        for number in 0..WARM_UP_GROUPS {
+        let mut number = 0;
+        let step = async || {
+            number += 1;
             let group = format!("{}-warm-up-{number}", load.topic);
             load.work(load.prepare(brokers, &client, &group).await?)
                 .await?;
-        }
+            Ok(load.records.records)
+        };
+        brokers.warm_up(step).await?;
         let workers = load.prepare(brokers, &client, load.topic).await?;
         let (_, watched) = brokers.measure(load.work(workers)).await?;
         let records = load.records.records as f64;

@@ -90,7 +90,7 @@ pub(crate) async fn measure(brokers: &ContenderBrokers) -> Result<MeasuredFigure
     copy(WARM_UP).await?;
     evict(WARM_UP).await?;
     read_all(&client, WARM_UP, load.partitions).await;
-    PACE.send(&client, TOPIC, PACE.schedule()).await;
+    PACE.warm_up(brokers, &client, TOPIC).await?;
     rustix::fs::sync();
     let mut quiet = PACE.send(&client, TOPIC, PACE.schedule()).await;
 

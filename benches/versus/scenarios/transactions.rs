@@ -37,10 +37,14 @@ pub(crate) async fn measure(
         every,
     };
     let warm_up = TransactionLoad {
-        transactions: TRANSACTIONS / 2,
+        transactions: TRANSACTIONS / 5,
         ..work
     };
-    commit_all(&client, WARM_UP, warm_up).await;
+    let step = async || {
+        commit_all(&client, WARM_UP, warm_up).await;
+        Ok(warm_up.transactions.into())
+    };
+    brokers.warm_up(step).await?;
     let load = async { Ok(commit_all(&client, TOPIC, work).await) };
     let (mut latencies, watched) = brokers.measure(load).await?;
     Client::close(&client);

@@ -40,7 +40,9 @@ pub(crate) async fn measure(brokers: &ContenderBrokers) -> Result<MeasuredFigure
         load.schema_id = registered.or(load.schema_id);
         let setting = ottla.map(|_| ("ottla.value.schema.validation", level));
         create(&client, level, load.partitions, setting.as_slice()).await;
-        load.send(&client, level).await;
+        brokers
+            .warm_up(async || Ok(load.send(&client, level).await.records))
+            .await?;
     }
     touch_free_memory(3 << 30);
     let mut turn: MeasuredFigures = LEVELS.iter().map(|it| (it.1, 0.0)).collect();
