@@ -11,7 +11,7 @@ use ottla_protocol::records::{CheckedBatch, Compression};
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_storage::{
     DirectoryMeta, FlushPolicy, IoDriver, Log, LogConfig, LogDir, LogDirOptions, LogId,
-    OnCorruption, PartitionIdentity,
+    OnCorruption, PartitionIdentity, WalOptions,
 };
 use uuid::Uuid;
 
@@ -35,6 +35,7 @@ impl BenchLog {
             io_driver: IoDriver::Workers,
             mapped_files_max: 100,
             reserve_bytes: 0,
+            wal: WalOptions::default(),
             on_failure: Box::new(|text| panic!("{text}")),
         };
         let dir = LogDir::open(Arc::new(RealDisk), directory.path(), options);

@@ -319,6 +319,10 @@ pub(super) fn log(settings: &MergedSettings) -> LogSettings {
     };
     LogSettings {
         flush,
+        wal_bytes: settings.number("ottla.wal.bytes").unsigned_abs(),
+        wal_start_after_syncs: settings
+            .number("ottla.wal.start.after.syncs")
+            .unsigned_abs(),
         scrub: ScrubConfig {
             interval: time(settings.number("ottla.scrub.interval.ms")),
             bytes_per_second: settings

@@ -174,6 +174,10 @@ pub struct FetchLimits {
 pub struct LogSettings {
     /// `ottla.flush`.
     pub flush: FlushSetting,
+    /// `ottla.wal.bytes`.
+    pub wal_bytes: u64,
+    /// `ottla.wal.start.after.syncs`.
+    pub wal_start_after_syncs: u64,
     /// `ottla.scrub.interval.ms` and `ottla.scrub.bytes.per.second`.
     pub scrub: ScrubConfig,
     /// `log.cleaner.*`; no threads if `log.cleaner.enable` is false.

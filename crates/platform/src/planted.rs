@@ -52,6 +52,12 @@ pub enum PlantedBug {
     ReturningReplicaVotes,
     /// A leader whose disk is stalled keeps announcing its leadership.
     StalledLeaderAnnounces,
+    /// A file of the write-ahead log is reused before its frames are durable in their segments.
+    WalReusedEarly,
+    /// A replay of the write-ahead log brings back truncated frames.
+    ReplayRestoresTruncated,
+    /// Corruption in the middle of the write-ahead log is taken for its end.
+    WalDamageIgnored,
 }
 
 impl PlantedBug {
@@ -74,7 +80,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 23] = [
+        pub const ALL: [PlantedBug; 26] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -98,6 +104,9 @@ mod sim {
             PlantedBug::ForceShorterLog,
             PlantedBug::ReturningReplicaVotes,
             PlantedBug::StalledLeaderAnnounces,
+            PlantedBug::WalReusedEarly,
+            PlantedBug::ReplayRestoresTruncated,
+            PlantedBug::WalDamageIgnored,
         ];
 
         /// Whether it is active.
@@ -136,6 +145,9 @@ mod sim {
                 PlantedBug::ForceShorterLog => "force-shorter-log",
                 PlantedBug::ReturningReplicaVotes => "returning-replica-votes",
                 PlantedBug::StalledLeaderAnnounces => "stalled-leader-announces",
+                PlantedBug::WalReusedEarly => "wal-reused-early",
+                PlantedBug::ReplayRestoresTruncated => "replay-restores-truncated",
+                PlantedBug::WalDamageIgnored => "wal-damage-ignored",
             }
         }
     }

@@ -257,6 +257,10 @@ impl RaftGroups {
         let is_me = |keys: &[ReplicaKey]| keys.len() == 1 && keys[0].node == me;
         partition.state.membership.plan_sole_replica(is_me(&voters));
         let is_only = !joins && partition.state.membership.is_only_voter() || is_me(&founders);
+        if is_only && !me.is_witness() && !partition.state.catch_up.may_vote() {
+            let state = Arc::clone(&partition.state);
+            blocking(move || state.catch_up.accept_loss_in_wal()).await??;
+        }
         let is_only = is_only && !me.is_witness() && partition.state.catch_up.may_vote();
         let is_forced = |cluster: &Arc<Cluster>| cluster.has_forced_leader(spec.group_id);
         let is_only = is_only && !self.cluster.as_ref().is_some_and(is_forced);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla_platform::clock::{Clock, ManualClock, SystemClock};
 use ottla_platform::disk::Disk;
 use ottla_platform::sim::SimDisk;
-use ottla_storage::{DirectoryMeta, IoDriver, LogDir, LogDirOptions};
+use ottla_storage::{DirectoryMeta, IoDriver, LogDir, LogDirOptions, WalOptions};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -80,6 +80,7 @@ pub(crate) fn open_log_dir(disk: Arc<dyn Disk>, path: &Path) -> LogDir {
         io_driver: IoDriver::Workers,
         mapped_files_max: 100,
         reserve_bytes: 0,
+        wal: WalOptions::default(),
         on_failure: Box::new(|error| panic!("{error}")),
     };
     LogDir::open(disk, path, options).unwrap()

@@ -97,6 +97,11 @@ impl PartitionIdentity {
         self.group_id & PartitionIdentity::WITNESS_BIT != 0
     }
 
+    /// Whether this is the log of the cluster's metadata.
+    pub(crate) fn is_metadata(&self) -> bool {
+        self.group_id == 0
+    }
+
     /// The offset from which the log keeps its leader epochs. A witness also keeps that of the record before its start,
     /// which is usually its last one: a recovery needs it to prove that a replica lacks no record.
     pub(crate) fn epochs_kept_from(&self, log_start_offset: Offset) -> Offset {

@@ -4,6 +4,7 @@
 //! position. A log that is being written to may end in the middle of a frame, which is reported as
 //! well.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -13,13 +14,16 @@ use ottla_platform::disk::{Disk, DiskFile, OpenMode};
 use ottla_protocol::Offset;
 use ottla_protocol::records::{BatchError, BatchHeader, HEADER_LEN};
 
+use crate::dir::partition_of_directory;
 use crate::frame::Frame;
+use crate::log::partition_file;
 pub use crate::segment::SegmentFileKind;
 use crate::segment::{
     self, IndexFileReader, OffsetEntry, RaftEntry, SEGMENT_HEADER_LEN, SegmentHeader, TimeEntry,
 };
 use crate::segment_snapshot::SegmentSnapshot;
 use crate::transactions::{ABORTED_TXN_LEN, AbortedTxn};
+use crate::wal::replay::{self, RecordsByLog};
 use crate::{LogIndex, small_file};
 
 /// A larger frame is corrupt: no broker accepts a batch of that size.
@@ -44,9 +48,40 @@ pub enum InspectError {
     Io { position: u64, error: io::Error },
 }
 
+/// The frames in the write-ahead log of a log directory, which its segments may lack while the broker runs and after a crash.
+#[derive(Debug, Default)]
+pub struct LoggedFrames(RecordsByLog);
+
+impl LoggedFrames {
+    /// Reads the valid part of the write-ahead log, if the directory has one. Call this before opening its segments.
+    ///
+    /// # Errors
+    /// The files cannot be read.
+    pub fn read(disk: &dyn Disk, log_directory: &Path) -> io::Result<LoggedFrames> {
+        Ok(LoggedFrames(replay::read(disk, log_directory)?.0))
+    }
+
+    /// Runs of frames by their position in a `.log` file.
+    fn of_segment(&self, disk: &dyn Disk, path: &Path) -> Option<BTreeMap<u64, Bytes>> {
+        let (base_offset, _) = file_kind(path.file_name()?.to_str()?)?;
+        let directory = path.parent()?;
+        let partition = partition_of_directory(directory.file_name()?.to_str()?)?;
+        let identity = partition_file::read(disk, directory, partition).ok()??;
+        let records = self.0.get(&identity)?.iter();
+        let records = records.filter(|it| it.header.base_offset == base_offset);
+        Some(
+            records
+                .map(|it| (it.header.position.into(), it.frames.clone()))
+                .collect(),
+        )
+    }
+}
+
 /// Iterates over the frames of a `.log` file.
 pub struct Frames {
     file: Arc<dyn DiskFile>,
+    /// These replace the file's bytes at their positions.
+    logged: BTreeMap<u64, Bytes>,
     position: u64,
     end: u64,
     /// Whether the file may still grow.
@@ -55,21 +90,43 @@ pub struct Frames {
 }
 
 impl Frames {
-    /// Starts at the beginning of the file and ends at its current length, or at `end` if that is
-    /// lower.
+    /// Starts at the beginning of the file and ends after its last frame, which may be one of `logged`, or at `end` if
+    /// that is lower.
     ///
     /// # Errors
     /// The file cannot be opened.
-    pub fn open(disk: &dyn Disk, path: &Path, end: Option<u64>) -> io::Result<Frames> {
+    pub fn open(
+        disk: &dyn Disk,
+        path: &Path,
+        end: Option<u64>,
+        logged: &LoggedFrames,
+    ) -> io::Result<Frames> {
         let file = disk.open(path, OpenMode::Read)?;
+        let logged = logged.of_segment(disk, path).unwrap_or_default();
+        let last = logged.last_key_value();
         let len = file.len()?;
+        let len = last.map_or(len, |(start, bytes)| len.max(start + bytes.len() as u64));
         Ok(Frames {
             file,
+            logged,
             position: 0,
             end: end.map_or(len, |end| end.min(len)),
             may_grow: end.is_none(),
             is_done: false,
         })
+    }
+
+    fn read_bytes(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
+        let run = self.logged.range(..=position).next_back();
+        let logged = run.and_then(|(start, bytes)| {
+            let from = usize::try_from(position - start).ok()?;
+            bytes.get(from..)?.get(..buffer.len())
+        });
+        match logged {
+            Some(bytes) => buffer.copy_from_slice(bytes),
+            None => self.file.read_exact_at(buffer, position)?,
+        }
+        Ok(())
     }
 
     fn read(&self, position: u64) -> Result<FoundFrame, InspectError> {
@@ -81,7 +138,7 @@ impl Frames {
             return Err(invalid(short(HEADER_LEN)));
         }
         let mut head = [0; HEADER_LEN];
-        self.file.read_exact_at(&mut head, position).map_err(io)?;
+        self.read_bytes(&mut head, position).map_err(io)?;
         let header = BatchHeader::parse(&head).ok_or_else(|| invalid(short(HEADER_LEN)))?;
         if header.magic != ottla_protocol::records::MAGIC {
             return Err(invalid(BatchError::BadMagic(header.magic)));
@@ -95,8 +152,7 @@ impl Frames {
         }
         let mut payload = vec![0; size - HEADER_LEN];
         let payload_position = position + HEADER_LEN as u64;
-        self.file
-            .read_exact_at(&mut payload, payload_position)
+        self.read_bytes(&mut payload, payload_position)
             .map_err(io)?;
         let frame = Frame {
             header,
@@ -297,7 +353,8 @@ mod tests {
         *bytes.last_mut().unwrap() ^= 1;
         bytes.extend([7; 70]);
         file(&disk, &bytes);
-        let mut frames = Frames::open(&disk, Path::new("f"), None).unwrap();
+        let mut frames =
+            Frames::open(&disk, Path::new("f"), None, &LoggedFrames::default()).unwrap();
         assert!(frames.next().unwrap().unwrap().crc.is_ok());
         let corrupt = frames.next().unwrap().unwrap();
         assert!(corrupt.position == second && corrupt.crc.is_err());
@@ -306,7 +363,13 @@ mod tests {
             matches!(error, InspectError::InvalidFrame { position, .. } if position == 2 * second)
         );
         assert!(frames.next().is_none());
-        let frames = Frames::open(&disk, Path::new("f"), Some(second)).unwrap();
+        let frames = Frames::open(
+            &disk,
+            Path::new("f"),
+            Some(second),
+            &LoggedFrames::default(),
+        )
+        .unwrap();
         assert_eq!(frames.count(), 1);
     }
 

@@ -27,6 +27,7 @@ mod tail;
 #[cfg(test)]
 mod testing;
 mod transactions;
+mod wal;
 mod write_path;
 
 pub use append_outcome::{
@@ -54,6 +55,7 @@ pub use remote_list::{
 };
 pub use segment_snapshot::{InvalidSegmentSnapshot, SegmentSnapshot};
 pub use transactions::CompletedTransaction;
+pub use wal::{WalOptions, WalStats};
 
 /// Largest vote, encoded, that [`Log::save_vote`] takes.
 pub const VOTE_BYTES_MAX: usize = 256;

@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
+use bytes::Bytes;
 use ottla_protocol::Offset;
 use ottla_protocol::records::BatchHeader;
 
@@ -109,8 +110,21 @@ impl Tail {
         index: LogIndex,
     ) -> impl Iterator<Item = (&RecentEntry, &UnwrittenFrame)> {
         let written = self.recent.len() - self.unwritten.len();
-        let skip = self.position_of(index).saturating_sub(written);
-        self.unwritten().skip(skip)
+        let start = self.position_of(index).max(written);
+        let entries = self.recent.range(start..);
+        entries.zip(self.unwritten.range(start - written..))
+    }
+
+    /// Gives the unwritten frames from an index on buffers of their own, because they stay for a while and must not
+    /// keep whole requests in memory.
+    pub(crate) fn detach_from(&mut self, index: LogIndex) {
+        let written = self.recent.len() - self.unwritten.len();
+        let start = self.position_of(index).saturating_sub(written);
+        for unwritten in self.unwritten.range_mut(start..) {
+            unwritten.frame.header = unwritten.header_with_crc();
+            unwritten.crc_pending = false;
+            unwritten.frame.payload = Bytes::copy_from_slice(&unwritten.frame.payload);
+        }
     }
 
     /// Raft index of the first unwritten frame.

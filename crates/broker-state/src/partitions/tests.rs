@@ -11,7 +11,7 @@ use ottla_platform::sim::SimDisk;
 use ottla_protocol::records::{BatchBuilder, CheckedBatch, Compression};
 use ottla_protocol::{NodeId, Offset, TopicId};
 use ottla_replication::RaftGroups;
-use ottla_storage::{DirectoryMeta, IoDriver, LogDir, LogDirOptions};
+use ottla_storage::{DirectoryMeta, IoDriver, LogDir, LogDirOptions, WalOptions};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -41,6 +41,7 @@ fn partitions(disk: &SimDisk) -> ReplicaManager {
         io_driver: IoDriver::Workers,
         mapped_files_max: 100,
         reserve_bytes: 0,
+        wal: WalOptions::default(),
         on_failure: Box::new(|error| panic!("{error}")),
     };
     let directory = LogDir::open(disk, path, options).unwrap();

@@ -19,7 +19,7 @@ use ottla_replication::cluster::{Cluster, ClusterOptions, ClusterTiming};
 use ottla_replication::transport::{BrokerIdentity, PeerBroker};
 use ottla_replication::{Partition, PartitionSpec, RaftGroups, ReplicaStart};
 use ottla_statemachine::{Offset, RunnerLimits};
-use ottla_storage::{DirectoryMeta, IoDriver, LogConfig, LogDir, LogDirOptions};
+use ottla_storage::{DirectoryMeta, IoDriver, LogConfig, LogDir, LogDirOptions, WalOptions};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -82,6 +82,7 @@ fn log_dir(node: i32) -> LogDir {
         io_driver: IoDriver::Workers,
         mapped_files_max: 100,
         reserve_bytes: 0,
+        wal: WalOptions::default(),
         on_failure: Box::new(|error| panic!("{error}")),
     };
     LogDir::open(disk, path, options).unwrap()

@@ -300,7 +300,9 @@ mod tests {
 
     use ottla_platform::clock::{Clock, SystemClock};
     use ottla_platform::sim::SimDisk;
-    use ottla_storage::{IoDriver, Log, LogDir, LogDirOptions, OnCorruption, PartitionIdentity};
+    use ottla_storage::{
+        IoDriver, Log, LogDir, LogDirOptions, OnCorruption, PartitionIdentity, WalOptions,
+    };
 
     use super::*;
 
@@ -318,6 +320,7 @@ mod tests {
             io_driver: IoDriver::Workers,
             mapped_files_max: 100,
             reserve_bytes: 0,
+            wal: WalOptions::default(),
             on_failure: Box::new(|error| panic!("{error}")),
         };
         LogDir::open(disk.clone(), Path::new(DATA), options).unwrap()

@@ -233,7 +233,7 @@ fn collect_log_directories(directories: &LogDirSet, page: &mut MetricsPage) {
     };
     volumes("ottla_log_directory_usable_bytes", |it| it.usable_bytes);
     volumes("ottla_log_directory_size_bytes", |it| it.total_bytes);
-    let counters = [
+    let samples = [
         ("ottla_log_written_bytes_total", stats.written_bytes),
         ("ottla_log_written_batches_total", stats.written_frames),
         ("ottla_log_writes_total", stats.writes),
@@ -242,8 +242,13 @@ fn collect_log_directories(directories: &LogDirSet, page: &mut MetricsPage) {
         ("ottla_log_scrubbed_bytes_total", stats.checked_bytes),
         ("ottla_log_repaired_batches_total", stats.repaired_frames),
         ("ottla_log_evicted_producers_total", stats.evicted_producers),
+        ("ottla_wal_size_bytes", stats.wal.size_bytes),
+        ("ottla_wal_used_bytes", stats.wal.used_bytes),
+        ("ottla_wal_written_bytes_total", stats.wal.written_bytes),
+        ("ottla_wal_checkpoints_total", stats.wal.checkpoints),
+        ("ottla_wal_overflows_total", stats.wal.overflows),
     ];
-    for (name, value) in counters {
+    for (name, value) in samples {
         page.sample(name, value);
     }
     page.histogram("ottla_log_flush_seconds", &flush_durations(&stats));

@@ -21,7 +21,7 @@ use ottla_replication::cluster::{Cluster, ClusterOptions, ClusterTiming};
 use ottla_replication::transport::{BrokerAddress, BrokerIdentity};
 use ottla_replication::{Partition, RaftGroups};
 use ottla_storage::{
-    DirectoryMeta, IoDriver, Log, LogDir, LogDirOptions, LogDirSet, PartitionIdentity,
+    DirectoryMeta, IoDriver, Log, LogDir, LogDirOptions, LogDirSet, PartitionIdentity, WalOptions,
 };
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
@@ -182,6 +182,10 @@ fn directory_options(context: &StartupContext) -> LogDirOptions {
         io_driver: IoDriver::Workers,
         mapped_files_max: MAPPED_FILES_MAX / context.config.log_dirs().count(),
         reserve_bytes: DISK_RESERVE_BYTES,
+        wal: WalOptions {
+            bytes: context.config.log.wal_bytes,
+            start_after_syncs: context.config.log.wal_start_after_syncs,
+        },
         on_failure: Box::new(context.failure_reporter()),
     }
 }

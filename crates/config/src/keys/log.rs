@@ -1,4 +1,4 @@
-//! Settings of logs. Except for the first four and those of the cleaner itself, these are the defaults for topic
+//! Settings of logs. Except for the first six and those of the cleaner itself, these are the defaults for topic
 //! settings: the metadata reads them by these names, and each topic can override them.
 
 use crate::key::{SettingDefinition, SettingType, SettingValidator};
@@ -14,6 +14,23 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         "Determines when a replica counts a record as stored. With fsync, the record must be synced to disk, so \
          it survives a power failure. With async, it only has to be in the page cache, so it survives a crash of \
          the broker process but not a power failure.",
+    ),
+    SettingDefinition::new(
+        "ottla.wal.bytes",
+        SettingType::Int,
+        Some("134217728"),
+        SettingValidator::AtLeast(0),
+        "The size of the write-ahead log in each log directory. With ottla.flush=fsync, small writes to all partitions \
+         share one sync of this log. A larger log needs fewer checkpoints and more memory. If this is 0, each write \
+         syncs its partition's own file.",
+    ),
+    SettingDefinition::new(
+        "ottla.wal.start.after.syncs",
+        SettingType::Long,
+        Some("5000"),
+        SettingValidator::AtLeast(0),
+        "How many small writes sync their partition's own file before the broker creates the write-ahead log, so that \
+         a broker with little traffic does not need the disk space. If this is 0, the log is created at startup.",
     ),
     SettingDefinition::new(
         "ottla.scrub.bytes.per.second",

@@ -60,6 +60,8 @@ fn the_default_configuration_is_a_broker_for_this_machine() {
         config.log,
         LogSettings {
             flush: FlushSetting::Fsync,
+            wal_bytes: 128 << 20,
+            wal_start_after_syncs: 5_000,
             scrub: ScrubConfig {
                 interval: Duration::from_secs(24 * 3600),
                 bytes_per_second: 8 << 20,

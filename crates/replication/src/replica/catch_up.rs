@@ -63,6 +63,23 @@ impl CatchUp {
         Ok(())
     }
 
+    /// Lets the only voter of a group continue if it may have lost entries with a damaged write-ahead log, because no
+    /// other replica is certain to have them. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails or is full.
+    pub(crate) fn accept_loss_in_wal(&self) -> io::Result<()> {
+        if !self.log.has_lost_frames_only_in_wal()? {
+            return Ok(());
+        }
+        tracing::error!(
+            partition = %self.log.name(), log_end_offset = self.log.state().log_end_offset.0,
+            "The partition may have lost its newest acknowledged records, because the write-ahead log was corrupt \
+             and no other replica has them; it continues at its current end offset"
+        );
+        self.finish()
+    }
+
     /// Whether this replica may lack something that was committed before it was added.
     pub(crate) fn is_pending(&self) -> bool {
         self.is_pending.load(Ordering::Relaxed) && !self.is_long_enough()

@@ -127,6 +127,8 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         "transaction.state.log.num.partitions=2".to_owned(),
         "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000".to_owned(),
         flush.to_owned(),
+        format!("ottla.wal.bytes={}", swarm.wal_bytes),
+        "ottla.wal.start.after.syncs=5".to_owned(),
     ];
     if swarm.faults.contains(&InjectedFault::BitRot) {
         set.push("ottla.scrub.interval.ms=2000".to_owned());

@@ -10,7 +10,7 @@ use ottla_platform::sim::{SimClock, SimDisk};
 use ottla_protocol::records::{Batch, Batches};
 use ottla_storage::{
     EntryMeta, Frame, IoDriver, Log, LogConfig, LogDir, LogDirOptions, LogIndex, OnCorruption,
-    PartitionDirectory,
+    PartitionDirectory, WalOptions,
 };
 
 use super::broker::DATA_DIR;
@@ -180,6 +180,7 @@ pub(super) fn open_directory(disk: &SimDisk) -> Result<LogDir, Box<dyn Error>> {
         io_driver: IoDriver::Manual,
         mapped_files_max: 0,
         reserve_bytes: 0,
+        wal: WalOptions::default(),
         on_failure: Box::new(|_| ()),
     };
     Ok(LogDir::open(disk, Path::new(DATA_DIR), options)?)

@@ -97,6 +97,8 @@ pub(super) struct RunConfig {
     pub(super) is_tiered: bool,
     /// Whether the disks can sync a whole file system at once, as some can.
     pub(super) has_whole_sync: bool,
+    /// The size of the write-ahead log; 0 if there is none.
+    pub(super) wal_bytes: u64,
 }
 
 impl RunConfig {
@@ -163,6 +165,7 @@ impl RunConfig {
             has_witnesses: false,
             is_tiered: false,
             has_whole_sync: random.chance(1, 2),
+            wal_bytes: wal_bytes(seed),
             bankers: match random.below(3) {
                 0 => 0,
                 _ if may_lose => 0,
@@ -229,6 +232,7 @@ impl RunConfig {
             has_witnesses: false,
             is_tiered: false,
             has_whole_sync: random.chance(1, 2),
+            wal_bytes: wal_bytes(seed),
         }
     }
 
@@ -275,6 +279,11 @@ impl RunConfig {
     pub(super) fn may_lose_acknowledged(&self) -> bool {
         loses_acknowledged(self.flush, &self.faults)
     }
+}
+
+/// A small write-ahead log is often full, and the files of a large one are checkpointed because of their age.
+fn wal_bytes(seed: u64) -> u64 {
+    [0, 32 << 10, 128 << 10, 1 << 20][Random::new(mix(seed ^ 17)).below(4) as usize]
 }
 
 fn loses_acknowledged(flush: FlushMode, faults: &[InjectedFault]) -> bool {

@@ -81,6 +81,18 @@ impl PartitionIdentity {
     }
 }
 
+/// The partition number in the name of a log's directory.
+pub(crate) fn partition_of_directory(name: &str) -> Option<i32> {
+    let entry = DirEntry {
+        name: name.to_owned(),
+        is_dir: true,
+    };
+    match DirectoryKind::from_entry(&entry)? {
+        DirectoryKind::Partition(partition) => Some(partition),
+        DirectoryKind::Stray | DirectoryKind::Deleted => None,
+    }
+}
+
 /// The partition number in the name of a future log's directory.
 pub(super) fn partition_of_future(name: &str) -> Option<i32> {
     let (name, _group) = name.strip_suffix(FUTURE_DIRECTORY)?.rsplit_once('.')?;

@@ -11,7 +11,7 @@ use super::shared::DirShared;
 use super::strays::identity_in;
 use super::trash::remove_directory;
 use super::{LogDir, PartitionDirectory};
-use crate::{PartitionIdentity, small_file};
+use crate::{LogIndex, PartitionIdentity, small_file};
 
 /// The file that marks a copy as complete. It has the name that the directory is to get.
 const COMPLETE_FILE: &str = "complete";
@@ -44,6 +44,8 @@ impl FutureDirectory {
         name: &str,
         identity: PartitionIdentity,
     ) -> io::Result<FutureDirectory> {
+        // A replay must not write the records of an earlier log with this identity to the new one.
+        dir.shared.release_from_wal(identity, LogIndex::MAX)?;
         let topic = name.rsplit_once('-').map_or(name, |(topic, _)| topic);
         let directory = PartitionDirectory {
             name: identity.name_with_group(topic, FUTURE_DIRECTORY),

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use ottla_platform::disk::{DirLock, Disk, OpenMode};
 use ottla_platform::planted::PlantedBug;
-use ottla_platform::work::{Worker, WorkerAction};
+use ottla_platform::work::{Notifier, Worker, WorkerAction};
 use parking_lot::Mutex;
 
 use super::folders::DirectoryKind;
@@ -18,7 +18,8 @@ use super::trash::Trash;
 use super::{DirectoryMeta, IoDriver, LogDirError, LogDirOptions, LogDirStats};
 use crate::PartitionIdentity;
 use crate::log::Log;
-use crate::write_path::{WorkQueue, flusher, writer};
+use crate::wal::{checkpoint, replay};
+use crate::write_path::{flusher, writer};
 
 /// Locked while the directory is open.
 pub(super) const LOCK_FILE: &str = ".lock";
@@ -48,7 +49,7 @@ struct Owner {
 }
 
 impl LogDir {
-    /// Opens a formatted directory, takes its lock and starts its threads. Blocks.
+    /// Opens a formatted directory, takes its lock, replays its write-ahead log and starts its threads. Blocks.
     ///
     /// # Errors
     /// See [`LogDirError`].
@@ -97,13 +98,22 @@ impl LogDir {
             filesystem_sync: whole,
             ..DirShared::new(disk, directory, meta, options, journal)
         };
+        replay::run(&shared)?;
         shared.check_space()?;
         gather_trash(&shared)?;
         strays::forget_removed(&shared)?;
         let dir = LogDir::from_shared(shared, Some(lock));
         if dir.shared.io_driver == IoDriver::Workers {
-            dir.start("log-writer", &dir.shared.writer, writer::run_worker)?;
-            dir.start("log-flusher", &dir.shared.flusher, flusher::run_worker)?;
+            let shared = &dir.shared;
+            dir.start("log-writer", &shared.writer.notifier, writer::run_worker)?;
+            dir.start("log-flusher", &shared.flusher.notifier, flusher::run_worker)?;
+            if shared.wal.is_enabled() {
+                dir.start(
+                    "log-checkpoint",
+                    &shared.wal.notifier,
+                    checkpoint::run_worker,
+                )?;
+            }
         }
         Ok(dir)
     }
@@ -123,11 +133,11 @@ impl LogDir {
     fn start(
         &self,
         name: &str,
-        queue: &WorkQueue,
+        notifier: &Arc<Notifier>,
         round: fn(&DirShared) -> WorkerAction,
     ) -> io::Result<()> {
         let shared = Arc::clone(&self.shared);
-        let worker = Worker::start(name, Arc::clone(&queue.notifier), move || round(&shared))?;
+        let worker = Worker::start(name, Arc::clone(notifier), move || round(&shared))?;
         self.owner.workers.lock().push(worker);
         Ok(())
     }
@@ -231,7 +241,7 @@ impl LogDir {
         shared.sync_closed()?;
         for log in shared.open_logs() {
             if let Some(saved) = log.maintain() {
-                shared.journal.lock().set(log.identity, saved);
+                shared.journal.lock().update(saved);
             }
         }
         shared.sync_journal_if_room()
@@ -288,18 +298,22 @@ impl LogDir {
             .iter()
             .map(|log| log.inner.lock().derived.producers.len());
         let most_producers = producers.max().unwrap_or_default();
-        self.shared.counters.read(logs.len(), most_producers)
+        self.shared
+            .counters
+            .read(logs.len(), most_producers, self.shared.wal.stats())
     }
 
-    /// Ends the threads. If every log was closed, marks the directory as cleanly shut down, which
+    /// Ends the threads, and removes the write-ahead log after a last checkpoint. If every log was closed, marks the directory as cleanly shut down, which
     /// makes the next start fast. Blocks.
     ///
     /// # Errors
     /// The disk fails; the next start will check the logs.
     pub fn close(&self) -> io::Result<()> {
-        self.owner.stop();
         let shared = &self.shared;
-        let result = shared.check().and_then(|()| {
+        let drained = shared.drain_wal();
+        self.owner.stop();
+        let result = shared.check().and(drained).and_then(|()| {
+            shared.remove_wal()?;
             shared.sync_journal()?;
             shared.sync_closed()?;
             let logs = shared.logs.lock();
@@ -323,21 +337,25 @@ impl LogDir {
 
 impl Owner {
     fn stop(&self) {
-        // stop the writer first, so that its last writes are still flushed
-        let workers: Vec<_> = self.workers.lock().drain(..).collect();
-        let mut workers = workers.into_iter();
-        for queue in [&self.shared.writer, &self.shared.flusher] {
-            queue.stop();
-            // a callback may drop the last handle on one of these threads, which then cannot be
-            // joined
-            let ended = workers.next().is_none_or(Worker::join);
-            if !ended {
+        let mut workers: Vec<_> = self.workers.lock().drain(..).collect();
+        // A callback may drop the last handle on one of these threads, which then cannot be joined.
+        let join = |worker: Option<Worker>| {
+            if !worker.is_none_or(Worker::join) {
                 tracing::error!(
                     "An I/O thread of the log directory panicked; this is a bug, so please report it with \
                      the broker's log"
                 );
             }
+        };
+        // The checkpoint thread gives work to the writer, and the writer to the flusher, so they end in that order.
+        self.shared.wal.stop();
+        join((workers.len() > 2).then(|| workers.remove(2)));
+        let mut workers = workers.into_iter();
+        for queue in [&self.shared.writer, &self.shared.flusher] {
+            queue.stop();
+            join(workers.next());
         }
+        self.shared.wal.clear();
     }
 }
 

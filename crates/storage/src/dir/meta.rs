@@ -25,6 +25,7 @@
 //! | 4 | logs in further directories ([`super::roster`]) |
 //! | 5 | remote lists and clones. Only a broker's first directory has it, and always with a roster |
 //! | 6 | records of level 5 in the metadata log: disaster recovery. Like 5, it comes with a roster |
+//! | 7 | a [write-ahead log](crate::wal). It lasts only while that exists: `ottla.format.without.wal` has the format to return to |
 
 use std::io;
 use std::path::Path;
@@ -40,7 +41,10 @@ const CRC_KEY: &str = "ottla.crc32c=";
 const STARTS_KEY: &str = "ottla.starts";
 const BOOTSTRAP_KEY: &str = "ottla.founding";
 /// Newest format that this program supports.
-const FORMAT: u32 = 6;
+const FORMAT: u32 = 7;
+/// Format of a directory while it has a write-ahead log.
+const WITH_WAL: u32 = 7;
+const FORMAT_WITHOUT_WAL_KEY: &str = "ottla.format.without.wal";
 
 /// Identity of a log directory, stored in its `meta.properties`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,7 +58,7 @@ pub struct DirectoryMeta {
     pub starts: u64,
     /// State of the broker until it is part of the cluster's metadata: a single line.
     pub bootstrap: Option<String>,
-    /// Version of the formats in the directory; see the table above.
+    /// Version of the formats in the directory, apart from a write-ahead log; see the table above.
     pub format: u32,
 }
 
@@ -77,6 +81,29 @@ impl DirectoryMeta {
     /// # Errors
     /// The file cannot be read, is corrupt, or has a newer format.
     pub fn read(disk: &dyn Disk, directory: &Path) -> io::Result<Option<DirectoryMeta>> {
+        Ok(DirectoryMeta::read_file(disk, directory)?.map(|(meta, _)| meta))
+    }
+
+    /// Whether the directory has a write-ahead log that has to be replayed.
+    pub(crate) fn has_wal(disk: &dyn Disk, directory: &Path) -> io::Result<bool> {
+        Ok(DirectoryMeta::read_file(disk, directory)?.is_some_and(|(_, has_wal)| has_wal))
+    }
+
+    /// Changes that durably.
+    pub(crate) fn set_has_wal(disk: &dyn Disk, directory: &Path, has_wal: bool) -> io::Result<()> {
+        match DirectoryMeta::read_file(disk, directory)? {
+            Some((meta, had_wal)) if had_wal != has_wal => {
+                meta.write_file(disk, directory, has_wal)
+            }
+            Some(_) => Ok(()),
+            None => Err(io::Error::new(
+                io::ErrorKind::NotFound,
+                format!("{FILE} is missing"),
+            )),
+        }
+    }
+
+    fn read_file(disk: &dyn Disk, directory: &Path) -> io::Result<Option<(DirectoryMeta, bool)>> {
         let Some(bytes) = small_file::read(disk, &directory.join(FILE))? else {
             return Ok(None);
         };
@@ -86,18 +113,22 @@ impl DirectoryMeta {
         DirectoryMeta::parse(&text).map(Some).map_err(invalid)
     }
 
-    /// Writes the identity durably; creates the directory if needed.
+    /// Writes the identity durably; creates the directory if needed. Whether it has a write-ahead log stays as it is.
     ///
     /// # Errors
     /// The disk fails.
     pub fn write(&self, disk: &dyn Disk, directory: &Path) -> io::Result<()> {
+        self.write_file(disk, directory, DirectoryMeta::has_wal(disk, directory)?)
+    }
+
+    fn write_file(&self, disk: &dyn Disk, directory: &Path, has_wal: bool) -> io::Result<()> {
         disk.create_dir_all(directory)?;
-        small_file::replace(disk, &directory.join(FILE), self.format().as_bytes())?;
+        small_file::replace(disk, &directory.join(FILE), self.format(has_wal).as_bytes())?;
         disk.sync_dir(directory)?;
         disk.sync_parent_entry(directory)
     }
 
-    fn format(&self) -> String {
+    fn format(&self, has_wal: bool) -> String {
         let DirectoryMeta {
             directory_id,
             cluster_id,
@@ -110,6 +141,11 @@ impl DirectoryMeta {
             .iter()
             .map(|text| format!("{BOOTSTRAP_KEY}={text}\n"));
         let founding: String = founding.collect();
+        let format = if has_wal {
+            format!("{WITH_WAL}\n{FORMAT_WITHOUT_WAL_KEY}={format}")
+        } else {
+            format.to_string()
+        };
         let directory_id = base64::encode(directory_id);
         let lines = format!(
             "version=1\ncluster.id={cluster_id}\nnode.id={node_id}\n\
@@ -119,7 +155,8 @@ impl DirectoryMeta {
         format!("{lines}{CRC_KEY}{crc:08x}\n")
     }
 
-    fn parse(text: &str) -> Result<DirectoryMeta, &'static str> {
+    /// Also returns whether the directory has a write-ahead log.
+    fn parse(text: &str) -> Result<(DirectoryMeta, bool), &'static str> {
         let (lines, crc) = text.split_once(CRC_KEY).ok_or("the checksum is missing")?;
         let crc = u32::from_str_radix(crc.trim_end(), 16).map_err(|_| "invalid checksum")?;
         if crc32c::crc32c(lines.as_bytes()) != crc {
@@ -134,11 +171,14 @@ impl DirectoryMeta {
         if format > FORMAT {
             return Err("written by a newer version of Ottla");
         }
+        let without_wal = value(FORMAT_WITHOUT_WAL_KEY).map(str::parse).transpose();
+        let without_wal =
+            without_wal.map_err(|_| "ottla.format.without.wal is not a valid number")?;
         let directory_id = value("directory.id").and_then(base64::decode);
         let node_id = value("node.id").and_then(|id| id.parse().ok());
         // Directories created before starts were counted have no such line.
         let starts = value(STARTS_KEY).map_or(Some(0), |starts| starts.parse().ok());
-        Ok(DirectoryMeta {
+        let meta = DirectoryMeta {
             directory_id: directory_id.ok_or("directory.id is missing or invalid")?,
             cluster_id: value("cluster.id")
                 .ok_or("cluster.id is missing")?
@@ -146,8 +186,9 @@ impl DirectoryMeta {
             node_id: node_id.ok_or("node.id is missing or invalid")?,
             starts: starts.ok_or("ottla.starts is not a valid number")?,
             bootstrap: value(BOOTSTRAP_KEY).map(str::to_owned),
-            format,
-        })
+            format: without_wal.unwrap_or(format),
+        };
+        Ok((meta, without_wal.is_some()))
     }
 }
 
@@ -189,9 +230,26 @@ mod tests {
     }
 
     #[test]
+    fn a_write_ahead_log_raises_the_format_only_while_it_exists() {
+        let (disk, directory) = (SimDisk::new(1), Path::new("data"));
+        let text = || String::from_utf8(disk.contents(&directory.join(FILE)).unwrap()).unwrap();
+        meta().write(&disk, directory).unwrap();
+        DirectoryMeta::set_has_wal(&disk, directory, true).unwrap();
+        let raised = DirectoryMeta {
+            format: DirectoryMeta::WITH_GAPS,
+            ..meta()
+        };
+        raised.write(&disk, directory).unwrap();
+        assert!(text().contains("ottla.format=7\nottla.format.without.wal=2\n"));
+        assert_eq!(DirectoryMeta::read(&disk, directory).unwrap(), Some(raised));
+        DirectoryMeta::set_has_wal(&disk, directory, false).unwrap();
+        assert!(text().contains("ottla.format=2\nottla.starts"));
+    }
+
+    #[test]
     fn a_corrupt_or_newer_identity_is_rejected() {
-        let good = meta().format();
-        assert_eq!(DirectoryMeta::parse(&good), Ok(meta()));
+        let good = meta().format(false);
+        assert_eq!(DirectoryMeta::parse(&good), Ok((meta(), false)));
         for at in 0..good.len() - 1 {
             let mut bytes = good.clone().into_bytes();
             bytes[at] ^= 1;

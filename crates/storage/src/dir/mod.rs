@@ -1,5 +1,5 @@
 //! Log directories: the directory that contains the partitions, the state kept for all of them, and
-//! the two threads that write and sync.
+//! the threads that write and sync.
 //!
 //! In reading order: identity, options and counters, the directory, names of its directories, its
 //! shared state, the state journal, queues, writer, flusher, how several files are synced, syncs
@@ -28,14 +28,17 @@ mod sync_strategy;
 mod trash;
 
 pub use condition::{DiskCondition, DiskProbe};
-pub(crate) use folders::{DELETED_DIRECTORY, STRAY_DIRECTORY, marked_directory_name};
+pub(crate) use folders::{
+    DELETED_DIRECTORY, STRAY_DIRECTORY, marked_directory_name, partition_of_directory,
+};
 pub(crate) use futures::FutureDirectory;
 pub use generation::{lock_log_directory, read_generation_file, write_generation_file};
-pub(crate) use journal::JournaledState;
+pub(crate) use journal::{JournalUpdate, JournaledState};
 pub use log_dir::{LogDir, VolumeSpace};
 pub use meta::DirectoryMeta;
 pub use options::{IoDriver, LogDirError, LogDirOptions, LogDirStats, OnFailure};
 pub use set::{LogDirSet, LogDirSetError};
 pub(crate) use shared::{DirShared, LogSlot};
 pub use strays::PartitionDirectory;
+pub(crate) use strays::partition_directories;
 pub(crate) use trash::{DELETED_FILE, remove_directory};

@@ -36,6 +36,7 @@ impl LogDir {
             io_driver: IoDriver::Manual,
             mapped_files_max: 0,
             reserve_bytes: 0,
+            wal: crate::WalOptions::default(),
             on_failure: Box::new(|_| ()),
         };
         let journal = StateJournal::without_file(Arc::clone(&disk), path);

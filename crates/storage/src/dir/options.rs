@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use ottla_platform::clock::Clock;
 
+use crate::wal::{WalOptions, WalStats};
+
 /// Which threads write and sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum IoDriver {
-    /// A writer and a flusher thread of the directory.
+    /// The directory's own threads: a writer, a flusher, and one for checkpoints.
     #[default]
     Workers,
     /// The caller, with [`LogDir::turn`](crate::LogDir::run_pending): for simulations, where the order of
@@ -32,6 +34,7 @@ pub struct LogDirOptions {
     pub mapped_files_max: usize,
     /// Reject proposals while the file system has less free space than this.
     pub reserve_bytes: u64,
+    pub wal: WalOptions,
     pub on_failure: OnFailure,
 }
 
@@ -75,6 +78,7 @@ pub struct LogDirStats {
     pub max_producers: u64,
     /// Producers evicted before they expired, because a log had too many.
     pub evicted_producers: u64,
+    pub wal: WalStats,
 }
 
 impl LogDirStats {
@@ -96,6 +100,7 @@ impl LogDirStats {
             open_logs: self.open_logs + other.open_logs,
             max_producers: self.max_producers.max(other.max_producers),
             evicted_producers: self.evicted_producers + other.evicted_producers,
+            wal: self.wal.plus(other.wal),
         }
     }
 }
@@ -146,7 +151,12 @@ impl LogDirCounters {
             .fetch_add(count as u64, Ordering::Relaxed);
     }
 
-    pub(crate) fn read(&self, open_logs: usize, most_producers: usize) -> LogDirStats {
+    pub(crate) fn read(
+        &self,
+        open_logs: usize,
+        most_producers: usize,
+        wal: WalStats,
+    ) -> LogDirStats {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         LogDirStats {
             written_bytes: get(&self.written_bytes),
@@ -161,6 +171,7 @@ impl LogDirCounters {
             open_logs: open_logs as u64,
             max_producers: most_producers as u64,
             evicted_producers: get(&self.evicted_producers),
+            wal,
         }
     }
 }

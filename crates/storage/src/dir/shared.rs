@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use super::DirectoryMeta;
 use super::condition::SlowFlushes;
 use super::group_sync::GroupSync;
-use super::journal::StateJournal;
+use super::journal::{JournalStamps, StateJournal};
 use super::offline::LogsAtStart;
 use super::options::{IoDriver, LogDirCounters, LogDirOptions, OnFailure};
 use super::sync_strategy::{SyncMethod, SyncStrategy};
@@ -28,7 +28,8 @@ use super::trash::Trash;
 use crate::PartitionIdentity;
 use crate::log::LogShared;
 use crate::segment::MappingCache;
-use crate::write_path::{InlineWriteBackoff, WorkQueue, flusher, writer};
+use crate::wal::{Wal, checkpoint};
+use crate::write_path::{InlineWriteBackoff, WorkQueue, flusher, sync_written, writer};
 
 /// Files and directories that were written to and not yet synced.
 #[derive(Default)]
@@ -61,6 +62,8 @@ pub(crate) struct DirShared {
     /// The state saved by a clean shutdown of a log is valid only in the same generation.
     pub(crate) generation: u64,
     pub(crate) journal: Mutex<StateJournal>,
+    pub(crate) journal_stamps: JournalStamps,
+    pub(crate) wal: Wal,
     pub(crate) filesystem_sync: Option<Arc<dyn FileSystemSync>>,
     pub(crate) sync_choice: SyncStrategy,
     pub(crate) logs: Mutex<BTreeMap<PartitionIdentity, LogSlot>>,
@@ -109,7 +112,9 @@ impl DirShared {
             was_clean_shutdown: false,
             synced_at_start: false,
             generation: journal.generation(),
+            journal_stamps: journal.stamps.clone(),
             journal: Mutex::new(journal),
+            wal: Wal::new(options.wal),
             filesystem_sync: None,
             sync_choice: SyncStrategy::default(),
             logs: Mutex::default(),
@@ -169,6 +174,12 @@ impl DirShared {
         Ok(())
     }
 
+    /// Records durably whether the directory has a WAL, which older programs would ignore.
+    pub(crate) fn record_wal(&self, has_wal: bool) -> io::Result<()> {
+        let _format = self.format.lock();
+        DirectoryMeta::set_has_wal(&*self.disk, &self.path, has_wal)
+    }
+
     pub(crate) fn open_logs(&self) -> Vec<Arc<LogShared>> {
         let logs = self.logs.lock();
         let open = logs.values().filter_map(|slot| match slot {
@@ -180,7 +191,10 @@ impl DirShared {
 
     /// Closes the files of all logs, so that others can be opened; they are reopened when needed.
     pub(crate) fn close_files(&self) {
-        self.open_logs().iter().for_each(|log| log.close_files());
+        let logs = self.open_logs();
+        // Files that wait for a checkpoint are held open. An error fails the directory.
+        let _ = sync_written(self, logs.iter());
+        logs.iter().for_each(|log| log.close_files());
     }
 
     /// Syncs the files of closed logs.
@@ -365,7 +379,7 @@ impl DirShared {
         self.io_driver == IoDriver::Workers && work::HAS_THREADS
     }
 
-    /// Writes what is queued and runs a flush round on this thread. Returns whether there was
+    /// Writes what is queued, and runs a flush round and a step of a checkpoint on this thread. Returns whether there was
     /// anything to do. Does nothing if the directory has its own threads.
     pub(crate) fn run_pending(&self) -> bool {
         if self.has_threads() {
@@ -374,6 +388,7 @@ impl DirShared {
         let _one_at_a_time = self.manual_run_lock.lock();
         let wrote = writer::write_pending(self);
         let flushed = flusher::flush_pending(self);
-        wrote || flushed
+        let checkpointed = checkpoint::run_pending(self);
+        wrote || flushed || checkpointed
     }
 }

@@ -13,8 +13,8 @@ use super::folders::{
 };
 use super::shared::DirShared;
 use super::{LogDir, futures};
-use crate::PartitionIdentity;
 use crate::log::partition_file;
+use crate::{LogIndex, PartitionIdentity};
 
 /// A partition directory and the identity stored in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,6 +41,9 @@ impl LogDir {
     /// The disk fails.
     pub fn mark_stray(&self, directory: &PartitionDirectory) -> io::Result<Option<String>> {
         let shared = &self.shared;
+        if let Some(identity) = directory.identity {
+            shared.release_from_wal(identity, LogIndex::MAX)?;
+        }
         let now = shared.clock.now_ms().unsigned_abs();
         let id = match &directory.identity {
             Some(identity) => identity.fingerprint(),
@@ -107,7 +110,7 @@ pub(super) fn forget_removed(shared: &DirShared) -> io::Result<()> {
 }
 
 /// The partition directories of a log directory.
-pub(super) fn partition_directories(
+pub(crate) fn partition_directories(
     disk: &dyn Disk,
     directory: &Path,
 ) -> io::Result<Vec<PartitionDirectory>> {

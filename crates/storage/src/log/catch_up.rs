@@ -7,7 +7,8 @@
 //! | 10 | envelope: `OTWH`, version 1, checksum |
 //! | 8 | the log must contain all frames below this Raft index |
 //!
-//! The empty file `truncated` records that a log has lost acknowledged frames, until it has caught up.
+//! The file `truncated` records that a log has lost acknowledged frames, until it has caught up. It is empty, or has the
+//! text `wal` if the log only may have lost some, with a damaged write-ahead log.
 
 use std::io;
 use std::path::Path;
@@ -21,6 +22,7 @@ use crate::{LogIndex, small_file};
 
 const FILE: &str = "whole";
 const TRUNCATED_FILE: &str = "truncated";
+const LOST_IN_WAL: &[u8] = b"wal";
 const MAGIC: [u8; 4] = *b"OTWH";
 const VERSION: u16 = 1;
 
@@ -50,6 +52,16 @@ impl Log {
             .exists(&self.shared.directory.join(TRUNCATED_FILE))
     }
 
+    /// Whether a damaged write-ahead log is the only reason for [`Log::has_lost_frames`]. The log has not lost a
+    /// membership then. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub fn has_lost_frames_only_in_wal(&self) -> io::Result<bool> {
+        let path = self.shared.directory.join(TRUNCATED_FILE);
+        Ok(small_file::read(&*self.shared.dir.disk, &path)?.as_deref() == Some(LOST_IN_WAL))
+    }
+
     /// The length with which the log has caught up, if that was recorded. Blocks.
     ///
     /// # Errors
@@ -63,8 +75,17 @@ impl Log {
 
 /// Makes [`Log::has_lost_frames`] true, durably, before the frames go.
 pub(super) fn mark_lost_frames(disk: &dyn Disk, directory: &Path) -> io::Result<()> {
-    disk.open(&directory.join(TRUNCATED_FILE), OpenMode::Create)?
+    disk.open(&directory.join(TRUNCATED_FILE), OpenMode::Truncate)?
         .sync_data()?;
+    disk.sync_dir(directory)
+}
+
+/// Makes [`Log::has_lost_frames`] true, durably, for a log whose records in the write-ahead log may be lost.
+pub(crate) fn mark_lost_in_wal(disk: &dyn Disk, directory: &Path) -> io::Result<()> {
+    let path = directory.join(TRUNCATED_FILE);
+    if !disk.exists(&path)? {
+        small_file::replace(disk, &path, LOST_IN_WAL)?;
+    }
     disk.sync_dir(directory)
 }
 

@@ -17,7 +17,7 @@
 //! | 8 | timestamp of the last entry in `.timeindex`, −1 if none |
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, BytesMut};
@@ -177,7 +177,11 @@ impl Log {
         shared.inner.lock().writes.index_write_requested = true;
         let (mut dirty, saved) = {
             let mut inner = shared.wait_until_idle()?;
-            let mut dirty = inner.writes.take_dirty().files;
+            let mut dirty = inner.writes.dirty_files().to_vec();
+            // Otherwise the checkpoint has to sync them too.
+            if !inner.writes.depends_on_wal() {
+                inner.writes.take_dirty();
+            }
             let log_start_offset = inner.log_start_offset;
             let snapshot = inner.derived.snapshot(log_start_offset);
             let active = inner.active();
@@ -192,9 +196,9 @@ impl Log {
             let file = shared.dir.disk.open(&path, OpenMode::Truncate)?;
             file.write_all_at(&end, 0)?;
             dirty.push(file);
-            (dirty, inner.journaled_state())
+            (dirty, shared.journal_update(&inner))
         };
-        shared.dir.journal.lock().set(shared.identity, saved);
+        shared.dir.journal.lock().update(saved);
         let many = {
             let mut unsynced = shared.dir.unsynced.lock();
             unsynced.files.append(&mut dirty);
@@ -219,23 +223,13 @@ impl Log {
         let dir = &shared.dir;
         let delay_ms = shared.shut_down();
         shared.fail_submissions();
-        let name = shared
-            .directory
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy();
-        let renamed =
-            marked_directory_name(&name, shared.identity.fingerprint(), DELETED_DIRECTORY);
-        let renamed = shared.dir.path.join(renamed);
-        // The log may have been deleted here before, within the delay.
-        if dir.disk.exists(&shared.directory)? {
-            remove_directory(&*dir.disk, &renamed)?;
-        }
-        match dir.disk.rename(&shared.directory, &renamed) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            result => result?,
-        }
-        dir.disk.sync_dir(&dir.path)?;
+        let renamed = shared.rename_to_deleted().inspect_err(|error| {
+            // The log has dropped frames that only the WAL has. The next start replays them.
+            if shared.inner.lock().writes.depends_on_wal() {
+                dir.fail("cannot delete a partition", error);
+            }
+        })?;
+        shared.inner.lock().writes.is_deleted = true;
         dir.journal.lock().remove(shared.identity);
         dir.sync_journal_if_room()?;
         let due_ms = dir.clock.now_ms().saturating_add(delay_ms);
@@ -254,6 +248,23 @@ impl Log {
 }
 
 impl LogShared {
+    /// Renames the log's directory, durably. Returns its new path.
+    fn rename_to_deleted(&self) -> io::Result<PathBuf> {
+        let (disk, id) = (&*self.dir.disk, self.identity.fingerprint());
+        let renamed = marked_directory_name(&self.name(), id, DELETED_DIRECTORY);
+        let renamed = self.dir.path.join(renamed);
+        // The log may have been deleted here before, within the delay.
+        if disk.exists(&self.directory)? {
+            remove_directory(disk, &renamed)?;
+        }
+        match disk.rename(&self.directory, &renamed) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            result => result?,
+        }
+        disk.sync_dir(&self.dir.path)?;
+        Ok(renamed)
+    }
+
     /// Waits until no file is being rewritten. The log is closed already, so that no rewrite
     /// starts afterwards.
     fn wait_for_rewriting(&self) {

@@ -17,7 +17,7 @@ use crate::append_outcome::{
     AppendCondition, AppendInfo, AppendOutcome, DiskFull, FollowerAppendError, Rejection,
 };
 use crate::config::LogConfig;
-use crate::dir::{JournaledState, LogDir};
+use crate::dir::{JournalUpdate, LogDir};
 use crate::epochs::EpochEnd;
 use crate::frame::{CheckedFrame, Frame, RaftOnly};
 use crate::producer_states::{ProducerStateEntry, SequenceCheck};
@@ -477,14 +477,15 @@ impl LogShared {
     }
 
     /// [`LogDir::maintain`] for one log. Returns the state to save in the journal.
-    pub(crate) fn maintain(self: &Arc<Self>) -> Option<JournaledState> {
+    pub(crate) fn maintain(self: &Arc<Self>) -> Option<JournalUpdate> {
         let mut inner = self.inner.lock();
         if inner.closed {
             return None;
         }
-        let state = inner.journaled_state();
+        let state = self.journal_update(&inner);
         let next_index = inner.derived.next_index();
-        if inner.writes.is_idle_since(next_index) {
+        // A checkpoint writes and syncs the logs that use the WAL.
+        if inner.writes.is_idle_since(next_index) && !inner.writes.depends_on_wal() {
             if inner.active().indexes.pending_count() > 0 {
                 inner.writes.index_write_requested = true;
                 self.queue_write(&mut inner);

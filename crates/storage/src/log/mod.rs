@@ -37,6 +37,7 @@ mod timestamps;
 mod truncate;
 mod types;
 
+pub(crate) use catch_up::mark_lost_in_wal;
 pub use cleaning::{CleaningOptions, CleaningPass, CleaningStats};
 pub use copy::LogCopy;
 pub use foundation::LogFoundation;

@@ -277,6 +277,8 @@ impl OpenSlot<'_> {
         dir: &DirShared,
         identity: PartitionIdentity,
     ) -> Result<OpenSlot<'_>, LogOpenError> {
+        // The log's previous handle may have left frames that only the WAL has.
+        dir.release_from_wal(identity, LogIndex::MAX)?;
         let mut logs = dir.logs.lock();
         let previous = logs.get(&identity).cloned();
         let trust_end = match &previous {

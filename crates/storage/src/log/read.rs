@@ -1,15 +1,14 @@
 //! Reads for clients: whole batches by Kafka offset, as slices of the file.
 //!
-//! A batch may be committed by a majority of other replicas before it is written here; then it is
-//! copied from memory.
+//! A batch that is not written yet is copied from memory. It is in the WAL, or a majority of other replicas has committed it.
 
 use std::io;
 
+use bytes::Bytes;
 use ottla_platform::disk::is_out_of_descriptors;
 use ottla_protocol::Offset;
 use ottla_protocol::fetch::FetchAbortedTransaction;
 use ottla_protocol::frame_part::{FilePosition, FramePart};
-use ottla_protocol::records::Batch;
 
 use super::handle::Log;
 use super::locate::{LARGE_READ_BYTES, ReadLimits};
@@ -91,7 +90,7 @@ impl Log {
                 None => return Ok(ReadSlices::nothing_at(offset)),
             }
         };
-        let mut slices = Vec::with_capacity(found.ranges.len() + found.in_memory.len());
+        let mut slices = Vec::with_capacity(found.ranges.len() + 1);
         if !found.ranges.is_empty() {
             let bytes = view.bytes(&self.shared.dir.mappings)?;
             for range in found.ranges {
@@ -107,8 +106,14 @@ impl Log {
                 });
             }
         }
-        for unwritten in found.in_memory {
-            slices.push(Batch::from(unwritten.with_crc()).to_bytes().into());
+        if !found.in_memory.is_empty() {
+            let sizes = found.in_memory.iter().map(|it| it.frame.size_bytes());
+            let mut bytes = Vec::with_capacity(sizes.sum());
+            for unwritten in &found.in_memory {
+                bytes.extend_from_slice(&unwritten.header_with_crc().encode());
+                bytes.extend_from_slice(&unwritten.frame.payload);
+            }
+            slices.push(Bytes::from(bytes).into());
         }
         Ok(ReadSlices {
             slices,

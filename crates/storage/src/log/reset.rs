@@ -27,6 +27,7 @@ impl Log {
     /// # Errors
     /// The disk fails.
     pub fn reset_to(&self, snapshot: &SegmentSnapshot) -> io::Result<()> {
+        self.shared.release_from_wal(LogIndex::MAX)?;
         let (_saving, snapshot) = (self.shared.remote_file_lock.lock(), snapshot.clone());
         self.shared
             .with_exclusive_access("reset", true, |log, inner| log.reset(inner, snapshot))

@@ -18,7 +18,7 @@ use parking_lot::{Condvar, Mutex};
 use super::remote::RemoteState;
 use crate::config::LogConfig;
 use crate::derived_state::DerivedState;
-use crate::dir::{DirShared, JournaledState};
+use crate::dir::{DirShared, JournalUpdate, JournaledState};
 use crate::entry::{EntryKind, EntryMeta};
 use crate::frame::RaftOnlyError;
 use crate::producer_states::PRODUCERS_WARNING;
@@ -82,6 +82,15 @@ impl LogShared {
         let disk = Arc::clone(&self.dir.disk);
         let directory = Arc::clone(&self.directory);
         Arc::new(SegmentFiles::new(disk, directory, base_offset))
+    }
+
+    /// The log's state, for a caller that gives it to the journal after releasing the log's lock.
+    pub(crate) fn journal_update(&self, inner: &LogInner) -> JournalUpdate {
+        JournalUpdate {
+            identity: self.identity,
+            state: inner.journaled_state(),
+            stamp: self.dir.journal_stamps.next(),
+        }
     }
 
     /// Appends a frame whose position and content were checked.
@@ -220,6 +229,7 @@ impl LogInner {
             self.writes.unsynced_records +=
                 u64::try_from(unwritten.frame.header.record_count).unwrap_or_default();
         }
+        self.writes.round_bytes += u64::from(applied.meta.size_bytes);
         self.tail.push(recent, unwritten);
         Ok(applied.meta)
     }

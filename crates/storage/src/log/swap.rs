@@ -22,11 +22,10 @@ use ottla_protocol::Offset;
 
 use super::segment_rewriter::RewrittenSegment;
 use super::shared::{LogInner, LogShared};
-use crate::DirectoryMeta;
 use crate::codec::{MalformedData, decode_envelope, encode_envelope, get_list, put_list};
 use crate::dir::DirShared;
 use crate::segment::{Segment, SegmentFileKind, file_name};
-use crate::small_file;
+use crate::{DirectoryMeta, LogIndex, small_file};
 
 const FILE: &str = "swap";
 const MAGIC: [u8; 4] = *b"OTSW";
@@ -69,6 +68,7 @@ impl LogShared {
         old: &[Segment],
         new: RewrittenSegment,
     ) -> io::Result<bool> {
+        self.release_from_wal(old.last().map_or(LogIndex::ZERO, |it| it.next_index))?;
         let mut is_replaced = false;
         let swapped = self.with_exclusive_access("swap", false, |log, inner| {
             if let Some(at) = inner.position_of(old) {

@@ -37,6 +37,12 @@ impl Log {
     /// # Panics
     /// `index` is below the purged frames.
     pub fn truncate_after(&self, index: Option<LogIndex>) -> io::Result<()> {
+        let logged_index = self.shared.inner.lock().writes.logged_index;
+        if index.is_none_or(|index| index.next() < logged_index)
+            && !PlantedBug::ReplayRestoresTruncated.is_active()
+        {
+            self.shared.release_from_wal(LogIndex::MAX)?;
+        }
         self.shared
             .with_exclusive_access("truncate", true, |log, inner| {
                 let first_index = inner.first_index();
@@ -72,6 +78,7 @@ impl Log {
             // one segment has stayed until the next one is durable
             return self.shared.with_exclusive_access("purge", true, purge);
         }
+        self.shared.release_from_wal(LogIndex::MAX)?;
         let _saving = self.shared.remote_file_lock.lock();
         self.shared
             .with_exclusive_access("purge", true, |log, inner| {
@@ -97,6 +104,11 @@ impl LogInner {
 }
 
 impl LogShared {
+    /// Waits until a replay of the WAL cannot write frames below this index any more, before their files are replaced.
+    pub(super) fn release_from_wal(&self, below: LogIndex) -> io::Result<()> {
+        self.dir.release_from_wal(self.identity, below)
+    }
+
     /// Runs a change of the log's files with exclusive access; `quiet`: after everything appended
     /// was written. If there is no space for that, nothing is changed. If the change fails, the log
     /// is closed, because memory and disk may differ; the next opening repairs that. Only a

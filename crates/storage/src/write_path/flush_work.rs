@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::progress::{DirtyFiles, WorkerState};
 use super::submit::Submission;
 use crate::LogIndex;
-use crate::dir::{DirShared, JournaledState};
+use crate::dir::{DirShared, JournalUpdate};
 use crate::log::LogShared;
 
 /// Shortest time between updates of a log's progress in the journal.
@@ -18,34 +18,44 @@ pub(super) struct FlushWork {
     pub(super) log: Arc<LogShared>,
     pub(super) dirty: DirtyFiles,
     pub(super) has_vote: bool,
-    pub(super) saved: Option<JournaledState>,
-    reached: LogIndex,
+    /// Some submissions depend on the round of the WAL.
+    pub(super) has_logged: bool,
+    /// The WAL could have saved the sync of the log's files.
+    pub(super) is_small_sync: bool,
+    pub(super) saved: Option<JournalUpdate>,
+    /// If the round syncs the log's own files: the index below which that makes frames durable.
+    reached: Option<LogIndex>,
     submissions: VecDeque<Submission>,
 }
 
 impl LogShared {
     /// Takes the work for the flusher.
-    pub(super) fn begin_flush(self: Arc<Self>) -> FlushWork {
-        let now = self.dir.clock.monotonic();
+    pub(super) fn begin_flush(self: Arc<Self>, now: Duration) -> FlushWork {
         let mut inner = self.inner.lock();
+        let may_use_wal = self.may_use_wal(&inner);
         let writes = &mut inner.writes;
         writes.flusher.begin();
         let submissions = std::mem::take(&mut writes.awaiting_flush);
         writes.in_flush = submissions.len();
-        let dirty = writes.take_dirty();
-        let reached = writes.written_index;
+        writes.previous_round_bytes = std::mem::take(&mut writes.round_bytes);
+        writes.is_syncing = std::mem::take(&mut writes.is_sync_requested);
+        let reached = writes.is_syncing.then_some(writes.written_index);
+        let dirty = reached.map(|_| writes.take_dirty()).unwrap_or_default();
         let has_vote = submissions.iter().any(|submission| submission.is_vote);
-        let due = now.saturating_sub(writes.journaled_at) >= PROGRESS_INTERVAL;
+        // Log maintenance saves the progress of the logs that use the WAL.
+        let due = writes.is_syncing && now.saturating_sub(writes.journaled_at) >= PROGRESS_INTERVAL;
         if due {
             writes.journaled_at = now;
         }
         let saved = (due || has_vote) && !writes.is_abandoned;
-        let saved = saved.then(|| inner.journaled_state());
+        let saved = saved.then(|| self.journal_update(&inner));
         drop(inner);
         FlushWork {
             log: self,
-            dirty,
             has_vote,
+            has_logged: submissions.iter().any(|submission| submission.is_logged),
+            is_small_sync: may_use_wal && dirty.files.len() == 1,
+            dirty,
             saved,
             reached,
             submissions,
@@ -54,12 +64,18 @@ impl LogShared {
 }
 
 impl FlushWork {
-    /// Returns the work to the log until there is space for its vote; the flusher will retry it.
+    /// Whether the round of the WAL is all that the submissions wait for.
+    pub(super) fn needs_only_wal(&self) -> bool {
+        self.reached.is_none() && !self.has_vote
+    }
+
+    /// Returns the work to the log until there is space for its vote or its records; the flusher will retry it.
     pub(super) fn retry_later(self, dir: &DirShared) {
         let mut inner = self.log.inner.lock();
         let writes = &mut inner.writes;
         writes.flusher = WorkerState::OutOfSpace;
         writes.in_flush = 0;
+        writes.is_sync_requested |= std::mem::take(&mut writes.is_syncing);
         let later = std::mem::replace(&mut writes.awaiting_flush, self.submissions);
         writes.awaiting_flush.extend(later);
         drop(inner);
@@ -72,8 +88,9 @@ impl FlushWork {
         let failed = dir.check().is_err();
         let mut inner = self.log.inner.lock();
         inner.writes.flusher.end();
-        if !failed {
-            inner.writes.durable_index = inner.writes.durable_index.max(self.reached);
+        inner.writes.is_syncing = false;
+        if let Some(reached) = self.reached.filter(|_| !failed) {
+            inner.writes.durable_index = inner.writes.durable_index.max(reached);
         }
         drop(inner);
         self.log.progress.notify_all();

@@ -2,9 +2,10 @@
 //! last round, so that all submissions share its cost. Submissions made during a round are part of
 //! the next one.
 //!
-//! A round writes the journal (votes, and the durable indexes reached by the *previous* round),
-//! syncs the files, and then calls the callbacks, log by log in the order of submission. A vote
-//! that cannot be written for lack of space is retried, and delays the submissions after it.
+//! A round first writes and syncs the WAL, and calls back the logs that need nothing else. Then it writes the journal
+//! (votes, and the durable indexes reached by the *previous* round), syncs the files, and calls the remaining callbacks,
+//! log by log in the order of submission. A vote or a round of the WAL that cannot be written for lack of space is
+//! retried, and delays the submissions after it.
 
 use std::io;
 use std::sync::Arc;
@@ -34,29 +35,57 @@ pub(crate) fn flush_pending(dir: &DirShared) -> bool {
     if dir.flusher.lacks_space() {
         dir.flusher.retry();
     }
-    let works: Vec<FlushWork> = dir
-        .flusher
-        .take()
-        .into_iter()
-        .map(|log| log.begin_flush())
-        .collect();
-    if works.is_empty() {
-        return false;
+    let (logs, started) = (dir.flusher.take(), dir.clock.monotonic());
+    let has_logs = !logs.is_empty();
+    if has_logs {
+        dir.flusher.record_progress(started);
     }
-    dir.flusher.record_progress(dir.clock.monotonic());
-    let votes_are_saved = flush(dir, &works).unwrap_or_else(|error| {
-        dir.fail("flush", &error);
-        true
-    });
-    if !votes_are_saved {
-        dir.full.store(true, Ordering::Relaxed);
+    let works = logs.into_iter().map(|log| log.begin_flush(started));
+    let works: Vec<FlushWork> = works.collect();
+    // After the submissions were taken, so that the round has the records of all of them.
+    let logged = dir.check().and_then(|()| dir.wal.flush());
+    let wal_lacks_space = logged.as_ref().is_err_and(is_resource_exhausted);
+    if let Some(error) = logged.as_ref().err().filter(|_| !wal_lacks_space) {
+        dir.fail("cannot write the write-ahead log", error);
     }
-    for work in works {
-        if work.has_vote && !votes_are_saved {
-            work.retry_later(dir)
+    let wal_syncs = usize::from(logged.unwrap_or(false));
+    if !has_logs {
+        return wal_syncs > 0;
+    }
+    let end = |work: FlushWork, journal_lacks_space: bool| {
+        if work.has_vote && journal_lacks_space || work.has_logged && wal_lacks_space {
+            dir.full.store(true, Ordering::Relaxed);
+            work.retry_later(dir);
         } else {
-            work.finish(dir)
+            work.finish(dir);
         }
+    };
+    let (mut ended, mut others) = (dir.clock.monotonic(), Vec::new());
+    for work in works {
+        if work.needs_only_wal() {
+            end(work, false);
+        } else {
+            others.push(work);
+        }
+    }
+    let mut synced = wal_syncs;
+    if !others.is_empty() {
+        let (count, journal_lacks_space) = sync_files(dir, &others).unwrap_or_else(|error| {
+            dir.fail("flush", &error);
+            (0, false)
+        });
+        (synced, ended) = (synced + count, dir.clock.monotonic());
+        dir.full.fetch_or(journal_lacks_space, Ordering::Relaxed);
+        let small_syncs = others.iter().filter(|work| work.is_small_sync).count();
+        dir.wal.count_small_syncs(small_syncs as u64);
+        others
+            .into_iter()
+            .for_each(|work| end(work, journal_lacks_space));
+    }
+    dir.counters
+        .record_flush(synced, ended.saturating_sub(started));
+    if synced > 0 {
+        dir.slow_flushes.lock().record(started, ended);
     }
     dir.flusher.end_round(&*dir.clock);
     // files that were synced are no longer held open, so that writes that lacked descriptors can be
@@ -67,15 +96,14 @@ pub(crate) fn flush_pending(dir: &DirShared) -> bool {
     true
 }
 
-/// Syncs the files. Returns false if there was no space for the votes.
-fn flush(dir: &DirShared, works: &[FlushWork]) -> io::Result<bool> {
-    let started = dir.clock.monotonic();
+/// Syncs the logs' own files and the votes. Returns the number of syncs, and whether there was no space for the votes.
+fn sync_files(dir: &DirShared, works: &[FlushWork]) -> io::Result<(usize, bool)> {
     dir.check()?;
     let (journal, is_written) = {
         let mut journal = dir.journal.lock();
         for work in works {
             if let Some(saved) = &work.saved {
-                journal.set(work.log.identity, saved.clone());
+                journal.update(saved.clone());
             }
         }
         let is_written = match journal.write() {
@@ -101,13 +129,7 @@ fn flush(dir: &DirShared, works: &[FlushWork]) -> io::Result<bool> {
     if let Some((file, len)) = &journal {
         dir.journal.lock().record_synced(file, *len);
     }
-    let (synced, ended) = (files.len() + directories.len(), dir.clock.monotonic());
-    dir.counters
-        .record_flush(synced, ended.saturating_sub(started));
-    if synced > 0 {
-        dir.slow_flushes.lock().record(started, ended);
-    }
-    Ok(is_written)
+    Ok((files.len() + directories.len(), !is_written))
 }
 
 /// Queues logs whose flush timer has expired.

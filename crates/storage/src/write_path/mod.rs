@@ -7,6 +7,9 @@
 //! | [`writer`]: takes the steps to write ([`write_work`]) and carries them out | the writer, or the appending thread if it is little | [`Stage::Written`]: survives the process |
 //! | [`flusher`]: syncs all logs of the directory in one round ([`flush_work`]) | the flusher | [`Stage::Durable`]: survives a power cut |
 //!
+//! Small appends take a shorter way ([`logging`]): the submission copies them to the directory's [WAL](crate::wal), and the
+//! flusher syncs only that. They survive a power cut from then on, and pass the last two stages later.
+//!
 //! The callbacks are called in the order of their submissions: after the sync, or under asynchronous flush after
 //! the write, unless they are behind a vote, a membership or a remote change that is not durable.
 //! [`progress`] has the state of all this
@@ -15,12 +18,14 @@
 
 mod flush_work;
 pub(crate) mod flusher;
+mod logging;
 mod progress;
 mod submit;
 mod work_queue;
 mod write_work;
 pub(crate) mod writer;
 
+pub(crate) use logging::sync_written;
 pub(crate) use progress::{Stage, WriteProgress};
 pub(crate) use submit::log_closed_error;
 pub(crate) use work_queue::WorkQueue;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ottla_platform::disk::DiskFile;
 
+use super::logging::ROUND_BYTES_MAX;
 use super::submit::Submission;
 use super::write_work::SegmentRoll;
 use crate::LogIndex;
@@ -15,6 +16,7 @@ use crate::LogIndex;
 pub(crate) enum Stage {
     Appended,
     Written,
+    /// Synced in its segment.
     Durable,
 }
 
@@ -73,6 +75,13 @@ pub(crate) struct DirtyFiles {
     pub(crate) directory: bool,
 }
 
+/// How far a log was written when a sync beside the flusher began.
+#[derive(Clone, Copy)]
+pub(super) struct SyncMark {
+    written_index: LogIndex,
+    resets: u64,
+}
+
 /// See the file's head. Kept under the log's lock.
 #[derive(Default)]
 pub(crate) struct WriteProgress {
@@ -91,8 +100,23 @@ pub(crate) struct WriteProgress {
     pub(super) dirty: DirtyFiles,
     /// Frames below this index are written.
     pub(super) written_index: LogIndex,
-    /// Frames below this index are durable.
+    /// Frames below this index are durable in their segments.
     pub(crate) durable_index: LogIndex,
+    /// The next flush round syncs the log's own files.
+    pub(super) is_sync_requested: bool,
+    /// The current flush round does.
+    pub(super) is_syncing: bool,
+    /// Frames below this index were written when such a sync was last requested.
+    pub(super) sync_requested_index: LogIndex,
+    /// The index after the last frame that was copied to the WAL.
+    pub(crate) logged_index: LogIndex,
+    /// The generation of the WAL file with that frame, or 0.
+    pub(super) wal_generation: u64,
+    /// Bytes appended since the log's last flush round began, and before that round.
+    pub(crate) round_bytes: u64,
+    pub(super) previous_round_bytes: u64,
+    /// How often the log was truncated or replaced.
+    resets: u64,
     /// Under asynchronous flush, records appended since the last sync was requested.
     pub(crate) unsynced_records: u64,
     pub(super) has_flush_timer: bool,
@@ -102,6 +126,8 @@ pub(crate) struct WriteProgress {
     maintained_index: LogIndex,
     /// The log was deleted: nothing is written any more.
     pub(super) is_abandoned: bool,
+    /// The deletion is durable, so the log's records in the WAL are not needed.
+    pub(crate) is_deleted: bool,
 }
 
 impl WriteProgress {
@@ -118,6 +144,8 @@ impl WriteProgress {
     pub(crate) fn reset(&mut self, next_index: LogIndex) {
         *self = WriteProgress {
             journaled_at: self.journaled_at,
+            logged_index: self.logged_index.min(next_index),
+            resets: self.resets + 1,
             ..WriteProgress::durable_to(next_index)
         };
     }
@@ -130,6 +158,48 @@ impl WriteProgress {
             Stage::Written
         } else {
             Stage::Appended
+        }
+    }
+
+    /// Frames below this index survive a power cut after the next flush round.
+    pub(super) fn secured_index(&self) -> LogIndex {
+        let in_segments = self.durable_index.max(self.sync_requested_index);
+        in_segments.max(self.logged_index)
+    }
+
+    /// Whether some frames are in the WAL, and not durable in their segments yet.
+    pub(crate) fn depends_on_wal(&self) -> bool {
+        self.logged_index > self.durable_index
+    }
+
+    /// Whether the log does not need the WAL's records of frames below this index.
+    pub(crate) fn is_checkpointed(&self, next_index: LogIndex) -> bool {
+        self.is_deleted || self.durable_index >= next_index
+    }
+
+    /// Whether the log appends so little for each flush round that a sync of its own costs more than a copy.
+    pub(super) fn appends_little(&self) -> bool {
+        self.round_bytes.max(self.previous_round_bytes) <= ROUND_BYTES_MAX
+    }
+
+    /// Begins a sync of the dirty files on another thread than the flusher, if the log needs one. They stay dirty
+    /// meanwhile, so that a flush round does not take them for synced.
+    pub(super) fn begin_sync_aside(&self) -> Option<SyncMark> {
+        let is_left_to_flusher = self.is_sync_requested || self.is_syncing;
+        let is_needed = self.depends_on_wal() && !self.is_abandoned && !is_left_to_flusher;
+        is_needed.then_some(SyncMark {
+            written_index: self.written_index,
+            resets: self.resets,
+        })
+    }
+
+    pub(super) fn end_sync_aside(&mut self, mark: SyncMark) {
+        if mark.resets != self.resets {
+            return;
+        }
+        self.durable_index = self.durable_index.max(mark.written_index);
+        if self.written_index == mark.written_index && !self.is_sync_requested {
+            self.dirty.files.clear();
         }
     }
 
@@ -153,7 +223,7 @@ impl WriteProgress {
     }
 
     /// Whether a worker found no space for something of this log.
-    pub(super) fn is_out_of_space(&self) -> bool {
+    pub(crate) fn is_out_of_space(&self) -> bool {
         [self.writer, self.flusher].contains(&WorkerState::OutOfSpace)
     }
 

@@ -20,6 +20,8 @@ pub(super) struct Submission {
     /// The callback is called when frames below this index are done.
     pub(super) next_index: LogIndex,
     pub(super) is_vote: bool,
+    /// Its frames need no sync of the log's own files, because they are in the WAL.
+    pub(super) is_logged: bool,
     pub(super) done: CompletionCallback,
 }
 
@@ -51,12 +53,20 @@ impl LogShared {
             drop(inner);
             return done(Err(error));
         }
-        let next_index = inner.derived.next_index();
-        inner.writes.awaiting_write.push_back(Submission {
-            next_index,
+        let submission = Submission {
+            next_index: inner.derived.next_index(),
             is_vote,
+            is_logged: self.copy_to_wal(&mut inner),
             done,
-        });
+        };
+        if submission.is_logged && inner.may_defer_write() {
+            inner.writes.awaiting_flush.push_back(submission);
+            if inner.is_deferred_write_due() {
+                self.queue_write(&mut inner);
+            }
+            return self.queue_round(inner);
+        }
+        inner.writes.awaiting_write.push_back(submission);
         if inner.fits_inline_write() && self.dir.io_driver == IoDriver::Workers {
             let now = self.dir.clock.monotonic();
             if self.dir.inline_writes.allows(now)
@@ -81,9 +91,17 @@ impl LogShared {
         }
     }
 
-    /// Adds the log to the flusher's queue unless it is there already. Unlocks first, as the flusher needs the lock.
+    /// Has the next flush round sync what the log has written.
     pub(crate) fn queue_flush(self: &Arc<Self>, mut inner: MutexGuard<'_, LogInner>) {
-        inner.writes.unsynced_records = 0;
+        let writes = &mut inner.writes;
+        writes.unsynced_records = 0;
+        writes.is_sync_requested = true;
+        writes.sync_requested_index = writes.written_index;
+        self.queue_round(inner);
+    }
+
+    /// Adds the log to the flusher's queue unless it is there already. Unlocks first, as the flusher needs the lock.
+    pub(super) fn queue_round(self: &Arc<Self>, mut inner: MutexGuard<'_, LogInner>) {
         if inner.writes.flusher.request() {
             drop(inner);
             self.dir.flusher.push(Arc::clone(self));
@@ -111,7 +129,7 @@ impl LogShared {
         }
     }
 
-    /// Waits until everything appended is written and, if required, synced.
+    /// Waits until everything appended is written and, if required, synced in the segments or in the WAL.
     ///
     /// # Errors
     /// The directory failed or is full: when there will be space is unknown.
@@ -182,6 +200,7 @@ mod tests {
     use crate::testing::batch;
     use crate::{
         DirectoryMeta, Log, LogConfig, LogDir, LogDirOptions, OnCorruption, PartitionIdentity,
+        WalOptions,
     };
 
     /// A log with this flush policy.
@@ -201,6 +220,7 @@ mod tests {
             io_driver: IoDriver::Manual,
             mapped_files_max: 0,
             reserve_bytes: 0,
+            wal: WalOptions::default(),
             on_failure: Box::new(|text| panic!("{text}")),
         };
         let dir = LogDir::open(Arc::new(disk), Path::new("data"), options).unwrap();
@@ -248,7 +268,7 @@ mod tests {
         let (dir, log) = log(FlushPolicy::Async);
         assert!(write(&log).load(Ordering::SeqCst));
         log.shared.flush_now();
-        let under_way = Arc::clone(&log.shared).begin_flush();
+        let under_way = Arc::clone(&log.shared).begin_flush(Default::default());
         assert!(write(&log).load(Ordering::SeqCst));
         under_way.finish(&dir.shared);
     }
@@ -279,7 +299,7 @@ mod tests {
             Box::new(|result| result.unwrap()),
         );
         crate::write_path::writer::write_pending(&dir.shared);
-        let under_way = Arc::clone(&log.shared).begin_flush();
+        let under_way = Arc::clone(&log.shared).begin_flush(Default::default());
         let called = write(&log);
         assert!(!called.load(Ordering::SeqCst));
         under_way.finish(&dir.shared);

@@ -154,9 +154,12 @@ impl LogShared {
             && derived.last_remote_change.is_none_or(|index| index < writes.durable_index);
         if !skips_sync {
             let any = !ready.is_empty();
+            let needs_sync = rolled || ready.iter().any(|submission| !submission.is_logged);
             writes.awaiting_flush.extend(ready);
-            if any || rolled {
+            if needs_sync {
                 self.queue_flush(inner);
+            } else if any {
+                self.queue_round(inner);
             }
             return Submissions::new();
         }

@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use smallvec::SmallVec;
 
 use super::write_work::{SegmentRoll, WriteFrames, WriteIndex, WriteStep, WrittenFiles};
+use crate::LogIndex;
 use crate::dir::{DirShared, DirectoryMeta};
 use crate::log::LogShared;
 use crate::segment::{SegmentFileKind, SegmentFiles};
@@ -85,6 +86,22 @@ pub(crate) fn write_inline(dir: &DirShared, log: &Arc<LogShared>, begun: Duratio
     let lacks_space = write_log(dir, log);
     dir.inline_writes.end(begun, dir.clock.monotonic());
     if lacks_space {
+        dir.writer.notify();
+    }
+}
+
+/// Writes a log's frames on this thread if some below an index are unwritten, unless the writer is about to.
+pub(crate) fn write_below(dir: &DirShared, log: &Arc<LogShared>, next_index: LogIndex) {
+    let Some(_writing) = log.write_lock.try_lock() else {
+        return;
+    };
+    let mut inner = log.inner.lock();
+    let writes = &mut inner.writes;
+    if writes.written_index >= next_index || writes.is_abandoned || !writes.writer.request() {
+        return;
+    }
+    drop(inner);
+    if write_log(dir, log) {
         dir.writer.notify();
     }
 }

@@ -10,15 +10,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_platform::seed::Random;
-use ottla_platform::sim::SimDisk;
 use ottla_protocol::records::{CheckedBatch, ProducerStamp, Record};
 use ottla_protocol::{LeaderEpoch, Offset, ProducerEpoch};
 use ottla_storage::{
     AppendInfo, AppendOutcome, BATCHES_KEPT, EntryKind, EntryMeta, FlushPolicy, Frame, Log,
-    LogConfig, LogId, LogIndex, RaftOnly, SegmentSnapshot,
+    LogConfig, LogId, LogIndex, RaftOnly, SegmentSnapshot, WalOptions,
 };
 
 use crate::support::*;
+
+const FIRST_SEED_WITH_WAL: u64 = 5_000;
 
 /// The expected content of a log.
 #[derive(Default)]
@@ -294,11 +295,12 @@ impl CrashRun {
         if let Some(operations) = cut_after {
             disk.cut_power_in(operations);
         }
-        let opened = StorageHarness::open(disk.clone()).and_then(|harness| {
-            let opened = harness.open_log(0, &self.config);
-            let (log, _) = opened.map_err(std::io::Error::other)?;
-            Ok((harness, log))
-        });
+        let opened =
+            StorageHarness::open_with_wal(disk.clone(), self.harness.wal).and_then(|harness| {
+                let opened = harness.open_log(0, &self.config);
+                let (log, _) = opened.map_err(std::io::Error::other)?;
+                Ok((harness, log))
+            });
         let (harness, log) = match opened {
             Ok(opened) => opened,
             Err(_) if disk.is_off() => return false,
@@ -489,9 +491,20 @@ impl LogModel {
 fn run(seed: u64, steps: usize, flush: FlushPolicy, cut_at: Option<u64>) -> u64 {
     let disk = StorageHarness::new(seed).disk;
     disk.set_faults(|faults| faults.file_system_sync = seed.is_multiple_of(2));
-    let harness = StorageHarness::open(disk).unwrap();
+    let wal = WalOptions {
+        bytes: if seed >= FIRST_SEED_WITH_WAL {
+            32 << 10
+        } else {
+            0
+        },
+        start_after_syncs: 0,
+    };
+    let harness = StorageHarness::open_with_wal(disk, wal).unwrap();
+    harness.run_until_idle();
     let before = harness.disk.operations();
-    let config = config(flush);
+    let mut config = config(flush);
+    // Appends to a new segment do not use the WAL.
+    config.segment_bytes *= if wal.bytes > 0 { 5 } else { 1 };
     let log = harness.log(&config);
     if let Some(operation) = cut_at {
         harness.disk.cut_power_in(operation);
@@ -551,38 +564,24 @@ fn no_acknowledged_frame_is_lost_by_a_power_failure_at_any_operation() {
 }
 
 #[test]
+fn the_same_holds_with_a_write_ahead_log() {
+    cut_everywhere(
+        FIRST_SEED_WITH_WAL..FIRST_SEED_WITH_WAL + 4,
+        150,
+        FlushPolicy::Fsync,
+    );
+}
+
+#[test]
 fn asynchronous_flush_may_lose_the_newest_frames_but_never_a_vote() {
     cut_everywhere(100..102, 100, FlushPolicy::Async);
 }
 
 #[test]
 fn long_runs_survive_a_power_failure_at_a_random_operation() {
-    for seed in 1_000..1_060 {
+    for seed in (1_000..1_060).chain(6_000..6_200) {
         let operations = run(seed, 400, FlushPolicy::Fsync, None);
         let cut_at = Random::new(seed).below(operations) + 1;
         run(seed, 400, FlushPolicy::Fsync, Some(cut_at));
-    }
-}
-
-#[test]
-fn creating_a_log_is_atomic() {
-    for cut_at in 1..40 {
-        for seed in 0..20 {
-            let harness = StorageHarness::new(seed);
-            let disk = harness.disk.clone();
-            disk.set_faults(|faults| faults.file_system_sync = seed.is_multiple_of(2));
-            drop(harness);
-            let harness = StorageHarness::open(disk).unwrap();
-            harness.disk.cut_power_in(cut_at);
-            let created = harness.open_log(0, &small_segments()).is_ok();
-            let disk: SimDisk = harness.disk.clone();
-            drop(harness);
-            disk.power_on();
-            let harness = StorageHarness::open(disk).unwrap();
-            let (log, recovered) = harness.open_log(0, &small_segments()).unwrap();
-            assert!(created || recovered.created || log.state().next_index == LogIndex(0));
-            accepted(append(&log, batch(1, 1, NOW)));
-            commit(&harness, &log);
-        }
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ottla_platform::disk::Disk;
 use ottla_storage::{
     DirectoryMeta, DiskCondition, IoDriver, Log, LogCopy, LogDirOptions, LogDirSet, LogDirSetError,
-    LogIndex, OnCorruption, PartitionIdentity, RaftOnly,
+    LogIndex, OnCorruption, PartitionIdentity, RaftOnly, WalOptions,
 };
 use uuid::Uuid;
 
@@ -34,6 +34,7 @@ fn open_set_without(
             io_driver: IoDriver::Manual,
             mapped_files_max: 100,
             reserve_bytes: 0,
+            wal: WalOptions::default(),
             on_failure: Box::new(|_| ()),
         };
         (PathBuf::from(path), Uuid::from_u128(id), options)

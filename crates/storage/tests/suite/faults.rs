@@ -547,3 +547,26 @@ fn a_truncation_on_a_full_disk_can_be_retried_when_there_is_space() {
         }
     }
 }
+
+#[test]
+fn creating_a_log_is_atomic() {
+    for cut_at in 1..40 {
+        for seed in 0..20 {
+            let harness = StorageHarness::new(seed);
+            let disk = harness.disk.clone();
+            disk.set_faults(|faults| faults.file_system_sync = seed.is_multiple_of(2));
+            drop(harness);
+            let harness = StorageHarness::open(disk).unwrap();
+            harness.disk.cut_power_in(cut_at);
+            let created = harness.open_log(0, &small_segments()).is_ok();
+            let disk = harness.disk.clone();
+            drop(harness);
+            disk.power_on();
+            let harness = StorageHarness::open(disk).unwrap();
+            let (log, recovered) = harness.open_log(0, &small_segments()).unwrap();
+            assert!(created || recovered.created || log.state().next_index == LogIndex(0));
+            accepted(append(&log, batch(1, 1, NOW)));
+            commit(&harness, &log);
+        }
+    }
+}

@@ -20,3 +20,4 @@ mod support;
 mod threads;
 mod transactions;
 mod unreadable;
+mod wal;

@@ -11,7 +11,7 @@ use ottla_protocol::records::{Batch, BatchBuilder, CheckedBatch, Compression, Pr
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_storage::{
     AppendInfo, AppendOutcome, DirectoryMeta, IoDriver, Log, LogConfig, LogDir, LogDirOptions,
-    LogId, LogOpenError, OnCorruption, PartitionIdentity, RecoveryReport,
+    LogId, LogOpenError, OnCorruption, PartitionIdentity, RecoveryReport, WalOptions,
 };
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -25,6 +25,8 @@ pub(crate) struct StorageHarness {
     pub(crate) clock: Arc<ManualClock>,
     pub(crate) dir: LogDir,
     pub(crate) failures: Arc<Mutex<Vec<String>>>,
+    /// Also used after a restart.
+    pub(crate) wal: WalOptions,
 }
 
 impl StorageHarness {
@@ -48,6 +50,10 @@ impl StorageHarness {
         StorageHarness::open_with(disk, |_| {})
     }
 
+    pub(crate) fn open_with_wal(disk: SimDisk, wal: WalOptions) -> io::Result<StorageHarness> {
+        StorageHarness::open_with(disk, |options| options.wal = wal)
+    }
+
     pub(crate) fn open_with(
         disk: SimDisk,
         change: impl FnOnce(&mut LogDirOptions),
@@ -60,9 +66,11 @@ impl StorageHarness {
             io_driver: IoDriver::Manual,
             mapped_files_max: 100,
             reserve_bytes: 0,
+            wal: WalOptions::default(),
             on_failure: Box::new(move |text| seen.lock().push(text.to_owned())),
         };
         change(&mut options);
+        let wal = options.wal;
         let dir = LogDir::open(Arc::new(disk.clone()), Path::new(DATA), options);
         let dir = dir.map_err(io::Error::other)?;
         Ok(StorageHarness {
@@ -70,6 +78,7 @@ impl StorageHarness {
             clock,
             dir,
             failures,
+            wal,
         })
     }
 
@@ -102,25 +111,25 @@ impl StorageHarness {
         logs.iter().for_each(|log| log.close().unwrap());
         drop(logs);
         self.dir.close().unwrap();
-        let disk = self.disk.clone();
+        let (disk, wal) = (self.disk.clone(), self.wal);
         drop(self);
-        StorageHarness::open(disk).unwrap()
+        StorageHarness::open_with_wal(disk, wal).unwrap()
     }
 
     /// Opens the directory after kill -9.
     pub(crate) fn after_kill(self) -> StorageHarness {
-        let disk = self.disk.clone();
+        let (disk, wal) = (self.disk.clone(), self.wal);
         drop(self);
         disk.restart_process();
-        StorageHarness::open(disk).unwrap()
+        StorageHarness::open_with_wal(disk, wal).unwrap()
     }
 
     /// Opens the directory after a power failure.
     pub(crate) fn after_power_cut(self) -> StorageHarness {
-        let disk = self.disk.clone();
+        let (disk, wal) = (self.disk.clone(), self.wal);
         drop(self);
         disk.power_on();
-        StorageHarness::open(disk).unwrap()
+        StorageHarness::open_with_wal(disk, wal).unwrap()
     }
 
     /// The path of a file of partition 0.

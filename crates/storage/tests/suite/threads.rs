@@ -14,7 +14,7 @@ use ottla_protocol::Offset;
 use ottla_protocol::records::Batches;
 use ottla_storage::{
     CompletionCallback, DirectoryMeta, FlushPolicy, IoDriver, Log, LogConfig, LogDir, LogDirError,
-    LogDirOptions, LogIndex, OnCorruption, RecoveryReport,
+    LogDirOptions, LogIndex, OnCorruption, RecoveryReport, WalOptions,
 };
 use uuid::Uuid;
 
@@ -26,6 +26,7 @@ pub(crate) fn open_dir(path: &Path, mapped_files_max: usize) -> Result<LogDir, L
         io_driver: IoDriver::Workers,
         mapped_files_max,
         reserve_bytes: 0,
+        wal: WalOptions::default(),
         on_failure: Box::new(|text| panic!("{text}")),
     };
     LogDir::open(Arc::new(RealDisk), path, options)

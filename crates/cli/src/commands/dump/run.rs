@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use ottla_platform::disk::RealDisk;
 use ottla_storage::inspect::{
-    FoundFrame, Frames, SegmentFileKind, read_index, read_segment_snapshot,
+    FoundFrame, Frames, LoggedFrames, SegmentFileKind, read_index, read_segment_snapshot,
 };
 use serde_json::{Value, json};
 
@@ -65,6 +65,8 @@ pub(super) struct DumpSession<'a> {
     pub(super) output: Output,
     progress: TransferProgress,
     is_corrupt: bool,
+    /// The write-ahead log of the log directory that was used last.
+    logged: (PathBuf, LoggedFrames),
 }
 
 impl DumpArgs {
@@ -75,6 +77,7 @@ impl DumpArgs {
             // Progress is of no use if the output itself is on a terminal.
             progress: TransferProgress::start(io::stdout().is_terminal()),
             is_corrupt: false,
+            logged: Default::default(),
         };
         for path in &self.paths {
             if let Some(url) = path.to_str().filter(|it| it.contains("://")) {
@@ -141,7 +144,22 @@ impl DumpSession<'_> {
 
     fn log(&mut self, file: &SegmentFile) -> Result<(), CommandError> {
         let name = file.path.display().to_string();
-        let found = match Frames::open(&RealDisk, &file.path, files::valid_bytes(file)) {
+        let path = file
+            .path
+            .canonicalize()
+            .unwrap_or_else(|_| file.path.clone());
+        if let Some(directory) = path.ancestors().nth(2).filter(|it| *it != self.logged.0) {
+            let logged = LoggedFrames::read(&RealDisk, directory).unwrap_or_else(|error| {
+                // The segment may be a copy in another program's directory.
+                eprintln!(
+                    "ottla: {}: the newest records may be missing, because the write-ahead log cannot be read: {error}",
+                    directory.display()
+                );
+                LoggedFrames::default()
+            });
+            self.logged = (directory.to_owned(), logged);
+        }
+        let found = match Frames::open(&RealDisk, &path, files::valid_bytes(file), &self.logged.1) {
             Ok(found) => found,
             Err(error) => {
                 self.report_corrupt(&name, &error.to_string());

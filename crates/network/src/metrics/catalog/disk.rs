@@ -59,6 +59,26 @@ pub(super) const DISK: &[MetricDefinition] = &[
         "ottla_log_flush_micros_total",
         "Total flush time in microseconds. Superseded by ottla_log_flush_seconds_sum.",
     ),
+    gauge(
+        "ottla_wal_size_bytes",
+        "Size of the write-ahead logs of all log directories; 0 until they are created.",
+    ),
+    gauge(
+        "ottla_wal_used_bytes",
+        "Bytes in the write-ahead logs that wait for a checkpoint.",
+    ),
+    counter(
+        "ottla_wal_written_bytes_total",
+        "Bytes written to the write-ahead logs, including headers and padding.",
+    ),
+    counter(
+        "ottla_wal_checkpoints_total",
+        "Completed checkpoints. Each syncs the segments that one file of a write-ahead log covers.",
+    ),
+    counter(
+        "ottla_wal_overflows_total",
+        "Small writes that synced their own segment because the write-ahead log was full. If this keeps growing, raise ottla.wal.bytes.",
+    ),
     counter(
         "ottla_log_scrubbed_bytes_total",
         "Bytes of logs read in the background to check for corruption.",

@@ -22,6 +22,10 @@ const DURABLE_AFTER: Duration = Duration::from_secs(4);
 /// The extensions of files that can be rebuilt from logs.
 const DERIVED_FILES: [&str; 5] = ["index", "timeindex", "txnindex", "raftindex", "boundary"];
 
+const WAL_ROUNDS_AIMED_AT: usize = 20;
+/// The headers of a round, of a record and of a frame.
+const WAL_ROUND_BYTES_MIN: u64 = 137;
+
 pub(super) struct BitRotFault {
     broker: i32,
     recorded_at: Duration,
@@ -83,8 +87,15 @@ impl FaultScheduler {
     }
 
     fn choose_byte(&mut self, disk: &SimDisk) -> Option<(PathBuf, u64)> {
-        let partition = self.random.below(PARTITIONS.unsigned_abs().into()) as i32;
         // With a witness, a record may be on this disk alone.
+        let rounds = acknowledged_wal_rounds(disk);
+        if !rounds.is_empty() && !self.shared.has_witnesses() && self.random.chance(1, 3) {
+            // The newest rounds have records that no other copy on this disk has.
+            let newest = &rounds[rounds.len().saturating_sub(WAL_ROUNDS_AIMED_AT)..];
+            let (path, start) = &newest[self.random.below(newest.len() as u64) as usize];
+            return Some((path.clone(), start + self.random.below(WAL_ROUND_BYTES_MIN)));
+        }
+        let partition = self.random.below(PARTITIONS.unsigned_abs().into()) as i32;
         let partition = if self.shared.has_witnesses() {
             0
         } else {
@@ -136,6 +147,23 @@ impl FaultScheduler {
         let byte = self.random.below(length(&path)?);
         Some((path, byte))
     }
+}
+
+/// The positions of the rounds in the write-ahead log, oldest first, without the last one: damage there looks like a
+/// write that the crash interrupted. A round begins at a sector, with a checksum, the file's salt and its number.
+fn acknowledged_wal_rounds(disk: &SimDisk) -> Vec<(PathBuf, u64)> {
+    let mut rounds = BTreeMap::new();
+    for path in ["wal.0", "wal.1"].map(|name| Path::new(DATA_DIR).join(name)) {
+        let bytes = disk.contents(&path).unwrap_or_default();
+        let salt = bytes.get(18..26).filter(|salt| *salt != [0; 8]);
+        for (sector, position) in bytes.chunks_exact(512).zip((0..).step_by(512)) {
+            if Some(&sector[4..12]) == salt {
+                rounds.insert(sector[12..20].to_vec(), (path.clone(), position));
+            }
+        }
+    }
+    rounds.pop_last();
+    rounds.into_values().collect()
 }
 
 fn files_in(disk: &SimDisk, directory: &Path, extensions: &[&str]) -> Vec<PathBuf> {

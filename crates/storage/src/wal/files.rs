@@ -1,0 +1,110 @@
+//! The two files of the WAL in a log directory: creating, reusing, reading and removing them.
+//!
+//! The files count only while `meta.properties` says that the directory has a WAL. That is recorded after they are
+//! complete, and is withdrawn before they are removed.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use ottla_platform::disk::{Disk, DiskFile, OpenMode};
+use ottla_platform::seed::secret_bytes;
+
+use super::format::{FileContent, FileHeader, HEADER_POSITIONS, PAGE, WalContent};
+use crate::dir::DirShared;
+use crate::small_file;
+
+const FILES: [&str; 2] = ["wal.0", "wal.1"];
+/// New files are synced in steps of this size, so that other syncs do not wait long.
+const FILL_STEP_BYTES: u64 = 1 << 20;
+
+/// Files that are being filled with zeros, after which a write changes none of their metadata.
+pub(super) struct NewFiles {
+    files: [Arc<dyn DiskFile>; 2],
+    file_bytes: u64,
+    filled_bytes: u64,
+}
+
+impl NewFiles {
+    pub(super) fn create(dir: &DirShared, file_bytes: u64) -> io::Result<NewFiles> {
+        let open = |name| dir.disk.open(&dir.path.join(name), OpenMode::Truncate);
+        let files = [open(FILES[0])?, open(FILES[1])?];
+        files.iter().try_for_each(|it| it.allocate(0, file_bytes))?;
+        Ok(NewFiles {
+            files,
+            file_bytes,
+            filled_bytes: 0,
+        })
+    }
+
+    /// Writes some more zeros. Returns whether the files are full.
+    pub(super) fn fill(&mut self) -> io::Result<bool> {
+        let end = self.file_bytes.min(self.filled_bytes + FILL_STEP_BYTES);
+        for file in &self.files {
+            // After larger writes the kernel would cache groups of pages, and a round would make a whole group dirty.
+            for position in (self.filled_bytes..end).step_by(PAGE as usize) {
+                file.write_all_at(&[0; PAGE as usize], position)?;
+            }
+            file.sync_data()?;
+        }
+        self.filled_bytes = end;
+        Ok(end == self.file_bytes)
+    }
+
+    /// Makes the full files the directory's WAL, durably.
+    pub(super) fn finish(
+        self,
+        dir: &DirShared,
+    ) -> io::Result<[(Arc<dyn DiskFile>, FileHeader); 2]> {
+        let [first, second] = self.files;
+        let first_header = begin_generation(&*first, 1, self.file_bytes)?;
+        let second_header = begin_generation(&*second, 2, self.file_bytes)?;
+        dir.disk.sync_dir(&dir.path)?;
+        dir.record_wal(true)?;
+        Ok([(first, first_header), (second, second_header)])
+    }
+}
+
+/// Gives a file a new header, which makes all its rounds invalid. Durable on return.
+pub(super) fn begin_generation(
+    file: &dyn DiskFile,
+    generation: u64,
+    file_bytes: u64,
+) -> io::Result<FileHeader> {
+    let header = FileHeader {
+        generation,
+        salt: u64::from_be_bytes(secret_bytes()),
+        file_bytes,
+    };
+    let mut page = header.encode().to_vec();
+    page.resize(PAGE as usize, 0);
+    // One after the other, so that a power cut leaves a valid one.
+    for position in HEADER_POSITIONS {
+        file.write_all_at(&page, position)?;
+        file.sync_data()?;
+    }
+    Ok(header)
+}
+
+/// Reads the WAL of a directory that has one. A missing file counts as damaged.
+pub(super) fn read(disk: &dyn Disk, directory: &Path) -> io::Result<WalContent> {
+    let read_file = |name: &str| {
+        let file = small_file::read_available(disk, &directory.join(name))?.unwrap_or_default();
+        let mut content = FileContent::parse(&file.bytes.into());
+        content.is_damaged |= file.lost_bytes > 0;
+        Ok::<_, io::Error>(content)
+    };
+    Ok(WalContent::of([read_file(FILES[0])?, read_file(FILES[1])?]))
+}
+
+/// Removes the WAL, or what exists of it. All its frames must be durable in their segments.
+pub(super) fn remove(dir: &DirShared) -> io::Result<()> {
+    dir.record_wal(false)?;
+    for name in FILES {
+        let path = dir.path.join(name);
+        if dir.disk.exists(&path)? {
+            dir.disk.remove_file(&path)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,346 @@
+//! The format of a WAL file. Pure. All integers are big-endian.
+//!
+//! The file begins with two copies of its header, at positions 0 and 4096. A header is an envelope (see [`crate::codec`])
+//! with magic `OTWL` and version 1:
+//!
+//! | bytes | field |
+//! |---|---|
+//! | 8 | generation: the file with the lower one has the earlier rounds |
+//! | 8 | salt: a random number that tells the rounds of this generation from older bytes, and from clients' data |
+//! | 8 | length of the file |
+//!
+//! Rounds follow from position 8192. Each begins at a multiple of 512, so that a torn write cannot damage an earlier one.
+//!
+//! | bytes | field |
+//! |---|---|
+//! | 4 | CRC-32C of the rest of the round |
+//! | 8 | salt |
+//! | 8 | sequence number: one more than that of the round before, which may be in the other file |
+//! | 4 | length of the records |
+//!
+//! A record:
+//!
+//! | bytes | field |
+//! |---|---|
+//! | 16 + 4 + 8 | topic id, partition, group id |
+//! | 8 + 4 | base offset of the segment, and position in its `.log` file |
+//! | 8 | the Raft index after the last frame |
+//! | 4 + n | length and bytes of the frames |
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use ottla_protocol::Offset;
+use uuid::Uuid;
+
+use crate::codec::{ENVELOPE_LEN, MalformedData, decode_envelope, encode_envelope};
+use crate::{LogIndex, PartitionIdentity};
+
+const MAGIC: [u8; 4] = *b"OTWL";
+const VERSION: u16 = 1;
+const FILE_HEADER_LEN: usize = ENVELOPE_LEN + 24;
+const SECTOR: u64 = 512;
+/// Writes end at a multiple of this, so that the kernel need not read the rest of the page.
+pub(super) const PAGE: u64 = 4096;
+pub(super) const HEADER_POSITIONS: [u64; 2] = [0, PAGE];
+pub(super) const FIRST_ROUND_POSITION: u64 = 2 * PAGE;
+pub(super) const ROUND_HEADER_LEN: usize = 24;
+pub(super) const RECORD_HEADER_LEN: usize = 52;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct FileHeader {
+    pub(super) generation: u64,
+    pub(super) salt: u64,
+    pub(super) file_bytes: u64,
+}
+
+impl FileHeader {
+    pub(super) fn encode(&self) -> Bytes {
+        let mut body = BytesMut::new();
+        body.put_u64(self.generation);
+        body.put_u64(self.salt);
+        body.put_u64(self.file_bytes);
+        encode_envelope(MAGIC, VERSION, &body)
+    }
+
+    fn decode(file: &[u8], position: u64) -> Result<FileHeader, MalformedData> {
+        let bytes = file.get(position as usize..position as usize + FILE_HEADER_LEN);
+        let mut body = decode_envelope(MAGIC, VERSION, bytes.ok_or(MalformedData)?)?;
+        Ok(FileHeader {
+            generation: body.try_get_u64()?,
+            salt: body.try_get_u64()?,
+            file_bytes: body.try_get_u64()?,
+        })
+    }
+}
+
+/// Says where some adjacent frames belong.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct RecordHeader {
+    pub(crate) identity: PartitionIdentity,
+    pub(crate) base_offset: Offset,
+    pub(crate) position: u32,
+    pub(crate) next_index: LogIndex,
+    pub(crate) len: u32,
+}
+
+impl RecordHeader {
+    pub(super) fn encode_to(&self, to: &mut Vec<u8>) {
+        to.put_u128(self.identity.topic_id.as_u128());
+        to.put_i32(self.identity.partition);
+        to.put_u64(self.identity.group_id);
+        to.put_i64(self.base_offset.0);
+        to.put_u32(self.position);
+        to.put_u64(self.next_index.0);
+        to.put_u32(self.len);
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Record {
+    pub(crate) header: RecordHeader,
+    pub(crate) frames: Bytes,
+}
+
+impl Record {
+    fn decode(from: &mut Bytes) -> Result<Record, MalformedData> {
+        let header = RecordHeader {
+            identity: PartitionIdentity {
+                topic_id: Uuid::from_u128(from.try_get_u128()?),
+                partition: from.try_get_i32()?,
+                group_id: from.try_get_u64()?,
+            },
+            base_offset: Offset(from.try_get_i64()?),
+            position: from.try_get_u32()?,
+            next_index: LogIndex(from.try_get_u64()?),
+            len: from.try_get_u32()?,
+        };
+        if header.len as usize > from.len() {
+            return Err(MalformedData);
+        }
+        let frames = from.split_to(header.len as usize);
+        Ok(Record { header, frames })
+    }
+}
+
+/// Where the next round begins, after one of `len` bytes at `position`.
+pub(super) fn position_after(position: u64, len: usize) -> u64 {
+    (position + len as u64).next_multiple_of(SECTOR)
+}
+
+/// Completes a round that consists of space for its header and of records, and pads it to the end of its last page.
+pub(super) fn complete_round(round: &mut Vec<u8>, salt: u64, sequence: u64, position: u64) {
+    let records_len = (round.len() - ROUND_HEADER_LEN) as u32;
+    let mut header = &mut round[4..ROUND_HEADER_LEN];
+    header.put_u64(salt);
+    header.put_u64(sequence);
+    header.put_u32(records_len);
+    let crc = crc32c::crc32c(&round[4..]);
+    round[..4].copy_from_slice(&crc.to_be_bytes());
+    let end = (position + round.len() as u64).next_multiple_of(PAGE);
+    round.resize((end - position) as usize, 0);
+}
+
+/// The valid part of a file.
+#[derive(Debug, Default)]
+pub(super) struct FileContent {
+    generation: u64,
+    /// The sequence numbers of the first and the last valid round.
+    sequences: Option<(u64, u64)>,
+    records: Vec<Record>,
+    /// Something is invalid that an interrupted write cannot explain.
+    pub(super) is_damaged: bool,
+}
+
+impl FileContent {
+    /// Finds all valid rounds, also behind invalid ones.
+    pub(super) fn parse(file: &Bytes) -> FileContent {
+        let headers = HEADER_POSITIONS.map(|position| FileHeader::decode(file, position).ok());
+        let Some(header) = headers.into_iter().flatten().max_by_key(|it| it.generation) else {
+            return FileContent {
+                is_damaged: true,
+                ..FileContent::default()
+            };
+        };
+        let mut content = FileContent {
+            generation: header.generation,
+            is_damaged: (file.len() as u64) < header.file_bytes,
+            ..FileContent::default()
+        };
+        let (mut position, mut expected) = (FIRST_ROUND_POSITION, FIRST_ROUND_POSITION);
+        while position < file.len() as u64 {
+            let Ok((sequence, len)) = content.add_round(file, position as usize, header.salt)
+            else {
+                position += SECTOR;
+                continue;
+            };
+            // A round is written only after the one before it has been synced.
+            content.is_damaged |= position != expected;
+            content.sequences = Some((content.sequences.map_or(sequence, |it| it.0), sequence));
+            position = position_after(position, len);
+            expected = position;
+        }
+        content
+    }
+
+    /// Adds the records of the round at a position. Returns its sequence number and its length.
+    fn add_round(
+        &mut self,
+        file: &Bytes,
+        position: usize,
+        salt: u64,
+    ) -> Result<(u64, usize), MalformedData> {
+        let mut header = &file[position..];
+        let crc = header.try_get_u32()?;
+        if header.try_get_u64()? != salt {
+            return Err(MalformedData);
+        }
+        let sequence = header.try_get_u64()?;
+        let len = ROUND_HEADER_LEN + header.try_get_u32()? as usize;
+        let checked = file.get(position + 4..position + len);
+        if crc32c::crc32c(checked.ok_or(MalformedData)?) != crc {
+            return Err(MalformedData);
+        }
+        let mut records = file.slice(position + ROUND_HEADER_LEN..position + len);
+        while !records.is_empty() {
+            self.records.push(Record::decode(&mut records)?);
+        }
+        Ok((sequence, len))
+    }
+}
+
+/// The valid records of both files.
+#[derive(Debug, Default)]
+pub(crate) struct WalContent {
+    /// In the order in which they were written.
+    pub(crate) records: Vec<Record>,
+    /// Rounds that were acknowledged may be missing.
+    pub(crate) is_damaged: bool,
+}
+
+impl WalContent {
+    pub(super) fn of(mut files: [FileContent; 2]) -> WalContent {
+        files.sort_by_key(|it| it.generation);
+        let [mut earlier, later] = files;
+        // The later file is begun only after a round in the earlier one.
+        let follows = later.sequences.is_none_or(|(first, _)| {
+            let last = earlier.sequences.map(|it| it.1);
+            last.is_some_and(|last| last.checked_add(1) == Some(first))
+        });
+        earlier.records.extend(later.records);
+        WalContent {
+            records: earlier.records,
+            is_damaged: earlier.is_damaged || later.is_damaged || !follows,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILE_BYTES: usize = 32 << 10;
+
+    /// A file with one round for each sequence number. A round takes two sectors.
+    fn file(generation: u64, sequences: std::ops::Range<u64>) -> Vec<u8> {
+        let mut file = vec![0; FILE_BYTES];
+        write(&mut file, generation, sequences);
+        file
+    }
+
+    fn write(file: &mut [u8], generation: u64, sequences: std::ops::Range<u64>) {
+        let header = FileHeader {
+            generation,
+            salt: 1_000 + generation,
+            file_bytes: FILE_BYTES as u64,
+        };
+        let mut put = |position: u64, bytes: &[u8]| {
+            file[position as usize..][..bytes.len()].copy_from_slice(bytes);
+        };
+        for position in HEADER_POSITIONS {
+            put(position, &header.encode());
+        }
+        let mut position = FIRST_ROUND_POSITION;
+        for sequence in sequences {
+            let mut round = vec![0; ROUND_HEADER_LEN];
+            let record = RecordHeader {
+                identity: PartitionIdentity {
+                    topic_id: Uuid::from_u128(7),
+                    partition: 1,
+                    group_id: 2,
+                },
+                base_offset: Offset(3),
+                position: 4,
+                next_index: LogIndex(sequence),
+                len: 600,
+            };
+            record.encode_to(&mut round);
+            assert_eq!(round.len(), ROUND_HEADER_LEN + RECORD_HEADER_LEN);
+            round.put_bytes(9, 600);
+            let next = position_after(position, round.len());
+            complete_round(&mut round, header.salt, sequence, position);
+            put(position, &round);
+            position = next;
+        }
+    }
+
+    /// The sequence numbers of the valid rounds, and whether the WAL is damaged.
+    fn read(files: [&[u8]; 2]) -> (Vec<u64>, bool) {
+        let files = files.map(|it| FileContent::parse(&Bytes::copy_from_slice(it)));
+        let content = WalContent::of(files);
+        let found = content.records.iter().map(|it| it.header.next_index.0);
+        (found.collect(), content.is_damaged)
+    }
+
+    fn with_damaged_round(mut file: Vec<u8>, round: usize) -> Vec<u8> {
+        file[FIRST_ROUND_POSITION as usize + round * 1024 + 100] ^= 1;
+        file
+    }
+
+    #[test]
+    fn rounds_are_read_in_the_order_of_the_generations() {
+        assert_eq!(
+            read([&file(3, 7..9), &file(2, 5..7)]),
+            (vec![5, 6, 7, 8], false)
+        );
+        assert_eq!(read([&file(1, 0..0), &file(2, 0..0)]), (vec![], false));
+    }
+
+    #[test]
+    fn rounds_of_an_earlier_generation_are_ignored() {
+        let mut reused = file(1, 0..12);
+        write(&mut reused, 3, 14..15);
+        assert_eq!(read([&reused, &file(2, 12..14)]), (vec![12, 13, 14], false));
+    }
+
+    #[test]
+    fn an_invalid_last_round_is_a_torn_write() {
+        let torn = with_damaged_round(file(1, 0..3), 2);
+        assert_eq!(read([&torn, &file(2, 0..0)]), (vec![0, 1], false));
+    }
+
+    #[test]
+    fn an_invalid_round_before_a_valid_one_is_damage() {
+        let empty = file(2, 0..0);
+        let damaged = |round| with_damaged_round(file(1, 0..3), round);
+        assert_eq!(read([&damaged(0), &empty]), (vec![1, 2], true));
+        assert_eq!(read([&damaged(1), &empty]), (vec![0, 2], true));
+        assert_eq!(read([&damaged(2), &file(2, 3..4)]), (vec![0, 1, 3], true));
+        let only = with_damaged_round(file(1, 0..1), 0);
+        assert_eq!(read([&only, &file(2, 1..2)]), (vec![1], true));
+    }
+
+    #[test]
+    fn one_valid_copy_of_the_header_is_enough() {
+        let (mut first, empty) = (file(1, 0..1), file(2, 0..0));
+        first[20] ^= 1;
+        assert_eq!(read([&first, &empty]), (vec![0], false));
+        first[PAGE as usize + 20] ^= 1;
+        assert_eq!(read([&first, &empty]), (vec![], true));
+    }
+
+    #[test]
+    fn a_shortened_or_empty_file_is_damage() {
+        let (first, empty) = (file(1, 0..2), file(2, 0..0));
+        assert_eq!(read([&first[..9_300], &empty]), (vec![0], true));
+        assert_eq!(read([&first, &[]]), (vec![0, 1], true));
+    }
+}
