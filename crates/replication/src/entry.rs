@@ -13,6 +13,7 @@ use ottla_protocol::records::CheckedBatch;
 use ottla_storage::{AppendCondition, CheckedFrame, EntryMeta, Frame, LogId, LogIndex, RaftOnly};
 
 use crate::codec::decode_membership;
+use crate::direct::RaftTurn;
 use crate::ticket::{AppendError, AppendTicketSender};
 use crate::types::{CommittedLeaderId, Membership, RaftLogId, to_log_id, to_raft_log_id};
 
@@ -31,13 +32,23 @@ pub(crate) enum Proposal {
         content: RaftOnly,
         ticket: AppendTicketSender,
     },
+    /// A placeholder for an entry that was [appended directly](crate::direct).
+    Appended(LogId),
 }
 
 impl Proposal {
+    /// Keeps appends from bypassing openraft until the ticket is answered.
+    pub(crate) fn hold(&mut self, turn: RaftTurn) {
+        if let Proposal::Batch { ticket, .. } | Proposal::RaftOnly { ticket, .. } = self {
+            ticket.hold(turn);
+        }
+    }
+
     /// Fails the ticket: the proposal is not appended.
     pub(crate) fn reject(self, error: AppendError) {
-        let (Proposal::Batch { ticket, .. } | Proposal::RaftOnly { ticket, .. }) = self;
-        ticket.answer(Err(error));
+        if let Proposal::Batch { ticket, .. } | Proposal::RaftOnly { ticket, .. } = self {
+            ticket.answer(Err(error));
+        }
     }
 }
 
@@ -184,6 +195,7 @@ impl fmt::Display for Proposal {
                 write!(f, "batch of {} bytes", batch.batch().size_bytes())
             }
             Proposal::RaftOnly { content, .. } => write!(f, "{content:?}"),
+            Proposal::Appended(id) => write!(f, "placeholder for {id}"),
         }
     }
 }

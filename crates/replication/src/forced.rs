@@ -129,6 +129,7 @@ impl Partition {
         if self.leader_epoch() > term {
             return Ok(());
         }
+        let _turn = self.take_raft_turn();
         self.enter_term(term).await?;
         let state = self.log().state();
         if has_forced_membership(self.log(), term) {
@@ -186,6 +187,7 @@ impl Partition {
         &self,
         request: AppendEntriesRequest<TypeConfig>,
     ) -> io::Result<()> {
+        let _turn = self.take_raft_turn();
         match self.raft.append_entries(request).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(rejected)) => Err(io::Error::other(rejected.to_string())),

@@ -23,6 +23,7 @@ use crate::cleaner::{Cleaner, CleanerConfig};
 use crate::cluster::{AssignmentValidity, Cluster, HostedReplica, NoFrames};
 use crate::codec::{encode_membership, encode_vote};
 use crate::corruption::CorruptLogs;
+use crate::lease_renewal::RenewalLimit;
 use crate::limits::LEASE_MS;
 use crate::log_conflict::resolve_conflict;
 use crate::log_store::LogStore;
@@ -49,6 +50,7 @@ pub struct RaftGroups {
     config: Arc<Config>,
     cluster: Option<Arc<Cluster>>,
     corrupt_logs: Arc<CorruptLogs>,
+    renewals: Arc<RenewalLimit>,
 }
 
 /// What is needed to open a partition's replica.
@@ -165,6 +167,7 @@ impl RaftGroups {
             config: Arc::new(config.validate().expect("the settings are constants")),
             cluster,
             corrupt_logs: Arc::default(),
+            renewals: Arc::default(),
         }
     }
 
@@ -395,7 +398,8 @@ impl RaftGroups {
     async fn start(&self, log: Log) -> Result<Partition, OpenPartitionError> {
         let directory = self.dirs.first().meta().directory_id;
         let (clock, damaged) = (self.clock.clone(), Arc::clone(&self.corrupt_logs));
-        let state = ReplicaState::new(self.node_id, directory, log, clock, damaged)?;
+        let renewals = Arc::clone(&self.renewals);
+        let state = ReplicaState::new(self.node_id, directory, log, clock, damaged, renewals)?;
         let machine = PartitionStateMachine::new(state.clone())?;
         let store = LogStore(state.clone());
         let throttle = self.cluster.as_ref().map(|cluster| ReplicationThrottle {
@@ -411,6 +415,7 @@ impl RaftGroups {
         let raft = starting
             .await
             .map_err(|error| OpenPartitionError::Raft(error.to_string()))?;
+        let raft = Arc::new(raft);
         Ok(Partition { state, raft })
     }
 
@@ -424,8 +429,15 @@ impl RaftGroups {
         let endpoint = cluster.map(|cluster| Arc::clone(cluster.endpoint()));
         // Weak, because the cluster has the groups.
         let cluster = cluster.map_or_else(Weak::new, Arc::downgrade);
+        let counted = Weak::clone(&cluster);
+        let replica_count = move || counted.upgrade().map_or(0, |it| it.replica_count());
         let is_dead = move |node| cluster.upgrade().is_some_and(|it| it.is_dead(node));
-        RaftPeerClient::new(state, endpoint, throttle, Arc::new(is_dead))
+        RaftPeerClient::new(
+            state,
+            endpoint,
+            throttle,
+            (Arc::new(is_dead), Arc::new(replica_count)),
+        )
     }
 
     /// Elects the only member of a group; waits until it leads and its first entry is committed.
@@ -533,6 +545,7 @@ async fn adopt_foundation(log: &Log, last: LogId) -> io::Result<()> {
 }
 
 async fn stop_group(partition: Partition, last: fn(&Log) -> io::Result<()>) -> io::Result<()> {
+    partition.stop_direct_appends();
     partition.state.log_failures.stop_retrying();
     partition
         .raft

@@ -51,6 +51,7 @@ impl Partition {
 
     /// Starts an election, if a pre-vote shows that the others would vote for this replica.
     pub(crate) async fn start_election(&self) {
+        let _turn = self.take_raft_turn();
         if let Err(reason) = self.raft.trigger().elect(true).await {
             tracing::debug!(partition = %self.log().name(), %reason, "Could not start a leader election");
         }
@@ -69,6 +70,13 @@ impl Partition {
                 partition = %self.log().name(), %reason,
                 "Could not send a heartbeat to the followers"
             );
+        }
+    }
+
+    /// Retries at once to reach followers that were unreachable.
+    pub(crate) async fn retry_followers(&self) {
+        if let Err(reason) = self.raft.trigger().reset_backoff([]).await {
+            tracing::debug!(partition = %self.log().name(), %reason, "Could not resume replication");
         }
     }
 
@@ -168,6 +176,7 @@ impl Partition {
 
     /// Changes the group's membership by one step. Only its leader can.
     pub(crate) async fn change_members(&self, step: MembershipStep) {
+        let _turn = self.take_raft_turn();
         // openraft rejects a change when the leader's lease has expired.
         if !self.confirm_leadership().await {
             return;
@@ -206,6 +215,7 @@ impl Partition {
     /// now, or to `false` if this one loses leadership.
     pub async fn wait_until_replicated(&self, count: usize) -> bool {
         let next_index = self.log().state().next_index;
+        drop(self.take_raft_turn());
         let mut metrics = self.raft.metrics();
         loop {
             let held = {

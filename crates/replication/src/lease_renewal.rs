@@ -15,21 +15,37 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver as _;
 use ottla_platform::planted::PlantedBug;
-use tokio::time::{Instant, sleep};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::entry::Proposal;
-use crate::limits::LEASE;
+use crate::limits::{LEASE, LEASE_MS};
 use crate::partition::Partition;
 use crate::ticket::AppendError;
 
-/// If renewing takes longer, the waiting proposals are rejected.
-const RENEWAL_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often a renewal is checked for success.
-const POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// The waiting proposals are rejected after this many heartbeats without success, which take about a second, ...
+const HEARTBEATS_MAX: usize = 9;
+/// ... or after this time, if other groups have delayed the heartbeats.
+const RENEWAL_TIMEOUT: Duration = Duration::from_secs(10);
+/// See [`RenewalLimit`].
+const HEARTBEATS_IN_FLIGHT_MAX: usize = 128;
+/// How long a renewal waits for the followers before it sends another heartbeat.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(LEASE_MS / 4);
+
+/// Lets only some of a broker's groups wait for a heartbeat at a time. If thousands sent one together, the responses would
+/// come too late to renew any lease, and all would be sent again.
+pub(crate) struct RenewalLimit(Semaphore);
+
+impl Default for RenewalLimit {
+    fn default() -> RenewalLimit {
+        RenewalLimit(Semaphore::new(HEARTBEATS_IN_FLIGHT_MAX))
+    }
+}
 
 impl Partition {
     /// Hands a proposal to the group, at once if the lease is fresh. Keeps the order of the calls.
-    pub(crate) fn submit(&self, proposal: Proposal) -> Result<(), AppendError> {
+    pub(crate) fn submit(&self, mut proposal: Proposal) -> Result<(), AppendError> {
+        proposal.hold(self.take_raft_turn());
         if self.state.membership.is_only_voter() {
             return self.submit_now(proposal);
         }
@@ -73,7 +89,7 @@ impl Partition {
         self.is_leader() && (is_beyond_doubt || PlantedBug::WatermarkOfStaleLeader.is_active())
     }
 
-    /// Like [`Partition::is_leader_with_lease`], but renews the lease if needed, for one second at most.
+    /// Like [`Partition::is_leader_with_lease`], but renews the lease if needed.
     pub async fn confirm_leadership(&self) -> bool {
         self.is_leader_with_lease() || self.renew_lease().await && self.is_leader_with_lease()
     }
@@ -92,16 +108,23 @@ impl Partition {
 
     async fn renew_lease(&self) -> bool {
         let deadline = Instant::now() + RENEWAL_TIMEOUT;
-        let mut last_heartbeat = None;
-        while !self.is_lease_fresh() && self.is_leader() && Instant::now() < deadline {
-            let is_due = last_heartbeat.is_none_or(|at: Instant| at.elapsed() > LEASE / 4);
-            if is_due && !self.state.lease_tracker.is_given_up() {
-                last_heartbeat = Some(Instant::now());
-                if self.raft.trigger().heartbeat().await.is_err() {
-                    break;
-                }
+        let is_needed = || self.is_leader() && !self.is_lease_fresh();
+        // openraft publishes its metrics after each response, which our own record has by then.
+        let mut metrics = self.raft.metrics();
+        for _ in 0..HEARTBEATS_MAX {
+            if !is_needed() {
+                break;
             }
-            sleep(POLL_INTERVAL).await;
+            let Ok(_permit) = timeout_at(deadline, self.state.renewals.0.acquire()).await else {
+                break;
+            };
+            let may_send = is_needed() && !self.state.lease_tracker.is_given_up();
+            if may_send && self.raft.trigger().heartbeat().await.is_err() {
+                break;
+            }
+            let renewed = async { while is_needed() && metrics.changed().await.is_ok() {} };
+            // After the timeout, the next heartbeat follows.
+            let _ = timeout(HEARTBEAT_INTERVAL, renewed).await;
         }
         self.is_leader() && self.is_lease_fresh()
     }

@@ -11,6 +11,7 @@
 //! - `replica` holds the state of one replica.
 //! - `log_store` and `state_machine` implement the two traits that openraft calls.
 //! - `partition` is the broker's handle to a replica. `leadership`, `lease_renewal` and `quorum` add methods to it.
+//! - `direct` appends to a partition's only replica without openraft.
 //! - `witness` implements voters that store no records.
 //! - `raft_rpc` sends and handles Raft requests.
 //! - `lost_vote` recovers a replica whose last vote may have been lost.
@@ -24,6 +25,7 @@ mod cleaner;
 pub mod cluster;
 mod codec;
 mod corruption;
+mod direct;
 mod entry;
 mod forced;
 mod group_leaders;

@@ -105,6 +105,7 @@ impl Partition {
              truncated. The cause is an unclean leader election, a broker that was started from an old copy of \
              its log directory, or brokers that lost power before syncing the records to disk",
         );
+        self.stop_direct_appends();
         let raft = self.raft.clone();
         tokio::spawn(async move { raft.shutdown().await });
     }

@@ -38,7 +38,17 @@ impl LogStore {
     /// Appends one entry, or `count` entries of one gap.
     fn append_merged(&self, entry: LogEntry, count: u32) -> io::Result<()> {
         let (state, log, id) = (&self.0, &self.0.log, entry.id());
+        let is_in_place = match &entry.payload {
+            Payload::Proposed(Proposal::Appended(appended)) => *appended == id,
+            _ => log.state().next_index == id.index,
+        };
+        if !is_in_place {
+            return Err(io::Error::other(format!(
+                "the entry {id} does not follow the log"
+            )));
+        }
         match entry.payload {
+            Payload::Proposed(Proposal::Appended(_)) => return Ok(()),
             Payload::Blank => log.append_raft_only(id, &RaftOnly::Blank),
             Payload::Membership(membership) => {
                 let members = RaftOnly::Membership(encode_membership(&membership));

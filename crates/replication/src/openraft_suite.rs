@@ -100,6 +100,7 @@ impl StoreBuilder<TypeConfig, AnyStartLogStore, PartitionStateMachine> for Build
             log,
             manual_clock(),
             Arc::default(),
+            Arc::default(),
         )
         .unwrap();
         let machine = PartitionStateMachine::new(shared.clone()).unwrap();

@@ -15,6 +15,7 @@ use ottla_storage::{
 };
 use tokio::task::coop::unconstrained;
 
+use crate::direct::ProposedBatch;
 use crate::entry::Proposal;
 use crate::replica::ReplicaState;
 use crate::state_machine::PartitionStateMachine;
@@ -32,7 +33,8 @@ pub(crate) type Raft = openraft::Raft<TypeConfig, PartitionStateMachine>;
 #[derive(Clone)]
 pub struct Partition {
     pub(crate) state: Arc<ReplicaState>,
-    pub(crate) raft: Raft,
+    /// Cloning openraft's handle would touch several counters.
+    pub(crate) raft: Arc<Raft>,
 }
 
 /// Which records a consumer may read (KIP-98).
@@ -200,12 +202,22 @@ impl Partition {
                 self.state
                     .traffic
                     .count_produced(header.record_count, batch.batch().size_bytes());
-                let proposal = Proposal::Batch {
+                let proposed = ProposedBatch {
                     batch,
                     condition,
                     ticket: sender,
                 };
-                if let Err(error) = self.submit(proposal) {
+                if let Some(ProposedBatch {
+                    batch,
+                    condition,
+                    ticket,
+                }) = self.append_directly(proposed)
+                    && let Err(error) = self.submit(Proposal::Batch {
+                        batch,
+                        condition,
+                        ticket,
+                    })
+                {
                     return AppendTicket::ready(Err(error));
                 }
             }
@@ -421,15 +433,22 @@ impl Partition {
         if Some(last.index) <= self.state.log.state().purged.map(|id| id.index) {
             return Ok(false);
         }
+        let wanted = Some(to_raft_log_id(last));
+        // The snapshot ends where openraft has applied the log, which may be before the direct appends.
+        drop(self.take_raft_turn());
+        let mut applied = self.raft.watch_apply_progress();
+        applied
+            .wait_until_ge(&wanted)
+            .await
+            .map_err(|_| RetentionError::Stopped)?;
         let mut progress = self.raft.watch_snapshot_progress();
         let trigger = self.raft.trigger();
         trigger
             .snapshot()
             .await
             .map_err(|_| RetentionError::Stopped)?;
-        let wanted = to_raft_log_id(last);
         progress
-            .wait_until_ge(&Some(wanted))
+            .wait_until_ge(&wanted)
             .await
             .map_err(|_| RetentionError::Stopped)?;
         trigger

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver as _;
 use ottla_platform::disk::Disk;
 use ottla_platform::sim::SimDisk;
 use ottla_protocol::records::{BatchBuilder, Batches, CheckedBatch, Compression, ProducerStamp};
@@ -391,4 +392,31 @@ async fn scrubbing_respects_its_rate() {
     running.abort();
     assert!(took >= Duration::from_secs(15), "{took:?}");
     assert!(took < Duration::from_secs(30), "{took:?}");
+}
+
+#[tokio::test]
+async fn openraft_learns_of_direct_appends_in_groups_and_before_its_own() {
+    let harness = SingleReplicaHarness::new();
+    let partition = harness.open().await;
+    let untold = || {
+        let known = partition.raft.metrics().borrow_watched().last_log_index;
+        partition.log().state().next_index.0 - 1 - known.unwrap()
+    };
+    for offset in 0..300 {
+        assert_eq!(append(&partition, batch(1)).await, Ok(offset));
+    }
+    assert_eq!(partition.watermarks().high_watermark, Offset(300));
+    assert!((300 - 256..=300).contains(&untold()));
+    // This entry passes through openraft, and so do the batches that are proposed meanwhile.
+    let (deleted, appended) = tokio::join!(
+        partition.delete_records(Offset(10)),
+        append(&partition, batch(1))
+    );
+    assert_eq!((deleted.unwrap(), appended), (Offset(10), Ok(300)));
+    assert!(partition.wait_until_replicated(1).await);
+    assert_eq!(untold(), 0);
+    assert_eq!(append(&partition, batch(1)).await, Ok(301));
+    assert_eq!(untold(), 1);
+    let (_harness, partition) = harness.restart(partition).await;
+    assert_eq!(read_offsets(&partition, 10), Vec::from_iter(10..302));
 }

@@ -8,6 +8,8 @@ use ottla_protocol::Offset;
 use ottla_storage::{DiskFull, Rejection};
 use tokio::sync::oneshot;
 
+use crate::direct::RaftTurn;
+
 /// Where a batch was appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppendedBatch {
@@ -45,12 +47,15 @@ pub struct AppendTicket(oneshot::Receiver<Result<AppendedBatch, AppendError>>);
 
 /// Answers a [`AppendTicket`]; [`AppendError::OutcomeUnknown`] if it is dropped.
 #[derive(Debug)]
-pub(crate) struct AppendTicketSender(oneshot::Sender<Result<AppendedBatch, AppendError>>);
+pub(crate) struct AppendTicketSender {
+    to: oneshot::Sender<Result<AppendedBatch, AppendError>>,
+    turn: Option<RaftTurn>,
+}
 
 impl AppendTicket {
     pub(crate) fn new() -> (AppendTicketSender, AppendTicket) {
         let (to, from) = oneshot::channel();
-        (AppendTicketSender(to), AppendTicket(from))
+        (AppendTicketSender { to, turn: None }, AppendTicket(from))
     }
 
     /// A ticket that is already answered.
@@ -74,7 +79,13 @@ impl Future for AppendTicket {
 impl AppendTicketSender {
     /// If the receiver is gone, the result is dropped.
     pub(crate) fn answer(self, result: Result<AppendedBatch, AppendError>) {
-        let _ = self.0.send(result);
+        // First, so that the caller's next batch can be appended directly.
+        drop(self.turn);
+        let _ = self.to.send(result);
+    }
+
+    pub(crate) fn hold(&mut self, turn: RaftTurn) {
+        self.turn = Some(turn);
     }
 }
 

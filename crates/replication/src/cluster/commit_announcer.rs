@@ -47,6 +47,15 @@ impl CommitAnnouncer {
         }
     }
 
+    /// The groups whose log has grown since their followers were last sent a commit index.
+    pub(super) fn unannounced_groups(&self) -> impl Iterator<Item = u64> {
+        let unannounced = self
+            .groups
+            .iter()
+            .filter(|(_, commit)| !commit.is_announced);
+        unannounced.map(|(group, _)| *group)
+    }
+
     /// Whether the followers were sent a commit index that covers the whole log.
     pub(super) fn is_announced(&self, group: u64, next_index: LogIndex) -> bool {
         let seal = self.groups.get(&group);

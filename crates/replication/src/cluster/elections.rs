@@ -80,6 +80,11 @@ impl ElectionPlanner {
         !self.leaderless.is_empty()
     }
 
+    /// The groups that had no leader then.
+    pub(super) fn leaderless_groups(&self) -> impl ExactSizeIterator<Item = u64> {
+        self.leaderless.keys().copied()
+    }
+
     /// The groups for which this broker should start an election now.
     pub(super) fn plan(
         &mut self,

@@ -29,6 +29,8 @@ const PASSES_PER_FULL_CHECK: u32 = 400;
 const PASSES_AFTER_RETURN: [u32; 2] = [40, 400];
 /// Events within this time after an early pass was requested are handled together.
 const EARLY_PASS_DELAY: Duration = Duration::from_millis(5);
+/// That time grows by this for each group without a leader, because each early pass visits them all.
+const EARLY_PASS_DELAY_PER_GROUP: Duration = Duration::from_micros(20);
 /// How long a change of members may take before it is tried again.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -58,7 +60,9 @@ pub(super) async fn monitor_groups(cluster: Arc<Cluster>) {
             () = cluster.active_groups.pass_requested() => true,
         };
         if is_early {
-            sleep(EARLY_PASS_DELAY).await;
+            let leaderless = lookout.elections.leaderless_groups().len();
+            let more = EARLY_PASS_DELAY_PER_GROUP * u32::try_from(leaderless).unwrap_or(u32::MAX);
+            sleep(EARLY_PASS_DELAY + more.min(cluster.timing.pass_interval)).await;
         }
         lookout.run_pass(&cluster, is_early);
         if !is_early {
@@ -78,7 +82,8 @@ impl GroupMonitor {
         };
         self.disks.run_pass(cluster, now);
         let alive_changed = alive != self.alive;
-        if !alive.is_subset(&self.alive) {
+        let has_returned = !alive.is_subset(&self.alive);
+        if has_returned {
             self.return_pass = self.passes;
         }
         self.alive = alive;
@@ -95,7 +100,13 @@ impl GroupMonitor {
         if repeats {
             self.commit_announcer = CommitAnnouncer::default();
         }
-        let replicas = self.take_active(cluster, alive_changed || checks_all || repeats);
+        if alive_changed || checks_all || repeats {
+            self.active.extend(cluster.registry.groups());
+        }
+        let replicas = self.take_active(cluster, alive_changed || checks || repeats);
+        if has_returned || repeats {
+            retry_followers(&replicas);
+        }
         if checks {
             self.in_sync.check(&replicas, cluster.me(), now);
             cluster.change_members(&replicas, &self.in_sync, now);
@@ -117,15 +128,20 @@ impl GroupMonitor {
         }
     }
 
-    /// The replicas of the groups that are not idle; of all groups if `all` is set.
+    /// The replicas of all groups that are not idle, or only of those that cannot wait for the next check. While a broker is
+    /// down, none of its groups is idle.
     fn take_active(&mut self, cluster: &Cluster, all: bool) -> Vec<(u64, HostedReplica)> {
-        self.active.append(&mut cluster.active_groups.take_woken());
+        let mut groups = cluster.active_groups.take_woken();
+        self.active.extend(&groups);
         if all {
-            self.active.extend(cluster.registry.groups());
+            groups.clone_from(&self.active);
+        } else {
+            groups.extend(self.elections.leaderless_groups());
+            groups.extend(self.commit_announcer.unannounced_groups());
         }
-        let mut replicas = Vec::with_capacity(self.active.len());
+        let mut replicas = Vec::with_capacity(groups.len());
         let mut gone = Vec::new();
-        for group in &self.active {
+        for group in &groups {
             match cluster.registry.get(*group) {
                 // A witness only answers.
                 Some(replica) if !replica.partition.log().identity().is_witness() => {
@@ -179,6 +195,19 @@ impl GroupMonitor {
             && !cluster.changing_members.lock().contains(&group)
             && is_as_wanted()
     }
+}
+
+/// Ends the delays after which the leaders among these replicas would try to reach their followers again.
+fn retry_followers(replicas: &[(u64, HostedReplica)]) {
+    let partitions = replicas.iter().map(|(_, replica)| &replica.partition);
+    let led =
+        partitions.filter(|it| it.leader() == Some(NodeId(it.state.me.0)) && !it.is_sole_replica());
+    let led: Vec<Partition> = led.cloned().collect();
+    tokio::spawn(async move {
+        for partition in led {
+            partition.retry_followers().await;
+        }
+    });
 }
 
 /// Has a replica bootstrap its group or start an election. Raft decides the outcome.

@@ -195,6 +195,10 @@ impl Cluster {
         self.liveness.lock().is_dead(node, self.clock.boottime())
     }
 
+    pub(crate) fn replica_count(&self) -> usize {
+        self.registry.len()
+    }
+
     /// Sends a request about the cluster's metadata to a peer.
     ///
     /// # Errors

@@ -116,6 +116,10 @@ impl ReplicaRegistry {
         self.0.read().get(&group).cloned()
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.0.read().len()
+    }
+
     pub(crate) fn groups(&self) -> Vec<u64> {
         self.0.read().keys().copied().collect()
     }

@@ -5,6 +5,7 @@
 //! - [`service`]: the handling of requests from other brokers.
 
 mod network;
+mod retry;
 mod service;
 mod wire;
 

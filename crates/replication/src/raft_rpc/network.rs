@@ -24,6 +24,7 @@ use ottla_storage::SegmentSnapshot;
 use tokio::time::{Instant, timeout, timeout_at};
 use uuid::Uuid;
 
+use super::retry::{ReplicaCount, retry_delay};
 use super::wire::{self, AppendResponse, PeerVoteRequest};
 use crate::lease::LeaseTracker;
 use crate::replica::ReplicaState;
@@ -46,10 +47,6 @@ const VOTE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a follower may wait for a new commit index if there are no entries to send.
 const COMMIT_DELAY_MAX: Duration = Duration::from_millis(5);
 
-/// How long to wait after a peer was not reached; doubled up to this many times.
-const BACKOFF: Duration = Duration::from_millis(10);
-const BACKOFF_DOUBLINGS_MAX: u32 = 5;
-
 type Rpc<T> = Result<T, RPCError<TypeConfig>>;
 
 /// The client for one member of one group. The factory is an instance without a target.
@@ -63,6 +60,7 @@ pub(crate) struct RaftPeerClient {
     clock: Arc<dyn Clock>,
     state: Weak<ReplicaState>,
     is_dead: IsDead,
+    replica_count: ReplicaCount,
     target: NodeId,
     /// The log directory of the target's replica, according to the group. A replica in another directory is
     /// a different one that has lost its log: nothing is sent to it.
@@ -76,7 +74,7 @@ impl RaftPeerClient {
         state: &Arc<ReplicaState>,
         endpoint: Option<Arc<Endpoint>>,
         throttle: Option<ReplicationThrottle>,
-        is_dead: IsDead,
+        (is_dead, replica_count): (IsDead, ReplicaCount),
     ) -> RaftPeerClient {
         RaftPeerClient {
             group: state.log.identity().group_id,
@@ -86,6 +84,7 @@ impl RaftPeerClient {
             clock: Arc::clone(&state.clock),
             state: Arc::downgrade(state),
             is_dead,
+            replica_count,
             target: NodeId::NONE,
             directory: DirectoryId::default(),
             channel: Channel::Data,
@@ -372,11 +371,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         std::future::ready(Ok(responses)).boxed()
     }
 
-    /// A peer that is restarting, or has not opened its replica yet, is soon tried again.
     fn backoff(&self) -> Option<Backoff> {
-        let rests = (0..)
-            .map(|tries: u32| BACKOFF * 2_u32.saturating_pow(tries.min(BACKOFF_DOUBLINGS_MAX)));
-        Some(Backoff::new(rests))
+        let (is_dead, broker) = (Arc::clone(&self.is_dead), self.target.host());
+        let replica_count = Arc::clone(&self.replica_count);
+        let rest = move |retries| retry_delay(retries, is_dead(broker), replica_count());
+        Some(Backoff::new((0..).map(rest)))
     }
 
     async fn vote(

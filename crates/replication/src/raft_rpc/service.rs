@@ -93,7 +93,7 @@ fn takes_part(partition: &Partition, request: &RaftRequest) -> bool {
 }
 
 async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, PeerError> {
-    let raft = &partition.raft;
+    let (raft, _turn) = (&partition.raft, partition.take_raft_turn());
     if !takes_part(&partition, &request) {
         return Err(PeerError::Unavailable);
     }

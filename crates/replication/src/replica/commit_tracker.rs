@@ -105,7 +105,8 @@ impl CommitTracker {
 
     /// Everything up to `id` is committed and applied; `high_watermark` covers it.
     pub(crate) fn applied(&self, id: LogId, high_watermark: Offset) {
-        self.log.save_committed(id);
+        // openraft applies direct appends after later ones have been committed.
+        self.log.raise_committed(id);
         let before = self
             .high_watermark
             .fetch_max(high_watermark.0, Ordering::AcqRel);

@@ -19,8 +19,10 @@ use super::log_failures::LogFailures;
 use super::observers::ReplicaObservers;
 use crate::codec::decode_vote;
 use crate::corruption::CorruptLogs;
+use crate::direct::DirectAppends;
 use crate::forced::ForcedTerm;
 use crate::lease::LeaseTracker;
+use crate::lease_renewal::RenewalLimit;
 use crate::log_conflict::ConflictingEntry;
 use crate::throttle::PartitionThrottle;
 use crate::traffic::PartitionTraffic;
@@ -40,6 +42,7 @@ pub(crate) struct ReplicaState {
     pub(crate) forced_term: ForcedTerm,
     pub(crate) observers: Arc<ReplicaObservers>,
     pub(crate) commits: CommitTracker,
+    pub(crate) direct: DirectAppends,
     pub(crate) compacted_by_all: CompactedOffset,
     pub(crate) membership: GroupMembership,
     pub(crate) catch_up: CatchUp,
@@ -48,6 +51,7 @@ pub(crate) struct ReplicaState {
     /// When followers last acknowledged this leader.
     pub(crate) lease_tracker: Arc<LeaseTracker>,
     pub(crate) lease_queue: LeaseQueue,
+    pub(crate) renewals: Arc<RenewalLimit>,
     /// Which replicas of the group are throttled while they are not in sync. Lock order: nothing else is
     /// locked while it is held.
     pub(crate) throttle: Arc<RwLock<PartitionThrottle>>,
@@ -66,6 +70,7 @@ impl ReplicaState {
         log: Log,
         clock: Arc<dyn Clock>,
         corrupt_logs: Arc<CorruptLogs>,
+        renewals: Arc<RenewalLimit>,
     ) -> io::Result<Arc<ReplicaState>> {
         let vote = log.read_vote();
         let vote = vote.map(|bytes| decode_vote(&bytes)).transpose()?;
@@ -80,6 +85,7 @@ impl ReplicaState {
             conflicting_entry: ConflictingEntry::default(),
             forced_term: ForcedTerm::default(),
             commits: CommitTracker::new(log.clone(), Arc::clone(&observers)),
+            direct: DirectAppends::default(),
             compacted_by_all: CompactedOffset::default(),
             membership: GroupMembership::new(me, directory, Arc::clone(&observers)),
             catch_up: CatchUp::new(log.clone())?,
@@ -92,6 +98,7 @@ impl ReplicaState {
             election: Arc::default(),
             lease_tracker: Arc::default(),
             lease_queue: LeaseQueue::default(),
+            renewals,
             throttle: Arc::default(),
             witness_gate: WitnessGate::default(),
             traffic: Arc::default(),

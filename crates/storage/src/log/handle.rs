@@ -254,6 +254,12 @@ impl Log {
         self.shared.inner.lock().committed = Some(committed);
     }
 
+    /// Like [`Log::save_committed`], unless a later id is set already.
+    pub fn raise_committed(&self, committed: LogId) {
+        let known = &mut self.shared.inner.lock().committed;
+        *known = Some(committed).max(*known);
+    }
+
     /// The committed log id that was set last; after a crash, possibly an older one.
     pub fn read_committed(&self) -> Option<LogId> {
         self.shared.inner.lock().committed

@@ -196,7 +196,15 @@ impl PendingProduce {
     }
 
     async fn finish(mut self, deadline: Instant) -> ResponseAction {
-        for waiting in std::mem::take(&mut self.waiting) {
+        let mut all = std::mem::take(&mut self.waiting);
+        // Batches are mostly committed in order, so that waiting for the last one first needs only one wake-up.
+        if all
+            .iter()
+            .all(|it| matches!(it.proposed.sent, PendingAppend::Proposed(_)))
+        {
+            all.reverse();
+        }
+        for waiting in all {
             let topic = &mut self.response.responses[waiting.topic];
             let answer = &mut topic.partition_responses[waiting.partition];
             let ProposedBatch {
