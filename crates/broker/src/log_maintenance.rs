@@ -14,11 +14,11 @@ use ottla_broker_state::partitions::ReplicaManager;
 use ottla_config::{Config, LagLimits};
 use ottla_network::server::SocketServer;
 use ottla_platform::clock::Clock;
-use ottla_platform::work::blocking;
+use ottla_platform::work::{DedicatedRuntime, blocking};
 use ottla_replication::{Cleaner, CleanerConfig, Partition};
 use ottla_storage::LogDir;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{MissedTickBehavior, interval};
 
 /// The running maintenance tasks.
@@ -132,13 +132,19 @@ async fn apply_retention(partition: &Partition, now_ms: i64) {
     }
 }
 
-/// Compacts the logs of topics with `cleanup.policy=compact`.
+/// Compacts the logs of topics with `cleanup.policy=compact`, on threads with a low priority if they can be started.
 async fn compact(cleaner: Cleaner, partitions: Arc<ReplicaManager>) {
-    let open = || {
+    let open = move || {
         let open = partitions.open_replicas().into_iter();
         open.map(|replica| replica.partition).collect()
     };
-    cleaner.run(open).await;
+    let Ok(runtime) = DedicatedRuntime::start_background("ottla-cleaner") else {
+        return cleaner.run(open).await;
+    };
+    // The set ends the task when this future is dropped.
+    let mut running = JoinSet::new();
+    running.spawn_on(cleaner.run(open), &runtime.handle());
+    running.join_next().await;
 }
 
 /// Measures the lag of consumer groups.

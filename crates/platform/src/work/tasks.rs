@@ -132,6 +132,14 @@ impl DedicatedRuntime {
         Ok(DedicatedRuntime(Handle::current()))
     }
 
+    /// Starts nothing.
+    ///
+    /// # Errors
+    /// None.
+    pub fn start_background(name: &str) -> io::Result<DedicatedRuntime> {
+        DedicatedRuntime::start(name)
+    }
+
     /// The runtime to spawn tasks on.
     pub fn handle(&self) -> Handle {
         self.0.clone()

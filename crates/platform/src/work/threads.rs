@@ -94,9 +94,22 @@ impl DedicatedRuntime {
     /// # Errors
     /// The operating system has no more threads or file descriptors.
     pub fn start(name: &str) -> io::Result<DedicatedRuntime> {
+        DedicatedRuntime::start_with(name, || ())
+    }
+
+    /// Like [`DedicatedRuntime::start`], for work that yields the processor to clients. That includes its blocking work.
+    ///
+    /// # Errors
+    /// The operating system has no more threads or file descriptors.
+    pub fn start_background(name: &str) -> io::Result<DedicatedRuntime> {
+        DedicatedRuntime::start_with(name, lower_priority)
+    }
+
+    fn start_with(name: &str, prepare_thread: fn()) -> io::Result<DedicatedRuntime> {
         let runtime = Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name(name)
+            .on_thread_start(prepare_thread)
             .enable_all()
             .build()?;
         Ok(DedicatedRuntime(Some(runtime)))
@@ -106,6 +119,19 @@ impl DedicatedRuntime {
     pub fn handle(&self) -> Handle {
         let runtime = self.0.as_ref().expect("it is there until the drop");
         runtime.handle().clone()
+    }
+}
+
+/// Gives the calling thread about a tenth of the processor time of a busy one. Only Linux has priorities for threads.
+fn lower_priority() {
+    const NICENESS_ADDED: i32 = 10;
+    // A new thread has the priority of the one that has started it, so the process's own priority is the base.
+    let process = rustix::process::getpid();
+    if cfg!(target_os = "linux")
+        && let Ok(base) = rustix::process::getpriority_process(Some(process))
+    {
+        // If this fails, the thread keeps its priority.
+        let _ = rustix::process::setpriority_process(None, base + NICENESS_ADDED);
     }
 }
 
