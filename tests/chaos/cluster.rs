@@ -109,7 +109,10 @@ impl ChaosCluster {
             let settings = BrokerSettings {
                 launch: places[number - 1].clone(),
                 ..common.clone()
-            };
+            }
+            // Early and small, so that the faults meet its checkpoints.
+            .with("ottla.wal.start.after.syncs", "100")
+            .with("ottla.wal.bytes", "4194304");
             match scrub_ms {
                 Some(pause) => settings.with("ottla.scrub.interval.ms", pause),
                 None => settings,

@@ -17,6 +17,7 @@ mod mixed;
 mod readers;
 mod run;
 mod value;
+mod wal;
 
 use std::str::FromStr;
 
@@ -43,6 +44,7 @@ pub(crate) fn suite() -> Suite {
         a_cluster_of_released_and_new_brokers_loses_no_acknowledged_records,
     );
     value::add(&mut suite);
+    wal::add(&mut suite);
     suite
 }
 

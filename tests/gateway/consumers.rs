@@ -137,6 +137,8 @@ fn a_subscription_follows_new_and_deleted_topics_and_new_partitions() {
     assert_eq!(consumer.values(1), [1]);
     assert_eq!(consumer.get("/subscription"), json!({"topics": ["a1"]}));
     consumer.fail("POST /subscription", &json!({"topic_pattern": "("}), 40002);
+    let too_long = json!({"topic_pattern": "a".repeat(100_000)});
+    consumer.fail("POST /subscription", &too_long, 422);
     let consumer = consumer.subscribed("b");
     assert_eq!(consumer.values(1), [2]);
 

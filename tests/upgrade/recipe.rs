@@ -43,6 +43,9 @@ use ottla_tests::process::kill_all_on_panic;
 struct RecipeOptions {
     /// The name of the directory for the archives
     name: String,
+    /// Use a small write-ahead log from the start, which the killed broker leaves behind
+    #[arg(long)]
+    write_ahead_log: bool,
 }
 
 /// After this time, background work such as compaction is done.
@@ -50,14 +53,17 @@ const BACKGROUND_WORK_MAX: Duration = Duration::from_secs(3);
 
 fn main() {
     kill_all_on_panic();
-    let target = place::archive_directory().join(RecipeOptions::parse().name);
+    let options = RecipeOptions::parse();
+    let target = place::archive_directory().join(&options.name);
     std::fs::create_dir_all(&target).expect("the directory can be created");
     write(&target.join(place::STOPPED), |directory| {
-        let mut broker = filled_broker(directory);
+        let mut broker = filled_broker(directory, &options);
         write(&target.join(place::BACKUP), |it| backup::write(&broker, it));
         broker.terminate().expect("the broker shuts down");
     });
-    write(&target.join(place::KILLED), |it| filled_broker(it).kill());
+    write(&target.join(place::KILLED), |it| {
+        filled_broker(it, &options).kill()
+    });
 }
 
 /// Packs what `fill` writes into an empty directory.
@@ -68,8 +74,13 @@ fn write(archive: &Path, fill: impl FnOnce(&Path)) {
     println!("{}", archive.display());
 }
 
-fn filled_broker(directory: &Path) -> BrokerProcess {
-    let broker = broker::start_empty(directory);
+fn filled_broker(directory: &Path, options: &RecipeOptions) -> BrokerProcess {
+    let mut broker = broker::start_empty(directory);
+    if options.write_ahead_log {
+        broker.set_config("ottla.wal.start.after.syncs", "0");
+        broker.set_config("ottla.wal.bytes", "1048576");
+        broker.restart().expect("the broker starts again");
+    }
     broker::fill(&broker, directory);
     std::thread::sleep(BACKGROUND_WORK_MAX);
     store::wait_until_copied(directory);

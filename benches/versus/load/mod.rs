@@ -5,6 +5,7 @@ pub(crate) mod bulk;
 pub(crate) mod group;
 pub(crate) mod paced;
 pub(crate) mod reading;
+pub(crate) mod small_batches;
 pub(crate) mod topics;
 pub(crate) mod transactions;
 pub(crate) mod values;

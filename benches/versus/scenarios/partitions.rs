@@ -1,6 +1,6 @@
 //! The same small writes to one, a hundred and a thousand partitions.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use ottla_tests::client::end_offsets;
 
@@ -9,9 +9,9 @@ use super::paced::{REQUEST_CPU, cpu_micros};
 use super::{TOPIC, add_latencies, mib};
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
-use crate::load::bulk::BulkLoad;
 use crate::load::group::BenchGroup;
 use crate::load::paced::PacedLoad;
+use crate::load::small_batches::{BATCH_BYTES, SmallBatchProducer};
 use crate::load::topics::create;
 use crate::machine::disk_written_bytes;
 
@@ -21,12 +21,8 @@ const CONSUME_RECORDS: Figure = higher_is_better("group, records/s");
 const CONSUME_CPU: Figure = lower_is_better("group, CPU µs/record");
 const MEMORY: Figure = lower_is_better("memory after producing, no file's, MiB");
 
-/// The size of a batch with one record of 100 bytes.
-const BATCH_BYTES: u64 = 170;
-const FIRST_STEP_RECORDS: u64 = 20_000;
-/// The number of records is chosen so that each step of the warm-up, and the measurement, take about this long.
-const STEP_SECONDS: f64 = 2.5;
-const MEASURED_SECONDS: f64 = 15.0;
+const WARM_UP_STEP: Duration = Duration::from_secs(3);
+const MEASURED: Duration = Duration::from_secs(15);
 const GROUP_MEMBERS: usize = 4;
 
 /// 5,000 requests a second, each with one record of 1 KiB.
@@ -38,7 +34,7 @@ pub(crate) async fn paced(
         partitions,
         record_bytes: 1_024,
         per_second: 5_000,
-        duration: Duration::from_secs(15),
+        duration: MEASURED,
     };
     let client = brokers.connect().await;
     create(&client, TOPIC, partitions, &[]).await;
@@ -58,43 +54,29 @@ pub(crate) async fn small_batches(
 ) -> Result<MeasuredFigures, String> {
     let client = brokers.connect().await;
     create(&client, TOPIC, partitions, &[]).await;
-    let load = |records| BulkLoad {
-        partitions,
-        record_bytes: 100,
-        records,
-        batch_bytes: 1,
-        ..BulkLoad::of_gib(0.0)
-    };
-    let (mut per_second, mut total) = (FIRST_STEP_RECORDS as f64 / STEP_SECONDS, 0);
-    let step = async || {
-        let sent = load((per_second * STEP_SECONDS) as u64)
-            .send(&client, TOPIC)
-            .await;
-        per_second = sent.records as f64 / sent.elapsed.as_secs_f64();
-        total += sent.records;
-        Ok(sent.records)
-    };
-    brokers.warm_up(step).await?;
+    let mut producer = SmallBatchProducer::start(&client, TOPIC, partitions).await?;
+    brokers
+        .warm_up(async || producer.send_for(WARM_UP_STEP).await)
+        .await?;
     // Work that a broker has put off until after the acknowledgement counts, too.
     let wait_for_segments =
         |records: u64| brokers.wait_until_replicated(TOPIC, partitions, records * BATCH_BYTES);
-    wait_for_segments(total)?;
+    wait_for_segments(producer.records())?;
     let directory = brokers.all()[0].data_directory();
     let starts = end_offsets(&client, TOPIC, partitions).await;
     let written_before = disk_written_bytes(&directory);
     let producing = async {
-        let sent = load((per_second * MEASURED_SECONDS) as u64)
-            .send(&client, TOPIC)
-            .await;
-        wait_for_segments(total + sent.records)?;
+        let begun = Instant::now();
+        let sent = (producer.send_for(MEASURED).await?, begun.elapsed());
+        wait_for_segments(producer.records())?;
         Ok(sent)
     };
-    let (sent, watched) = brokers.measure(producing).await?;
+    let ((sent, elapsed), watched) = brokers.measure(producing).await?;
     let written = disk_written_bytes(&directory).zip(written_before);
-    let records = sent.records as f64;
+    let records = sent as f64;
     let mut turn = vec![
-        (PRODUCE_RECORDS, records / sent.elapsed.as_secs_f64()),
-        (PRODUCE_CPU, cpu_micros(&watched, sent.records)),
+        (PRODUCE_RECORDS, records / elapsed.as_secs_f64()),
+        (PRODUCE_CPU, cpu_micros(&watched, sent)),
     ];
     turn.extend(written.map(|(after, before)| (DISK, (after - before) as f64 / records)));
     turn.push((MEMORY, mib(watched.after.anonymous_bytes)));

@@ -15,7 +15,6 @@ use std::time::Duration;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver as _;
 use ottla_platform::planted::PlantedBug;
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::entry::Proposal;
@@ -24,23 +23,12 @@ use crate::partition::Partition;
 use crate::ticket::AppendError;
 
 /// The waiting proposals are rejected after this many heartbeats without success, which take about a second, ...
-const HEARTBEATS_MAX: usize = 9;
+const HEARTBEATS_MAX: usize = 5;
 /// ... or after this time, if other groups have delayed the heartbeats.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(10);
-/// See [`RenewalLimit`].
-const HEARTBEATS_IN_FLIGHT_MAX: usize = 128;
-/// How long a renewal waits for the followers before it sends another heartbeat.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(LEASE_MS / 4);
-
-/// Lets only some of a broker's groups wait for a heartbeat at a time. If thousands sent one together, the responses would
-/// come too late to renew any lease, and all would be sent again.
-pub(crate) struct RenewalLimit(Semaphore);
-
-impl Default for RenewalLimit {
-    fn default() -> RenewalLimit {
-        RenewalLimit(Semaphore::new(HEARTBEATS_IN_FLIGHT_MAX))
-    }
-}
+/// How long a renewal waits for the followers before it sends another heartbeat. A later response would not make the
+/// lease fresh.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(LEASE_MS / 2);
 
 impl Partition {
     /// Hands a proposal to the group, at once if the lease is fresh. Keeps the order of the calls.
@@ -115,9 +103,10 @@ impl Partition {
             if !is_needed() {
                 break;
             }
-            let Ok(_permit) = timeout_at(deadline, self.state.renewals.0.acquire()).await else {
+            let Ok(permit) = timeout_at(deadline, self.state.renewals.acquire()).await else {
                 break;
             };
+            let sent_at = Instant::now();
             let may_send = is_needed() && !self.state.lease_tracker.is_given_up();
             if may_send && self.raft.trigger().heartbeat().await.is_err() {
                 break;
@@ -125,6 +114,7 @@ impl Partition {
             let renewed = async { while is_needed() && metrics.changed().await.is_ok() {} };
             // After the timeout, the next heartbeat follows.
             let _ = timeout(HEARTBEAT_INTERVAL, renewed).await;
+            self.state.renewals.release(permit, sent_at.elapsed());
         }
         self.is_leader() && self.is_lease_fresh()
     }

@@ -41,6 +41,7 @@ mod members;
 mod partition;
 mod quorum;
 mod raft_rpc;
+mod renewal_limit;
 mod replica;
 mod scrubber;
 mod snapshot;

@@ -128,7 +128,6 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000".to_owned(),
         flush.to_owned(),
         format!("ottla.wal.bytes={}", swarm.wal_bytes),
-        "ottla.wal.start.after.syncs=5".to_owned(),
     ];
     if swarm.faults.contains(&InjectedFault::BitRot) {
         set.push("ottla.scrub.interval.ms=2000".to_owned());
@@ -173,6 +172,10 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
 /// The configuration of a broker on a host. The seeds are host names.
 pub(super) fn config_of(broker: i32, host: &str, seeds: &[String], mut set: Vec<String>) -> Config {
     set.push(format!("node.id={broker}"));
+    set.push("ottla.wal.start.after.syncs=5".to_owned());
+    if !set.iter().any(|it| it.starts_with("ottla.wal.bytes=")) {
+        set.push("ottla.wal.bytes=131072".to_owned());
+    }
     let seeds: Vec<String> = seeds.iter().map(|it| format!("{it}:{PEER_PORT}")).collect();
     let flags = Flags {
         listen: vec![format!("{host}:{CLIENT_PORT}")],

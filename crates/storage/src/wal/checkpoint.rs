@@ -237,6 +237,11 @@ impl DirShared {
 
     /// Removes the files of a WAL that was drained, after the threads have ended.
     pub(crate) fn remove_wal(&self) -> io::Result<()> {
+        if self.wal.state.lock().needs_replay {
+            return Err(io::Error::other(
+                "the write-ahead log has records that are not in their segments",
+            ));
+        }
         files::remove(self)
     }
 

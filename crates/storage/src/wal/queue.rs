@@ -103,6 +103,8 @@ pub(super) struct WalState {
     /// The checkpoint waits for disk space or file descriptors.
     pub(super) lacks_space: bool,
     pub(super) is_stopped: bool,
+    /// The threads have ended while the files had records, so the files must stay for a replay.
+    pub(super) needs_replay: bool,
     stats: WalStats,
 }
 
@@ -275,11 +277,14 @@ impl Wal {
 
     /// Drops the logs and files after the threads have ended. The logs refer to the directory, which would never be freed.
     pub(crate) fn clear(&self) {
+        let mut state = self.state.lock();
         let stopped = WalState {
             is_stopped: true,
+            needs_replay: state.needs_replay || state.used_files().any(|it| !it.logs.is_empty()),
             ..WalState::default()
         };
-        let _state = std::mem::replace(&mut *self.state.lock(), stopped);
+        let _files_and_logs = std::mem::replace(&mut *state, stopped);
+        drop(state);
         // The checkpoint thread holds this lock if it has dropped the last handle of the directory itself.
         if let Some(mut checkpointer) = self.checkpointer.try_lock() {
             *checkpointer = Checkpointer::default();

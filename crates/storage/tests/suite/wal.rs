@@ -346,3 +346,22 @@ fn a_checkpoint_needs_fewer_open_files_than_it_has_logs() {
     let stats = harness.dir.stats();
     assert_eq!((stats.wal.checkpoints, stats.written_frames), (1, 120));
 }
+
+#[test]
+fn a_shutdown_that_cannot_write_the_segments_keeps_the_wal() {
+    let (harness, logs) = with_logs(1, WAL, 1);
+    write_to_all(&harness, &logs, NOW);
+    let expected = contents(&logs);
+    harness.dir.close_files();
+    harness
+        .disk
+        .set_faults(|faults| faults.open_files_max = Some(0));
+    harness.dir.close().unwrap_err();
+    harness
+        .disk
+        .set_faults(|faults| faults.open_files_max = None);
+    harness.dir.close().unwrap_err();
+    assert!(has_wal(&harness));
+    drop(logs);
+    assert_eq!(contents(&open_logs(&harness.after_kill(), 1)), expected);
+}

@@ -1,0 +1,127 @@
+//! An idempotent producer whose requests each have a batch of one record for every partition of a topic, with five
+//! requests in flight. All batches of a request are the same bytes, so that it needs far less CPU time than a broker.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant, SystemTime};
+
+use ottla_client::{BrokerConnection, Client};
+use ottla_protocol::ProducerEpoch;
+use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use ottla_protocol::messages::{InitProducerIdRequest, ProduceRequest, ProduceResponse, StrBytes};
+use ottla_protocol::records::{BatchBuilder, Compression, ProducerStamp};
+use tokio::time::sleep;
+
+/// The size of a batch with one record of 100 bytes.
+pub(crate) const BATCH_BYTES: u64 = 170;
+const IN_FLIGHT: usize = 5;
+const PRODUCE_VERSION: i16 = 12;
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(crate) struct SmallBatchProducer {
+    connection: BrokerConnection,
+    request: ProduceRequest,
+    stamp: ProducerStamp,
+    partitions: u64,
+}
+
+impl SmallBatchProducer {
+    /// Connects to the only broker. Returns when each partition has acknowledged a record.
+    pub(crate) async fn start(
+        client: &Client,
+        topic: &str,
+        partitions: i32,
+    ) -> Result<Self, String> {
+        let broker = client.view().brokers.keys().next().copied();
+        let connection = client.connection(broker.ok_or("there is no broker")?).await;
+        let connection = connection.map_err(text)?;
+        let asking = InitProducerIdRequest::default()
+            .with_transactional_id(None)
+            .with_transaction_timeout_ms(i32::MAX);
+        let assigned = loop {
+            match connection.call(&asking).await.map_err(text)? {
+                response if response.error_code == 0 => break response,
+                _ => sleep(RETRY_INTERVAL).await,
+            }
+        };
+        let data = (0..partitions).map(|it| PartitionProduceData::default().with_index(it));
+        let topic = TopicProduceData::default()
+            .with_name(StrBytes::from_string(topic.to_owned()).into())
+            .with_partition_data(data.collect());
+        let mut producer = SmallBatchProducer {
+            connection,
+            request: ProduceRequest::default()
+                .with_acks(-1)
+                .with_timeout_ms(30_000)
+                .with_topic_data(vec![topic]),
+            stamp: ProducerStamp {
+                producer_id: assigned.producer_id.0,
+                producer_epoch: ProducerEpoch(assigned.producer_epoch),
+                base_sequence: 0,
+                transactional: false,
+            },
+            partitions: partitions.unsigned_abs().into(),
+        };
+        producer.fill_request();
+        // A new partition may not accept records yet. The others take the repeated batch for a duplicate.
+        loop {
+            let response = producer
+                .connection
+                .call_with_version(&producer.request, PRODUCE_VERSION);
+            if check(&response.await.map_err(text)?).is_ok() {
+                return Ok(producer);
+            }
+            sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// The number of records that it has sent.
+    pub(crate) fn records(&self) -> u64 {
+        u64::from(self.stamp.base_sequence.unsigned_abs()) * self.partitions
+    }
+
+    /// Sends requests for this long, and waits for their responses. Returns the number of records.
+    pub(crate) async fn send_for(&mut self, duration: Duration) -> Result<u64, String> {
+        let (begun, before, mut pending) = (Instant::now(), self.records(), VecDeque::new());
+        loop {
+            while pending.len() < IN_FLIGHT && begun.elapsed() < duration {
+                self.fill_request();
+                let sent = self.connection.send(&self.request, PRODUCE_VERSION).await;
+                pending.push_back(sent.map_err(text)?);
+            }
+            let Some(oldest) = pending.pop_front() else {
+                return Ok(self.records() - before);
+            };
+            check(&oldest.response().await.map_err(text)?)?;
+        }
+    }
+
+    fn fill_request(&mut self) {
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        let mut batch = BatchBuilder::new(Compression::None).with_producer(self.stamp);
+        batch.push(now.as_millis() as i64, None, Some(&[b'v'; 100]), &[]);
+        let batch = batch.build().expect("it is not compressed").to_bytes();
+        assert_eq!(batch.len() as u64, BATCH_BYTES);
+        for partition in &mut self.request.topic_data[0].partition_data {
+            partition.records = Some(batch.clone());
+        }
+        self.stamp.base_sequence += 1;
+    }
+}
+
+fn check(response: &ProduceResponse) -> Result<(), String> {
+    let mut partitions = response
+        .responses
+        .iter()
+        .flat_map(|it| &it.partition_responses);
+    match partitions.find(|it| it.error_code != 0) {
+        Some(failed) => Err(format!(
+            "partition {} returned error {}",
+            failed.index, failed.error_code
+        )),
+        None => Ok(()),
+    }
+}
+
+fn text(error: impl std::fmt::Display) -> String {
+    error.to_string()
+}
