@@ -27,7 +27,7 @@ pub(super) fn add(suite: &mut Suite) {
 
 fn settings() -> BrokerSettings {
     BrokerSettings::quick()
-        .with("ottla.wal.start.after.syncs", "0")
+        .with("ottla.wal.start.after.syncs", "1")
         .with("ottla.wal.bytes", "1048576")
 }
 
@@ -74,10 +74,10 @@ async fn record_counts(client: &Client) -> Vec<usize> {
 /// A broker that was killed after it had acknowledged the records.
 fn killed_broker() -> BrokerProcess {
     let mut broker = BrokerProcess::start(BrokerKind::Ottla, settings()).expect("it starts");
-    wait_for_wal(&broker);
     block_on(async {
         let client = connect(&broker).await;
         create_topic(&client, TOPIC, PARTITIONS, &[]).await;
+        wait_for_wal(&broker);
         produce(&client).await;
     });
     assert!(metric(&broker, "ottla_wal_written_bytes_total").expect("it is served") > 0.0);
@@ -146,10 +146,10 @@ fn a_sole_replica_reports_a_lost_write_ahead_log_and_continues() {
 fn a_broker_that_lost_its_write_ahead_log_catches_up_with_the_others() {
     let settings = settings().with("default.replication.factor", "3");
     let mut cluster = ClusterProcesses::start(3, settings).expect("the brokers start");
-    cluster.brokers().iter().for_each(wait_for_wal);
     block_on(async {
         let client = connect_to(&cluster.bootstrap()).await;
         create_topic(&client, TOPIC, PARTITIONS, &[]).await;
+        cluster.brokers().iter().for_each(wait_for_wal);
         produce(&client).await;
     });
     // All die together, so that only the marks keep the first broker from electing a leader without the records.

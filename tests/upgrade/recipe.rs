@@ -77,7 +77,7 @@ fn write(archive: &Path, fill: impl FnOnce(&Path)) {
 fn filled_broker(directory: &Path, options: &RecipeOptions) -> BrokerProcess {
     let mut broker = broker::start_empty(directory);
     if options.write_ahead_log {
-        broker.set_config("ottla.wal.start.after.syncs", "0");
+        broker.set_config("ottla.wal.start.after.syncs", "1");
         broker.set_config("ottla.wal.bytes", "1048576");
         broker.restart().expect("the broker starts again");
     }

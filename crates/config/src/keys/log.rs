@@ -28,9 +28,9 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         "ottla.wal.start.after.syncs",
         SettingType::Long,
         Some("5000"),
-        SettingValidator::AtLeast(0),
+        SettingValidator::AtLeast(1),
         "How many small writes sync their partition's own file before the broker creates the write-ahead log, so that \
-         a broker with little traffic does not need the disk space. If this is 0, the log is created at startup.",
+         a broker with little traffic does not need the disk space.",
     ),
     SettingDefinition::new(
         "ottla.scrub.bytes.per.second",

@@ -94,7 +94,7 @@ fn step(dir: &DirShared) -> Step {
 /// Takes a step in the creation of the WAL. Without enough space it gives up, until the WAL has been missed again.
 fn create(dir: &DirShared, checkpointer: &mut Checkpointer) -> io::Result<Step> {
     let wal = &dir.wal;
-    if wal.small_syncs.load(Ordering::Relaxed) < wal.options.start_after_syncs {
+    if wal.small_syncs.load(Ordering::Relaxed) < wal.options.syncs_before_start() {
         return Ok(Step::Paused(None));
     }
     match continue_creation(dir, std::mem::take(checkpointer)) {

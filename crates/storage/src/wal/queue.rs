@@ -35,11 +35,16 @@ const BUFFER_BYTES_KEPT: usize = 256 << 10;
 pub struct WalOptions {
     /// The size of both files together. 0 disables the WAL.
     pub bytes: u64,
-    /// The WAL is created after this many syncs that it would have saved.
+    /// The WAL is created after this many syncs that it would have saved, and never before the first.
     pub start_after_syncs: u64,
 }
 
 impl WalOptions {
+    /// At least one: a starting broker writes `meta.properties` before it opens its logs, and so does the WAL's creation.
+    pub(super) fn syncs_before_start(&self) -> u64 {
+        self.start_after_syncs.max(1)
+    }
+
     pub(super) fn file_bytes(&self) -> u64 {
         (self.bytes / 2 / PAGE * PAGE).max(FILE_BYTES_MIN)
     }
@@ -157,7 +162,7 @@ impl Wal {
     /// Counts syncs that the WAL would have saved.
     pub(crate) fn count_small_syncs(&self, count: u64) {
         let before = self.small_syncs.fetch_add(count, Ordering::Relaxed);
-        if (before + 1..=before + count).contains(&self.options.start_after_syncs.max(1)) {
+        if (before + 1..=before + count).contains(&self.options.syncs_before_start()) {
             self.notifier.notify();
         }
     }

@@ -497,10 +497,9 @@ fn run(seed: u64, steps: usize, flush: FlushPolicy, cut_at: Option<u64>) -> u64 
         } else {
             0
         },
-        start_after_syncs: 0,
+        start_after_syncs: 1,
     };
     let harness = StorageHarness::open_with_wal(disk, wal).unwrap();
-    harness.run_until_idle();
     let before = harness.disk.operations();
     let mut config = config(flush);
     // Appends to a new segment do not use the WAL.

@@ -12,7 +12,7 @@ use crate::support::*;
 
 const WAL: WalOptions = WalOptions {
     bytes: 2 << 20,
-    start_after_syncs: 0,
+    start_after_syncs: 1,
 };
 const FIRST_SEGMENT: &str = "00000000000000000000.log";
 
