@@ -379,8 +379,18 @@ impl RaftGroups {
                 damage.clone(),
                 frames.unwrap_or_default(),
             );
+            let has_frames = !frames.is_empty();
             let count =
                 blocking(move || Log::repair_frames(&dir, identity, &place, frames)).await??;
+            if count == 0 && has_frames {
+                tracing::warn!(
+                    partition = name, %damage,
+                    "Cannot repair the corrupt log because the affected records have been compacted; this replica \
+                     will copy the log again, and will not vote in leader elections until it has caught up"
+                );
+                on_damage = OnCorruption::Truncate;
+                continue;
+            }
             if count == 0 {
                 return Err(match (&self.cluster, spec.replicas.len()) {
                     (None, _) | (_, 1) => ottla_storage::LogOpenError::Corrupt(damage).into(),

@@ -92,10 +92,6 @@ pub(super) struct SaslExchange {
     account: Option<UserAccount>,
 }
 
-#[expect(
-    clippy::large_enum_variant,
-    reason = "few connections are being authenticated at a time"
-)]
 enum SaslState {
     /// No mechanism is chosen.
     Start,

@@ -40,8 +40,6 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod trust_store;
-#[cfg(test)]
-mod trust_tests;
 mod trusted_client;
 
 pub use client::{client_config, web_client_config};

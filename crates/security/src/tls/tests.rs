@@ -1,5 +1,7 @@
 //! Reads the key stores of `tests/key_stores`, which openssl and keytool have made.
 
+mod trust;
+
 use std::io;
 use std::path::{Path, PathBuf};
 

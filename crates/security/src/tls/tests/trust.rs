@@ -7,14 +7,14 @@ use rustls::pki_types::UnixTime;
 use rustls::{CertificateError, Error};
 use tokio::io::duplex;
 
-use super::identity::KeyStoreError;
-use super::key_store::{identity, trusted_certificates};
-use super::trust_store::{Purpose, TrustStore};
-use super::{
+use crate::secret::Secret;
+use crate::tls::identity::KeyStoreError;
+use crate::tls::key_store::{identity, trusted_certificates};
+use crate::tls::trust_store::{Purpose, TrustStore};
+use crate::tls::{
     ClientAuth, KeyMaterial, ServerCheck, TlsFiles, TlsSettings, TlsVersion, accept, client_config,
     connect, provider, server_tls,
 };
-use crate::secret::Secret;
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/certificates");
 
