@@ -110,21 +110,10 @@ fn replaced(kind: BrokerKind) {
         |config: &str| ottla(&broker).args(["config", "alter", "broker", "1", "--set", config]);
 
     let second = write("second.pem", &new.issue("broker", 2, 2099));
-    Tool::kafka("org.apache.kafka.tools.ConfigCommand")
-        .args([
-            "--bootstrap-server",
-            &broker.bootstrap(),
-            "--entity-type",
-            "brokers",
-            "--entity-name",
-            "1",
-            "--alter",
-        ])
-        .arg("--add-config")
-        .arg(format!(
-            "{PREFIX}.keystore.location={second},{PREFIX}.truststore.type=PEM"
-        ))
-        .succeed();
+    add_with_kafka_configs(
+        &broker,
+        &format!("{PREFIX}.keystore.location={second},{PREFIX}.truststore.type=PEM"),
+    );
     await_certificate_of(&broker, &new_ca);
     // Setting the same path again asks for the file to be read again.
     write("second.pem", &old.issue("broker", 3, 2099));
@@ -170,13 +159,25 @@ fn replaced(kind: BrokerKind) {
     fs::copy(key_store("encrypted.pem"), &second).unwrap();
     broker.restart().unwrap();
     await_certificate_of(&broker, &key_store("ca.pem"));
-    let described = ottla(&broker)
+    check_password_is_hidden(&broker, &second);
+}
+
+fn add_with_kafka_configs(broker: &BrokerProcess, configs: &str) {
+    Tool::kafka("org.apache.kafka.tools.ConfigCommand")
+        .args(["--bootstrap-server", &broker.bootstrap()])
+        .args(["--entity-type", "brokers", "--entity-name", "1"])
+        .args(["--alter", "--add-config", configs])
+        .succeed();
+}
+
+fn check_password_is_hidden(broker: &BrokerProcess, key_store: &str) {
+    let described = ottla(broker)
         .args(["config", "describe", "broker", "1"])
         .succeed();
     described
-        .expect_text(&second)
+        .expect_text(key_store)
         .expect_text("listener.name.ssl.ssl.key.password");
-    let dumped = ottla(&broker)
+    let dumped = ottla(broker)
         .args(["dump", "--records"])
         .arg(broker.partition_directory("__cluster_metadata", 0))
         .succeed();

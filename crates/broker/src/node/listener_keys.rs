@@ -174,8 +174,11 @@ impl ListenerKeys {
 
     /// Whether any listener has new keys.
     fn reload(&mut self, config: &Config, replacement: Replacement) -> bool {
-        let listeners = self.0.iter_mut();
-        listeners.fold(false, |any, it| it.reload(config, replacement) || any)
+        let mut has_new_keys = false;
+        for listener in &mut self.0 {
+            has_new_keys |= listener.reload(config, replacement);
+        }
+        has_new_keys
     }
 }
 
