@@ -48,6 +48,17 @@ pub fn open_files_max() -> Option<u64> {
     getrlimit(Resource::Nofile).current
 }
 
+/// How many segment and index files a broker may keep open: half of its limit. The simulator's number is small, so that
+/// files are closed all the time, and does not depend on the machine.
+pub fn segment_files_max() -> usize {
+    /// More would only cost memory.
+    const FILES_MAX: u64 = 128 << 10;
+    if cfg!(ottla_sim) {
+        return 16;
+    }
+    open_files_max().map_or(FILES_MAX, |limit| FILES_MAX.min(limit / 2)) as usize
+}
+
 /// Memory of this process that is in RAM; `None` where it is not available.
 pub fn resident_bytes() -> Option<u64> {
     status_bytes("VmRSS:")

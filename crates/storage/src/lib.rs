@@ -56,6 +56,7 @@ pub use remote_list::{
 pub use segment_snapshot::{InvalidSegmentSnapshot, SegmentSnapshot};
 pub use transactions::CompletedTransaction;
 pub use wal::{WalOptions, WalStats};
+pub use write_path::submit_together;
 
 /// Largest vote, encoded, that [`Log::save_vote`] takes.
 pub const VOTE_BYTES_MAX: usize = 256;

@@ -219,6 +219,9 @@ pub trait DiskFile: Send + Sync + Debug {
     /// Hints that the page cache need not keep these bytes.
     fn evict(&self, offset: u64, len: usize);
 
+    /// Hints that these bytes should be written to the disk now. Does not wait for that, and makes nothing durable.
+    fn start_writeback(&self, offset: u64, len: u64);
+
     /// Maps the first `len` bytes for reading; `len` may be beyond the end of the file, and bytes appended
     /// later become visible. The mapping stays valid after the file is closed or removed.
     fn map(&self, len: u64) -> io::Result<Arc<dyn Mapping>>;

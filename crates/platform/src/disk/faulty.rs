@@ -156,6 +156,10 @@ impl DiskFile for FaultyFile {
         self.file.evict(offset, len);
     }
 
+    fn start_writeback(&self, offset: u64, len: u64) {
+        self.file.start_writeback(offset, len);
+    }
+
     fn map(&self, len: u64) -> io::Result<Arc<dyn Mapping>> {
         self.file.map(len)
     }

@@ -82,6 +82,18 @@ pub(super) fn evict(file: &File, offset: u64, len: usize) {
 #[cfg(not(target_os = "linux"))]
 pub(super) fn evict(_file: &File, _offset: u64, _len: usize) {}
 
+/// Starts to write these bytes to the disk. Only a hint: the next sync reports a write that fails.
+#[cfg(target_os = "linux")]
+pub(super) fn start_writeback(file: &File, offset: u64, len: u64) {
+    use std::os::fd::AsRawFd;
+    let (offset, len) = (offset.cast_signed(), len.cast_signed());
+    // SAFETY: the call takes no pointers, and the descriptor is open.
+    unsafe { libc::sync_file_range(file.as_raw_fd(), offset, len, libc::SYNC_FILE_RANGE_WRITE) };
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(super) fn start_writeback(_file: &File, _offset: u64, _len: u64) {}
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::FileExt;

@@ -296,6 +296,10 @@ impl DiskFile for RealFile {
         page_cache::evict(&self.0, offset, len);
     }
 
+    fn start_writeback(&self, offset: u64, len: u64) {
+        page_cache::start_writeback(&self.0, offset, len);
+    }
+
     fn map(&self, len: u64) -> io::Result<Arc<dyn Mapping>> {
         Ok(Arc::new(MappedFile::new(&self.0, len)?))
     }

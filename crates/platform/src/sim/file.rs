@@ -106,6 +106,8 @@ impl DiskFile for SimFile {
 
     fn evict(&self, _offset: u64, _len: usize) {}
 
+    fn start_writeback(&self, _offset: u64, _len: u64) {}
+
     fn map(&self, len: u64) -> io::Result<Arc<dyn Mapping>> {
         self.read(|_| ())?;
         Ok(Arc::new(SimMapping {

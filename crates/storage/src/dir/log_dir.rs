@@ -44,8 +44,15 @@ pub struct VolumeSpace {
 /// Resources that are released with the directory.
 struct Owner {
     shared: Arc<DirShared>,
-    workers: Mutex<Vec<Worker>>,
+    workers: Mutex<Workers>,
     lock: Mutex<Option<Box<dyn DirLock>>>,
+}
+
+#[derive(Default)]
+struct Workers {
+    writer: Option<Worker>,
+    flusher: Option<Worker>,
+    checkpointer: Option<Worker>,
 }
 
 impl LogDir {
@@ -104,16 +111,7 @@ impl LogDir {
         strays::forget_removed(&shared)?;
         let dir = LogDir::from_shared(shared, Some(lock));
         if dir.shared.io_driver == IoDriver::Workers {
-            let shared = &dir.shared;
-            dir.start("log-writer", &shared.writer.notifier, writer::run_worker)?;
-            dir.start("log-flusher", &shared.flusher.notifier, flusher::run_worker)?;
-            if shared.wal.is_enabled() {
-                dir.start(
-                    "log-checkpoint",
-                    &shared.wal.notifier,
-                    checkpoint::run_worker,
-                )?;
-            }
+            dir.start_workers()?;
         }
         Ok(dir)
     }
@@ -130,15 +128,21 @@ impl LogDir {
         }
     }
 
-    fn start(
-        &self,
-        name: &str,
-        notifier: &Arc<Notifier>,
-        round: fn(&DirShared) -> WorkerAction,
-    ) -> io::Result<()> {
-        let shared = Arc::clone(&self.shared);
-        let worker = Worker::start(name, Arc::clone(notifier), move || round(&shared))?;
-        self.owner.workers.lock().push(worker);
+    fn start_workers(&self) -> io::Result<()> {
+        let start = |name, notifier: &Arc<Notifier>, round: fn(&DirShared) -> WorkerAction| {
+            let shared = Arc::clone(&self.shared);
+            Worker::start(name, Arc::clone(notifier), move || round(&shared)).map(Some)
+        };
+        let (shared, mut workers) = (&self.shared, self.owner.workers.lock());
+        workers.writer = start("log-writer", &shared.writer.notifier, writer::run_worker)?;
+        workers.flusher = start("log-flusher", &shared.flusher.notifier, flusher::run_worker)?;
+        if shared.wal.is_enabled() {
+            workers.checkpointer = start(
+                "log-checkpoint",
+                &shared.wal.notifier,
+                checkpoint::run_worker,
+            )?;
+        }
         Ok(())
     }
 
@@ -298,9 +302,10 @@ impl LogDir {
             .iter()
             .map(|log| log.inner.lock().derived.producers.len());
         let most_producers = producers.max().unwrap_or_default();
+        let delay = self.shared.background_pace.lock().total_delay();
         self.shared
             .counters
-            .read(logs.len(), most_producers, self.shared.wal.stats())
+            .read(logs.len(), most_producers, delay, self.shared.wal.stats())
     }
 
     /// Ends the threads, and removes the write-ahead log after a last checkpoint. If every log was closed, marks the directory as cleanly shut down, which
@@ -337,7 +342,7 @@ impl LogDir {
 
 impl Owner {
     fn stop(&self) {
-        let mut workers: Vec<_> = self.workers.lock().drain(..).collect();
+        let workers = std::mem::take(&mut *self.workers.lock());
         // A callback may drop the last handle on one of these threads, which then cannot be joined.
         let join = |worker: Option<Worker>| {
             if !worker.is_none_or(Worker::join) {
@@ -349,12 +354,11 @@ impl Owner {
         };
         // The checkpoint thread gives work to the writer, and the writer to the flusher, so they end in that order.
         self.shared.wal.stop();
-        join((workers.len() > 2).then(|| workers.remove(2)));
-        let mut workers = workers.into_iter();
-        for queue in [&self.shared.writer, &self.shared.flusher] {
-            queue.stop();
-            join(workers.next());
-        }
+        join(workers.checkpointer);
+        self.shared.writer.stop();
+        join(workers.writer);
+        self.shared.flusher.stop();
+        join(workers.flusher);
         self.shared.wal.clear();
     }
 }

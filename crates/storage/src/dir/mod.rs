@@ -7,6 +7,7 @@
 //! broker, the list of them that it keeps, and the copies of logs that move between them; the
 //! condition of a disk, the record of a failure, opening the further directories, and offline ones.
 
+mod background_pace;
 mod condition;
 mod failure_record;
 mod folders;

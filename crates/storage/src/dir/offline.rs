@@ -34,6 +34,7 @@ impl LogDir {
         let options = LogDirOptions {
             clock: Arc::clone(&first.shared.clock),
             io_driver: IoDriver::Manual,
+            open_files_max: 100,
             mapped_files_max: 0,
             reserve_bytes: 0,
             wal: crate::WalOptions::default(),

@@ -29,6 +29,8 @@ pub struct LogDirOptions {
     /// Clock for creation times, delayed deletion and timers.
     pub clock: Arc<dyn Clock>,
     pub io_driver: IoDriver,
+    /// Maximum number of open segment and index files, apart from those that are in use or wait for a sync.
+    pub open_files_max: usize,
     /// Maximum number of mapped segments; beyond it the least recently used are unmapped. 0: never
     /// map.
     pub mapped_files_max: usize,
@@ -78,6 +80,8 @@ pub struct LogDirStats {
     pub max_producers: u64,
     /// Producers evicted before they expired, because a log had too many.
     pub evicted_producers: u64,
+    /// How long uploads and compaction have waited for producers.
+    pub background_delay: Duration,
     pub wal: WalStats,
 }
 
@@ -100,6 +104,7 @@ impl LogDirStats {
             open_logs: self.open_logs + other.open_logs,
             max_producers: self.max_producers.max(other.max_producers),
             evicted_producers: self.evicted_producers + other.evicted_producers,
+            background_delay: self.background_delay + other.background_delay,
             wal: self.wal.plus(other.wal),
         }
     }
@@ -108,6 +113,8 @@ impl LogDirStats {
 /// The counters behind [`LogDirStats`].
 #[derive(Debug, Default)]
 pub(crate) struct LogDirCounters {
+    /// Bytes of the batches that were appended to logs other than the metadata.
+    produced_bytes: AtomicU64,
     written_bytes: AtomicU64,
     written_frames: AtomicU64,
     writes: AtomicU64,
@@ -121,6 +128,15 @@ pub(crate) struct LogDirCounters {
 }
 
 impl LogDirCounters {
+    pub(crate) fn record_produced(&self, bytes: u32) {
+        self.produced_bytes
+            .fetch_add(bytes.into(), Ordering::Relaxed);
+    }
+
+    pub(super) fn produced_bytes(&self) -> u64 {
+        self.produced_bytes.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn record_write(&self, frames: usize, bytes: u64) {
         self.writes.fetch_add(1, Ordering::Relaxed);
         self.written_frames
@@ -155,6 +171,7 @@ impl LogDirCounters {
         &self,
         open_logs: usize,
         most_producers: usize,
+        background_delay: Duration,
         wal: WalStats,
     ) -> LogDirStats {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
@@ -171,6 +188,7 @@ impl LogDirCounters {
             open_logs: open_logs as u64,
             max_producers: most_producers as u64,
             evicted_producers: get(&self.evicted_producers),
+            background_delay,
             wal,
         }
     }

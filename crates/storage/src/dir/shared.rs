@@ -15,9 +15,11 @@ use ottla_platform::clock::Clock;
 use ottla_platform::disk::{Disk, DiskFile, FileSystemSync, is_resource_exhausted};
 use ottla_platform::process::address_space_bytes;
 use ottla_platform::work;
+use ottla_protocol::Offset;
 use parking_lot::Mutex;
 
 use super::DirectoryMeta;
+use super::background_pace::BackgroundPace;
 use super::condition::SlowFlushes;
 use super::group_sync::GroupSync;
 use super::journal::{JournalStamps, StateJournal};
@@ -27,7 +29,7 @@ use super::sync_strategy::{SyncMethod, SyncStrategy};
 use super::trash::Trash;
 use crate::PartitionIdentity;
 use crate::log::LogShared;
-use crate::segment::MappingCache;
+use crate::segment::{MappingCache, OpenFileCache, SegmentFiles};
 use crate::wal::{Wal, checkpoint};
 use crate::write_path::{InlineWriteBackoff, WorkQueue, flusher, sync_written, writer};
 
@@ -77,11 +79,13 @@ pub(crate) struct DirShared {
     /// Logs to be flushed at a time of the monotonic clock.
     pub(crate) timers: Mutex<Vec<(Duration, Weak<LogShared>)>>,
     pub(crate) group_sync: GroupSync,
+    pub(crate) open_files: Arc<OpenFileCache>,
     pub(crate) mappings: MappingCache,
     pub(crate) trash: Mutex<Trash>,
     /// Files of closed logs that no caller waits for.
     pub(crate) unsynced: Mutex<UnsyncedFiles>,
     pub(crate) counters: LogDirCounters,
+    pub(crate) background_pace: Mutex<BackgroundPace>,
     /// As of the last maintenance.
     pub(crate) volume: Mutex<Option<super::VolumeSpace>>,
     pub(crate) full: AtomicBool,
@@ -125,10 +129,12 @@ impl DirShared {
             flusher: WorkQueue::default(),
             timers: Mutex::default(),
             group_sync: GroupSync::default(),
+            open_files: Arc::new(OpenFileCache::new(options.open_files_max)),
             mappings: MappingCache::new(options.mapped_files_max, address_space_bytes() / 4),
             trash: Mutex::default(),
             unsynced: Mutex::default(),
             counters: LogDirCounters::default(),
+            background_pace: Mutex::default(),
             volume: Mutex::default(),
             full: AtomicBool::new(false),
             failure: OnceLock::new(),
@@ -178,6 +184,12 @@ impl DirShared {
     pub(crate) fn record_wal(&self, has_wal: bool) -> io::Result<()> {
         let _format = self.format.lock();
         DirectoryMeta::set_has_wal(&*self.disk, &self.path, has_wal)
+    }
+
+    /// The files of a segment in one of this directory's partition directories. None is opened yet.
+    pub(crate) fn segment_files(&self, directory: Arc<Path>, base_offset: Offset) -> SegmentFiles {
+        let (disk, open_files) = (Arc::clone(&self.disk), Arc::clone(&self.open_files));
+        SegmentFiles::new(disk, open_files, directory, base_offset)
     }
 
     pub(crate) fn open_logs(&self) -> Vec<Arc<LogShared>> {

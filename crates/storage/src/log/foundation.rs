@@ -232,11 +232,8 @@ impl LogFoundation {
     }
 
     fn files(&self, base_offset: Offset) -> Arc<SegmentFiles> {
-        Arc::new(SegmentFiles::new(
-            Arc::clone(&self.future.dir.shared.disk),
-            self.future.path().into(),
-            base_offset,
-        ))
+        let dir = &self.future.dir.shared;
+        Arc::new(dir.segment_files(self.future.path().into(), base_offset))
     }
 
     /// Links the frames below an index of the last segment.

@@ -22,7 +22,7 @@ use crate::config::LogConfig;
 use crate::derived_state::DerivedState;
 use crate::dir::{DirShared, JournaledState, LogDir, LogSlot};
 use crate::recent_writes::RecentWrites;
-use crate::segment::{Segment, SegmentFiles, SegmentHeader};
+use crate::segment::{Segment, SegmentHeader};
 use crate::tail::Tail;
 use crate::write_path::{WriteProgress, create_segment};
 use crate::{LogIndex, PartitionIdentity, SegmentSnapshot};
@@ -242,11 +242,7 @@ fn create(
     }
     let disk = &dir.disk;
     disk.create_dir_all(directory)?;
-    let files = Arc::new(SegmentFiles::new(
-        Arc::clone(disk),
-        Arc::clone(directory),
-        Offset::ZERO,
-    ));
+    let files = Arc::new(dir.segment_files(Arc::clone(directory), Offset::ZERO));
     let head = first_segment_header(dir.clock.now_ms());
     let mut unsynced = create_segment(&files, &head, None)?;
     unsynced.push(partition_file::write(&**disk, directory, &identity)?);

@@ -206,7 +206,9 @@ impl LogRecovery<'_> {
         previous: Option<&SegmentCandidate>,
     ) -> io::Result<SegmentCandidate> {
         let disk = &self.dir.disk;
-        let files = SegmentFiles::new(Arc::clone(disk), Arc::clone(&self.directory), base_offset);
+        let files = self
+            .dir
+            .segment_files(Arc::clone(&self.directory), base_offset);
         let len = disk
             .open(&files.path(SegmentFileKind::Log), OpenMode::Read)?
             .len()?;
@@ -335,12 +337,10 @@ impl LogRecovery<'_> {
         for candidate in discarded {
             candidate.files.remove()?;
         }
-        let disk = Arc::clone(&self.dir.disk);
-        let files = Arc::new(SegmentFiles::new(
-            disk,
-            Arc::clone(&self.directory),
-            Offset::ZERO,
-        ));
+        let files = Arc::new(
+            self.dir
+                .segment_files(Arc::clone(&self.directory), Offset::ZERO),
+        );
         let head = super::open::first_segment_header(self.dir.clock.now_ms());
         let unsynced = crate::write_path::create_segment(&files, &head, None)?;
         self.dir.sync(&unsynced, &[&*self.directory])?;

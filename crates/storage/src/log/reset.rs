@@ -12,7 +12,7 @@ use super::remote::{self, RemoteState};
 use super::shared::{LogInner, LogShared};
 use crate::derived_state::DerivedState;
 use crate::dir::DirShared;
-use crate::segment::{Segment, SegmentFiles, SegmentHeader, parse_file_name};
+use crate::segment::{Segment, SegmentHeader, parse_file_name};
 use crate::tail::Tail;
 use crate::write_path::create_segment;
 use crate::{LogIndex, SegmentSnapshot, small_file};
@@ -127,7 +127,7 @@ fn install(
         ..snapshot.clone()
     };
     let head = SegmentHeader::after(&snapshot, 0, dir.clock.now_ms());
-    let files = SegmentFiles::new(Arc::clone(disk), Arc::clone(directory), head.base_offset);
+    let files = dir.segment_files(Arc::clone(directory), head.base_offset);
     let unsynced = create_segment(&files, &head, Some(&snapshot.encode()))?;
     unsynced.iter().try_for_each(|file| file.sync_data())?;
     disk.sync_dir(directory)?;

@@ -79,9 +79,10 @@ impl LogShared {
     }
 
     pub(crate) fn segment_files(&self, base_offset: Offset) -> Arc<SegmentFiles> {
-        let disk = Arc::clone(&self.dir.disk);
-        let directory = Arc::clone(&self.directory);
-        Arc::new(SegmentFiles::new(disk, directory, base_offset))
+        Arc::new(
+            self.dir
+                .segment_files(Arc::clone(&self.directory), base_offset),
+        )
     }
 
     /// The log's state, for a caller that gives it to the journal after releasing the log's lock.
@@ -110,6 +111,12 @@ impl LogShared {
         inner.recent_writes.append(inner.derived.next_offset, now);
         let producers = inner.derived.producers.len();
         let pushed = inner.push(unwritten);
+        if let Ok(meta) = &pushed
+            && meta.kind == EntryKind::Batch
+            && !self.identity.is_metadata()
+        {
+            self.dir.counters.record_produced(meta.size_bytes);
+        }
         self.warn_about_producers(producers, inner.derived.producers.len());
         pushed
     }

@@ -12,6 +12,7 @@ use ottla_protocol::Offset;
 use parking_lot::Mutex;
 
 use super::index_entries::{FixedSizeEntry, IndexFileReader};
+use super::open_files::{FileHandles, OpenFileCache};
 use super::{LogBytes, SEGMENT_HEADER_LEN, copy_readable, file_name};
 use crate::SegmentSnapshot;
 use crate::small_file::{self, temporary_path};
@@ -64,13 +65,11 @@ pub(crate) struct SegmentFiles {
     disk: Arc<dyn Disk>,
     directory: Arc<Path>,
     pub(crate) base_offset: Offset,
-    handles: Mutex<[Option<Arc<dyn DiskFile>>; SegmentFileKind::ALL.len()]>,
+    open_files: Arc<OpenFileCache>,
+    handles: Arc<FileHandles>,
     mapped: Mutex<Option<Mapped>>,
     /// Read since the mapping cache or log maintenance last checked.
     used: AtomicBool,
-    /// The segment was removed or replaced: no file is opened any more, because another segment may
-    /// have its name.
-    retired: AtomicBool,
     /// End of the space allocated for the log.
     pub(crate) allocated: AtomicU64,
 }
@@ -85,6 +84,7 @@ struct Mapped {
 impl SegmentFiles {
     pub(crate) fn new(
         disk: Arc<dyn Disk>,
+        open_files: Arc<OpenFileCache>,
         directory: Arc<Path>,
         base_offset: Offset,
     ) -> SegmentFiles {
@@ -92,10 +92,10 @@ impl SegmentFiles {
             disk,
             directory,
             base_offset,
-            handles: Mutex::default(),
+            open_files,
+            handles: Arc::default(),
             mapped: Mutex::default(),
             used: AtomicBool::new(false),
-            retired: AtomicBool::new(false),
             allocated: AtomicU64::new(0),
         }
     }
@@ -106,15 +106,17 @@ impl SegmentFiles {
 
     /// The open file; creates it if it does not exist.
     pub(crate) fn open(&self, kind: SegmentFileKind) -> io::Result<Arc<dyn DiskFile>> {
-        let handle = &mut self.handles.lock()[kind as usize];
-        if let Some(file) = handle {
+        let mut handles = self.handles.lock();
+        if let Some(file) = &handles[kind as usize] {
             return Ok(Arc::clone(file));
         }
-        if self.retired.load(Ordering::Acquire) {
+        if self.handles.is_retired() {
             return Err(io::ErrorKind::NotFound.into());
         }
         let file = self.disk.open(&self.path(kind), OpenMode::Create)?;
-        *handle = Some(Arc::clone(&file));
+        handles[kind as usize] = Some(Arc::clone(&file));
+        drop(handles);
+        self.open_files.admit(&self.handles, kind);
         Ok(file)
     }
 
@@ -150,7 +152,7 @@ impl SegmentFiles {
     pub(crate) fn read(&self, kind: SegmentFileKind) -> io::Result<Option<Vec<u8>>> {
         let path = self.path(kind);
         let file = small_file::read_available(&*self.disk, &path)?;
-        if self.retired.load(Ordering::Acquire) {
+        if self.handles.is_retired() {
             // the file may be another segment's, or missing because this segment was removed
             return Err(io::ErrorKind::NotFound.into());
         }
@@ -201,7 +203,7 @@ impl SegmentFiles {
         let copy = temporary_path(&path);
         let lost_bytes = copy_readable(&*self.disk, &path, &copy)?;
         let mut handles = self.handles.lock();
-        if self.retired.load(Ordering::Acquire) {
+        if self.handles.is_retired() {
             self.disk.remove_file(&copy)?;
             return Err(io::ErrorKind::NotFound.into());
         }
@@ -248,8 +250,7 @@ impl SegmentFiles {
 
     /// Prevents files from being opened. On return none is being opened; open files stay open.
     pub(crate) fn retire(&self) {
-        let _no_file_is_being_opened = self.handles.lock();
-        self.retired.store(true, Ordering::Release);
+        self.handles.retire();
     }
 
     /// Closes files and mapping unless they were read recently; they are reopened when needed.
@@ -411,7 +412,11 @@ mod tests {
     fn segments(count: i64) -> Vec<Arc<SegmentFiles>> {
         let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(0));
         let directory: Arc<Path> = Path::new("").into();
-        let new = |base| SegmentFiles::new(Arc::clone(&disk), Arc::clone(&directory), base);
+        let cache = Arc::new(OpenFileCache::new(100));
+        let new = |base| {
+            let (disk, cache) = (Arc::clone(&disk), Arc::clone(&cache));
+            SegmentFiles::new(disk, cache, Arc::clone(&directory), base)
+        };
         (0..count).map(|base| Arc::new(new(Offset(base)))).collect()
     }
 

@@ -1,7 +1,7 @@
 //! Segments: the files that make up a log.
 //!
 //! In reading order: file names, the segment header, index entries, which frames get one, the files
-//! of one segment, its bytes, the segment itself, a view of it for readers, a cursor over its
+//! of one segment, the limit on open files, a segment's bytes, the segment itself, a view of it for readers, a cursor over its
 //! frames.
 
 mod bytes;
@@ -10,6 +10,7 @@ mod files;
 mod header;
 mod index_entries;
 mod name;
+mod open_files;
 mod salvage;
 mod sparse_indexes;
 mod state;
@@ -24,6 +25,7 @@ pub(crate) use index_entries::{
     FixedSizeEntry, IndexFileReader, OffsetEntry, RaftEntry, TimeEntry,
 };
 pub(crate) use name::{file_name, parse_file_name};
+pub(crate) use open_files::OpenFileCache;
 pub(crate) use salvage::copy_readable;
 pub(crate) use sparse_indexes::{SegmentTimestamps, SparseIndexes};
 pub(crate) use state::{AbortedIndex, Segment};

@@ -3,6 +3,9 @@
 //! A checkpoint writes and syncs the segments of all logs that have records in a file, a few logs in each step. Then it
 //! gives the file a new header. No step waits for another thread: a log that the writer or the flusher is working on is
 //! tried again later.
+//!
+//! The rounds of the WAL wait behind a checkpoint's writes. So a checkpoint that has time syncs one log in each step, and
+//! then rests for as long as that took.
 
 use std::collections::VecDeque;
 use std::io;
@@ -21,7 +24,10 @@ use crate::log::LogShared;
 use crate::write_path::{log_closed_error, sync_written, writer};
 use crate::{LogIndex, PartitionIdentity};
 
-/// The number of logs that a step writes and syncs. The rounds of the WAL share the disk with it.
+/// A checkpoint has time for this long, and only if it has at most this many logs.
+const UNHURRIED_TIME: Duration = Duration::from_secs(5);
+const UNHURRIED_LOGS_MAX: usize = 2_000;
+/// The number of logs that a step writes and syncs otherwise.
 const LOGS_PER_STEP: usize = 128;
 /// The pause while other threads work on the remaining logs.
 const BUSY_PAUSE: Duration = Duration::from_millis(1);
@@ -38,14 +44,20 @@ pub(super) enum Checkpointer {
     Unused,
     Creating(NewFiles),
     Idle,
-    /// The logs of the oldest sealed file that remain, each with the index below which its frames must become durable.
-    Syncing(VecDeque<(Arc<LogShared>, LogIndex)>),
+    Syncing {
+        /// The logs of the oldest sealed file that remain, each with the index below which its frames must become durable.
+        logs: VecDeque<(Arc<LogShared>, LogIndex)>,
+        /// On the monotonic clock.
+        unhurried_until: Duration,
+    },
 }
 
 /// The result of a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
     Progressed,
+    /// The same, and the disk is left to others for this long.
+    Rests(Duration),
     /// There is nothing to do for this long, or until the thread is woken.
     Paused(Option<Duration>),
 }
@@ -57,13 +69,16 @@ pub(crate) fn run_worker(dir: &DirShared) -> WorkerAction {
     }
     match step(dir) {
         Step::Progressed => WorkerAction::Wait(Some(Duration::ZERO)),
+        Step::Rests(time) => WorkerAction::Wait(Some(time)),
         Step::Paused(at_most) => WorkerAction::Wait(at_most),
     }
 }
 
 /// Takes one step on the caller's thread. Returns whether there was anything to do.
 pub(crate) fn run_pending(dir: &DirShared) -> bool {
-    dir.wal.is_enabled() && !dir.wal.state.lock().is_stopped && step(dir) == Step::Progressed
+    dir.wal.is_enabled()
+        && !dir.wal.state.lock().is_stopped
+        && !matches!(step(dir), Step::Paused(_))
 }
 
 fn step(dir: &DirShared) -> Step {
@@ -74,8 +89,11 @@ fn step(dir: &DirShared) -> Step {
     let result = match checkpointer {
         Checkpointer::Unused | Checkpointer::Creating(_) => create(dir, checkpointer),
         Checkpointer::Idle => Ok(begin(dir, checkpointer)),
-        Checkpointer::Syncing(logs) if logs.is_empty() => complete(dir, checkpointer),
-        Checkpointer::Syncing(logs) => sync_some(dir, logs),
+        Checkpointer::Syncing { logs, .. } if logs.is_empty() => complete(dir, checkpointer),
+        Checkpointer::Syncing {
+            logs,
+            unhurried_until,
+        } => continue_syncing(dir, logs, *unhurried_until),
     };
     let lacks_space = result.as_ref().is_err_and(is_resource_exhausted);
     dir.wal.state.lock().lacks_space = lacks_space;
@@ -153,12 +171,35 @@ fn begin(dir: &DirShared, checkpointer: &mut Checkpointer) -> Step {
         let logged_index = log.inner.lock().writes.logged_index;
         (log, logged_index)
     };
-    *checkpointer = Checkpointer::Syncing(logs.into_iter().map(with_index).collect());
+    let is_small = logs.len() <= UNHURRIED_LOGS_MAX;
+    *checkpointer = Checkpointer::Syncing {
+        logs: logs.into_iter().map(with_index).collect(),
+        unhurried_until: if is_small { now + UNHURRIED_TIME } else { now },
+    };
     Step::Progressed
 }
 
-fn sync_some(dir: &DirShared, logs: &mut VecDeque<(Arc<LogShared>, LogIndex)>) -> io::Result<Step> {
-    let count = logs.len().min(LOGS_PER_STEP);
+fn continue_syncing(
+    dir: &DirShared,
+    logs: &mut VecDeque<(Arc<LogShared>, LogIndex)>,
+    unhurried_until: Duration,
+) -> io::Result<Step> {
+    let began = dir.clock.monotonic();
+    if began >= unhurried_until || dir.wal.state.lock().is_checkpoint_urgent() {
+        return sync_some(dir, logs, LOGS_PER_STEP);
+    }
+    Ok(match sync_some(dir, logs, 1)? {
+        Step::Progressed => Step::Rests(dir.clock.monotonic().saturating_sub(began)),
+        other => other,
+    })
+}
+
+fn sync_some(
+    dir: &DirShared,
+    logs: &mut VecDeque<(Arc<LogShared>, LogIndex)>,
+    count_max: usize,
+) -> io::Result<Step> {
+    let count = logs.len().min(count_max);
     let mut some: Vec<_> = logs.drain(..count).collect();
     let is_left = |(log, index): &(Arc<LogShared>, LogIndex)| {
         let inner = log.inner.lock();
@@ -225,7 +266,10 @@ impl DirShared {
     pub(crate) fn drain_wal(&self) -> io::Result<()> {
         // A WAL that is being created must not become active afterwards.
         let checkpointer = self.wal.checkpointer.lock();
-        let exists = matches!(*checkpointer, Checkpointer::Idle | Checkpointer::Syncing(_));
+        let exists = matches!(
+            *checkpointer,
+            Checkpointer::Idle | Checkpointer::Syncing { .. }
+        );
         if exists {
             self.wal.set_active(false);
         } else {
@@ -268,6 +312,7 @@ impl DirShared {
             if let Err(error) = self.check() {
                 break Err(error);
             }
+            state.is_checkpoint_awaited = true;
             if self.has_threads() {
                 self.wal.checkpoint_ended.wait_for(&mut state, RETRY);
             } else {

@@ -105,6 +105,8 @@ pub(super) struct WalState {
     pub(super) sealed: VecDeque<WalFile>,
     /// The current file is to be sealed after the next round.
     is_seal_requested: bool,
+    /// A caller waits for the next checkpoint to end.
+    pub(super) is_checkpoint_awaited: bool,
     /// The checkpoint waits for disk space or file descriptors.
     pub(super) lacks_space: bool,
     pub(super) is_stopped: bool,
@@ -323,7 +325,14 @@ impl WalState {
         if let Some(sealed) = self.sealed.pop_front() {
             self.add_empty(sealed.file, header);
             self.stats.checkpoints += 1;
+            self.is_checkpoint_awaited = false;
         }
+    }
+
+    /// Whether somebody waits for the checkpoint, or its file will soon be needed.
+    pub(super) fn is_checkpoint_urgent(&self) -> bool {
+        let is_half_full = |it: &WalFile| it.position > it.header.file_bytes / 2;
+        self.is_checkpoint_awaited || self.current.as_ref().is_none_or(is_half_full)
     }
 
     fn seal(&mut self) {

@@ -15,7 +15,7 @@ use super::files;
 use super::format::{Record, WalContent};
 use crate::dir::{DirShared, DirectoryMeta, PartitionDirectory, partition_directories};
 use crate::log::mark_lost_in_wal;
-use crate::segment::{SegmentFileKind, SegmentFiles};
+use crate::segment::SegmentFileKind;
 use crate::{LogIndex, PartitionIdentity};
 
 /// Most files that are kept open until they are synced.
@@ -121,7 +121,7 @@ fn write_segment(
     records: &[Record],
 ) -> io::Result<Option<Arc<dyn DiskFile>>> {
     let base_offset = records[0].header.base_offset;
-    let files = SegmentFiles::new(Arc::clone(&dir.disk), directory.into(), base_offset);
+    let files = dir.segment_files(directory.into(), base_offset);
     let file = match dir
         .disk
         .open(&files.path(SegmentFileKind::Log), OpenMode::Write)

@@ -14,13 +14,14 @@
 //! the write, unless they are behind a vote, a membership or a remote change that is not durable.
 //! [`progress`] has the state of all this
 //! for one log: how far its frames are ([`Stage`]), and what it waits for from the two workers ([`WorkerState`]).
-//! [`work_queue`] holds the logs that wait for a worker.
+//! [`work_queue`] holds the logs that wait for a worker, and [`together`] wakes the flusher once for a whole request.
 
 mod flush_work;
 pub(crate) mod flusher;
 mod logging;
 mod progress;
 mod submit;
+mod together;
 mod work_queue;
 mod write_work;
 pub(crate) mod writer;
@@ -28,6 +29,7 @@ pub(crate) mod writer;
 pub(crate) use logging::sync_written;
 pub(crate) use progress::{Stage, WriteProgress};
 pub(crate) use submit::log_closed_error;
+pub use together::submit_together;
 pub(crate) use work_queue::WorkQueue;
 pub(crate) use write_work::SegmentRoll;
 pub(crate) use writer::{InlineWriteBackoff, create_segment};

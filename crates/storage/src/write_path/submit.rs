@@ -104,7 +104,7 @@ impl LogShared {
     pub(super) fn queue_round(self: &Arc<Self>, mut inner: MutexGuard<'_, LogInner>) {
         if inner.writes.flusher.request() {
             drop(inner);
-            self.dir.flusher.push(Arc::clone(self));
+            self.dir.flusher.push_with_others(Arc::clone(self));
         }
     }
 
@@ -218,6 +218,7 @@ mod tests {
         let options = LogDirOptions {
             clock: Arc::new(ManualClock::at(1_000)),
             io_driver: IoDriver::Manual,
+            open_files_max: 100,
             mapped_files_max: 0,
             reserve_bytes: 0,
             wal: WalOptions::default(),

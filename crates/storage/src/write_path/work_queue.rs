@@ -7,6 +7,7 @@ use ottla_platform::clock::Clock;
 use ottla_platform::work::{Notifier, WorkerAction};
 use parking_lot::Mutex;
 
+use super::together::postpone;
 use crate::log::LogShared;
 
 /// Logs in order of arrival. A log is in a queue at most once, which its own state ensures.
@@ -21,6 +22,8 @@ struct WorkQueueState {
     ready: Vec<Arc<LogShared>>,
     /// Found no space; retried after a pause.
     without_space: Vec<Arc<LogShared>>,
+    /// The thread has been woken for the ready logs.
+    is_woken: bool,
     stopped: bool,
     /// While there is work: when it arrived or last made progress, on the monotonic clock.
     progress_at: Option<Duration>,
@@ -28,15 +31,24 @@ struct WorkQueueState {
 
 impl WorkQueue {
     pub(crate) fn push(&self, log: Arc<LogShared>) {
-        let is_first = {
+        self.add(log, true);
+    }
+
+    /// Like [`WorkQueue::push`], but the thread may be woken [later](super::submit_together).
+    pub(crate) fn push_with_others(&self, log: Arc<LogShared>) {
+        self.add(log, !postpone(&self.notifier));
+    }
+
+    fn add(&self, log: Arc<LogShared>, wakes: bool) {
+        let must_wake = {
             let mut state = self.state.lock();
             state
                 .progress_at
                 .get_or_insert_with(|| log.dir.clock.monotonic());
             state.ready.push(log);
-            state.ready.len() == 1
+            wakes && !std::mem::replace(&mut state.is_woken, true)
         };
-        if is_first {
+        if must_wake {
             self.notifier.notify();
         }
     }
@@ -58,7 +70,9 @@ impl WorkQueue {
     }
 
     pub(crate) fn take(&self) -> Vec<Arc<LogShared>> {
-        std::mem::take(&mut self.state.lock().ready)
+        let mut state = self.state.lock();
+        state.is_woken = false;
+        std::mem::take(&mut state.ready)
     }
 
     /// The thread has begun or completed a step of its work.

@@ -62,6 +62,8 @@ pub(crate) struct WriteFrames {
     pub(crate) position: u32,
     pub(crate) len: u32,
     pub(crate) segment_bytes: u64,
+    /// They are in the WAL, so no sync follows until the next checkpoint.
+    pub(crate) is_logged: bool,
     pub(crate) frames: SmallVec<[UnwrittenFrame; 1]>,
     segment: LogIndex,
 }
@@ -205,6 +207,7 @@ fn collect_writes(inner: &mut LogInner) -> WriteWork {
                 position: recent.position,
                 len: 0,
                 segment_bytes: inner.config.segment_bytes.into(),
+                is_logged: inner.writes.depends_on_wal(),
                 frames: SmallVec::new(),
                 segment: recent.segment_first_index,
             }));

@@ -29,6 +29,8 @@ use crate::tail::UnwrittenFrame;
 /// Space is allocated in steps as large as what was allocated so far, within these limits.
 const STEP_BYTES_MIN: u64 = 64 << 10;
 const STEP_BYTES_MAX: u64 = 16 << 20;
+/// The kernel is asked to write a segment to the disk in pieces of this size, so that a checkpoint has little left to sync.
+const WRITEBACK_BYTES: u64 = 256 << 10;
 /// Pause before a write is retried that failed for lack of space.
 pub(super) const RETRY: Duration = Duration::from_millis(100);
 /// If a write by the appending thread took longer than this ...
@@ -187,6 +189,10 @@ fn write_frames(dir: &DirShared, work: &WriteFrames, dirty: &mut WrittenFiles) -
         .flat_map(|(header, it)| [IoSlice::new(header), IoSlice::new(&it.frame.payload)])
         .collect();
     file.write_vectored_at(&mut slices, start)?;
+    let [from, to] = [start, end].map(|it| it - it % WRITEBACK_BYTES);
+    if work.is_logged && from < to {
+        file.start_writeback(from, to - from);
+    }
     dir.counters.record_write(work.frames.len(), end - start);
     dirty.push(file);
     Ok(())

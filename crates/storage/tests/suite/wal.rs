@@ -94,6 +94,23 @@ fn small_appends_to_many_logs_share_one_sync_and_survive_a_power_cut() {
 }
 
 #[test]
+fn a_checkpoint_syncs_one_log_at_a_time_until_it_is_late() {
+    let (harness, logs) = with_logs(1, WAL, 20);
+    write_to_all(&harness, &logs, NOW + 1);
+    let before = harness.dir.stats().writes;
+    let written = || harness.dir.stats().writes - before;
+    harness.clock.advance(Duration::from_secs(10));
+    while written() == 0 {
+        assert!(harness.dir.run_pending());
+    }
+    harness.dir.run_pending();
+    assert_eq!(written(), 2);
+    harness.clock.advance(Duration::from_secs(5));
+    harness.dir.run_pending();
+    assert_eq!(written(), 20);
+}
+
+#[test]
 fn it_is_created_when_it_is_missed_and_removed_at_a_clean_shutdown() {
     let later = WalOptions {
         start_after_syncs: 7,
