@@ -15,6 +15,8 @@ use tokio::sync::Notify;
 #[derive(Debug, Default)]
 pub(crate) struct ActiveGroups {
     woken: Mutex<BTreeSet<u64>>,
+    /// Groups whose log has grown. They can wait for the next check, however often that happens.
+    written: Mutex<BTreeSet<u64>>,
     early_pass: Notify,
 }
 
@@ -38,6 +40,11 @@ impl ActiveGroups {
     pub(crate) fn take_woken(&self) -> BTreeSet<u64> {
         std::mem::take(&mut self.woken.lock())
     }
+
+    /// The groups whose log has grown since the last call.
+    pub(crate) fn take_written(&self) -> BTreeSet<u64> {
+        std::mem::take(&mut self.written.lock())
+    }
 }
 
 /// Wakes one group; cheap enough to be called for every record.
@@ -46,6 +53,7 @@ pub(crate) struct GroupNotifier {
     group: u64,
     active_groups: Arc<ActiveGroups>,
     is_notified: AtomicBool,
+    is_written: AtomicBool,
 }
 
 impl GroupNotifier {
@@ -54,6 +62,7 @@ impl GroupNotifier {
             group,
             active_groups: attention,
             is_notified: AtomicBool::new(false),
+            is_written: AtomicBool::new(false),
         }
     }
 
@@ -61,6 +70,13 @@ impl GroupNotifier {
     pub(crate) fn notify(&self) {
         if !self.is_notified.swap(true, Ordering::AcqRel) {
             self.active_groups.wake(self.group);
+        }
+    }
+
+    /// Has the group included in the next check, because its log has grown.
+    pub(crate) fn notify_of_append(&self) {
+        if !self.is_written.swap(true, Ordering::AcqRel) {
+            self.active_groups.written.lock().insert(self.group);
         }
     }
 
@@ -73,6 +89,7 @@ impl GroupNotifier {
     /// To be called just before the group is checked: later events wake it again.
     pub(crate) fn rearm(&self) {
         self.is_notified.store(false, Ordering::Release);
+        self.is_written.store(false, Ordering::Release);
     }
 }
 
@@ -90,6 +107,9 @@ mod tests {
         notifier.notify();
         assert_eq!(attention.take_woken(), [].into());
         notifier.rearm();
+        notifier.notify_of_append();
+        assert_eq!(attention.take_woken(), [].into());
+        assert_eq!(attention.take_written(), [7].into());
         notifier.notify();
         assert_eq!(attention.take_woken(), [7].into());
     }

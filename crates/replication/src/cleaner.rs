@@ -197,6 +197,7 @@ impl Cleaner {
         };
         let log = partition.log().clone();
         let mut cleaning = blocking(move || log.start_cleaning(need, options)).await??;
+        let directory = partition.log().directory();
         loop {
             let begun = Instant::now();
             let went_on = blocking(move || (cleaning.advance(PIECE_BYTES), cleaning)).await?;
@@ -207,8 +208,10 @@ impl Cleaner {
             let pace = *self.config.borrow();
             let share = pace.bytes_per_second / pace.threads.max(1) as f64;
             let least = Duration::try_from_secs_f64(bytes as f64 / share).unwrap_or(RETRY_DELAY);
+            let rest = least.saturating_sub(begun.elapsed());
+            let rest = rest.max(directory.background_delay(bytes));
             // The shortest sleep is one millisecond, about as long as processing the piece takes.
-            if let Some(rest) = least.checked_sub(begun.elapsed()) {
+            if !rest.is_zero() {
                 sleep(rest).await;
             }
         }

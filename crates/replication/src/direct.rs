@@ -10,13 +10,11 @@
 
 use std::sync::Arc;
 
-use ottla_protocol::records::CheckedBatch;
-use ottla_storage::{AppendCondition, AppendOutcome, LogId};
+use ottla_storage::{AppendOutcome, LogId};
 use parking_lot::Mutex;
 
 use crate::entry::Proposal;
 use crate::partition::Partition;
-use crate::ticket::AppendTicketSender;
 
 /// openraft is told of this many direct appends together. Their headers must still be in the log's memory then.
 const UNTOLD_MAX: u64 = 256;
@@ -45,16 +43,9 @@ pub(crate) struct RaftTurn {
     _reference: Arc<()>,
 }
 
-/// A batch for [`Partition::append_directly`].
-pub(crate) struct ProposedBatch {
-    pub(crate) batch: CheckedBatch,
-    pub(crate) condition: Option<AppendCondition>,
-    pub(crate) ticket: AppendTicketSender,
-}
-
 impl Partition {
-    /// Appends a batch without openraft. Returns it if it has to be proposed instead.
-    pub(crate) fn append_directly(&self, proposed: ProposedBatch) -> Option<ProposedBatch> {
+    /// Appends a batch without openraft. Returns the proposal if openraft has to append it instead.
+    pub(crate) fn append_directly(&self, proposed: Proposal) -> Option<Proposal> {
         let (state, log) = (&self.state, self.log());
         if !self.is_sole_replica() {
             return Some(proposed);
@@ -63,17 +54,24 @@ impl Partition {
         let Some(last) = self.last_if_direct(&direct) else {
             return Some(proposed);
         };
+        let Proposal::Batch {
+            batch,
+            condition,
+            ticket,
+        } = proposed
+        else {
+            return Some(proposed);
+        };
         let id = LogId {
             index: last.index.next(),
             ..last
         };
-        let outcome =
-            log.append_leader(id, proposed.batch, proposed.condition, state.clock.now_ms());
+        let outcome = log.append_leader(id, batch, condition, state.clock.now_ms());
         let next_offset = match &outcome {
             AppendOutcome::Appended(placed) => placed.next_offset,
             AppendOutcome::Duplicate(_) | AppendOutcome::Rejected(_) => log.state().log_end_offset,
         };
-        state.commits.appended(id.index, outcome, proposed.ticket);
+        state.commits.appended(id.index, outcome, ticket);
         direct.last = Some(id);
         direct.untold += 1;
         if direct.untold >= UNTOLD_MAX {

@@ -30,7 +30,7 @@ use crate::lost_vote::recover_vote;
 use crate::members::ReplicaKey;
 use crate::partition::{Partition, Raft};
 use crate::raft_rpc::RaftPeerClient;
-use crate::renewal_limit::RenewalLimit;
+use crate::renewal_limit::RenewalLimits;
 use crate::replica::ReplicaState;
 use crate::scrubber::Scrubber;
 use crate::state_machine::PartitionStateMachine;
@@ -50,7 +50,7 @@ pub struct RaftGroups {
     config: Arc<Config>,
     cluster: Option<Arc<Cluster>>,
     corrupt_logs: Arc<CorruptLogs>,
-    renewals: Arc<RenewalLimit>,
+    renewals: Arc<RenewalLimits>,
 }
 
 /// What is needed to open a partition's replica.
@@ -385,8 +385,8 @@ impl RaftGroups {
             if count == 0 && has_frames {
                 tracing::warn!(
                     partition = name, %damage,
-                    "Cannot repair the corrupt log because the affected records have been compacted; this replica \
-                     will copy the log again, and will not vote in leader elections until it has caught up"
+                    "Cannot repair the corrupt log because another replica's records do not fit into it (they have been \
+                     compacted, or more of this log is corrupt); this replica will copy the log again, and will not vote in leader elections until it has caught up"
                 );
                 on_damage = OnCorruption::Truncate;
                 continue;
@@ -515,6 +515,11 @@ impl RaftGroups {
             let group = partition.log().identity().group_id;
             cluster.set_members(group, voters, learners, held);
         }
+    }
+
+    /// How many partitions wait for their turn to renew a leader lease.
+    pub fn waiting_lease_renewals(&self) -> usize {
+        self.renewals.waiting()
     }
 
     pub fn dirs(&self) -> &LogDirSet {

@@ -12,6 +12,7 @@ use ottla_protocol::LeaderEpoch;
 use ottla_protocol::types::NodeId;
 use ottla_storage::LogIndex;
 
+use crate::heartbeat_requests::HeartbeatPurpose;
 use crate::limits::LEASE;
 use crate::members::{MemberSet, MembershipStep, ReplicaKey};
 use crate::partition::Partition;
@@ -65,12 +66,21 @@ impl Partition {
 
     /// Sends a heartbeat to the followers: who leads, and the commit index.
     pub(crate) async fn send_heartbeats(&self) {
-        if let Err(reason) = self.raft.trigger().heartbeat().await {
-            tracing::debug!(
-                partition = %self.log().name(), %reason,
-                "Could not send a heartbeat to the followers"
-            );
-        }
+        self.request_heartbeat(HeartbeatPurpose::ReachFollowers)
+            .await;
+    }
+
+    /// Returns false if the replica has stopped.
+    pub(crate) async fn request_heartbeat(&self, purpose: HeartbeatPurpose) -> bool {
+        self.state.heartbeats.add(purpose);
+        self.raft.trigger().heartbeat().await.is_ok()
+    }
+
+    /// Whether every follower has been told that all entries below an index are committed.
+    pub(crate) fn is_commit_known(&self, below: LogIndex) -> bool {
+        let (acks, term) = (&self.state.lease_tracker, self.leader_epoch());
+        let mut followers = self.follower_next_indexes().into_iter();
+        followers.all(|(node, _)| acks.knows_commit(RaftNodeId(node.0), term, below))
     }
 
     /// Retries at once to reach followers that were unreachable.

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ottla_protocol::LeaderEpoch;
+use ottla_storage::LogIndex;
 use parking_lot::Mutex;
 
 use crate::types::RaftNodeId;
@@ -27,6 +28,8 @@ pub(crate) struct LeaseTracker {
 struct TermAcks {
     term: LeaderEpoch,
     members: BTreeMap<RaftNodeId, Duration>,
+    /// For each member, the index below which it has been told that all entries are committed.
+    known_commits: BTreeMap<RaftNodeId, LogIndex>,
 }
 
 impl LeaseTracker {
@@ -45,13 +48,34 @@ impl LeaseTracker {
         if term > now.term {
             *now = TermAcks {
                 term,
-                members: BTreeMap::new(),
+                ..TermAcks::default()
             };
         }
         if term == now.term {
             let last = now.members.entry(member).or_insert(sent);
             *last = sent.max(*last);
         }
+    }
+
+    /// A member has accepted a request which says that its entries below an index are committed. Call this after
+    /// [`LeaseTracker::record_ack`].
+    pub(crate) fn record_commit(&self, member: RaftNodeId, term: LeaderEpoch, below: LogIndex) {
+        let mut now = self.acks.lock();
+        if term == now.term {
+            let known = now.known_commits.entry(member).or_default();
+            *known = below.max(*known);
+        }
+    }
+
+    /// Whether a member has been told in this term that all entries below an index are committed.
+    pub(crate) fn knows_commit(
+        &self,
+        member: RaftNodeId,
+        term: LeaderEpoch,
+        below: LogIndex,
+    ) -> bool {
+        let now = self.acks.lock();
+        now.term == term && now.known_commits.get(&member) >= Some(&below)
     }
 
     /// Since when the leader of `term` has been acknowledged by a majority of each of these sets of voters.

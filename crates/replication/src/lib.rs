@@ -30,6 +30,7 @@ mod entry;
 mod forced;
 mod group_leaders;
 mod groups;
+mod heartbeat_requests;
 mod leadership;
 mod lease;
 mod lease_renewal;

@@ -80,7 +80,7 @@ impl LogStore {
                 unreachable!("entries that were read back are not appended")
             }
         }
-        state.observers.wake_group();
+        state.observers.note_append();
         Ok(())
     }
 

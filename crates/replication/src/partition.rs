@@ -15,7 +15,6 @@ use ottla_storage::{
 };
 use tokio::task::coop::unconstrained;
 
-use crate::direct::ProposedBatch;
 use crate::entry::Proposal;
 use crate::replica::ReplicaState;
 use crate::state_machine::PartitionStateMachine;
@@ -202,21 +201,13 @@ impl Partition {
                 self.state
                     .traffic
                     .count_produced(header.record_count, batch.batch().size_bytes());
-                let proposed = ProposedBatch {
+                let proposed = Proposal::Batch {
                     batch,
                     condition,
                     ticket: sender,
                 };
-                if let Some(ProposedBatch {
-                    batch,
-                    condition,
-                    ticket,
-                }) = self.append_directly(proposed)
-                    && let Err(error) = self.submit(Proposal::Batch {
-                        batch,
-                        condition,
-                        ticket,
-                    })
+                if let Some(proposed) = self.append_directly(proposed)
+                    && let Err(error) = self.submit(proposed)
                 {
                     return AppendTicket::ready(Err(error));
                 }

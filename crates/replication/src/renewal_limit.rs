@@ -1,13 +1,14 @@
-//! Limits how many of a broker's groups wait for a heartbeat that renews their lease.
+//! Limits how many of a broker's groups renew their lease at once.
 //!
-//! If thousands sent one together, the responses would come too late to renew any lease, and all would be sent again. The
-//! limit rises while groups wait and responses are quick, so that a long round trip alone does not hold them up.
+//! If thousands did so together, the responses would come too late to renew any lease, and all would start again. A
+//! limit rises while groups wait and responses are quick, so that a long round trip or a slow disk alone does not hold them up.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::heartbeat_requests::HeartbeatPurpose;
 use crate::limits::LEASE_MS;
 
 const LIMIT_MIN: usize = 64;
@@ -15,22 +16,62 @@ const LIMIT_MAX: usize = 2_048;
 /// The limit can double within a round trip, after which a response must still come within half a lease.
 const QUICK_RESPONSE: Duration = Duration::from_millis(LEASE_MS / 6);
 
+/// A heartbeat that is answered locally takes longer only if many other tasks are ready to run.
+const QUICK_LOCAL_RESPONSE: Duration = Duration::from_millis(5);
+
+/// A limit for each purpose.
+pub(crate) struct RenewalLimits([RenewalLimit; 2]);
+
+impl Default for RenewalLimits {
+    fn default() -> RenewalLimits {
+        RenewalLimits([QUICK_LOCAL_RESPONSE, QUICK_RESPONSE].map(RenewalLimit::new))
+    }
+}
+
+impl RenewalLimits {
+    pub(crate) fn of(&self, purpose: HeartbeatPurpose) -> &RenewalLimit {
+        match purpose {
+            HeartbeatPurpose::AdmitProposals => &self.0[0],
+            HeartbeatPurpose::ReachFollowers => &self.0[1],
+        }
+    }
+
+    /// How many renewals wait for their turn.
+    pub(crate) fn waiting(&self) -> usize {
+        let each = self.0.iter().map(|it| it.waiting.load(Ordering::Relaxed));
+        each.sum()
+    }
+}
+
 pub(crate) struct RenewalLimit {
     permits: Semaphore,
     limit: AtomicUsize,
+    waiting: AtomicUsize,
+    quick_response: Duration,
 }
 
-impl Default for RenewalLimit {
-    fn default() -> RenewalLimit {
-        RenewalLimit {
-            permits: Semaphore::new(LIMIT_MIN),
-            limit: AtomicUsize::new(LIMIT_MIN),
-        }
+/// Counts a caller until it has its permit, or gives up.
+struct Waiting<'a>(&'a AtomicUsize);
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
 impl RenewalLimit {
+    fn new(quick_response: Duration) -> RenewalLimit {
+        RenewalLimit {
+            permits: Semaphore::new(LIMIT_MIN),
+            limit: AtomicUsize::new(LIMIT_MIN),
+            waiting: AtomicUsize::new(0),
+            quick_response,
+        }
+    }
+
     pub(crate) async fn acquire(&self) -> SemaphorePermit<'_> {
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        let _waiting = Waiting(&self.waiting);
         let permit = self.permits.acquire().await;
         permit.expect("nobody closes this semaphore")
     }
@@ -43,7 +84,7 @@ impl RenewalLimit {
                 .fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
             changed.is_ok()
         };
-        if waited > QUICK_RESPONSE {
+        if waited > self.quick_response {
             if change(|limit| (limit > LIMIT_MIN).then(|| limit - 1)) {
                 permit.forget();
             }
@@ -61,7 +102,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_limit_rises_only_while_it_is_reached_and_responses_are_quick() {
-        let renewals = RenewalLimit::default();
+        let renewals = RenewalLimit::new(QUICK_RESPONSE);
         renewals.release(renewals.acquire().await, Duration::ZERO);
         assert_eq!(renewals.permits.available_permits(), LIMIT_MIN);
         let others = renewals

@@ -196,14 +196,22 @@ impl ReplicaManager {
         open.filter(|replica| replica.partition.is_leader()).count()
     }
 
+    /// How many partitions wait for their turn to renew a leader lease.
+    pub fn waiting_lease_renewals(&self) -> usize {
+        self.groups.waiting_lease_renewals()
+    }
+
     /// Waits until each of these is open or known to be offline. Returns whether that was before the deadline.
-    pub async fn wait_for(&self, wanted: &[PartitionId], deadline: Instant) -> bool {
+    pub async fn wait_for(&self, mut wanted: &[PartitionId], deadline: Instant) -> bool {
         let mut changes = self.changes.subscribe();
         loop {
             changes.mark_unchanged();
             {
                 let hosted = self.hosted.read();
-                if wanted.iter().all(|id| hosted.contains_key(id)) {
+                // Each replica that opens is a change, so those that were found are not looked up again.
+                let found = wanted.iter().take_while(|id| hosted.contains_key(id));
+                wanted = &wanted[found.count()..];
+                if wanted.is_empty() {
                     return true;
                 }
             }

@@ -80,6 +80,7 @@ fn log_dir(node: i32) -> LogDir {
     let options = LogDirOptions {
         clock: Arc::new(SystemClock::default()),
         io_driver: IoDriver::Workers,
+        open_files_max: 100,
         mapped_files_max: 100,
         reserve_bytes: 0,
         wal: WalOptions::default(),

@@ -2,7 +2,7 @@
 //!
 //! openraft sends it with the next entries, or with an empty request of its own, but only once. If that
 //! request is lost, because a connection breaks or a broker is just starting, followers would not learn of
-//! the last commit until there is another.
+//! the last commit until there is another. So a heartbeat follows, unless all followers have responded to that request.
 
 use ottla_platform::seed::HashMap;
 use ottla_storage::LogIndex;
@@ -17,15 +17,17 @@ pub(super) struct CommitAnnouncer {
 
 #[derive(Debug, Clone, Copy, Default)]
 struct GroupCommit {
-    /// The end of the log at the last pass.
+    /// The end of the log at the last check.
     next_index: LogIndex,
-    /// A heartbeat was sent to the followers since everything below it was committed.
+    /// The followers have been sent a commit index that covers it.
     is_announced: bool,
+    /// A follower may have restarted since it responded.
+    must_repeat: bool,
 }
 
 impl CommitAnnouncer {
-    /// Sends a heartbeat to the followers of those groups whose log has not grown since the last pass.
-    pub(super) fn run_pass(&mut self, replicas: &[(u64, HostedReplica)]) {
+    /// Sends a heartbeat to the followers that may need one, in those groups whose log has not grown since the last check.
+    pub(super) fn check(&mut self, replicas: &[(u64, HostedReplica)]) {
         for (group, replica) in replicas {
             let partition = &replica.partition;
             if partition.is_sole_replica() || !partition.is_leader() {
@@ -33,27 +35,27 @@ impl CommitAnnouncer {
                 continue;
             }
             let next_index = partition.log().state().next_index;
-            let seal = self.groups.entry(*group).or_default();
-            if seal.next_index != next_index {
-                *seal = GroupCommit {
-                    next_index,
-                    is_announced: false,
-                };
-            } else if !seal.is_announced && partition.has_applied_all() {
-                seal.is_announced = true;
+            let commit = self.groups.entry(*group).or_default();
+            let has_grown = std::mem::replace(&mut commit.next_index, next_index) != next_index;
+            commit.is_announced &= !has_grown;
+            if commit.is_announced || !partition.has_applied_all() {
+                continue;
+            }
+            if !commit.must_repeat && partition.is_commit_known(next_index) {
+                commit.is_announced = true;
+            } else if !has_grown {
+                (commit.is_announced, commit.must_repeat) = (true, false);
                 let partition = partition.clone();
                 tokio::spawn(async move { partition.send_heartbeats().await });
             }
         }
     }
 
-    /// The groups whose log has grown since their followers were last sent a commit index.
-    pub(super) fn unannounced_groups(&self) -> impl Iterator<Item = u64> {
-        let unannounced = self
-            .groups
-            .iter()
-            .filter(|(_, commit)| !commit.is_announced);
-        unannounced.map(|(group, _)| *group)
+    /// Has every commit index announced again, because a broker has returned.
+    pub(super) fn repeat(&mut self) {
+        for commit in self.groups.values_mut() {
+            (commit.is_announced, commit.must_repeat) = (false, true);
+        }
     }
 
     /// Whether the followers were sent a commit index that covers the whole log.

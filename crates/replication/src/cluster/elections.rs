@@ -25,6 +25,8 @@ pub(super) const ELECTIONS_PER_PASS_MAX: usize = 200;
 /// No further elections are started while so many are pending. Their vote requests wait for the voters' disks, and
 /// must leave room for heartbeats on the same connections.
 const PENDING_ELECTIONS_MAX: usize = 400;
+/// An election counts as pending for this long after its start, because its pre-vote does not show in the group's state.
+const PRE_VOTE_TIME: Duration = Duration::from_millis(100);
 /// Each time there are so many more leaderless groups, both delays grow by their initial value: when many
 /// topics are created or a broker dies, elections take longer, and starting them again too early only
 /// delays them.
@@ -58,34 +60,36 @@ pub(super) enum CampaignState {
     ElectionPending,
 }
 
-/// Tracks since when groups have been leaderless.
+/// Tracks since when groups have been leaderless, and what was last seen of each, so that a pass need not visit them all.
 #[derive(Debug, Default)]
 pub(super) struct ElectionPlanner {
     leaderless: BTreeMap<u64, LeaderlessGroup>,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 struct LeaderlessGroup {
+    view: GroupElectionState,
     since: Duration,
     /// Of this replica; after a failed term, of any.
     last_campaign: Option<Duration>,
-    term: LeaderEpoch,
     /// How often the term has changed since.
     terms_begun: i32,
 }
 
 impl ElectionPlanner {
-    /// Whether a group had no leader at the last call of `plan`.
-    pub(super) fn has_leaderless_groups(&self) -> bool {
-        !self.leaderless.is_empty()
+    /// The groups whose state can change without an event, because it only lasts for some time.
+    pub(super) fn waiting_groups(&self) -> impl Iterator<Item = u64> {
+        let views = self.leaderless.values().map(|it| &it.view);
+        let waiting = views.filter(|it| it.state.delay().is_none());
+        waiting.map(|it| it.group)
     }
 
-    /// The groups that had no leader then.
-    pub(super) fn leaderless_groups(&self) -> impl ExactSizeIterator<Item = u64> {
-        self.leaderless.keys().copied()
+    /// The group has a leader, or this replica cannot become one.
+    pub(super) fn forget(&mut self, group: u64) {
+        self.leaderless.remove(&group);
     }
 
-    /// The groups for which this broker should start an election now.
+    /// The groups for which this broker should start an election now. Those that are not in `views` have not changed.
     pub(super) fn plan(
         &mut self,
         now: Duration,
@@ -93,55 +97,83 @@ impl ElectionPlanner {
         views: impl IntoIterator<Item = GroupElectionState>,
         is_alive: impl Fn(NodeId) -> bool,
     ) -> Vec<u64> {
-        let mut before = std::mem::take(&mut self.leaderless);
-        let crowd = 1 + u32::try_from(before.len() / LEADERLESS_PER_DELAY).unwrap_or(u32::MAX - 1);
+        views.into_iter().for_each(|view| self.observe(now, view));
+        let crowd = self.leaderless.len() / LEADERLESS_PER_DELAY;
+        let crowd = u32::try_from(crowd + 1).unwrap_or(u32::MAX);
         let (step, again) = (RANK_DELAY * crowd, RETRY_DELAY * crowd);
-        let views = Vec::from_iter(views);
-        let is_pending = |view: &&GroupElectionState| view.state == CampaignState::ElectionPending;
-        let pending = views.iter().filter(is_pending).count();
-        let elections_max =
-            ELECTIONS_PER_PASS_MAX.min(PENDING_ELECTIONS_MAX.saturating_sub(pending));
-        let mut stand = Vec::new();
-        for view in views {
-            let mut orphan = before.remove(&view.group).unwrap_or(LeaderlessGroup {
+        let pending = self.leaderless.values().filter(|it| it.is_pending(now));
+        let room = PENDING_ELECTIONS_MAX.saturating_sub(pending.count());
+        let is_due = |group: &&mut LeaderlessGroup| {
+            let Some(delay) = group.view.state.delay() else {
+                return false;
+            };
+            let preferred = group.view.candidates.iter().take_while(|it| **it != me);
+            let rank = preferred.filter(|it| is_alive(**it)).count();
+            let rank = u32::try_from(rank).expect("groups are small");
+            let patience = 1 << (group.terms_begun - 1).clamp(0, DOUBLINGS_MAX);
+            now >= match group.last_campaign {
+                None => group.since + delay + step * rank,
+                Some(stood) => stood + (again + step / 3 * rank) * patience,
+            }
+        };
+        let due = self.leaderless.values_mut().filter(is_due);
+        let begin = |group: &mut LeaderlessGroup| {
+            group.last_campaign = Some(now);
+            group.view.group
+        };
+        due.take(ELECTIONS_PER_PASS_MAX.min(room))
+            .map(begin)
+            .collect()
+    }
+
+    fn observe(&mut self, now: Duration, view: GroupElectionState) {
+        if view.state.has_leader() {
+            return self.forget(view.group);
+        }
+        let Some(known) = self.leaderless.get_mut(&view.group) else {
+            let new = LeaderlessGroup {
+                view,
                 since: now,
                 last_campaign: None,
-                term: view.term,
                 terms_begun: 0,
-            });
-            if std::mem::replace(&mut orphan.term, view.term) != view.term {
-                orphan.terms_begun = orphan.terms_begun.saturating_add(1);
-                if orphan.terms_begun > 1 {
-                    orphan.last_campaign = Some(now);
-                }
-            }
-            let grace_period = match view.state {
-                CampaignState::Led | CampaignState::LedLocally => continue,
-                CampaignState::MustNotVote | CampaignState::ElectionPending => {
-                    self.leaderless.insert(view.group, orphan);
-                    continue;
-                }
-                CampaignState::Unannounced => ANNOUNCEMENT_TIMEOUT,
-                CampaignState::Leaderless => Duration::ZERO,
             };
-            let alive = view
-                .candidates
-                .iter()
-                .filter(|node| **node == me || is_alive(**node));
-            let rank = alive.take_while(|node| **node != me).count();
-            let rank = u32::try_from(rank).expect("groups are small");
-            let patience = 1 << (orphan.terms_begun - 1).clamp(0, DOUBLINGS_MAX);
-            let due = match orphan.last_campaign {
-                None => orphan.since + grace_period + step * rank,
-                Some(stood) => stood + (again + step / 3 * rank) * patience,
-            };
-            if now >= due && stand.len() < elections_max {
-                orphan.last_campaign = Some(now);
-                stand.push(view.group);
+            self.leaderless.insert(new.view.group, new);
+            return;
+        };
+        if known.view.term != view.term {
+            known.terms_begun = known.terms_begun.saturating_add(1);
+            if known.terms_begun > 1 {
+                known.last_campaign = Some(now);
             }
-            self.leaderless.insert(view.group, orphan);
         }
-        stand
+        known.view = view;
+    }
+}
+
+impl LeaderlessGroup {
+    fn is_pending(&self, now: Duration) -> bool {
+        self.view.state == CampaignState::ElectionPending
+            || self
+                .last_campaign
+                .is_some_and(|it| now < it + PRE_VOTE_TIME)
+    }
+}
+
+impl CampaignState {
+    pub(super) fn has_leader(self) -> bool {
+        matches!(self, CampaignState::Led | CampaignState::LedLocally)
+    }
+
+    /// How long the most preferred replica waits before its first election; `None` if it must not start one.
+    pub(super) fn delay(self) -> Option<Duration> {
+        match self {
+            CampaignState::Leaderless => Some(Duration::ZERO),
+            CampaignState::Unannounced => Some(ANNOUNCEMENT_TIMEOUT),
+            CampaignState::Led
+            | CampaignState::LedLocally
+            | CampaignState::MustNotVote
+            | CampaignState::ElectionPending => None,
+        }
     }
 }
 
@@ -278,19 +310,28 @@ mod tests {
     #[test]
     fn elections_for_many_groups_are_spread_over_several_passes() {
         let mut elections = ElectionPlanner::default();
-        let mut begun = Vec::new();
-        for round in 0..3 {
-            let views = (0..500).map(|group| view(group, CampaignState::Leaderless));
-            let now = ms(round * 20);
-            begun.push(elections.plan(now, NodeId(1), views, |_| true).len());
-        }
-        assert_eq!(
-            begun,
-            [
-                ELECTIONS_PER_PASS_MAX,
-                ELECTIONS_PER_PASS_MAX,
-                500 - 2 * ELECTIONS_PER_PASS_MAX
-            ]
-        );
+        // The groups are visited only once.
+        let mut views = (0..500).map(|group| view(group, CampaignState::Leaderless));
+        let begun = [0, 20, 40, 100].map(|at| {
+            elections
+                .plan(ms(at), NodeId(1), &mut views, |_| true)
+                .len()
+        });
+        assert_eq!(begun, [200, 200, 0, 100]);
+    }
+
+    #[test]
+    fn only_groups_that_wait_for_time_to_pass_have_to_be_visited() {
+        let mut elections = ElectionPlanner::default();
+        let states = [
+            CampaignState::Led,
+            CampaignState::Unannounced,
+            CampaignState::Leaderless,
+            CampaignState::MustNotVote,
+            CampaignState::ElectionPending,
+        ];
+        let views = (0..).zip(states).map(|(group, state)| view(group, state));
+        elections.plan(ms(0), NodeId(1), views, |_| true);
+        assert_eq!(Vec::from_iter(elections.waiting_groups()), [3, 4]);
     }
 }

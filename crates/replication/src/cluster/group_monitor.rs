@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_platform::seed::HashSet;
 use ottla_protocol::types::NodeId;
+use tokio::task::yield_now;
 use tokio::time::{sleep, sleep_until, timeout};
 
 use super::commit_announcer::CommitAnnouncer;
@@ -23,14 +23,18 @@ use crate::partition::Partition;
 /// Every so many passes, in-sync replicas are determined, and leadership is checked whether or not anything
 /// changed.
 const PASSES_PER_CHECK: u32 = 10;
+/// While many groups are not idle, there is one pass for this many of them between two checks, ...
+const ACTIVE_GROUPS_PER_PASS: usize = 100;
+/// ... up to this many passes.
+const PASSES_PER_CHECK_MAX: u32 = 40;
+/// A pass visits this many groups at a time, and lets the heartbeats run in between.
+const GROUPS_PER_STEP: usize = 128;
 /// Every so many passes, all groups are checked, whether or not anything woke them.
 const PASSES_PER_FULL_CHECK: u32 = 400;
 /// So many passes after a broker has returned, commit indexes are announced again: it needs a while to open its replicas.
 const PASSES_AFTER_RETURN: [u32; 2] = [40, 400];
 /// Events within this time after an early pass was requested are handled together.
 const EARLY_PASS_DELAY: Duration = Duration::from_millis(5);
-/// That time grows by this for each group without a leader, because each early pass visits them all.
-const EARLY_PASS_DELAY_PER_GROUP: Duration = Duration::from_micros(20);
 /// How long a change of members may take before it is tried again.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -46,6 +50,7 @@ struct GroupMonitor {
     commit_announcer: CommitAnnouncer,
     leadership_log: LeadershipLog,
     passes: u32,
+    passes_until_check: u32,
     /// The pass in which a broker has last come alive.
     return_pass: u32,
 }
@@ -56,15 +61,14 @@ pub(super) async fn monitor_groups(cluster: Arc<Cluster>) {
     let mut due = cluster.next_tick(cluster.timing.pass_interval);
     loop {
         let is_early = tokio::select! {
+            biased;
             () = sleep_until(due) => false,
             () = cluster.active_groups.pass_requested() => true,
         };
         if is_early {
-            let leaderless = lookout.elections.leaderless_groups().len();
-            let more = EARLY_PASS_DELAY_PER_GROUP * u32::try_from(leaderless).unwrap_or(u32::MAX);
-            sleep(EARLY_PASS_DELAY + more.min(cluster.timing.pass_interval)).await;
+            sleep(EARLY_PASS_DELAY).await;
         }
-        lookout.run_pass(&cluster, is_early);
+        lookout.run_pass(&cluster, is_early).await;
         if !is_early {
             let rests = lookout.active.is_empty();
             due = cluster.next_tick(cluster.timing.pass_interval * if rests { 2 } else { 1 });
@@ -73,7 +77,7 @@ pub(super) async fn monitor_groups(cluster: Arc<Cluster>) {
 }
 
 impl GroupMonitor {
-    fn run_pass(&mut self, cluster: &Arc<Cluster>, is_early: bool) {
+    async fn run_pass(&mut self, cluster: &Arc<Cluster>, is_early: bool) {
         let now = cluster.clock.boottime();
         let alive = {
             let mut liveness = cluster.liveness.lock();
@@ -87,40 +91,52 @@ impl GroupMonitor {
             self.return_pass = self.passes;
         }
         self.alive = alive;
-        let (checks, checks_all) = if is_early {
-            (false, false)
-        } else {
-            let looks = self.passes;
-            self.passes = looks.wrapping_add(1);
-            let is_each = |many| looks.is_multiple_of(many);
-            (is_each(PASSES_PER_CHECK), is_each(PASSES_PER_FULL_CHECK))
-        };
-        let repeats =
-            !is_early && PASSES_AFTER_RETURN.contains(&self.passes.wrapping_sub(self.return_pass));
+        let (mut checks, mut checks_all, mut repeats) = (false, false, false);
+        if !is_early {
+            checks_all = self.passes.is_multiple_of(PASSES_PER_FULL_CHECK);
+            self.passes = self.passes.wrapping_add(1);
+            repeats = PASSES_AFTER_RETURN.contains(&self.passes.wrapping_sub(self.return_pass));
+            self.passes_until_check = self.passes_until_check.saturating_sub(1);
+            checks = self.passes_until_check == 0 || checks_all || repeats;
+        }
         if repeats {
-            self.commit_announcer = CommitAnnouncer::default();
+            self.commit_announcer.repeat();
         }
         if alive_changed || checks_all || repeats {
             self.active.extend(cluster.registry.groups());
         }
-        let replicas = self.take_active(cluster, alive_changed || checks || repeats);
-        if has_returned || repeats {
-            retry_followers(&replicas);
-        }
-        if checks {
-            self.in_sync.check(&replicas, cluster.me(), now);
-            cluster.change_members(&replicas, &self.in_sync, now);
-            self.leadership_log.run_pass(&replicas);
-        }
-        if !is_early {
-            self.commit_announcer.run_pass(&replicas);
-        }
-        if is_early || checks || alive_changed || self.elections.has_leaderless_groups() {
+        let groups = self.take_active(cluster, alive_changed || checks, is_early);
+        let mut views = Vec::new();
+        for some in groups.chunks(GROUPS_PER_STEP) {
+            let (replicas, now) = (self.visit(cluster, some), cluster.clock.boottime());
+            if has_returned || repeats {
+                retry_followers(&replicas);
+            }
+            if checks {
+                self.in_sync.check(&replicas, cluster.me(), now);
+                cluster.change_members(&replicas, &self.in_sync, now);
+                self.leadership_log.check(&replicas);
+                self.commit_announcer.check(&replicas);
+            }
             cluster.announce_leadership(&replicas, &self.in_sync, now);
-            cluster.start_elections(&mut self.elections, &replicas, now);
+            for (group, replica) in &replicas {
+                match cluster.election_view(*group, replica, now) {
+                    Some(view) => views.push(view),
+                    None => self.elections.forget(*group),
+                }
+            }
+            if checks {
+                self.mark_idle(cluster, &replicas, now);
+            }
+            if some.len() == GROUPS_PER_STEP {
+                yield_now().await;
+            }
         }
+        cluster.start_elections(&mut self.elections, views);
         if checks {
-            self.mark_idle(cluster, &replicas, now);
+            self.leadership_log.end_check();
+            let passes = u32::try_from(groups.len() / ACTIVE_GROUPS_PER_PASS).unwrap_or(u32::MAX);
+            self.passes_until_check = passes.clamp(PASSES_PER_CHECK, PASSES_PER_CHECK_MAX);
             #[cfg(test)]
             {
                 *cluster.completed_checks.lock() += 1;
@@ -128,20 +144,26 @@ impl GroupMonitor {
         }
     }
 
-    /// The replicas of all groups that are not idle, or only of those that cannot wait for the next check. While a broker is
-    /// down, none of its groups is idle.
-    fn take_active(&mut self, cluster: &Cluster, all: bool) -> Vec<(u64, HostedReplica)> {
+    /// All groups that are not idle, or only those that cannot wait for the next check. While a broker is down, none of its
+    /// groups is idle.
+    fn take_active(&mut self, cluster: &Cluster, all: bool, is_early: bool) -> Vec<u64> {
         let mut groups = cluster.active_groups.take_woken();
         self.active.extend(&groups);
+        self.active.extend(cluster.active_groups.take_written());
         if all {
-            groups.clone_from(&self.active);
-        } else {
-            groups.extend(self.elections.leaderless_groups());
-            groups.extend(self.commit_announcer.unannounced_groups());
+            return self.active.iter().copied().collect();
         }
+        if !is_early {
+            groups.extend(self.elections.waiting_groups());
+        }
+        groups.into_iter().collect()
+    }
+
+    /// The replicas of these groups. Forgets the groups that have none here any more.
+    fn visit(&mut self, cluster: &Cluster, groups: &[u64]) -> Vec<(u64, HostedReplica)> {
         let mut replicas = Vec::with_capacity(groups.len());
         let mut gone = Vec::new();
-        for group in &groups {
+        for group in groups {
             match cluster.registry.get(*group) {
                 // A witness only answers.
                 Some(replica) if !replica.partition.log().identity().is_witness() => {
@@ -153,6 +175,7 @@ impl GroupMonitor {
         }
         for group in &gone {
             self.active.remove(group);
+            self.elections.forget(*group);
             self.in_sync.forget(*group);
             self.commit_announcer.forget(*group);
             self.leadership_log.forget(*group);
@@ -385,55 +408,52 @@ impl Cluster {
     }
 
     /// Starts elections for groups without a leader.
-    fn start_elections(
-        &self,
-        elections: &mut ElectionPlanner,
-        replicas: &[(u64, HostedReplica)],
-        now: Duration,
-    ) {
-        let orphans: HashSet<u64> = self
-            .plan_elections(elections, replicas, now)
-            .into_iter()
-            .collect();
-        for (_, replica) in replicas.iter().filter(|(group, _)| orphans.contains(group)) {
-            // It may wait for the disk, which must not delay the next pass.
-            tokio::spawn(campaign(replica.clone()));
+    fn start_elections(&self, elections: &mut ElectionPlanner, views: Vec<GroupElectionState>) {
+        let now = self.clock.boottime();
+        let alive = self.liveness.lock().alive(now);
+        for group in elections.plan(now, self.me(), views, |node| alive.contains(&node)) {
+            // The planner may not have seen the group in this pass.
+            let is_due = |replica: &HostedReplica| {
+                let view = self.election_view(group, replica, now);
+                view.is_some_and(|it| it.state.delay().is_some())
+            };
+            if let Some(replica) = self.registry.get(group).filter(is_due) {
+                // It may wait for the disk, which must not delay the next pass.
+                tokio::spawn(campaign(replica));
+            }
         }
     }
 
-    fn plan_elections(
+    /// `None` if the group has a leader, or if this replica cannot become one.
+    fn election_view(
         &self,
-        elections: &mut ElectionPlanner,
-        replicas: &[(u64, HostedReplica)],
+        group: u64,
+        replica: &HostedReplica,
         now: Duration,
-    ) -> Vec<u64> {
-        let views = replicas.iter().filter_map(|(group, replica)| {
-            let standing = self.campaign_state(*group, replica, now);
-            let is_led = matches!(standing, CampaignState::Led | CampaignState::LedLocally);
-            let mut candidates = (!is_led).then(|| replica.candidates())?;
-            candidates.retain(|it| *it == self.me() || !self.is_unusable(*it, *group));
-            candidates.sort_by_cached_key(|it| self.replica_condition(*it, *group).is_some());
-            let partition = &replica.partition;
-            let must_not_vote = partition.may_be_bound_by_lease()
-                || partition.log().vote_may_be_stale()
-                || self.has_unusable_disk(*group);
-            replica
-                .may_campaign(self.me())
-                .then_some(GroupElectionState {
-                    group: *group,
-                    state: if must_not_vote {
-                        CampaignState::MustNotVote
-                    } else if partition.state.is_election_pending() {
-                        CampaignState::ElectionPending
-                    } else {
-                        standing
-                    },
-                    term: partition.leader_epoch(),
-                    candidates,
-                })
-        });
-        let is_alive = |node| self.liveness.lock().is_alive(node, now);
-        elections.plan(now, self.me(), views, is_alive)
+    ) -> Option<GroupElectionState> {
+        let standing = self.campaign_state(group, replica, now);
+        if standing.has_leader() || !replica.may_campaign(self.me()) {
+            return None;
+        }
+        let mut candidates = replica.candidates();
+        candidates.retain(|it| *it == self.me() || !self.is_unusable(*it, group));
+        candidates.sort_by_cached_key(|it| self.replica_condition(*it, group).is_some());
+        let partition = &replica.partition;
+        let must_not_vote = partition.may_be_bound_by_lease()
+            || partition.log().vote_may_be_stale()
+            || self.has_unusable_disk(group);
+        Some(GroupElectionState {
+            group,
+            state: if must_not_vote {
+                CampaignState::MustNotVote
+            } else if partition.state.is_election_pending() {
+                CampaignState::ElectionPending
+            } else {
+                standing
+            },
+            term: partition.leader_epoch(),
+            candidates,
+        })
     }
 
     fn campaign_state(&self, group: u64, replica: &HostedReplica, now: Duration) -> CampaignState {

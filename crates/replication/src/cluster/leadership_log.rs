@@ -16,11 +16,13 @@ const NAMED_MAX: usize = 5;
 #[derive(Debug, Default)]
 pub(super) struct LeadershipLog {
     logged: HashMap<u64, LeaderEpoch>,
+    /// How many new ones the current check has found.
+    found: usize,
 }
 
 impl LeadershipLog {
     /// Logs which of these partitions this broker has begun to lead.
-    pub(super) fn run_pass(&mut self, replicas: &[(u64, HostedReplica)]) {
+    pub(super) fn check(&mut self, replicas: &[(u64, HostedReplica)]) {
         let others = replicas
             .iter()
             .filter(|(_, it)| !it.partition.is_sole_replica());
@@ -28,10 +30,14 @@ impl LeadershipLog {
             let epoch = replica.partition.leading_epoch()?;
             Some((*group, epoch, &replica.partition))
         });
-        let (named, more) = self.select_new(led);
-        for (epoch, partition) in named {
+        for (epoch, partition) in self.select_new(led) {
             tracing::info!(partition = %partition.log().name(), %epoch, "Became leader of the partition");
         }
+    }
+
+    /// All partitions have been checked.
+    pub(super) fn end_check(&mut self) {
+        let more = self.take_unnamed();
         if more > 0 {
             tracing::info!(
                 partitions = more,
@@ -40,17 +46,24 @@ impl LeadershipLog {
         }
     }
 
-    /// Those that are not logged yet: the first few, and how many more there are.
+    fn take_unnamed(&mut self) -> usize {
+        std::mem::take(&mut self.found).saturating_sub(NAMED_MAX)
+    }
+
+    /// Those that are not logged yet, as far as they are among the first few of this check.
     fn select_new<T>(
         &mut self,
         led: impl Iterator<Item = (u64, LeaderEpoch, T)>,
-    ) -> (Vec<(LeaderEpoch, T)>, usize) {
+    ) -> Vec<(LeaderEpoch, T)> {
         let is_new = |(group, epoch, _): &(u64, LeaderEpoch, T)| {
             self.logged.insert(*group, *epoch) != Some(*epoch)
         };
-        let mut new = led.filter(is_new).map(|(_, epoch, it)| (epoch, it));
-        let named = new.by_ref().take(NAMED_MAX).collect();
-        (named, new.count())
+        let is_named = |_: &(u64, LeaderEpoch, T)| {
+            self.found += 1;
+            self.found <= NAMED_MAX
+        };
+        let named = led.filter(is_new).filter(is_named);
+        named.map(|(_, epoch, it)| (epoch, it)).collect()
     }
 
     /// The group has no replica here any more.
@@ -68,7 +81,7 @@ mod tests {
         let mut log = LeadershipLog::default();
         let mut select = |groups: std::ops::Range<u64>, epoch| {
             let led = groups.map(|group| (group, LeaderEpoch(epoch), group));
-            let (named, more) = log.select_new(led);
+            let (named, more) = (log.select_new(led), log.take_unnamed());
             let named: Vec<u64> = named.into_iter().map(|(_, group)| group).collect();
             (named, more)
         };

@@ -1,5 +1,6 @@
 //! Handles the requests of other brokers.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
@@ -114,8 +115,9 @@ impl Cluster {
             return Ok(heartbeat::encode_response(known));
         }
         if news.base_version == 0 {
-            let named = |group| news.changes.iter().any(|(named, _)| *named == group);
-            self.leaders.retain_led_groups(from.node, named);
+            let named: BTreeSet<u64> = news.changes.iter().map(|(group, _)| *group).collect();
+            self.leaders
+                .retain_led_groups(from.node, |group| named.contains(&group));
         }
         for (group, leader) in news.changes {
             match leader {

@@ -26,6 +26,7 @@ use uuid::Uuid;
 
 use super::retry::{ReplicaCount, retry_delay};
 use super::wire::{self, AppendResponse, PeerVoteRequest};
+use crate::heartbeat_requests::{HeartbeatPurpose, SeenRequests};
 use crate::lease::LeaseTracker;
 use crate::replica::ReplicaState;
 use crate::throttle::ReplicationThrottle;
@@ -33,7 +34,7 @@ use crate::transport::{
     Channel, Endpoint, PeerConnection, PeerConnectionError, PeerRequestKind, PeerResponseFuture,
 };
 use crate::type_config::TypeConfig;
-use crate::types::{DirectoryId, RaftLogId, RaftNodeId, Vote, next_index_after};
+use crate::types::{DirectoryId, RaftLogId, RaftNodeId, Vote, next_index_after, to_log_id};
 use crate::witness::{IsDead, group_of, hold_back, remove_records};
 
 /// Append requests in flight to one follower of one group.
@@ -65,7 +66,9 @@ pub(crate) struct RaftPeerClient {
     /// The log directory of the target's replica, according to the group. A replica in another directory is
     /// a different one that has lost its log: nothing is sent to it.
     directory: DirectoryId,
+    /// [`Channel::Control`] in a client for heartbeats.
     channel: Channel,
+    seen_heartbeats: SeenRequests,
 }
 
 impl RaftPeerClient {
@@ -88,6 +91,7 @@ impl RaftPeerClient {
             target: NodeId::NONE,
             directory: DirectoryId::default(),
             channel: Channel::Data,
+            seen_heartbeats: SeenRequests::default(),
         }
     }
 
@@ -123,9 +127,19 @@ impl RaftPeerClient {
             at: self.clock.boottime(),
             prev,
             last: request.entries.last().map(RaftEntry::log_id).or(prev),
+            committed: request.leader_commit,
             lease_tracker: Arc::clone(&self.lease_tracker),
             state: Weak::clone(&self.state),
         }
+    }
+
+    /// Whether this client's next heartbeat need not be sent. See [`crate::heartbeat_requests`].
+    fn may_answer_locally(&mut self, heartbeat: &AppendEntriesRequest<TypeConfig>) -> bool {
+        self.state.upgrade().is_some_and(|state| {
+            state.heartbeats.take(&mut self.seen_heartbeats) == HeartbeatPurpose::AdmitProposals
+                && heartbeat.prev_log_id.as_ref().map(to_log_id) == state.log.state().last
+                && !(self.is_dead)(self.target.host())
+        })
     }
 
     /// If the target is a witness: waits until it may get these entries, and removes their records. Fails if
@@ -254,6 +268,7 @@ struct InFlightAppend {
     /// The entry before the first one. `last` is the last one sent.
     prev: Option<RaftLogId>,
     last: Option<RaftLogId>,
+    committed: Option<RaftLogId>,
     lease_tracker: Arc<LeaseTracker>,
     state: Weak<ReplicaState>,
 }
@@ -300,6 +315,11 @@ impl InFlightAppend {
             self.lease_tracker
                 .record_ack(self.target, self.term, self.at);
         }
+        if response == AppendResponse::Success {
+            let below = next_index_after(self.committed.min(self.last).as_ref());
+            self.lease_tracker
+                .record_commit(self.target, self.term, below);
+        }
         let has_entries = self.last != self.prev;
         if response == AppendResponse::Success
             && has_entries
@@ -342,6 +362,9 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         _option: RPCOption,
     ) -> Rpc<AppendResult<TypeConfig>> {
         let link = self.link(self.channel)?;
+        if self.channel == Channel::Control && self.may_answer_locally(&request) {
+            return Ok(Ok(request.prev_log_id));
+        }
         let (sent, response) = self.send_append(&link, request).await?;
         sent.wait_for_response(response).await
     }
@@ -351,11 +374,23 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        _option: RPCOption,
+        option: RPCOption,
     ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<AppendResult<TypeConfig>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
+        if self.channel == Channel::Control {
+            let heartbeats = stream::unfold(
+                (self, input, option),
+                async |(client, mut input, option)| {
+                    let response = client
+                        .append_entries(input.next().await?, option.clone())
+                        .await;
+                    Some((response, (client, input, option)))
+                },
+            );
+            return std::future::ready(Ok(heartbeats.boxed())).boxed();
+        }
         let (link, network) = (self.link(self.channel), &*self);
         let sent = delay_commits(input).then(move |request| {
             let link = link.clone();
@@ -516,6 +551,7 @@ mod tests {
             at,
             prev: None,
             last: None,
+            committed: None,
             lease_tracker: Arc::clone(&heard),
         };
         let voters = [BTreeSet::from([1, 2, 3].map(RaftNodeId))];
@@ -554,6 +590,7 @@ mod tests {
                 at: Duration::ZERO,
                 prev,
                 last: id(LeaderEpoch(TERM), 20),
+                committed: None,
                 lease_tracker: Arc::clone(&heard),
             };
             sent.accept_response(wire::encode_append_response(&response))

@@ -36,6 +36,13 @@ impl ReplicaObservers {
         }
     }
 
+    /// Has the followers' progress checked soon.
+    pub(crate) fn note_append(&self) {
+        if let Some(notifier) = self.monitor.get() {
+            notifier.notify_of_append();
+        }
+    }
+
     /// Has the group checked at once: other brokers have to be informed immediately.
     pub(crate) fn wake_group_urgently(&self) {
         if let Some(notifier) = self.monitor.get() {

@@ -21,9 +21,10 @@ use crate::codec::decode_vote;
 use crate::corruption::CorruptLogs;
 use crate::direct::DirectAppends;
 use crate::forced::ForcedTerm;
+use crate::heartbeat_requests::HeartbeatRequests;
 use crate::lease::LeaseTracker;
 use crate::log_conflict::ConflictingEntry;
-use crate::renewal_limit::RenewalLimit;
+use crate::renewal_limit::RenewalLimits;
 use crate::throttle::PartitionThrottle;
 use crate::traffic::PartitionTraffic;
 use crate::types::{RaftNodeId, Term, Vote};
@@ -51,7 +52,8 @@ pub(crate) struct ReplicaState {
     /// When followers last acknowledged this leader.
     pub(crate) lease_tracker: Arc<LeaseTracker>,
     pub(crate) lease_queue: LeaseQueue,
-    pub(crate) renewals: Arc<RenewalLimit>,
+    pub(crate) heartbeats: HeartbeatRequests,
+    pub(crate) renewals: Arc<RenewalLimits>,
     /// Which replicas of the group are throttled while they are not in sync. Lock order: nothing else is
     /// locked while it is held.
     pub(crate) throttle: Arc<RwLock<PartitionThrottle>>,
@@ -70,7 +72,7 @@ impl ReplicaState {
         log: Log,
         clock: Arc<dyn Clock>,
         corrupt_logs: Arc<CorruptLogs>,
-        renewals: Arc<RenewalLimit>,
+        renewals: Arc<RenewalLimits>,
     ) -> io::Result<Arc<ReplicaState>> {
         let vote = log.read_vote();
         let vote = vote.map(|bytes| decode_vote(&bytes)).transpose()?;
@@ -98,6 +100,7 @@ impl ReplicaState {
             election: Arc::default(),
             lease_tracker: Arc::default(),
             lease_queue: LeaseQueue::default(),
+            heartbeats: HeartbeatRequests::default(),
             renewals,
             throttle: Arc::default(),
             witness_gate: WitnessGate::default(),

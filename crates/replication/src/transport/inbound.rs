@@ -14,8 +14,9 @@ use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 use super::admission::Admission;
 use super::frame::{PeerError, PeerRequest, PeerRequestKind, encode_response_header};
 use super::frame_reader::PeerFrameReader;
+use super::gather::gather;
 use super::handshake::{BrokerIdentity, Channel, HandshakeDetails, RemoteBroker};
-use super::limits::{ACTIVE_REQUEST_BYTES_MAX, ACTIVE_REQUESTS_MAX, WRITE_BATCH};
+use super::limits::{ACTIVE_REQUEST_BYTES_MAX, ACTIVE_REQUESTS_MAX};
 use super::security::PeerStream;
 
 /// A request from another broker.
@@ -81,25 +82,15 @@ impl InboundConnection {
                     let mut response = self.handle_request(&*service, request, size);
                     // The first poll keeps requests in order.
                     match (&mut response).now_or_never() {
-                        Some(done) => {
-                            answering_bytes -= size;
-                            self.write(&done.parts).await?;
-                        }
+                        Some(done) => answering.push(std::future::ready(done).boxed()),
                         None => answering.push(response),
                     }
                 }
                 Some(done) = answering.next() => {
-                    let mut parts = Vec::new();
-                    let mut ready = Some(done);
-                    while let Some(EncodedResponse { size, parts: reply }) = ready {
-                        answering_bytes -= size;
-                        parts.extend(reply);
-                        ready = if parts.len() < WRITE_BATCH {
-                            answering.next().now_or_never().flatten()
-                        } else {
-                            None
-                        };
-                    }
+                    let mut batch = vec![done];
+                    gather(&mut batch, || answering.next().now_or_never().flatten()).await;
+                    answering_bytes -= batch.iter().map(|it| it.size).sum::<usize>();
+                    let parts: Vec<Bytes> = batch.into_iter().flat_map(|it| it.parts).collect();
                     self.write(&parts).await?;
                 }
             }

@@ -14,7 +14,7 @@ pub(super) const RECONNECT_BACKOFF_MAX: Duration = Duration::from_millis(500);
 pub(super) const PEER_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Requests queued for one connection.
 pub(super) const QUEUED_REQUESTS_MAX: usize = 1024;
-/// Requests that are written at once.
+/// Requests or responses that are written at once.
 pub(super) const WRITE_BATCH: usize = 64;
 /// Requests of one connection that are being handled.
 pub(super) const ACTIVE_REQUESTS_MAX: usize = 1024;

@@ -27,6 +27,7 @@ mod discovery;
 mod endpoint;
 mod frame;
 mod frame_reader;
+mod gather;
 mod handshake;
 mod inbound;
 mod limits;

@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::dial::{ConnectionTarget, OpenConnection};
 use super::frame::{PeerError, PeerRequest, PeerRequestKind, decode_response};
 use super::frame_reader::PeerFrameReader;
+use super::gather::gather;
 use super::handshake::RemoteBroker;
 use super::limits::{
     PEER_RESPONSE_TIMEOUT, QUEUED_REQUESTS_MAX, RECONNECT_BACKOFF, RECONNECT_BACKOFF_MAX,
@@ -254,6 +255,7 @@ async fn write_requests(
     let mut batch = Vec::with_capacity(WRITE_BATCH);
     let mut parts = Vec::new();
     while queued.recv_many(&mut batch, WRITE_BATCH).await > 0 {
+        gather(&mut batch, || queued.try_recv().ok()).await;
         for outgoing in batch.drain(..) {
             let size = outgoing.body.iter().map(Bytes::len).sum();
             let (kind, group) = (outgoing.kind, outgoing.group);

@@ -126,3 +126,30 @@ async fn a_proposal_waits_until_openraft_also_considers_the_lease_fresh() {
         assert!(proposed.await.is_ok());
     }
 }
+
+#[tokio::test]
+async fn a_heartbeat_that_only_admits_proposals_does_not_prove_leadership() {
+    let harness = ClusterHarness::start(1).await;
+    let (id, leader) = leader(&harness).await;
+    let partition = &leader.partitions[&1];
+    harness.produce(1, "first").await;
+    harness.frames(1).await;
+    // The followers keep running, but their replicas answer nothing any more.
+    for (_, follower) in harness.nodes.iter().filter(|it| it.0 != id) {
+        follower.cluster.remove_group(1);
+    }
+    wait_until_lease_expires(partition).await;
+    let before = partition.log().state().next_index;
+    let _unanswered = partition.propose(batch("admitted"), None);
+    let is_appended = || (partition.log().state().next_index > before).then_some(());
+    until("the proposal is appended", is_appended).await;
+    assert!(!partition.is_leader_with_lease() && !partition.confirm_leadership().await);
+
+    // They lack an entry now, so the next heartbeat has to reach them.
+    let rejected = partition.propose(batch("rejected"), None).await;
+    assert!(
+        matches!(rejected, Err(AppendError::NotLeader)),
+        "{rejected:?}"
+    );
+    assert_eq!(partition.log().state().next_index, before.next());
+}
