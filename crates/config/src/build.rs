@@ -323,6 +323,9 @@ pub(super) fn log(settings: &MergedSettings) -> LogSettings {
         wal_start_after_syncs: settings
             .number("ottla.wal.start.after.syncs")
             .unsigned_abs(),
+        background_bytes_per_second: settings
+            .number("ottla.background.bytes.per.second")
+            .unsigned_abs(),
         scrub: ScrubConfig {
             interval: time(settings.number("ottla.scrub.interval.ms")),
             bytes_per_second: settings

@@ -178,6 +178,8 @@ pub struct LogSettings {
     pub wal_bytes: u64,
     /// `ottla.wal.start.after.syncs`.
     pub wal_start_after_syncs: u64,
+    /// `ottla.background.bytes.per.second`.
+    pub background_bytes_per_second: u64,
     /// `ottla.scrub.interval.ms` and `ottla.scrub.bytes.per.second`.
     pub scrub: ScrubConfig,
     /// `log.cleaner.*`; no threads if `log.cleaner.enable` is false.

@@ -11,6 +11,7 @@ use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_replication::Partition;
 use ottla_storage::{ObjectId, ReadError, RemoteSegment};
 use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 use crate::layout::segment_key;
 use crate::leader::Copier;
@@ -99,16 +100,26 @@ impl Copier {
             chunks: Vec::new(),
             aborted: blocking(move || log.aborted_in(all)).await??,
         };
+        let mut admitted_bytes = 0;
         loop {
             let last = index.chunks.last();
             let (from, position) = last.map_or((offsets.start, 0), |it| (it.next_offset, it.end()));
-            let partition = partition.clone();
+            let reading = partition.clone();
             let (chunk, slices) =
-                blocking(move || read_chunk(&partition, from..offsets.end, position)).await??;
+                blocking(move || read_chunk(&reading, from..offsets.end, position)).await??;
             if slices.is_empty() {
                 break;
             }
             index.chunks.push(chunk);
+            if chunk.end() > admitted_bytes {
+                // Up to a part at a time, so that the uploads of several partitions do not send their parts together.
+                let bytes = chunk.end() - admitted_bytes + position.min(PART_BYTES as u64);
+                admitted_bytes += bytes;
+                let delay = partition.log().directory().background_delay(bytes);
+                if !delay.is_zero() {
+                    sleep(delay).await;
+                }
+            }
             if let Some(writer) = &mut writer {
                 self.throttle.take(chunk.size_bytes as usize).await;
                 for slice in slices {

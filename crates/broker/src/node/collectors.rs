@@ -85,6 +85,10 @@ fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
             "ottla_transaction_producer_connections",
             broker.producer_connections.known(),
         ),
+        (
+            "ottla_lease_renewals_waiting",
+            broker.partitions.waiting_lease_renewals(),
+        ),
         ("ottla_leader_partitions", broker.partitions.leader_count()),
         (
             "ottla_brokers_alive",
@@ -251,6 +255,10 @@ fn collect_log_directories(directories: &LogDirSet, page: &mut MetricsPage) {
     for (name, value) in samples {
         page.sample(name, value);
     }
+    page.sample(
+        "ottla_background_delay_seconds_total",
+        stats.background_delay.as_secs_f64(),
+    );
     page.histogram("ottla_log_flush_seconds", &flush_durations(&stats));
     page.sample("ottla_log_partition_producers_max", stats.max_producers);
     page.sample(

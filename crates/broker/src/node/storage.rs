@@ -15,6 +15,7 @@ use ottla_metadata::image::MetadataImage;
 use ottla_metadata::machine::MetadataStateMachine;
 use ottla_platform::disk::Disk;
 use ottla_platform::net::Listener;
+use ottla_platform::process::segment_files_max;
 use ottla_platform::seed::Random;
 use ottla_platform::work::{DedicatedRuntime, blocking};
 use ottla_replication::cluster::{Cluster, ClusterOptions, ClusterTiming};
@@ -85,6 +86,9 @@ impl NodeStorage {
         let opening = blocking(move || {
             let directory = LogDir::open(Arc::clone(&disk), &config.data_dir, options)?;
             let directories = LogDirSet::open(directory, others, &config.lost_dirs)?;
+            for directory in directories.iter() {
+                directory.set_background_rate(config.log.background_bytes_per_second);
+            }
             // The start is only counted once the directory is locked against other processes.
             meta.starts += 1;
             meta.write(&*disk, &config.data_dir)?;
@@ -180,6 +184,7 @@ fn directory_options(context: &StartupContext) -> LogDirOptions {
     LogDirOptions {
         clock: Arc::clone(&context.clock),
         io_driver: IoDriver::Workers,
+        open_files_max: segment_files_max() / context.config.log_dirs().count(),
         mapped_files_max: MAPPED_FILES_MAX / context.config.log_dirs().count(),
         reserve_bytes: DISK_RESERVE_BYTES,
         wal: WalOptions {

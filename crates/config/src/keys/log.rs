@@ -33,6 +33,15 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          a broker with little traffic does not need the disk space.",
     ),
     SettingDefinition::new(
+        "ottla.background.bytes.per.second",
+        SettingType::Long,
+        Some("67108864"),
+        SettingValidator::AtLeast(0),
+        "While producers write to a log directory, compaction and uploads to tiered storage together process this many \
+         bytes of it per second, or eight times as many as the producers write, whichever is more. If this is 0, they do \
+         not slow down for producers.",
+    ),
+    SettingDefinition::new(
         "ottla.scrub.bytes.per.second",
         SettingType::Long,
         Some("8388608"),

@@ -62,6 +62,7 @@ fn the_default_configuration_is_a_broker_for_this_machine() {
             flush: FlushSetting::Fsync,
             wal_bytes: 128 << 20,
             wal_start_after_syncs: 5_000,
+            background_bytes_per_second: 64 << 20,
             scrub: ScrubConfig {
                 interval: Duration::from_secs(24 * 3600),
                 bytes_per_second: 8 << 20,

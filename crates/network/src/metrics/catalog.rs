@@ -170,6 +170,10 @@ const PARTITIONS: &[MetricDefinition] = &[
         "Replicas on this broker that are offline because their log is unusable.",
     ),
     gauge(
+        "ottla_lease_renewals_waiting",
+        "Partitions that wait for their turn to renew a leader lease, which an idle partition does before a write or a lookup of its offsets. It stays above 0 while the broker is short of CPU time.",
+    ),
+    gauge(
         "ottla_leader_partitions",
         "Partitions that this broker leads.",
     ),

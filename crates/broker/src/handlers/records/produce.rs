@@ -29,6 +29,7 @@ use ottla_protocol::messages::{ProduceRequest, ProduceResponse, StrBytes};
 use ottla_protocol::records::{CheckError, check};
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_replication::{AppendError, AppendedBatch};
+use ottla_storage::submit_together;
 use smallvec::SmallVec;
 use tokio::time::{Instant, timeout_at};
 
@@ -71,9 +72,11 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ProduceRequest) -> Reply
     let (access, topics) = call.authorize_each(distinct(request.topic_data), |topic| {
         find_topic(call, &image, topic)
     });
-    for (topic, found) in topics {
-        pending.add_topic(call, found, topic, &request_rules);
-    }
+    submit_together(|| {
+        for (topic, found) in topics {
+            pending.add_topic(call, found, topic, &request_rules);
+        }
+    });
     if pending.waiting.is_empty() && !pending.lacks_leaders() {
         return access.act(pending.answer());
     }
@@ -93,11 +96,12 @@ fn distinct(topics: Vec<TopicProduceData>) -> Vec<TopicProduceData> {
     {
         return topics;
     }
-    let mut seen = HashSet::default();
+    let (mut seen, mut indexes) = (HashSet::default(), Vec::new());
     let is_distinct = topics.iter().all(|topic| {
-        let partitions = topic.partition_data.iter().map(|it| Some(it.index));
-        let mut named = std::iter::once(None).chain(partitions);
-        named.all(|partition| seen.insert((&topic.name, topic.topic_id, partition)))
+        indexes.clear();
+        indexes.extend(topic.partition_data.iter().map(|it| it.index));
+        indexes.sort_unstable();
+        indexes.is_sorted_by(|a, b| a < b) && seen.insert((&topic.name, topic.topic_id))
     });
     if is_distinct {
         return topics;

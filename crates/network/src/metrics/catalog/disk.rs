@@ -80,6 +80,10 @@ pub(super) const DISK: &[MetricDefinition] = &[
         "Small writes that synced their own segment because the write-ahead log was full. If this keeps growing, raise ottla.wal.bytes.",
     ),
     counter(
+        "ottla_background_delay_seconds_total",
+        "Time that compaction and uploads to tiered storage have waited because producers were writing. See ottla.background.bytes.per.second.",
+    ),
+    counter(
         "ottla_log_scrubbed_bytes_total",
         "Bytes of logs read in the background to check for corruption.",
     ),
