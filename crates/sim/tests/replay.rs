@@ -37,3 +37,12 @@ fn each_incident_of_the_recovery_workload_ends_well_and_repeats() {
         assert_eq!(once, run(&[seed, "--workload=recovery"]));
     }
 }
+
+#[test]
+fn each_incident_of_the_power_workload_ends_well_and_repeats() {
+    for seed in ["0", "1", "2"] {
+        let once = run(&[seed, "--workload=power"]);
+        assert!(once.contains(": good,"), "{once}");
+        assert_eq!(once, run(&[seed, "--workload=power"]));
+    }
+}

@@ -3,11 +3,13 @@
 //! | column | contents |
 //! |---|---|
 //! | seed | the seed |
-//! | kind | `ordinary`, `bank` for a run with `--bank`, or `groups`, `queue`, `witness`, `tiered` or `recovery` for one with that `--workload` |
+//! | kind | `ordinary`, `bank` for a run with `--bank`, or `groups`, `queue`, `witness`, `tiered`, `recovery` or `power` for one with that `--workload` |
 //! | found | the fault |
 
 use super::seeds::SeedRun;
-use super::{GROUPS_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION, WITNESS_OPTION};
+use super::{
+    GROUPS_OPTION, POWER_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION, WITNESS_OPTION,
+};
 use crate::shell::{self, CommandResult};
 
 const FILE: &str = "tests/seeds.tsv";
@@ -33,6 +35,7 @@ fn parse(line: &str, options: &[&'static str]) -> Option<SeedRun> {
         "witness" => options.push(WITNESS_OPTION),
         "tiered" => options.push(TIERED_OPTION),
         "recovery" => options.push(RECOVERY_OPTION),
+        "power" => options.push(POWER_OPTION),
         _ => return None,
     }
     columns.next()?;

@@ -23,7 +23,10 @@ pub(super) fn committed_kept_or_saved(history: &RunHistory) -> Vec<String> {
             !it.have_disks_returned && it.before.contains(value) && !it.surviving.contains(value)
         })
     };
-    let kept = history.acknowledged.difference(&history.saved);
+    // Only a recovery may take acknowledged records out of a log.
+    let is_saved =
+        |value: &RecordValue| history.recovery.is_some() && history.saved.contains(value);
+    let kept = history.acknowledged.iter().filter(|it| !is_saved(it));
     unreadable(
         history,
         kept.filter(|it| !is_gone(it)),

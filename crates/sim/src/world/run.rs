@@ -78,6 +78,8 @@ pub enum RunFocus {
     Tiered,
     /// Copies of brokers, moves, lost majorities and stalled disks, in a short run.
     Recovery,
+    /// Power cuts while records are only in write-ahead logs, in a short run.
+    Power,
 }
 
 /// Simulates a cluster with this seed.
@@ -92,6 +94,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Tiered => RunConfig::with_tiering(seed),
             RunFocus::Queue => RunConfig::with_only_queue(seed),
             RunFocus::Recovery => return recovery::run(seed),
+            RunFocus::Power => return recovery::run_power_cuts(seed),
         };
         SimulationRun::new(seed, swarm).execute()
     });

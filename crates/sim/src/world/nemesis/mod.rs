@@ -14,4 +14,5 @@ mod schedule;
 
 pub(super) use fault::InjectedFault;
 pub(super) use hosts::{BrokerHandle, kill_process};
+pub(super) use rot::{WAL_ROUND_BYTES_MIN, acknowledged_wal_rounds};
 pub(super) use schedule::{FaultScheduler, LATENCY_MAX};

@@ -24,7 +24,7 @@ const DERIVED_FILES: [&str; 5] = ["index", "timeindex", "txnindex", "raftindex",
 
 const WAL_ROUNDS_AIMED_AT: usize = 20;
 /// The headers of a round, of a record and of a frame.
-const WAL_ROUND_BYTES_MIN: u64 = 137;
+pub(in crate::world) const WAL_ROUND_BYTES_MIN: u64 = 137;
 
 pub(super) struct BitRotFault {
     broker: i32,
@@ -151,7 +151,7 @@ impl FaultScheduler {
 
 /// The positions of the rounds in the write-ahead log, oldest first, without the last one: damage there looks like a
 /// write that the crash interrupted. A round begins at a sector, with a checksum, the file's salt and its number.
-fn acknowledged_wal_rounds(disk: &SimDisk) -> Vec<(PathBuf, u64)> {
+pub(in crate::world) fn acknowledged_wal_rounds(disk: &SimDisk) -> Vec<(PathBuf, u64)> {
     let mut rounds = BTreeMap::new();
     for path in ["wal.0", "wal.1"].map(|name| Path::new(DATA_DIR).join(name)) {
         let bytes = disk.contents(&path).unwrap_or_default();

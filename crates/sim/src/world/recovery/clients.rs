@@ -65,13 +65,7 @@ pub(super) async fn write(observed: Observed) -> turmoil::Result {
 /// After a failure it starts over with a new producer, as an application that is restarted.
 async fn write_partition(observed: &Observed, partition: usize) {
     loop {
-        let config = ProducerConfig {
-            delivery_timeout: DELIVERY_MAX,
-            create_topics: false,
-            clock: Arc::new(SimClock::default()),
-            ..ProducerConfig::default()
-        };
-        let producer = Producer::new(&connect(observed).await, config);
+        let producer = Producer::new(&connect(observed).await, producer_config());
         while let Ok(Some(value)) =
             timeout(2 * DELIVERY_MAX, deliver(observed, &producer, partition)).await
         {
@@ -80,6 +74,33 @@ async fn write_partition(observed: &Observed, partition: usize) {
             sleep(random_duration(PAUSE_MS_MAX)).await;
         }
         sleep(RETRY_DELAY).await;
+    }
+}
+
+/// Sends one record to the first partition of another topic. Returns whether it was acknowledged.
+pub(super) async fn write_once(observed: Observed, topic: &str, value_bytes: usize) -> bool {
+    let config = ProducerConfig {
+        idempotent: false,
+        ..producer_config()
+    };
+    let producer = Producer::new(&connect(&observed).await, config);
+    let value = vec![b'-'; value_bytes];
+    let record = ProducerRecord {
+        topic,
+        partition: Some(0),
+        value: Some(&value),
+        ..ProducerRecord::default()
+    };
+    let delivery = async { producer.send(record).await.ok()?.wait().await.ok() };
+    matches!(timeout(DELIVERY_MAX, delivery).await, Ok(Some(_)))
+}
+
+fn producer_config() -> ProducerConfig {
+    ProducerConfig {
+        delivery_timeout: DELIVERY_MAX,
+        create_topics: false,
+        clock: Arc::new(SimClock::default()),
+        ..ProducerConfig::default()
     }
 }
 
@@ -108,13 +129,18 @@ pub(super) async fn create_topic(observed: Observed, replicas: i32) {
             .map(|it| NodeId((first + it) % replicas + 1))
             .collect()
     };
+    let assignments = (0..PARTITIONS as i32).map(of_partition).collect();
+    create_assigned(observed, TOPIC, assignments).await;
+}
+
+pub(super) async fn create_assigned(observed: Observed, name: &str, assignments: Vec<Vec<NodeId>>) {
     let topic = [NewTopic {
-        name: TOPIC.to_owned(),
-        assignments: (0..PARTITIONS as i32).map(of_partition).collect(),
+        name: name.to_owned(),
+        assignments,
         ..NewTopic::default()
     }];
     let client = connect(&observed).await;
-    while client.admin().describe_topic(TOPIC).await.is_err() {
+    while client.admin().describe_topic(name).await.is_err() {
         let outcome = client.admin().create_topics(&topic, false).await;
         tracing::debug!(?outcome, "The topic was requested");
         sleep(RETRY_DELAY).await;

@@ -15,7 +15,7 @@ use crate::world::run::{RunReport, SHORT_RUN_STEP, simulation};
 use crate::world::trace::{self, RunTrace};
 
 /// An incident, after the number of brokers and the replication factor that it needs.
-type Incident = (i32, i32, fn(&mut Site, Vec<String>) -> Outcome);
+pub(super) type Incident = (i32, i32, fn(&mut Site, Vec<String>) -> Outcome);
 
 const INCIDENTS: [Incident; 7] = [
     (3, 3, start_stale_copy),
@@ -31,16 +31,22 @@ const INCIDENTS: [Incident; 7] = [
 const TAKE_OVER_TEXT: &str = "continues the partition without its former majority";
 
 pub(in crate::world) fn run(seed: u64) -> RunReport {
-    let (brokers, replicas, incident) = INCIDENTS[(seed % INCIDENTS.len() as u64) as usize];
+    run_incident(seed, &INCIDENTS)
+}
+
+pub(super) fn run_incident(seed: u64, incidents: &[Incident]) -> RunReport {
+    let (brokers, replicas, incident) = incidents[(seed % incidents.len() as u64) as usize];
     let mut site = Site::new(simulation(seed, SHORT_RUN_STEP), seed, brokers);
     let mut hosts: Vec<String> = (1..=replicas).map(|it| format!("b{it}")).collect();
     hosts.sort_by_cached_key(|_| site.random.next_u64());
     let outcome = begin(&mut site, brokers, replicas)
         .and_then(|()| incident(&mut site, hosts))
         .and_then(|()| finish(&mut site));
+    let mut corruption_reports = trace::take_corruption_reports();
+    corruption_reports.retain(|_| !site.has_corrupt_disk);
     let history = RunHistory {
         recovery: site.observed.lock().history.clone(),
-        corruption_reports: trace::take_corruption_reports(),
+        corruption_reports,
         stuck: Vec::from_iter(outcome.err().map(|it| it.to_string())),
         ..RunHistory::default()
     };

@@ -2,11 +2,14 @@
 //! brokers and the times.
 //!
 //! - `incidents`: what happens, step by step;
+//! - `power_cuts`: the incidents of the workload `power`, which tests the write-ahead log;
 //! - `site`: the hosts, and what the operator can do with them;
 //! - `clients`: the writer, the reader and the operator's commands.
 
 mod clients;
 mod incidents;
+mod power_cuts;
 mod site;
 
 pub(super) use incidents::run;
+pub(super) use power_cuts::run as run_power_cuts;

@@ -68,6 +68,8 @@ pub(super) struct Site {
     pub(super) random: Random,
     pub(super) observed: Observed,
     pub(super) fault_count: u32,
+    /// Whether a broker may rightly report corrupt data.
+    pub(super) has_corrupt_disk: bool,
     installations: Arc<Mutex<BTreeMap<String, Installation>>>,
     client_count: u32,
 }
@@ -105,6 +107,7 @@ impl Site {
             random: Random::new(mix(seed ^ 2)),
             observed,
             fault_count: 0,
+            has_corrupt_disk: false,
             installations,
             client_count: 0,
         }
@@ -150,10 +153,16 @@ impl Site {
 
     /// Kills a broker, or cuts its power.
     pub(super) fn kill(&mut self, host: &str) {
-        let (disk, loses_power) = (
-            self.installation(host).handle.disk,
-            self.random.chance(1, 2),
-        );
+        let loses_power = self.random.chance(1, 2);
+        self.end_process(host, loses_power);
+    }
+
+    pub(super) fn cut_power(&mut self, host: &str) {
+        self.end_process(host, true);
+    }
+
+    fn end_process(&mut self, host: &str, loses_power: bool) {
+        let disk = self.installation(host).handle.disk;
         tracing::info!(host, loses_power, "Operator: the broker is killed");
         self.fault_count += 1;
         disk.cut_power();
