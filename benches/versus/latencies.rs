@@ -11,12 +11,6 @@ impl Latencies {
         self.0.push(one);
     }
 
-    /// Without the first ones that were added.
-    pub(crate) fn without_first(mut self, count: usize) -> Latencies {
-        self.0.drain(..count.min(self.0.len()));
-        self
-    }
-
     pub(crate) fn merge(&mut self, others: Latencies) {
         self.0.extend(others.0);
     }

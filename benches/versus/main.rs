@@ -40,7 +40,7 @@ use scenario::VersusScenario;
 /// the brokers.
 #[derive(Clone, Debug, Parser)]
 struct VersusOptions {
-    /// The scenarios; all by default
+    /// The scenarios; by default all except `idle-replicas`
     #[arg(value_enum)]
     scenarios: Vec<VersusScenario>,
     /// The contenders
@@ -112,17 +112,18 @@ fn run(options: &VersusOptions) -> Result<(), String> {
     if let Some(baseline) = &options.baseline {
         return runtime()?.block_on(baseline::compare(options, baseline));
     }
-    let scenarios = match options.scenarios.as_slice() {
-        [] => VersusScenario::value_variants(),
-        some => some,
-    };
+    let mut scenarios = options.scenarios.clone();
+    if scenarios.is_empty() {
+        let all = VersusScenario::value_variants().iter();
+        scenarios.extend(all.filter(|it| **it != VersusScenario::IdleReplicas));
+    }
     if let Some(peer) = options.peer() {
         runtime()?.block_on(peer.check())?;
     }
     let contenders = options.all_contenders();
     let mut results = VersusResults::default();
     for round in 1..=options.rounds {
-        for &scenario in scenarios {
+        for &scenario in &scenarios {
             for &contender in &contenders {
                 let lacks_plugin = scenario == VersusScenario::Tiering
                     && contender.kind() == Some(BrokerKind::Kafka)

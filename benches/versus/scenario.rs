@@ -99,6 +99,8 @@ pub(crate) enum VersusScenario {
     /// The same with 20,000 partitions, without Kafka, which would need more open files than a process may have
     #[value(name = "failover-20000")]
     Failover20000,
+    /// Three brokers with 2,000 partitions, after 20 idle minutes; it runs only if it is named
+    IdleReplicas,
 }
 
 impl VersusScenario {
@@ -120,7 +122,8 @@ impl VersusScenario {
             | VersusScenario::ClusterDeaths
             | VersusScenario::Failover1000
             | VersusScenario::Failover5000
-            | VersusScenario::Failover20000 => 3,
+            | VersusScenario::Failover20000
+            | VersusScenario::IdleReplicas => 3,
             _ => 1,
         }
     }
@@ -206,6 +209,7 @@ impl VersusScenario {
             VersusScenario::Failover1000 => failover::measure(brokers, 1_000).await,
             VersusScenario::Failover5000 => failover::measure(brokers, 5_000).await,
             VersusScenario::Failover20000 => failover::measure(brokers, 20_000).await,
+            VersusScenario::IdleReplicas => failover::idle_memory(brokers).await,
         }
     }
 }

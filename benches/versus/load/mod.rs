@@ -1,9 +1,10 @@
-//! The load generator uses Ottla's client for all brokers. It shares the machine's cores with the
+//! The load generator is the same for all brokers, and mostly uses Ottla's client. It shares the machine's cores with the
 //! brokers, but its own CPU time is not counted.
 
 pub(crate) mod bulk;
 pub(crate) mod group;
 pub(crate) mod paced;
+pub(crate) mod paced_requests;
 pub(crate) mod reading;
 pub(crate) mod small_batches;
 pub(crate) mod topics;

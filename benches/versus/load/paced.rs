@@ -78,23 +78,6 @@ impl PacedLoad {
     /// Sends the records to an existing topic and returns their latencies. A value starts with the
     /// record's number.
     pub(crate) async fn send(self, client: &Client, topic: &str, schedule: Schedule) -> Latencies {
-        self.send_skipping(client, topic, schedule, 0).await
-    }
-
-    /// Like [`PacedLoad::send`], without the latencies of the first second, in which each producer asks for its id.
-    pub(crate) async fn send_settled(self, client: &Client, topic: &str) -> Latencies {
-        let skipped = self.per_second.div_ceil(self.partitions.unsigned_abs());
-        self.send_skipping(client, topic, self.schedule(), skipped as usize)
-            .await
-    }
-
-    async fn send_skipping(
-        self,
-        client: &Client,
-        topic: &str,
-        schedule: Schedule,
-        skipped_per_partition: usize,
-    ) -> Latencies {
         let mut lanes: Vec<PacedProducer> = Vec::new();
         for partition in 0..self.partitions {
             lanes.push(PacedProducer::start(client, partition));
@@ -123,7 +106,7 @@ impl PacedLoad {
         let mut latencies = Latencies::default();
         for lane in ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
             let of_lane = lane.await.expect("a collector does not panic");
-            latencies.merge(of_lane.without_first(skipped_per_partition));
+            latencies.merge(of_lane);
         }
         latencies
     }

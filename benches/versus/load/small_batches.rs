@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant, SystemTime};
 
+use bytes::Bytes;
 use ottla_client::{BrokerConnection, Client};
 use ottla_protocol::ProducerEpoch;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -14,7 +15,7 @@ use tokio::time::sleep;
 /// The size of a batch with one record of 100 bytes.
 pub(crate) const BATCH_BYTES: u64 = 170;
 const IN_FLIGHT: usize = 5;
-const PRODUCE_VERSION: i16 = 12;
+pub(super) const PRODUCE_VERSION: i16 = 12;
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) struct SmallBatchProducer {
@@ -74,6 +75,11 @@ impl SmallBatchProducer {
         }
     }
 
+    /// Its request, and the stamp of each partition's next batch.
+    pub(super) fn into_parts(self) -> (ProduceRequest, ProducerStamp) {
+        (self.request, self.stamp)
+    }
+
     /// The number of records that it has sent.
     pub(crate) fn records(&self) -> u64 {
         u64::from(self.stamp.base_sequence.unsigned_abs()) * self.partitions
@@ -96,10 +102,7 @@ impl SmallBatchProducer {
     }
 
     fn fill_request(&mut self) {
-        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-        let mut batch = BatchBuilder::new(Compression::None).with_producer(self.stamp);
-        batch.push(now.as_millis() as i64, None, Some(&[b'v'; 100]), &[]);
-        let batch = batch.build().expect("it is not compressed").to_bytes();
+        let batch = batch_of(self.stamp, &[b'v'; 100]);
         assert_eq!(batch.len() as u64, BATCH_BYTES);
         for partition in &mut self.request.topic_data[0].partition_data {
             partition.records = Some(batch.clone());
@@ -108,7 +111,15 @@ impl SmallBatchProducer {
     }
 }
 
-fn check(response: &ProduceResponse) -> Result<(), String> {
+/// A batch with one record.
+pub(super) fn batch_of(stamp: ProducerStamp, value: &[u8]) -> Bytes {
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let mut batch = BatchBuilder::new(Compression::None).with_producer(stamp);
+    batch.push(now.as_millis() as i64, None, Some(value), &[]);
+    batch.build().expect("it is not compressed").to_bytes()
+}
+
+pub(super) fn check(response: &ProduceResponse) -> Result<(), String> {
     let mut partitions = response
         .responses
         .iter()
@@ -122,6 +133,6 @@ fn check(response: &ProduceResponse) -> Result<(), String> {
     }
 }
 
-fn text(error: impl std::fmt::Display) -> String {
+pub(super) fn text(error: impl std::fmt::Display) -> String {
     error.to_string()
 }

@@ -27,12 +27,14 @@ const ROUND: Figure = lower_is_better("a record to each partition, s");
 const MEMORY: Figure = lower_is_better("memory of a broker, no file's, MiB");
 const FAILOVER: Figure = lower_is_better("the same from kill -9 of a broker, s");
 const RESTART: Figure = lower_is_better("restart until all replicas are in sync, s");
+const REPLICA_MEMORY: Figure = lower_is_better("memory of each replica, no file's, KiB");
 
 const PARTITIONS_PER_TOPIC: usize = 1_000;
 const PRODUCE_VERSION: i16 = 12;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Long enough for idle replicas to become quiet.
 const IDLE: Duration = Duration::from_secs(10);
+const LONG_IDLE: Duration = Duration::from_secs(20 * 60);
 const WAIT_MAX: Duration = Duration::from_secs(600);
 
 pub(crate) async fn measure(
@@ -40,13 +42,7 @@ pub(crate) async fn measure(
     partitions: usize,
 ) -> Result<MeasuredFigures, String> {
     let (client, begun) = (brokers.connect().await, Instant::now());
-    let mut all = BTreeSet::new();
-    for number in 0..partitions / PARTITIONS_PER_TOPIC {
-        let (topic, count) = (format!("{TOPIC}-{number}"), PARTITIONS_PER_TOPIC as i32);
-        create(&client, &topic, count, &[]).await;
-        all.extend((0..count).map(|it| TopicPartition::new(&*topic, it)));
-    }
-    write_to_all(&client, all.clone(), None).await?;
+    let all = create_and_write(&client, partitions).await?;
     let mut turn = vec![(CREATE, begun.elapsed().as_secs_f64())];
     let step = async || write_to_all(&client, all.clone(), None).await.map(|_| 1);
     brokers.warm_up(step).await?;
@@ -82,6 +78,42 @@ pub(crate) async fn measure(
     turn.push((RESTART, begun.elapsed().as_secs_f64()));
     client.close();
     Ok(turn)
+}
+
+/// The memory that replicas keep after each has received records, and then nothing for a long time.
+pub(crate) async fn idle_memory(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {
+    const PARTITIONS: usize = 2_000;
+    const RECORDS: usize = 20;
+    let client = brokers.connect().await;
+    let before = brokers.usage()?.anonymous_bytes;
+    let all = create_and_write(&client, PARTITIONS).await?;
+    for _ in 1..RECORDS {
+        write_to_all(&client, all.clone(), None).await?;
+    }
+    client.close();
+    println!("waiting for {} minutes", LONG_IDLE.as_secs() / 60);
+    sleep(LONG_IDLE).await;
+    let added = brokers.usage()?.anonymous_bytes.saturating_sub(before);
+    let replicas = PARTITIONS * brokers.all().len();
+    Ok(vec![(
+        REPLICA_MEMORY,
+        added as f64 / 1024.0 / replicas as f64,
+    )])
+}
+
+/// Returns when each partition has acknowledged a record.
+async fn create_and_write(
+    client: &Client,
+    partitions: usize,
+) -> Result<BTreeSet<TopicPartition>, String> {
+    let mut all = BTreeSet::new();
+    for number in 0..partitions / PARTITIONS_PER_TOPIC {
+        let (topic, count) = (format!("{TOPIC}-{number}"), PARTITIONS_PER_TOPIC as i32);
+        create(client, &topic, count, &[]).await;
+        all.extend((0..count).map(|it| TopicPartition::new(&*topic, it)));
+    }
+    write_to_all(client, all.clone(), None).await?;
+    Ok(all)
 }
 
 async fn list(client: &Client) -> Result<Vec<Arc<TopicMetadata>>, String> {

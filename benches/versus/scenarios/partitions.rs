@@ -11,6 +11,7 @@ use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::load::group::BenchGroup;
 use crate::load::paced::PacedLoad;
+use crate::load::paced_requests::PacedRequests;
 use crate::load::small_batches::{BATCH_BYTES, SmallBatchProducer};
 use crate::load::topics::create;
 use crate::machine::disk_written_bytes;
@@ -38,8 +39,12 @@ pub(crate) async fn paced(
     };
     let client = brokers.connect().await;
     create(&client, TOPIC, partitions, &[]).await;
-    pace.warm_up(brokers, &client, TOPIC).await?;
-    let load = async { Ok(pace.send_settled(&client, TOPIC).await) };
+    let mut requests = PacedRequests::start(&client, TOPIC, partitions).await?;
+    let step = pace.warm_up_step();
+    brokers
+        .warm_up(async || requests.send(step).map(|_| step.records()))
+        .await?;
+    let load = async { requests.send(pace) };
     let (mut latencies, watched) = brokers.measure(load).await?;
     client.close();
     let mut turn = vec![(REQUEST_CPU, cpu_micros(&watched, pace.records()))];
