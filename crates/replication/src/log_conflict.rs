@@ -48,6 +48,16 @@ pub(crate) fn find_conflict_in_snapshot(log: &Log, snapshot: &SegmentSnapshot) -
     (term_at(&log.terms(), index)? != term).then_some(LogId { term, index })
 }
 
+/// The leader's entry in place of the first uncommitted entry here whose term is later than the snapshot's, if the log ends
+/// before the snapshot does. openraft expects that such a snapshot is later than every entry.
+pub(crate) fn find_later_term(log: &Log, snapshot: &SegmentSnapshot) -> Option<LogId> {
+    let (last, theirs) = (log.state().last?, snapshot.last?);
+    let index = log.terms().iter().find(|it| it.term > theirs.term)?.index;
+    let term = term_at(&snapshot.terms, index)?;
+    let is_uncommitted = Some(index) > committed_index(log);
+    (is_uncommitted && last.index < theirs.index).then_some(LogId { term, index })
+}
+
 /// Whether the log has this entry, and not another one at its index.
 pub(crate) fn has_entry(log: &Log, id: LogId) -> bool {
     id.index < log.state().next_index && term_at(&log.terms(), id.index) == Some(id.term)
@@ -59,13 +69,14 @@ pub(crate) fn term_at(terms: &[LogId], index: LogIndex) -> Option<LeaderEpoch> {
     begun.checked_sub(1).map(|newest| terms[newest].term)
 }
 
-/// The index up to which openraft treats the log as committed. It also includes all memberships except the
-/// newest.
+/// The index up to which openraft treats the log as committed. It also includes the purged entries and all
+/// memberships except the newest.
 fn committed_index(log: &Log) -> Option<LogIndex> {
     let newest = log.last_membership(LogIndex::MAX);
     let before = newest.and_then(|(id, _)| log.last_membership(id.index.previous()?));
     let settled = before.map(|(id, _)| id.index);
-    settled.max(log.read_committed().map(|id| id.index))
+    let known = [log.read_committed(), log.state().purged].map(|it| it.map(|id| id.index));
+    settled.max(known[0]).max(known[1])
 }
 
 /// A conflict, once one has been found.
@@ -221,6 +232,27 @@ mod tests {
         log.append_raft_only(id(4, 6), &members());
         assert_eq!(found(id(9, 5)), Some(id(9, 5)));
         assert_eq!(found(id(4, 5)), None);
+    }
+
+    #[test]
+    fn a_later_term_before_the_end_of_a_snapshot_is_found() {
+        let snapshot = |last| SegmentSnapshot {
+            last: Some(last),
+            terms: vec![id(1, 0), id(2, 2)],
+            ..SegmentSnapshot::default()
+        };
+        let log = log();
+        assert_eq!(find_later_term(&log, &snapshot(id(2, 9))), Some(id(2, 4)));
+        assert_eq!(find_later_term(&log, &snapshot(id(2, 4))), None);
+        assert_eq!(find_later_term(&log, &snapshot(id(4, 9))), None);
+
+        log.purge_through(id(4, 4)).unwrap();
+        log.forget_committed();
+        assert_eq!(find_later_term(&log, &snapshot(id(2, 9))), None);
+        assert_eq!(
+            find_conflict_in_snapshot(&log, &snapshot(id(2, 9))),
+            Some(id(2, 4))
+        );
     }
 
     #[test]

@@ -9,7 +9,7 @@ use ottla_storage::{LogId, SegmentSnapshot};
 use tokio::task::coop::unconstrained;
 
 use super::wire::{self, AppendResponse, MalformedMessage, PeerVoteRequest};
-use crate::log_conflict::{find_conflict, find_conflict_in_snapshot, has_entry};
+use crate::log_conflict::{find_conflict, find_conflict_in_snapshot, find_later_term, has_entry};
 use crate::partition::Partition;
 use crate::replica::record_caught_up;
 use crate::snapshot::to_raft_snapshot;
@@ -154,6 +154,16 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
             {
                 partition.stop_for_conflict(theirs, term);
                 return Err(PeerError::Stopped);
+            }
+            if let Some(theirs) = find_later_term(partition.log(), &boundary) {
+                // The mismatch truncates the log from that entry on.
+                let probe = AppendEntriesRequest {
+                    vote,
+                    prev_log_id: Some(to_raft_log_id(theirs)),
+                    entries: Vec::new(),
+                    leader_commit: None,
+                };
+                let _ = raft.append_entries(probe).await.map_err(stopped)?;
             }
             // Installing a snapshot empties the log, which may continue after it. In that case the snapshot's
             // last entry is reported as committed, which leaves nothing to install.
