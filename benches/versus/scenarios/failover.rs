@@ -32,8 +32,9 @@ const REPLICA_MEMORY: Figure = lower_is_better("memory of each replica, no file'
 const PARTITIONS_PER_TOPIC: usize = 1_000;
 const PRODUCE_VERSION: i16 = 12;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Long enough for idle replicas to become quiet.
-const IDLE: Duration = Duration::from_secs(10);
+/// Long enough for idle replicas to become quiet, and for the checkpoint to end that begins 10 s after a write.
+const IDLE: Duration = Duration::from_secs(25);
+const DOWNTIME: Duration = Duration::from_secs(10);
 const LONG_IDLE: Duration = Duration::from_secs(20 * 60);
 const WAIT_MAX: Duration = Duration::from_secs(600);
 
@@ -63,7 +64,7 @@ pub(crate) async fn measure(
     write_to_all(&client, all, Some(killed)).await?;
     turn.push((FAILOVER, begun.elapsed().as_secs_f64()));
 
-    sleep(IDLE).await;
+    sleep(DOWNTIME).await;
     let begun = Instant::now();
     tokio::task::block_in_place(|| brokers.by_id(killed.0).start_again())?;
     let is_behind = |partition: &PartitionMetadata| partition.in_sync.len() < 3;
