@@ -31,10 +31,10 @@ LABEL org.opencontainers.image.title="Ottla" \
       org.opencontainers.image.description="A log broker that speaks the Kafka protocol" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.revision="$OTTLA_COMMIT"
-# The weakest of settings: variables win over the file, and a file of one's own may be put in its place. Where data
-# lies is the image's to say, whatever a file from elsewhere says.
+# Variables override the file, and users can mount their own file in its place. OTTLA_IMAGE turns on the conventions
+# of Kafka's images for listeners, mounted files and the data directory (crates/config/src/image.rs).
 ENV OTTLA_CONFIG=/etc/ottla/server.properties \
-    OTTLA_LOG_DIRS=/data
+    OTTLA_IMAGE=true
 USER 10001:10001
 # Clients, brokers among each other, metrics and health.
 EXPOSE 9092 9093 9680
@@ -49,8 +49,12 @@ CMD ["serve"]
 FROM settings AS ottla
 COPY --from=build /image/ottla /bin/ottla
 COPY --from=build /image/server.properties /etc/ottla/server.properties
-# A volume begins as what the image has there: its owner must be set before it is one.
+# A new volume gets the owner of the image's directory. The others are where Kafka's images keep their data.
 COPY --from=build --chown=10001:10001 /image/data /data
+COPY --from=build --chown=10001:10001 /image/data /var/lib/kafka/data
+COPY --from=build --chown=10001:10001 /image/data /bitnami/kafka
+COPY --from=build --chown=10001:10001 /image/data /kafka/data
+COPY --from=build --chown=10001:10001 /image/data /tmp
 WORKDIR /data
 VOLUME /data
 
@@ -58,6 +62,10 @@ FROM settings AS dist
 COPY ottla /bin/ottla
 COPY server.properties /etc/ottla/server.properties
 COPY --chown=10001:10001 data /data
+COPY --chown=10001:10001 data /var/lib/kafka/data
+COPY --chown=10001:10001 data /bitnami/kafka
+COPY --chown=10001:10001 data /kafka/data
+COPY --chown=10001:10001 data /tmp
 WORKDIR /data
 VOLUME /data
 

@@ -17,6 +17,7 @@ mod dump;
 mod files;
 mod groups;
 mod health;
+mod kafka_quorum;
 mod log_dirs;
 mod perf;
 mod plan;
@@ -59,6 +60,7 @@ pub(crate) fn suite() -> Suite {
     profiles::add(&mut suite);
     topics::add(&mut suite);
     cluster::add(&mut suite);
+    kafka_quorum::add(&mut suite);
     balance::add(&mut suite);
     witnesses::add(&mut suite);
     recovery::add(&mut suite);

@@ -11,7 +11,8 @@ const VOLUME: &str = "ottla-proof";
 
 pub(crate) fn test_single_container(image: &TestImage<'_>, clients: &Clients) {
     with_nothing_but_a_port(image, clients);
-    on_a_volume(image, clients);
+    on_a_volume(image, clients, "/data");
+    on_a_volume(image, clients, "/var/lib/kafka/data");
     waiting_for_others(image);
 }
 
@@ -55,8 +56,9 @@ fn with_nothing_but_a_port(image: &TestImage<'_>, clients: &Clients) {
 }
 
 /// A container is killed, and another one continues with its data.
-fn on_a_volume(image: &TestImage<'_>, clients: &Clients) {
-    let options = ["--publish", "9092:9092", "--volume", "ottla-proof:/data"];
+fn on_a_volume(image: &TestImage<'_>, clients: &Clients, directory: &str) {
+    let volume = format!("{VOLUME}:{directory}");
+    let options = ["--publish", "9092:9092", "--volume", &volume];
     let _volume = DockerVolume(image);
     let lines = ["kept"];
     {
@@ -68,7 +70,7 @@ fn on_a_volume(image: &TestImage<'_>, clients: &Clients) {
     let TemporaryContainer(broker) = &TemporaryContainer::run(image, &options);
     broker.wait_until_ready();
     clients.expect_lines(BOOTSTRAP, TOPIC, &lines);
-    println!("alone: another container continues with the volume");
+    println!("alone: another container continues with the volume at {directory}");
 }
 
 struct DockerVolume<'a>(&'a TestImage<'a>);

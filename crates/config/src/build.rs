@@ -11,16 +11,19 @@ use ottla_replication::{CleanerConfig, ScrubConfig};
 use ottla_transactions::config::TransactionConfig;
 
 use super::authorizer::{authorizer, super_users};
+use super::bitnami::BitnamiSettings;
 use super::error::{ConfigError, InvalidValueReason};
+use super::existing_directory::ExistingDirectory;
 use super::founding::founding_user;
 use super::groups::groups;
 use super::internal_topics::{InternalTopicSettings, internal_topic};
 use super::jaas_file::JaasFile;
-use super::listeners;
+use super::listeners::{self, ControllerListener};
 use super::log_dirs;
 use super::numbers::{int, size, time};
-use super::peers::peers;
+use super::peers::{self, peers};
 use super::providers::ConfigProviders;
+use super::quorum::{KafkaQuorum, QuorumNode};
 use super::raw_setting::SettingSource;
 use super::report::ConfigReport;
 use super::settings::MergedSettings;
@@ -31,6 +34,7 @@ use super::typed::{
     NetworkLimits, ProducerLimits, QuotaWindows, ReplicaSelector, SecurityLimits, TelemetryLimits,
     TopicCreationSettings, TransactionSettings,
 };
+use super::{image, node, unsupported};
 
 /// A valid configuration, with notes and warnings about it.
 #[derive(Clone, Debug)]
@@ -48,44 +52,90 @@ impl Config {
         let mut report = ConfigReport::default();
         let host_name = std::mem::take(&mut sources.host_name);
         let (environment, files) = (sources.environment.clone(), sources.files);
-        let mut given = sources.gather(&mut report);
+        let is_image = image::is_image(&environment);
+        let BitnamiSettings { mut given, users } =
+            BitnamiSettings::read(&environment, files, &mut report);
+        given.extend(sources.gather(&mut report));
+        if is_image {
+            image::complete(&mut given, &environment, files, &mut report);
+        }
         let providers = ConfigProviders::take(&mut given, environment, files);
+        let quorum = KafkaQuorum::take(&mut given, &providers, &mut report);
+        let unsupported = unsupported::find(&given);
         let mut settings = MergedSettings::merge(given, &providers, &mut report);
         report.check()?;
-        settings.jaas_file = JaasFile::read(&settings, files, &mut report);
+        settings.jaas_file = JaasFile::read(&settings, files, users, &mut report);
+        let mut dirs = log_dirs::log_dirs(&settings).into_iter();
+        let data_dir = dirs.next().unwrap_or_default();
+        let existing = ExistingDirectory::read(&data_dir, files);
+        if let Some(existing) = existing {
+            image::keep_node_id(&mut settings, existing, &mut report);
+        }
+        node::check_ids(&mut settings, &mut report);
+        log_dirs::check(&settings, &mut report);
 
-        let listeners = listeners::resolve_listeners(&mut settings, &host_name, &mut report)
-            .unwrap_or_default();
-        check_node(&settings, &mut report);
+        let controller = ControllerListener::of(&settings, &host_name);
+        let listeners = listeners::resolve_listeners(&mut settings, &host_name, &mut report);
+        let has_valid_listeners = listeners.is_some();
+        let listeners = listeners.unwrap_or_default();
+        let inter_broker = listeners::inter_broker(&settings, &listeners);
+        let has_peer_listener = settings.is_explicit(peers::LISTEN);
+        let node = QuorumNode {
+            listeners: &listeners,
+            inter_broker,
+            controller,
+            existing,
+            host_name: &host_name,
+            is_in_container: is_image,
+        };
+        let follows_kafka_quorum = quorum
+            .as_ref()
+            .is_some_and(|it| it.translate(&mut settings, &node, &mut report));
+        let is_broker = node::is_broker(&settings);
+        if !is_broker && quorum.is_none() && !settings.is_explicit(peers::SEEDS) {
+            settings.reject(
+                "process.roles",
+                InvalidValueReason::ControllerWithoutQuorum,
+                &mut report,
+            );
+        }
+        unsupported::check(
+            &unsupported,
+            &settings,
+            (&data_dir, existing.is_none()),
+            &mut report,
+        );
         check_times(&settings, &mut report);
         super::balance::check(&settings, &mut report);
         let observability = super::observability::observability(&settings, &mut report);
         let tiering = super::tiering::tiering(&mut settings, &mut report);
+        let cluster_id = node::cluster_id(&settings, tiering.is_some(), &mut report);
         let http = super::http::http_settings(&settings, &mut report);
         let network = network(&settings, &mut report);
         let security = security(&settings, &mut report);
         let groups = groups(&settings, &mut report);
         let founding_user = founding_user(&settings, &mut report);
         let super_users = super_users(&settings, &mut report);
-        let inter_broker = listeners::inter_broker(&settings, &listeners);
-        let peers = inter_broker.and_then(|listener| {
+        let peers = has_valid_listeners.then_some(()).and_then(|()| {
             let super_users = super_users.clone();
-            let listeners = (listener, &*listeners);
+            let listeners = (inter_broker, &*listeners);
             peers(&settings, &host_name, listeners, super_users, &mut report)
         });
         let authorizer = authorizer(&settings, super_users, &mut report);
         report.check()?;
-        let (Some(peers), Some(inter_broker)) = (peers, inter_broker) else {
-            unreachable!("the report has a problem with them");
-        };
+        let mut peers = peers.expect("otherwise the report has a problem");
+        // No cluster can call a broker that is alone on the loopback address.
+        peers.is_listener_configured &= has_peer_listener || !peers.listen.is_loopback();
         let queued_bytes = network.queued_request_bytes_max.to_string();
         settings.set_effective("queued.max.request.bytes", queued_bytes);
 
-        let mut dirs = log_dirs::log_dirs(&settings).into_iter();
         let config = Config {
             node_id: NodeId(int(settings.number(settings.effective_name("node.id")))),
             rack: settings.text("broker.rack"),
-            data_dir: dirs.next().unwrap_or_default(),
+            is_broker,
+            cluster_id,
+            follows_kafka_quorum,
+            data_dir,
             other_dirs: dirs.collect(),
             cordoned_dirs: log_dirs::cordoned(&settings).unwrap_or_default(),
             lost_dirs: settings.items("ottla.lost.log.dirs"),
@@ -95,7 +145,7 @@ impl Config {
             tiering,
             http,
             peers,
-            inter_broker_listener: inter_broker.name.clone(),
+            inter_broker_listener: inter_broker.map(|it| it.name.clone()).unwrap_or_default(),
             listeners,
             network,
             worker_threads: NonZeroUsize::new(size(settings.number("ottla.worker.threads"))),
@@ -133,34 +183,6 @@ impl Config {
             warnings: report.warnings,
         })
     }
-}
-
-fn check_node(settings: &MergedSettings, report: &mut ConfigReport) {
-    let (node_id, broker_id) = (settings.number("node.id"), settings.number("broker.id"));
-    match settings.effective_name("node.id") {
-        "broker.id" if broker_id < 0 => {
-            settings.reject(
-                "broker.id",
-                InvalidValueReason::OutOfRange("0 or more"),
-                report,
-            );
-        }
-        "node.id" if settings.is_explicit("broker.id") && broker_id != node_id => {
-            settings.reject(
-                "broker.id",
-                InvalidValueReason::BrokerIdDiffers { node_id },
-                report,
-            );
-        }
-        _ => {}
-    }
-    if !settings
-        .items("process.roles")
-        .contains(&"broker".to_owned())
-    {
-        settings.reject("process.roles", InvalidValueReason::NoBrokerRole, report);
-    }
-    log_dirs::check(settings, report);
 }
 
 /// Kafka checks these after it has determined which of the settings in milliseconds, minutes and hours applies.

@@ -1,5 +1,6 @@
 //! Settings from environment variables: `OTTLA_LOG_RETENTION_MS` sets `log.retention.ms`, and so does
-//! `KAFKA_LOG_RETENTION_MS`, by the rules of Kafka's own images. `OTTLA_` has precedence over `KAFKA_`.
+//! `KAFKA_LOG_RETENTION_MS`, by the rules of Kafka's own images, and Bitnami's `KAFKA_CFG_LOG_RETENTION_MS`.
+//! `OTTLA_` has precedence over `KAFKA_`.
 //!
 //! The prefix is removed, letters are converted to lower case and underscores to dots. For settings that start with
 //! `ottla.` the prefix is not repeated: `OTTLA_FLUSH` is `ottla.flush`. A variable that matches no setting may belong
@@ -9,8 +10,11 @@
 
 use std::path::Path;
 
+use super::bitnami::{SETTING_PREFIX, is_bitnami_variable};
+use super::error::ConfigProblem;
+use super::image::IMAGE_VARIABLE;
 use super::jaas_file::JAAS_FILE;
-use super::kafka::{SettingSupport, own_suggestion, setting_support, suggestion};
+use super::kafka::{SettingSupport, is_of_others, own_suggestion, setting_support, suggestion};
 use super::providers::FileReader;
 use super::raw_setting::{RawSetting, SettingSource};
 use super::report::ConfigReport;
@@ -23,6 +27,7 @@ const NOT_SETTINGS: &[&str] = &[
     "OTTLA_BOOTSTRAP_SERVERS",
     "OTTLA_COMMAND_CONFIG",
     "OTTLA_CONFIG",
+    IMAGE_VARIABLE,
     "OTTLA_LOG",
     "OTTLA_LOG_FORMAT",
     "OTTLA_PROFILE",
@@ -126,13 +131,19 @@ fn from_kafka_variables(
     variables: &[(String, String)],
     report: &mut ConfigReport,
 ) -> Vec<RawSetting> {
-    let mut given = Vec::new();
+    let mut given: Vec<RawSetting> = Vec::new();
     for (variable, value) in variables {
-        let Some(rest) = variable.strip_prefix(KAFKA_PREFIX) else {
+        let prefix = if variable.starts_with(SETTING_PREFIX) {
+            SETTING_PREFIX
+        } else {
+            KAFKA_PREFIX
+        };
+        let Some(rest) = variable.strip_prefix(prefix) else {
             continue;
         };
         let is_other = NOT_KAFKA_SETTINGS.contains(&variable.as_str())
             || SECRET_FILES.iter().any(|(name, ..)| name == variable)
+            || is_bitnami_variable(variable)
             || is_kubernetes_service(rest, value)
             || value.is_empty();
         if let Some(path) = jaas_file(value).filter(|_| variable == JVM_OPTIONS) {
@@ -149,7 +160,18 @@ fn from_kafka_variables(
         }
         let name = rest.to_lowercase().replace('_', ".");
         let name = name.replace("...", "-").replace("..", "_");
-        if !matches!(setting_support(&name), SettingSupport::Unknown) {
+        let name = if name == "cluster.id" {
+            "ottla.cluster.id".to_owned()
+        } else {
+            name
+        };
+        if let Some(other) = given.iter().find(|it| it.key == name && it.value != *value) {
+            report.problem(ConfigProblem::Contradiction {
+                key: name,
+                first: other.source.clone(),
+                second: variable.clone(),
+            });
+        } else if !matches!(setting_support(&name), SettingSupport::Unknown) {
             given.push(RawSetting {
                 key: name,
                 value: value.clone(),
@@ -160,7 +182,7 @@ fn from_kafka_variables(
         } else if let Some(nearest) = suggestion(&name) {
             let meant = nearest.replace('_', "__").replace('.', "_").to_uppercase();
             report.warn(format!(
-                "{variable} (environment) is ignored: there is no such setting; did you mean {KAFKA_PREFIX}{meant}?"
+                "{variable} (environment) is ignored: there is no such setting; did you mean {prefix}{meant}?"
             ));
         }
     }
@@ -192,29 +214,34 @@ fn from_secret_files(
         };
         let path = Path::new(SECRETS_DIRECTORY).join(file);
         let value = match meaning {
-            SecretFile::Path => Ok(path.display().to_string()),
-            SecretFile::Content => (files.read)(&path)
-                .map_err(|error| error.to_string())
-                .and_then(|bytes| match decode(&bytes) {
-                    Ok(decoded) => Ok(decoded.text.trim_end_matches(['\r', '\n']).to_owned()),
-                    Err(error) => Err(error.to_string()),
-                }),
+            SecretFile::Path => Some(path.display().to_string()),
+            SecretFile::Content => read_secret_file(variable, &path, files, report),
         };
-        match value {
-            Ok(value) => given.push(RawSetting {
-                key: (*key).to_owned(),
-                value,
-                source: SettingSource::Environment {
-                    variable: variable.clone(),
-                },
-            }),
-            Err(reason) => report.warn(format!(
-                "{variable} (environment) is ignored: {} cannot be read: {reason}",
-                path.display()
-            )),
-        }
+        given.extend(value.map(|value| RawSetting::of_variable(key, &value, variable)));
     }
     given
+}
+
+/// The text of a file that a variable names, without its last line end.
+pub(super) fn read_secret_file(
+    variable: &str,
+    path: &Path,
+    files: FileReader,
+    report: &mut ConfigReport,
+) -> Option<String> {
+    let read = || {
+        let bytes = (files.read)(path).map_err(|error| error.to_string())?;
+        let decoded = decode(&bytes).map_err(|error| error.to_string())?;
+        Ok(decoded.text.trim_end_matches(['\r', '\n']).to_owned())
+    };
+    let unreadable = |reason| {
+        report.problem(ConfigProblem::UnreadableFile {
+            origin: format!("{variable} (environment)"),
+            path: path.display().to_string(),
+            reason,
+        });
+    };
+    read().map_err(unreadable).ok()
 }
 
 /// Whether Kubernetes sets the variable for a service: `PORT=tcp://10.0.0.1:9092`, `SERVICE_HOST`,
@@ -238,9 +265,9 @@ fn is_kubernetes_service(rest: &str, value: &str) -> bool {
 
 fn key(name: &str) -> Option<String> {
     let own = format!("ottla.{name}");
-    [name.to_owned(), own]
-        .into_iter()
-        .find(|candidate| !matches!(setting_support(candidate), SettingSupport::Unknown))
+    [name.to_owned(), own].into_iter().find(|candidate| {
+        !matches!(setting_support(candidate), SettingSupport::Unknown) && !is_of_others(candidate)
+    })
 }
 
 fn unknown(variable: &str, name: &str) -> String {
@@ -342,9 +369,9 @@ mod tests {
         );
         assert_eq!(value("ssl.keystore.password"), Some("s3cret "));
         assert_eq!(value("ssl.key.password"), None);
-        let warning = "KAFKA_SSL_KEY_CREDENTIALS (environment) is ignored: /etc/kafka/secrets/missing cannot be read: \
-                       entity not found";
-        assert_eq!(report.warnings, [warning]);
+        let error = "KAFKA_SSL_KEY_CREDENTIALS (environment): /etc/kafka/secrets/missing cannot be read: entity not \
+                     found; mount the file there, and make it readable for the broker's user";
+        assert_eq!(report.check().unwrap_err().to_string(), error);
     }
 
     #[test]

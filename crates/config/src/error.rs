@@ -12,7 +12,7 @@ use super::address::AddressError;
 use super::key::SettingValueError;
 use super::properties::SyntaxError;
 use super::providers::PlaceholderError;
-use super::raw_setting::{SettingSource, is_quoted};
+use super::raw_setting::{RawSetting, SettingSource, is_quoted};
 
 /// An invalid configuration; displayed as one line per problem.
 #[derive(Debug)]
@@ -76,6 +76,32 @@ pub enum ConfigProblem {
         /// The most similar name of a setting.
         nearest: Option<&'static str>,
     },
+    /// `KAFKA_X` and `KAFKA_CFG_X`.
+    #[error("{key} has different values in {first} and in {second}: remove one of them")]
+    Contradiction {
+        key: String,
+        first: SettingSource,
+        second: String,
+    },
+    #[error(
+        "{origin}: {path} cannot be read: {reason}; mount the file there, and make it readable for the broker's user"
+    )]
+    UnreadableFile {
+        origin: String,
+        path: String,
+        reason: String,
+    },
+    #[error(
+        "volumes are mounted for both {first} and {second}: set KAFKA_LOG_DIRS to the one that is to hold the data"
+    )]
+    SeveralVolumes {
+        first: &'static str,
+        second: &'static str,
+    },
+    #[error(
+        "KAFKA_CLIENT_USERS has {users} entries, but KAFKA_CLIENT_PASSWORDS has {passwords}: give each user a password"
+    )]
+    UsersWithoutPasswords { users: usize, passwords: usize },
     /// An invalid value.
     #[error("{key}={value} ({origin}): {why}{}", without_quotes(value))]
     BadValue {
@@ -85,6 +111,18 @@ pub enum ConfigProblem {
         origin: SettingSource,
         why: InvalidValueReason,
     },
+}
+
+impl ConfigProblem {
+    /// For a setting that has no definition, and is no password.
+    pub(super) fn bad_value(setting: &RawSetting, why: InvalidValueReason) -> ConfigProblem {
+        ConfigProblem::BadValue {
+            key: setting.key.clone(),
+            value: setting.value.escape_debug().to_string(),
+            origin: setting.source.clone(),
+            why,
+        }
+    }
 }
 
 fn without_quotes(value: &str) -> &'static str {
@@ -160,8 +198,40 @@ pub enum InvalidValueReason {
          brokers can reach the port"
     )]
     OpenToOthers,
-    #[error("the roles must include broker, because Ottla has no dedicated controllers")]
-    NoBrokerRole,
+    #[error(
+        "a controller needs the other nodes: set controller.quorum.voters or controller.quorum.bootstrap.servers"
+    )]
+    ControllerWithoutQuorum,
+    #[error("`{0}` must have the format ID@HOST:PORT")]
+    BadVoter(String),
+    #[error(
+        "node {node_id} is a voter, but has no controller listener: add one to listeners, and name it in \
+         controller.listener.names"
+    )]
+    VoterWithoutListener { node_id: i64 },
+    #[error(
+        "process.roles includes controller, but node {node_id} is not a voter: add it, or correct node.id"
+    )]
+    ControllerIsNoVoter { node_id: i64 },
+    #[error(
+        "Kafka's nodes would use {0} among each other, which Ottla's nodes do not support: set ottla.peer.secret \
+         (OTTLA_PEER_SECRET) to the same value on all nodes; generate it with `ottla cluster secret`"
+    )]
+    NeedsPeerSecret(SecurityProtocol),
+    #[error(
+        "Ottla cannot find other brokers through ZooKeeper, and {0} suggests that there are some: set \
+         ottla.peer.listener and ottla.peer.seeds (OTTLA_PEER_LISTENER and OTTLA_PEER_SEEDS) on all brokers, or remove \
+         this setting if this broker is the only one"
+    )]
+    ZooKeeperCluster(String),
+    #[error("Ottla keeps the metadata in the first directory of log.dirs: remove this setting")]
+    MetadataDirectory,
+    #[error(
+        "Ottla cannot run Java plugins, so their rules would not be enforced: remove this setting"
+    )]
+    JavaPlugin,
+    #[error("listener {0} uses the same port: choose another port for one of them")]
+    PortOfListener(String),
 }
 
 /// Problems of the listeners, taken together.
@@ -262,6 +332,8 @@ pub enum SaslProblem {
     TrustStore(#[from] TlsOptionError),
     #[error(transparent)]
     Jaas(#[from] JaasError),
+    #[error("PLAIN needs the users in {0}")]
+    UnusableJaasFile(String),
     #[error("the login module must be {0}")]
     OtherModule(&'static str),
 }

@@ -4,8 +4,8 @@
 //! |---|---|---|
 //! | obeyed | the setting is in [`super::keys`] | it takes effect |
 //! | not needed | its purpose is achieved differently here, or does not exist | one note with all names |
-//! | ignored | Kafka 4.4 has it, or 3.9 had it, or a plugin of Kafka reads it | one warning with all names |
-//! | unknown | none of these | an error with the most similar name |
+//! | ignored | Kafka 4.4 has it, or 3.9 had it, or a plugin, a vendor or a client reads it | one warning with all names |
+//! | unknown | none of these | an error with the most similar name; in a file, only a warning unless it looks like a mistake |
 //!
 //! Ignored settings are not validated.
 
@@ -34,7 +34,10 @@ pub(super) fn setting_support(name: &str) -> SettingSupport {
         SettingSupport::Supported(key)
     } else if matches_any(name, NOT_NEEDED) {
         SettingSupport::NotNeeded
-    } else if kafka_setting_names().any(|known| known == name) || matches_any(name, NOT_IN_TABLE) {
+    } else if kafka_setting_names().any(|known| known == name)
+        || matches_any(name, NOT_IN_TABLE)
+        || is_of_others(name)
+    {
         SettingSupport::Ignored
     } else {
         SettingSupport::Unknown
@@ -46,6 +49,17 @@ pub fn is_known_setting(name: &str) -> bool {
     keys::find(name).is_some()
         || kafka_setting_names().any(|known| known == name)
         || name.starts_with(LISTENER_PREFIX)
+}
+
+/// Whether the setting belongs to a vendor, an old release or a client.
+pub(super) fn is_of_others(name: &str) -> bool {
+    matches_any(name, OF_OTHERS)
+}
+
+/// Whether an unknown setting is probably misspelled, or concerns security. Other ones belong to some plugin.
+pub(super) fn is_likely_mistake(name: &str) -> bool {
+    let is_serious = |word| ["", "ottla", "ssl", "sasl", "security", "authorizer"].contains(&word);
+    name.split('.').any(is_serious) || suggestion(name).is_some()
 }
 
 /// The most similar name of a setting, our own ones first.
@@ -175,6 +189,24 @@ const NOT_IN_TABLE: &[&str] = &[
     "offsets.commit.required.acks",
     "rlmm.config.",
     "rsm.config.",
+];
+
+/// Settings of vendors, of releases before 3.9 and of clients, which Kafka ignores in a broker's file.
+const OF_OTHERS: &[&str] = &[
+    "acks",
+    "advertised.host.name",
+    "advertised.port",
+    "bootstrap.servers",
+    "client.id",
+    "confluent.",
+    "cruise.control.",
+    "group.id",
+    "host.name",
+    "max.partition.fetch.bytes",
+    "max.request.size",
+    "port",
+    "sasl.mechanism",
+    "security.protocol",
 ];
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 //! The modules, in reading order:
 //!
 //! - `source` and `raw_setting` represent values from flags, environment variables and the configuration file.
+//! - `environment`, `image` and `bitnami` follow the conventions of container images.
 //! - `text` and `properties` handle the encoding and syntax of the file.
 //! - `key` and `keys` define the supported settings, and `kafka` lists Kafka's other settings.
 //! - `providers` resolves placeholders in values.
@@ -10,20 +11,25 @@
 //! - `listeners`, `listener_setting_names` and `listener_settings` configure the listeners.
 //! - `tls`, `sasl`, `oauth`, `kerberos` and `jaas_file` configure encryption and authentication.
 //! - `peers` configures the connections between brokers, and `founding` the first user of a new cluster.
+//! - `quorum` translates Kafka's cluster settings, unless `existing_directory` finds data from before, and `unsupported`
+//!   rejects those that cannot be translated.
 //! - `build` creates the typed configuration, `dynamic` and `dynamic_key_stores` apply changes at run time, and
 //!   `print` displays it.
 
 mod address;
 mod authorizer;
 mod balance;
+mod bitnami;
 mod build;
 mod dynamic;
 mod dynamic_key_stores;
 mod environment;
 mod error;
+mod existing_directory;
 mod founding;
 mod groups;
 mod http;
+mod image;
 mod internal_topics;
 mod jaas_file;
 mod kafka;
@@ -36,6 +42,7 @@ mod listeners;
 mod log_dirs;
 mod merge;
 mod nearest;
+mod node;
 mod numbers;
 mod oauth;
 mod observability;
@@ -43,6 +50,7 @@ mod peers;
 mod print;
 pub mod properties;
 mod providers;
+mod quorum;
 mod raw_setting;
 mod report;
 mod sasl;
@@ -53,6 +61,7 @@ pub mod text;
 mod tiering;
 mod tls;
 mod typed;
+mod unsupported;
 
 #[cfg(test)]
 mod tests;
@@ -66,6 +75,7 @@ pub use dynamic_key_stores::{KeyStoreConfigError, is_dynamic_for_listeners, key_
 pub use error::{
     ConfigError, ConfigProblem, InvalidValueReason, ListenerProblem, SaslProblem, TlsProblem,
 };
+pub use existing_directory::KAFKA_QUORUM_FILE;
 pub use founding::FoundingUserSettings;
 pub use http::{HTTP_LISTENER, HttpAccessSetting, HttpAddress, HttpSettings};
 pub use internal_topics::InternalTopicSettings;

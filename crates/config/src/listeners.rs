@@ -4,8 +4,8 @@
 //! |---|---|
 //! | name | the given name in upper case; without one `PLAINTEXT`, then `PLAINTEXT_2` and so on |
 //! | protocol | from `listener.security.protocol.map`; if that is not set, the protocol that the listener is named after; otherwise PLAINTEXT, unless the listener has settings of its own |
-//! | controller listener | ignored if it is in `controller.listener.names` |
-//! | advertised address | assigned by name; addresses without a name are assigned to the remaining listeners in order; without one the listener's own address, and for a wildcard the host name |
+//! | controller listener | serves no clients if it is in `controller.listener.names`; see [`super::quorum`] |
+//! | advertised address | assigned by name; addresses without a name are assigned to the remaining listeners in order; without one the listener's own address, and for a wildcard or an empty host the host name |
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -59,6 +59,46 @@ impl fmt::Display for ListenerConfig {
     }
 }
 
+/// The first listener in `controller.listener.names`.
+pub(super) struct ControllerListener {
+    pub(super) protocol: SecurityProtocol,
+    /// The bound and the advertised address; `None` if it is not in `listeners`.
+    pub(super) addresses: Option<(HostPort, HostPort)>,
+}
+
+impl ControllerListener {
+    /// Other code reports invalid settings.
+    pub(super) fn of(settings: &MergedSettings, host_name: &str) -> ControllerListener {
+        let name = ListenerNames::of(settings)
+            .of_controllers
+            .into_iter()
+            .next();
+        let name = name.unwrap_or_default();
+        let mapped = protocol_map(settings)
+            .ok()
+            .flatten()
+            .and_then(|it| it.get(&name).copied());
+        let address = |key| {
+            let items = settings.items(key);
+            let mut named = items.iter().filter_map(|it| parse_named(it).ok());
+            named.find(|it| it.0.as_ref() == Some(&name)).map(|it| it.1)
+        };
+        let addresses = address(LISTENERS).map(|bind| {
+            let mut advertised = address(ADVERTISED).unwrap_or_else(|| bind.clone());
+            if advertised.is_wildcard() {
+                host_name.clone_into(&mut advertised.host);
+            }
+            (bind, advertised)
+        });
+        ControllerListener {
+            protocol: mapped
+                .or(SecurityProtocol::from_name(&name))
+                .unwrap_or_default(),
+            addresses,
+        }
+    }
+}
+
 /// The names of listeners, in upper case.
 pub(super) struct ListenerNames {
     pub(super) of_clients: Vec<String>,
@@ -88,9 +128,12 @@ pub(super) fn resolve_listeners(
     report: &mut ConfigReport,
 ) -> Option<Vec<ListenerConfig>> {
     let all = or_reject(parse_listeners(settings), LISTENERS, settings, report)?;
+    if !super::node::is_broker(settings) {
+        return Some(Vec::new());
+    }
     let served = without_controllers(settings, &all, report)?;
     let protocols = or_reject(protocol_map(settings), PROTOCOL_MAP, settings, report)?;
-    let by_name = advertised(settings, &all, &served);
+    let by_name = advertised(settings, &all, &served, host_name);
     let mut by_name = or_reject(by_name, ADVERTISED, settings, report)?;
     let (mut listeners, served_count) = (Vec::new(), served.len());
     for (name, bind) in served {
@@ -139,15 +182,8 @@ fn without_controllers(
     report: &mut ConfigReport,
 ) -> Option<Vec<(String, HostPort)>> {
     let controllers = ListenerNames::of(settings).of_controllers;
-    let (left_out, served): (Vec<_>, Vec<_>) = all
-        .iter()
-        .cloned()
-        .partition(|(name, _)| controllers.contains(name));
-    for (name, address) in &left_out {
-        report.note(format!(
-            "listener {name}://{address} is ignored: Ottla does not need a controller listener"
-        ));
-    }
+    let served = all.iter().filter(|(name, _)| !controllers.contains(name));
+    let served: Vec<_> = served.cloned().collect();
     if served.is_empty() {
         settings.reject(LISTENERS, ListenerProblem::NoneForClients, report);
         return None;
@@ -239,6 +275,7 @@ fn advertised(
     settings: &MergedSettings,
     all: &[(String, HostPort)],
     served: &[(String, HostPort)],
+    host_name: &str,
 ) -> Result<BTreeMap<String, HostPort>, InvalidValueReason> {
     let items = settings
         .items(ADVERTISED)
@@ -263,6 +300,10 @@ fn advertised(
             return Err(ListenerProblem::TooManyAdvertised(address.to_string()).into());
         };
         by_name.insert(name.clone(), address);
+    }
+    by_name.retain(|name, _| served.iter().any(|it| it.0 == *name));
+    for address in by_name.values_mut().filter(|it| it.host.is_empty()) {
+        host_name.clone_into(&mut address.host);
     }
     match by_name.values().find(|address| address.is_wildcard()) {
         Some(address) => Err(ListenerProblem::AdvertisedWildcard(address.to_string()).into()),

@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::ConfigProblem;
-use super::kafka::{SettingSupport, setting_support, suggestion};
+use super::kafka::{SettingSupport, is_likely_mistake, setting_support, suggestion};
 use super::listener_setting_names::{LISTENER_PREFIX, ListenerSettingName, resolve_name};
 use super::listeners::ListenerNames;
 use super::providers::ConfigProviders;
-use super::raw_setting::RawSetting;
+use super::raw_setting::{RawSetting, SettingSource};
 use super::report::ConfigReport;
 use super::settings::MergedSettings;
 
@@ -40,6 +40,14 @@ impl MergedSettings {
                 SettingSupport::NotNeeded => _ = without_effect.not_needed.insert(name),
                 SettingSupport::Ignored => {
                     without_effect.ignored.insert(name);
+                }
+                SettingSupport::Unknown
+                    if matches!(given.source, SettingSource::File { .. })
+                        && !is_likely_mistake(&name) =>
+                {
+                    without_effect
+                        .ignored
+                        .insert(name.escape_debug().to_string());
                 }
                 SettingSupport::Unknown => report.problem(ConfigProblem::UnknownKey {
                     nearest: suggestion(&name),

@@ -14,11 +14,11 @@ use super::listeners::ListenerConfig;
 use super::report::ConfigReport;
 use super::settings::MergedSettings;
 
-const LISTEN: &str = "ottla.peer.listener";
-const ADVERTISED: &str = "ottla.peer.advertised";
-const SEEDS: &str = "ottla.peer.seeds";
-const SECURITY: &str = "ottla.peer.security";
-const SECRET: &str = "ottla.peer.secret";
+pub(super) const LISTEN: &str = "ottla.peer.listener";
+pub(super) const ADVERTISED: &str = "ottla.peer.advertised";
+pub(super) const SEEDS: &str = "ottla.peer.seeds";
+pub(super) const SECURITY: &str = "ottla.peer.security";
+pub(super) const SECRET: &str = "ottla.peer.secret";
 
 /// Settings for the communication between brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,11 +76,22 @@ pub enum PeerKeys {
 pub(super) fn peers(
     settings: &MergedSettings,
     host_name: &str,
-    (inter_broker, listeners): (&ListenerConfig, &[ListenerConfig]),
+    (inter_broker, listeners): (Option<&ListenerConfig>, &[ListenerConfig]),
     super_users: BTreeSet<Principal>,
     report: &mut ConfigReport,
 ) -> Option<PeerSettings> {
-    let listen = address(LISTEN, &settings.text(LISTEN)?, settings, report)?;
+    let mut listen = address(LISTEN, &settings.text(LISTEN)?, settings, report)?;
+    if let Some(taken) = listeners.iter().find(|it| overlaps(&it.bind, &listen)) {
+        if settings.is_explicit(LISTEN) || settings.is_explicit(SEEDS) {
+            settings.reject(
+                LISTEN,
+                InvalidValueReason::PortOfListener(taken.name.clone()),
+                report,
+            );
+        }
+        // No other broker expects this one at the default port.
+        listen.port = 0;
+    }
     let security = security(settings, inter_broker, super_users, report);
     let is_secured = |listener: &ListenerConfig| listener.protocol != SecurityProtocol::Plaintext;
     if listeners.iter().any(is_secured) && !listen.is_loopback() {
@@ -118,6 +129,11 @@ pub(super) fn peers(
     })
 }
 
+fn overlaps(one: &HostPort, other: &HostPort) -> bool {
+    let is_same_host = one.is_wildcard() || other.is_wildcard() || one.host == other.host;
+    one.port != 0 && one.port == other.port && is_same_host
+}
+
 fn address(
     key: &str,
     text: &str,
@@ -131,13 +147,13 @@ fn address(
 
 fn security(
     settings: &MergedSettings,
-    inter_broker: &ListenerConfig,
+    inter_broker: Option<&ListenerConfig>,
     super_users: BTreeSet<Principal>,
     report: &mut ConfigReport,
 ) -> PeerSecuritySettings {
     let secrets = secrets(settings, report);
     let keys = if secrets.is_empty() {
-        let uses_tls = inter_broker.protocol.uses_tls();
+        let uses_tls = inter_broker.is_some_and(|it| it.protocol.uses_tls());
         uses_tls.then_some(PeerKeys::Certificates { super_users })
     } else {
         Some(PeerKeys::Secrets(secrets))

@@ -19,6 +19,8 @@ pub enum SettingSource {
         /// The line number, starting at 1.
         line: usize,
     },
+    /// A default of the container image.
+    Image,
     Default,
 }
 
@@ -30,13 +32,26 @@ pub(super) struct RawSetting {
     pub(super) source: SettingSource,
 }
 
+impl RawSetting {
+    pub(super) fn of_variable(key: &str, value: &str, variable: &str) -> RawSetting {
+        RawSetting {
+            key: key.to_owned(),
+            value: value.to_owned(),
+            source: SettingSource::Environment {
+                variable: variable.to_owned(),
+            },
+        }
+    }
+}
+
 impl SettingSource {
     /// The precedence: a source overrides those of lower rank.
     pub(super) fn rank(&self) -> u8 {
         match self {
-            SettingSource::Flag { .. } => 3,
-            SettingSource::Environment { .. } => 2,
-            SettingSource::File { .. } => 1,
+            SettingSource::Flag { .. } => 4,
+            SettingSource::Environment { .. } => 3,
+            SettingSource::File { .. } => 2,
+            SettingSource::Image => 1,
             SettingSource::Default => 0,
         }
     }
@@ -48,6 +63,7 @@ impl fmt::Display for SettingSource {
             SettingSource::Flag { name } => write!(formatter, "flag {name}"),
             SettingSource::Environment { variable } => write!(formatter, "environment {variable}"),
             SettingSource::File { name, line } => write!(formatter, "file {name}:{line}"),
+            SettingSource::Image => write!(formatter, "default of the image"),
             SettingSource::Default => write!(formatter, "default"),
         }
     }

@@ -1,7 +1,7 @@
 //! The SASL settings of a listener.
 //!
 //! As in Kafka, `sasl.jaas.config` counts only if it is set for a mechanism of a listener. The users of PLAIN are its
-//! options `user_<name>`. Clients of the other mechanisms are not in it, so it is only parsed there.
+//! options `user_<name>`, or else those of the JAAS file. Clients of the other mechanisms are not in it, so it is only parsed there.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,13 +12,13 @@ use ottla_security::sasl_settings::{EnabledMechanism, SaslSettings};
 use ottla_security::secret::Secret;
 
 use super::error::SaslProblem;
+use super::jaas_file::users_of;
 use super::kerberos::kerberos_settings;
 use super::listener_settings::{JAAS, ListenerSettings};
 use super::oauth::oauth_settings;
 use super::report::ConfigReport;
 
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
-const USER_PREFIX: &str = "user_";
 
 /// The settings of a listener with SASL; `None` if they are invalid, which is then in the report.
 pub(super) fn sasl_settings(
@@ -111,30 +111,21 @@ fn users(
     mechanism: Mechanism,
     report: &mut ConfigReport,
 ) -> Result<Option<BTreeMap<String, Secret>>, SaslProblem> {
-    let Some(text) = settings.password(JAAS) else {
-        return Ok(None);
-    };
-    if !settings.has_own(JAAS) {
+    let mut text = settings.password(JAAS);
+    if text.take_if(|_| !settings.has_own(JAAS)).is_some() {
         report.warn(format!(
             "{} has no effect without a listener and mechanism prefix, as in Kafka: use {} instead",
             settings.origin(JAAS),
             settings.own_name(JAAS)
         ));
-        return Ok(None);
     }
-    let module = jaas::parse(text.expose())?;
-    if mechanism != Mechanism::Plain {
-        return Ok(None);
-    }
-    if module.class != PLAIN_MODULE {
-        return Err(SaslProblem::OtherModule(PLAIN_MODULE));
-    }
-    let options = module.options.into_iter();
-    let users = options.filter_map(|(name, password)| {
-        let user = name.strip_prefix(USER_PREFIX)?;
-        Some((user.to_owned(), password))
-    });
-    Ok(Some(users.collect()).filter(|users: &BTreeMap<_, _>| !users.is_empty()))
+    let users = match text.map(|it| jaas::parse(it.expose())).transpose()? {
+        _ if mechanism != Mechanism::Plain => return Ok(None),
+        Some(module) if module.class == PLAIN_MODULE => users_of(&module),
+        Some(_) => return Err(SaslProblem::OtherModule(PLAIN_MODULE)),
+        None => settings.jaas_file().plain_users(settings.listener)?,
+    };
+    Ok(Some(users).filter(|users| !users.is_empty()))
 }
 
 fn session_max(settings: ListenerSettings<'_>) -> Option<Duration> {

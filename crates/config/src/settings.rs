@@ -113,6 +113,16 @@ impl MergedSettings {
         }
     }
 
+    /// Sets a value that follows from another setting, unless this one is set itself.
+    pub(super) fn derive(&mut self, name: &'static str, text: &str, source: &SettingSource) {
+        let key = keys::find(name).expect("only names of the table are derived");
+        let value = key.parse(text).expect("derived values are valid");
+        let source = source.clone();
+        self.explicit
+            .entry(name.to_owned())
+            .or_insert(Setting { key, value, source });
+    }
+
     /// Changes the value of a setting and keeps its source; ignores an invalid value.
     pub(super) fn override_value(&mut self, name: &str, text: &str) {
         let key = keys::find(name).expect("only names of the table are changed");
@@ -131,6 +141,11 @@ impl MergedSettings {
             let setting = Setting { key, value, source };
             self.explicit.insert(name.to_owned(), setting);
         }
+    }
+
+    /// Resets a setting to its default.
+    pub(super) fn remove(&mut self, name: &str) {
+        self.explicit.remove(name);
     }
 
     /// Drops synonyms from sources with lower precedence.

@@ -7,6 +7,7 @@ use std::fmt;
 
 use super::environment;
 use super::error::ConfigProblem;
+use super::image;
 use super::properties;
 use super::providers::FileReader;
 use super::raw_setting::{RawSetting, SettingSource, is_quoted};
@@ -21,7 +22,7 @@ pub struct Sources {
     pub environment: Vec<(String, String)>,
     /// The file of `--config`.
     pub file: Option<PropertiesFile>,
-    /// Reads the files that `config.providers` name.
+    /// Reads the files that settings and variables name, and looks for existing data.
     pub files: FileReader,
     /// The default advertised host of a listener on all addresses.
     pub host_name: String,
@@ -80,10 +81,15 @@ impl fmt::Debug for PropertiesFile {
 impl Sources {
     /// The settings of all sources, by increasing precedence and in the order of each source.
     pub(super) fn gather(self, report: &mut ConfigReport) -> Vec<RawSetting> {
-        let mut given = match self.file {
-            Some(file) => file.gather(report),
-            None => Vec::new(),
-        };
+        let is_image = image::is_image(&self.environment);
+        let mounted = is_image.then(|| image::mounted_files(self.files, report));
+        let is_other =
+            |it: &PropertiesFile| self.file.as_ref().is_none_or(|file| file.name != it.name);
+        let mounted: Vec<_> = mounted.into_iter().flatten().filter(is_other).collect();
+        let mut given = Vec::new();
+        for file in self.file.into_iter().chain(mounted) {
+            given.extend(file.gather(report));
+        }
         given.extend(environment::gather(self.environment, self.files, report));
         given.extend(self.flags.gather(report));
         given

@@ -30,6 +30,12 @@ pub struct Config {
     pub node_id: NodeId,
     /// `broker.rack`.
     pub rack: Option<String>,
+    /// `process.roles` includes `broker`. Otherwise the node has no listeners and no partitions.
+    pub is_broker: bool,
+    /// `ottla.cluster.id`.
+    pub cluster_id: Option<String>,
+    /// Whether the peers come from Kafka's `controller.quorum.*`.
+    pub follows_kafka_quorum: bool,
     /// The first of `log.dirs`, which has the broker's identity and the cluster's metadata.
     pub data_dir: PathBuf,
     /// The rest of `log.dirs`.

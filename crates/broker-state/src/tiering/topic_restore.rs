@@ -271,7 +271,10 @@ fn spec_for(
     partitions: i32,
     configs: &Configs,
 ) -> TopicSpec {
-    let brokers = image.brokers().filter(|broker| broker.is_active()).count();
+    let brokers = image
+        .surviving_brokers()
+        .filter(|broker| broker.is_active())
+        .count();
     let wanted = source.definition.replication_factor;
     TopicSpec {
         name: name.to_owned(),

@@ -98,6 +98,7 @@ pub(super) async fn create_identity(
     // Kafka's cluster ids have this format.
     let cluster_id = found
         .clone()
+        .or_else(|| config.cluster_id.clone())
         .unwrap_or_else(|| TopicId(random_uuid(random)).to_string());
     match found {
         Some(_) => {
@@ -255,7 +256,8 @@ pub(super) async fn register_broker(
         directories: vec![meta.directory_id],
         start_count: meta.starts,
         record_level: RECORD_LEVEL,
-        is_statically_cordoned: config.cordoned_dirs.len() > config.other_dirs.len(),
+        is_statically_cordoned: !config.is_broker
+            || config.cordoned_dirs.len() > config.other_dirs.len(),
         other_log_dirs: u16::try_from(config.other_dirs.len()).unwrap_or(u16::MAX),
         generations: Some(state.generations)
             .filter(|_| !PlantedBug::RejectedStartAdvances.is_active()),

@@ -42,6 +42,15 @@ pub enum StartError {
         address: HostPort,
         source: io::Error,
     },
+    #[error(
+        "the other nodes belong to cluster {found}, but ottla.cluster.id (CLUSTER_ID) is {configured}: set the same id on \
+         all nodes, or correct the addresses of the other nodes"
+    )]
+    WrongClusterId { found: String, configured: String },
+    #[error(
+        "{0}; make the directory of log.dirs (KAFKA_LOG_DIRS) writable for the broker's user, or choose another one"
+    )]
+    NotWritable(io::Error),
     /// Keys or certificates of a listener cannot be used.
     #[error("listener {listener}: {source}")]
     Tls { listener: String, source: TlsError },

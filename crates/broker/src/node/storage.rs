@@ -1,6 +1,7 @@
 //! The log directory and the components that exist independently of the metadata's content: the peer connections and
 //! the metadata partition.
 
+use std::io;
 use std::sync::Arc;
 
 use ottla_broker_state::limits::{DISK_RESERVE_BYTES, MAPPED_FILES_MAX, PEER_FRAME_BYTES_MAX};
@@ -10,10 +11,10 @@ use ottla_broker_state::metadata_runner::{
 };
 use ottla_broker_state::recovery::{DirectoryState, SavedDirectoryState};
 use ottla_broker_state::shard::read_local_state;
-use ottla_config::HostPort;
+use ottla_config::{HostPort, KAFKA_QUORUM_FILE};
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::machine::MetadataStateMachine;
-use ottla_platform::disk::Disk;
+use ottla_platform::disk::{Disk, OpenMode};
 use ottla_platform::net::Listener;
 use ottla_platform::process::segment_files_max;
 use ottla_platform::seed::Random;
@@ -261,15 +262,45 @@ async fn read_or_create_identity(
     let (config, reading) = (Arc::clone(&context.config), Arc::clone(disk));
     let known =
         blocking(move || bootstrap::read_identity(&*reading, &config.data_dir, config.node_id));
+    let configured = context.config.cluster_id.clone();
+    let other_id = |meta: &DirectoryMeta| configured.clone().filter(|it| *it != meta.cluster_id);
     if let Some(meta) = known.await?? {
+        if let Some(configured) = other_id(&meta) {
+            tracing::warn!(
+                configured,
+                cluster = meta.cluster_id,
+                "ottla.cluster.id (CLUSTER_ID) is not used, because the log directory already belongs to a cluster with \
+                 another id"
+            );
+        }
         return Ok((meta, false));
     }
     let mut random = Random::new(context.random.next_u64());
     let meta = bootstrap::create_identity(context, &mut random, peer_listener).await;
+    if let Some(configured) = other_id(&meta) {
+        let found = meta.cluster_id;
+        return Err(StartError::WrongClusterId { found, configured });
+    }
     let (writing, written) = (Arc::clone(disk), meta.clone());
     let config = Arc::clone(&context.config);
-    let done = blocking(move || written.write(&*writing, &config.data_dir));
-    done.await??;
+    let done = blocking(move || {
+        let directory = &config.data_dir;
+        if config.follows_kafka_quorum {
+            // First, because an identity without it counts as that of an earlier release.
+            writing.create_dir_all(directory)?;
+            writing
+                .open(&directory.join(KAFKA_QUORUM_FILE), OpenMode::Create)?
+                .sync_data()?;
+            writing.sync_dir(directory)?;
+        }
+        written.write(&*writing, directory)
+    });
+    done.await?.map_err(|source| match source.kind() {
+        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
+            StartError::NotWritable(source)
+        }
+        _ => source.into(),
+    })?;
     Ok((meta, true))
 }
 

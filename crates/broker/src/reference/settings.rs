@@ -37,8 +37,9 @@ all brokers or for one, and the change takes effect immediately. A `per-listener
 edit the configuration file, environment variable or flag that sets it, and restart the broker.
 
 If you give a Kafka setting that is not listed on this page, the broker ignores it and logs a note or a warning. If
-neither Ottla nor Kafka knows a setting's name, the result depends on where you set it. In the configuration file or a
-flag, the unknown name prevents the broker from starting. In an environment variable, it causes only a warning.
+neither Ottla nor Kafka knows a setting's name, the result depends on where you set it. In a flag, the unknown name
+prevents the broker from starting. In the configuration file, it does so only if it resembles a known name or concerns
+security. Otherwise, and in an environment variable, it causes only a warning.
 
 ### Settings for one listener
 
@@ -98,7 +99,7 @@ ottla.flush=async                                           # environment OTTLA_
 | `listeners` | By default, the broker listens only on 127.0.0.1. |
 | `log.dirs`, `node.id` | The defaults are `./ottla-data` and 1. |
 | `socket.send.buffer.bytes`, `socket.receive.buffer.bytes` | By default, the operating system chooses the buffer sizes. |
-| `process.roles`, `controller.listener.names` | There are no separate controllers, and controller listeners are not opened. |
+| `process.roles`, `controller.listener.names` | Brokers vote on the metadata too, and the controller listener is the [inter-broker port](moving-from-kafka.md#cluster-settings). |
 | `inter.broker.listener.name`, `security.inter.broker.protocol` | Brokers always connect to each other at `ottla.peer.listener`. These settings only select the TLS certificates. |
 | Settings that name a Java class | Custom classes cannot be loaded. The description of each setting says which of Kafka's classes it accepts. |
 ";

@@ -48,8 +48,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::List,
         None,
         SettingValidator::NotEmpty,
-        "The names of controller listeners. The broker does not open these listeners, because Ottla has no separate \
-         controllers.",
+        "The names of controller listeners, which serve no clients. With controller.quorum.voters or \
+         controller.quorum.bootstrap.servers, the address of the first one is the default of ottla.peer.listener.",
     ),
     SettingDefinition::new(
         "socket.request.max.bytes",

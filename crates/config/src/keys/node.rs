@@ -22,7 +22,17 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::List,
         Some("broker"),
         SettingValidator::SomeOf(&["broker", "controller"]),
-        "The roles of this node. The list must contain broker, because Ottla has no separate controllers.",
+        "The roles of this node. A node that is only a controller votes on the cluster metadata, but serves no clients \
+         and holds no partitions. Brokers vote too, so a cluster needs no such nodes.",
+    ),
+    SettingDefinition::new(
+        "ottla.cluster.id",
+        SettingType::String,
+        None,
+        SettingValidator::NotEmpty,
+        "The id that a new cluster gets, instead of a random one. A new broker does not join a cluster with another id. \
+         An existing log directory keeps its id, and a cluster with an object store always gets a random one. In the \
+         container image, CLUSTER_ID sets this too.",
     ),
     SettingDefinition::new(
         "broker.rack",

@@ -237,7 +237,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::String,
         None,
         SettingValidator::Any,
-        "A JAAS file whose section LISTENER.KafkaServer or KafkaServer has the Krb5LoginModule for GSSAPI. By default, \
+        "A JAAS file whose section LISTENER.KafkaServer or KafkaServer has the users of PLAIN, or the \
+         Krb5LoginModule for GSSAPI. By default, \
          this is the file that -Djava.security.auth.login.config names in the KAFKA_OPTS environment variable.",
     ),
     of_mechanisms(

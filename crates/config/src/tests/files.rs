@@ -12,9 +12,8 @@ fn the_default_file_of_kafka_is_valid() {
     assert_eq!(
         notes,
         [
-            "ignoring settings that Ottla does not need: controller.quorum.bootstrap.servers, num.io.threads, \
-             num.network.threads, num.recovery.threads.per.data.dir",
-            "listener CONTROLLER://:9093 is ignored: Ottla does not need a controller listener",
+            "ignoring settings that Ottla does not need: num.io.threads, num.network.threads, \
+             num.recovery.threads.per.data.dir",
         ]
     );
     assert_eq!(warnings, [""; 0]);

@@ -118,17 +118,13 @@ fn advertising_a_loopback_listener_to_other_machines_causes_a_warning() {
 }
 
 #[test]
-fn controller_listeners_are_ignored() {
+fn controller_listeners_serve_no_clients() {
     let planned = plan(
         &["CONTROLLER://:2", "PLAINTEXT://a:1"],
         &["b:1"],
         &["controller.listener.names=controller"],
     );
     assert_eq!(planned.listeners, ["PLAINTEXT://a:1 b:1"]);
-    assert_eq!(
-        planned.notes,
-        ["listener CONTROLLER://:2 is ignored: Ottla does not need a controller listener"]
-    );
 }
 
 #[test]

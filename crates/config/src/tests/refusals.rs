@@ -7,12 +7,12 @@ fn check(texts: &[&str], expected: &[&str]) {
 
 #[test]
 fn unknown_settings_are_errors_with_the_most_similar_name() {
-    let lines = rejected(file("log.retention.msec=1\n\nfoo=bar\n=x"));
+    let lines = rejected(file("log.retention.msec=1\n\nfoo.ssl.x=bar\n=x"));
     assert_eq!(
         lines,
         [
             " (file server.properties:4): there is no such setting",
-            "foo (file server.properties:3): there is no such setting",
+            "foo.ssl.x (file server.properties:3): there is no such setting",
             "log.retention.msec (file server.properties:1): there is no such setting; \
              did you mean log.retention.ms?",
         ]
@@ -84,14 +84,14 @@ fn an_unusable_broker_is_rejected() {
         &["broker.id=2 (flag --set): node.id is 1: remove broker.id or set it to the same value"],
     );
     check(
-        &["broker.id=-1"],
-        &["broker.id=-1 (flag --set): the value must be 0 or more"],
+        &["broker.id=-2"],
+        &["broker.id=-2 (flag --set): the value must be 0 or more"],
     );
     check(
         &["process.roles=controller"],
         &[
-            "process.roles=controller (flag --set): the roles must include broker, because Ottla has no dedicated \
-             controllers",
+            "process.roles=controller (flag --set): a controller needs the other nodes: set controller.quorum.voters \
+             or controller.quorum.bootstrap.servers",
         ],
     );
     check(
@@ -181,10 +181,6 @@ fn invalid_listeners_are_rejected() {
         (
             "advertised.listeners=0.0.0.0:1",
             "clients cannot connect to 0.0.0.0:1: advertise a host name or address of this machine",
-        ),
-        (
-            "advertised.listeners=:1",
-            "clients cannot connect to :1: advertise a host name or address of this machine",
         ),
         (
             "advertised.listeners=a:1,b:1",

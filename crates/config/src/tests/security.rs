@@ -70,8 +70,8 @@ fn a_file_for_ssl_with_key_stores_of_java_is_read() {
     );
     assert_eq!(
         built.notes[0],
-        "ignoring settings that Ottla does not need: controller.quorum.voters, \
-         listener.name.controller.ssl.client.auth, ssl.secure.random.implementation"
+        "ignoring settings that Ottla does not need: listener.name.controller.ssl.client.auth, \
+         ssl.secure.random.implementation"
     );
 }
 

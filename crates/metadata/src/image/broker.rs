@@ -44,6 +44,11 @@ impl BrokerRegistration {
         !self.fenced && !self.in_controlled_shutdown
     }
 
+    /// Whether the node only votes on the metadata. It registers as cordoned, so that older programs give it no replicas.
+    pub fn is_only_controller(&self) -> bool {
+        self.is_statically_cordoned && self.endpoints.is_empty()
+    }
+
     /// The advertised endpoint of the listener with this name.
     pub fn endpoint(&self, listener: &str) -> Option<&BrokerEndpoint> {
         let mut endpoints = self.endpoints.iter();

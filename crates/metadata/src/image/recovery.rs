@@ -21,10 +21,11 @@ impl MetadataImage {
         broker.directories.iter().any(|it| revoked.contains(it))
     }
 
-    /// The registered brokers, without those that were declared lost and have not returned with a new disk.
+    /// The registered brokers, without those that were declared lost and have not returned with a new disk, and without
+    /// nodes that are only controllers.
     pub fn surviving_brokers(&self) -> impl Iterator<Item = &BrokerRegistration> {
         self.brokers()
-            .filter(|it| !self.is_revoked(it))
+            .filter(|it| !self.is_revoked(it) && !it.is_only_controller())
             .map(|it| &**it)
     }
 

@@ -201,6 +201,7 @@ fn static_values(view: &DescribedSetting<'_>) -> Vec<DescribedSynonym> {
     let configured = match view.source {
         SettingSource::Default => None,
         SettingSource::Flag { .. }
+        | SettingSource::Image
         | SettingSource::Environment { .. }
         | SettingSource::File { .. } => {
             let value = view.value.clone().unwrap_or_default();

@@ -123,10 +123,12 @@ async fn serve(built: BuiltConfig, loggers: Loggers) -> Result<(), String> {
         .warnings
         .iter()
         .for_each(|warning| tracing::warn!("{warning}"));
-    let options = NodeOptions {
-        services: vec![Box::new(HttpService)],
-        ..NodeOptions::system(Arc::new(built.config), loggers)
-    };
+    let is_broker = built.config.is_broker;
+    let mut options = NodeOptions::system(Arc::new(built.config), loggers);
+    // A controller has no listeners, whose security the console, the registry and the gateway would follow.
+    if is_broker {
+        options.services.push(Box::new(HttpService));
+    }
     let node = tokio::select! {
         node = Node::start(options) => node.map_err(text)?,
         signal = signals.next() => {
@@ -134,7 +136,7 @@ async fn serve(built: BuiltConfig, loggers: Loggers) -> Result<(), String> {
             return Ok(());
         }
     };
-    log_addresses(&node);
+    log_addresses(&node, is_broker);
     let mut result = Ok(());
     tokio::select! {
         signal = signals.next() => tracing::info!(signal, "Stopping; another signal stops the broker immediately"),
@@ -143,13 +145,16 @@ async fn serve(built: BuiltConfig, loggers: Loggers) -> Result<(), String> {
     stop(node.shutdown(), signals.next()).await.and(result)
 }
 
-fn log_addresses(node: &Node) {
+fn log_addresses(node: &Node, is_broker: bool) {
     for (name, address) in node.listeners() {
         tracing::info!("Serving Kafka clients on {name}://{address}");
     }
     for (address, is_encrypted) in node.http_addresses() {
         let scheme = if *is_encrypted { "https" } else { "http" };
         tracing::info!("Serving metrics on {scheme}://{address}/metrics");
+        if !is_broker {
+            continue;
+        }
         tracing::info!("Serving the schema registry on {scheme}://{address}");
         tracing::info!("Serving the REST gateway on {scheme}://{address}/topics");
         tracing::info!("Serving the console on {scheme}://{address}/ui/");

@@ -1,0 +1,220 @@
+//! The conventions of Kafka's container images. They apply if `OTTLA_IMAGE` is set, as it is in our image.
+//!
+//! | subject | rule |
+//! |---|---|
+//! | mounted files | `server.properties` is also read from the places where other images expect it |
+//! | data | `log.dirs` if it is set; else a volume at another image's place; else `/data`. Data in `/data` stays there |
+//! | listeners | derived from the advertised ones if only those are set; `localhost:9092` is advertised if neither is |
+//! | `CLUSTER_ID` | sets `ottla.cluster.id` |
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use super::address::parse_named;
+use super::bitnami::SETTING_PREFIX;
+use super::error::ConfigProblem;
+use super::existing_directory::ExistingDirectory;
+use super::providers::FileReader;
+use super::raw_setting::{RawSetting, SettingSource};
+use super::report::ConfigReport;
+use super::settings::MergedSettings;
+use super::source::PropertiesFile;
+
+pub(super) const IMAGE_VARIABLE: &str = "OTTLA_IMAGE";
+const DATA: &str = "/data";
+const MOUNTED_FILES: [&str; 3] = [
+    "/mnt/shared/config/server.properties",
+    "/bitnami/kafka/config/server.properties",
+    "/opt/bitnami/kafka/config/server.properties",
+];
+/// Where other images keep their data, each with the mount points that people use for it.
+const DATA_PLACES: [(&str, &[&str]); 5] = [
+    ("/var/lib/kafka/data", &["/var/lib/kafka"]),
+    ("/bitnami/kafka/data", &["/bitnami/kafka", "/bitnami"]),
+    ("/kafka/data", &["/kafka"]),
+    ("/tmp/kraft-combined-logs", &[]),
+    ("/tmp/kafka-logs", &[]),
+];
+const LISTENERS: &str = "listeners";
+const ADVERTISED: &str = "advertised.listeners";
+const LOG_DIRS: &str = "log.dirs";
+
+pub(super) fn is_image(environment: &[(String, String)]) -> bool {
+    variable(environment, IMAGE_VARIABLE).is_some()
+}
+
+/// An empty variable counts as not set.
+pub(super) fn variable<'a>(environment: &'a [(String, String)], name: &str) -> Option<&'a str> {
+    let found = environment.iter().find(|it| it.0 == name);
+    found.map(|it| it.1.as_str()).filter(|it| !it.is_empty())
+}
+
+pub(super) fn mounted_files(files: FileReader, report: &mut ConfigReport) -> Vec<PropertiesFile> {
+    let read = |name: &&str| match (files.read)(Path::new(name)) {
+        Ok(bytes) => Some(PropertiesFile {
+            name: (*name).to_owned(),
+            bytes,
+        }),
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        Err(error) => {
+            report.problem(ConfigProblem::UnreadableFile {
+                origin: "the mounted configuration".to_owned(),
+                path: (*name).to_owned(),
+                reason: error.to_string(),
+            });
+            None
+        }
+    };
+    MOUNTED_FILES.iter().filter_map(read).collect()
+}
+
+/// Adds what the image provides to the settings of all sources.
+pub(super) fn complete(
+    given: &mut Vec<RawSetting>,
+    environment: &[(String, String)],
+    files: FileReader,
+    report: &mut ConfigReport,
+) {
+    let mut defaults = listener_defaults(given);
+    defaults.extend(data_directory(given, files, report));
+    if let Some(id) = variable(environment, "CLUSTER_ID") {
+        defaults.push(RawSetting::of_variable(
+            "ottla.cluster.id",
+            id,
+            "CLUSTER_ID",
+        ));
+    }
+    given.splice(..0, defaults);
+}
+
+fn default(key: &str, value: &str) -> RawSetting {
+    RawSetting {
+        key: key.to_owned(),
+        value: value.to_owned(),
+        source: SettingSource::Image,
+    }
+}
+
+/// Whether the setting was written for Ottla, and so for the two defaults that the image has always had.
+fn is_ottlas_own(setting: &RawSetting) -> bool {
+    match &setting.source {
+        SettingSource::Flag { .. } => true,
+        SettingSource::Environment { variable } => variable.starts_with("OTTLA_"),
+        SettingSource::File { .. } | SettingSource::Image | SettingSource::Default => false,
+    }
+}
+
+fn listener_defaults(given: &[RawSetting]) -> Vec<RawSetting> {
+    let find = |key: &str| given.iter().rfind(|it| it.key == key);
+    let listeners = default(LISTENERS, "PLAINTEXT://:9092");
+    let advertised = default(ADVERTISED, "PLAINTEXT://localhost:9092");
+    // The merge reports an invalid entry.
+    let entries = |setting: &RawSetting| {
+        let entries = setting
+            .value
+            .split(',')
+            .filter_map(|it| parse_named(it.trim()).ok());
+        let named =
+            entries.map(|(name, at)| (name.unwrap_or_else(|| "PLAINTEXT".to_owned()), at.port));
+        named.collect::<Vec<_>>()
+    };
+    let is_plaintext = |entry: &(String, u16)| entry.0 == "PLAINTEXT";
+    match (find(LISTENERS), find(ADVERTISED)) {
+        (None, None) => vec![listeners, advertised],
+        (Some(set), None) if is_ottlas_own(set) && entries(set).iter().any(is_plaintext) => {
+            vec![advertised]
+        }
+        (Some(_), _) => Vec::new(),
+        (None, Some(set)) if is_ottlas_own(set) && entries(set).iter().all(is_plaintext) => {
+            vec![listeners]
+        }
+        (None, Some(set)) => {
+            let derived = entries(set)
+                .into_iter()
+                .map(|(name, port)| format!("{name}://:{port}"));
+            let derived = derived.collect::<Vec<_>>().join(",");
+            vec![if derived.is_empty() {
+                listeners
+            } else {
+                default(LISTENERS, &derived)
+            }]
+        }
+    }
+}
+
+fn data_directory(
+    given: &mut Vec<RawSetting>,
+    files: FileReader,
+    report: &mut ConfigReport,
+) -> Option<RawSetting> {
+    let is_directory = |it: &RawSetting| [LOG_DIRS, "log.dir"].contains(&&*it.key);
+    if given
+        .iter()
+        .any(|it| it.key == LOG_DIRS && is_ottlas_own(it))
+    {
+        return None;
+    }
+    let volumes = mounted_data_places(files);
+    if ExistingDirectory::read(Path::new(DATA), files).is_some() {
+        let is_elsewhere =
+            |it: &&mut RawSetting| is_directory(it) && first_of(&it.value) != Path::new(DATA);
+        let unused = given.extract_if(.., |mut it| is_elsewhere(&mut it));
+        let unused = unused.map(|it| format!("{}={} ({})", it.key, it.value, it.source));
+        for unused in unused.chain(volumes.iter().map(|it| format!("the volume at {it}"))) {
+            report.warn(format!(
+                "{unused} is not used, because this broker's data is already in {DATA}. To move it, stop the broker and \
+                 move all files of {DATA} there"
+            ));
+        }
+        return (!given.iter().any(is_directory)).then(|| default(LOG_DIRS, DATA));
+    }
+    match volumes[..] {
+        _ if given.iter().any(is_directory) => None,
+        [] => Some(default(LOG_DIRS, DATA)),
+        [volume] => Some(default(LOG_DIRS, volume)),
+        [first, second, ..] => {
+            report.problem(ConfigProblem::SeveralVolumes { first, second });
+            None
+        }
+    }
+}
+
+fn first_of(directories: &str) -> &Path {
+    Path::new(directories.split(',').next().unwrap_or_default().trim())
+}
+
+fn mounted_data_places(files: FileReader) -> Vec<&'static str> {
+    let table = (files.read)(Path::new("/proc/self/mountinfo")).unwrap_or_default();
+    let table = String::from_utf8_lossy(&table);
+    let is_mounted = |path: &str| table.lines().any(|it| it.split(' ').nth(4) == Some(path));
+    let places = DATA_PLACES.iter();
+    let places =
+        places.filter(|(place, above)| is_mounted(place) || above.iter().any(|it| is_mounted(it)));
+    places.map(|(place, _)| *place).collect()
+}
+
+/// Keeps the node id of a directory that was created while these sources were ignored.
+pub(super) fn keep_node_id(
+    settings: &mut MergedSettings,
+    existing: ExistingDirectory,
+    report: &mut ConfigReport,
+) {
+    for name in ["node.id", "broker.id"] {
+        let source = settings.source(name).clone();
+        let was_ignored = match &source {
+            SettingSource::Environment { variable } => variable.starts_with(SETTING_PREFIX),
+            SettingSource::File { name, .. } => MOUNTED_FILES.contains(&&**name),
+            SettingSource::Flag { .. } | SettingSource::Image | SettingSource::Default => false,
+        };
+        if let Some(kept) = existing
+            .node_id
+            .filter(|_| was_ignored && !existing.follows_kafka_quorum)
+            && settings.number(name) != i64::from(kept)
+        {
+            report.warn(format!(
+                "{name} ({source}) is not used, because the log directory belongs to node {kept}"
+            ));
+            settings.override_value(name, &kept.to_string());
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! The conventions of Kafka's container images.
+
+use ottla_security::protocol::SecurityProtocol;
+
+use super::*;
+
+const MOUNTS: &str = "/proc/self/mountinfo";
+const KAFKA_VOLUME: (&str, &str) = (
+    MOUNTS,
+    "1 0 8:1 /v /data rw\n2 0 8:1 /w /var/lib/kafka/data rw\n",
+);
+const SASL: &str = "KAFKA_LISTENERS=SASL_PLAINTEXT://:9092 KAFKA_SASL_ENABLED_MECHANISMS=PLAIN \
+                    KAFKA_OPTS=-Djava.security.auth.login.config=/jaas.conf";
+
+fn listeners(variables: &str) -> Vec<String> {
+    let listeners = built(container(variables, &[]))
+        .config
+        .listeners
+        .into_iter();
+    listeners
+        .map(|it| format!("{} {} {}", it.name, it.bind, it.advertised))
+        .collect()
+}
+
+fn data_dir(variables: &str, files: &[(&str, &str)]) -> String {
+    built(container(variables, files))
+        .config
+        .data_dir
+        .display()
+        .to_string()
+}
+
+fn plain_users(config: &Config) -> Vec<String> {
+    let sasl = config.listeners[0]
+        .sasl
+        .as_ref()
+        .expect("the listener has SASL");
+    sasl.plain_users
+        .iter()
+        .flatten()
+        .map(|(name, password)| format!("{name}:{}", password.expose()))
+        .collect()
+}
+
+#[test]
+fn listeners_and_advertised_listeners_are_derived_from_each_other() {
+    assert_eq!(listeners(""), ["PLAINTEXT :9092 localhost:9092"]);
+    assert_eq!(
+        listeners("KAFKA_ADVERTISED_LISTENERS=IN://k:19092,OUT://localhost:9092"),
+        ["IN :19092 k:19092", "OUT :9092 localhost:9092"]
+    );
+    assert_eq!(
+        listeners("KAFKA_LISTENERS=PLAINTEXT://:29092"),
+        ["PLAINTEXT :29092 myhost:29092"]
+    );
+    assert_eq!(
+        listeners("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://:9092"),
+        ["PLAINTEXT :9092 myhost:9092"]
+    );
+}
+
+#[test]
+fn ottlas_own_variables_keep_the_defaults_of_the_released_image() {
+    assert_eq!(
+        listeners("OTTLA_ADVERTISED_LISTENERS=PLAINTEXT://h:19092"),
+        ["PLAINTEXT :9092 h:19092"]
+    );
+    assert_eq!(
+        listeners("OTTLA_LISTENERS=PLAINTEXT://:19092"),
+        ["PLAINTEXT :19092 localhost:9092"]
+    );
+}
+
+#[test]
+fn a_single_broker_leaves_port_9093_to_a_client_listener() {
+    let config = built(container("KAFKA_LISTENERS=PLAINTEXT://:9093", &[])).config;
+    assert_eq!(config.peers.listen.port, 0);
+    let both = container(
+        "KAFKA_LISTENERS=PLAINTEXT://:9093 OTTLA_PEER_LISTENER=:9093",
+        &[],
+    );
+    assert_one_contains(&rejected(both), "listener PLAINTEXT uses the same port");
+}
+
+#[test]
+fn data_goes_to_the_configured_directory_or_to_the_mounted_volume() {
+    assert_eq!(data_dir("", &[]), "/data");
+    assert_eq!(data_dir("", &[KAFKA_VOLUME]), "/var/lib/kafka/data");
+    assert_eq!(
+        data_dir("", &[(MOUNTS, "2 0 8:1 /w /bitnami rw")]),
+        "/bitnami/kafka/data"
+    );
+    assert_eq!(data_dir("KAFKA_LOG_DIRS=/logs", &[KAFKA_VOLUME]), "/logs");
+    let two = (MOUNTS, "1 0 8:1 /v /kafka rw\n2 0 8:1 /w /bitnami rw");
+    assert_one_contains(&rejected(container("", &[two])), "set KAFKA_LOG_DIRS");
+}
+
+#[test]
+fn existing_data_keeps_its_directory_and_its_node_id() {
+    let files = [KAFKA_VOLUME, ("/data/meta.properties", "node.id=1")];
+    let built = built(container(
+        "KAFKA_LOG_DIRS=/logs KAFKA_CFG_NODE_ID=0",
+        &files,
+    ));
+    assert_eq!(built.config.data_dir, PathBuf::from("/data"));
+    assert_eq!(built.config.node_id.0, 1);
+    for unused in [
+        "KAFKA_LOG_DIRS",
+        "the volume at /var/lib/kafka/data",
+        "KAFKA_CFG_NODE_ID",
+    ] {
+        assert_one_contains(&built.warnings, unused);
+    }
+    assert_eq!(data_dir("OTTLA_LOG_DIRS=/logs", &files), "/logs");
+}
+
+#[test]
+fn a_mounted_file_is_read_and_its_harmless_settings_only_warn() {
+    let text = "\u{feff}node.id=5\r\nbroker.id=-1\r\nconfluent.support.metrics.enable=false\r\nsome.plugins.own.thing=1\r\n";
+    let built = built(container(
+        "",
+        &[("/mnt/shared/config/server.properties", text)],
+    ));
+    assert_eq!(built.config.node_id.0, 5);
+    assert_one_contains(
+        &built.warnings,
+        "confluent.support.metrics.enable, some.plugins.own.thing",
+    );
+}
+
+#[test]
+fn plain_users_come_from_the_jaas_file() {
+    let jaas = "KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_ann=\"a\"; };";
+    assert_eq!(
+        plain_users(&built(container(SASL, &[("/jaas.conf", jaas)])).config),
+        ["ann:a"]
+    );
+    assert_one_contains(
+        &rejected(container(SASL, &[])),
+        "PLAIN needs the users in the JAAS file /jaas.conf",
+    );
+}
+
+#[test]
+fn bitnamis_security_settings_apply() {
+    let variables = "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:9092 KAFKA_CLIENT_USERS=ann,bob KAFKA_CLIENT_PASSWORDS_FILE=/p";
+    let config = built(container(variables, &[("/p", "a,b\n")])).config;
+    assert_eq!(
+        config.listeners[0].protocol,
+        SecurityProtocol::SaslPlaintext
+    );
+    assert_eq!(plain_users(&config), ["ann:a", "bob:b"]);
+    assert_one_contains(
+        &rejected(container(variables, &[])),
+        "KAFKA_CLIENT_PASSWORDS_FILE (environment): /p cannot be read",
+    );
+}
+
+#[test]
+fn contradictory_variables_are_rejected() {
+    assert_one_contains(
+        &rejected(container(
+            "KAFKA_NUM_PARTITIONS=1 KAFKA_CFG_NUM_PARTITIONS=2",
+            &[],
+        )),
+        "num.partitions has different values",
+    );
+}
