@@ -44,9 +44,10 @@ impl BrokerRegistration {
         !self.fenced && !self.in_controlled_shutdown
     }
 
-    /// Whether the node only votes on the metadata. It registers as cordoned, so that older programs give it no replicas.
+    /// Whether the node only votes on the metadata. Its only endpoint is the one for its peers, and it registers as
+    /// cordoned, so that older programs give it no replicas.
     pub fn is_only_controller(&self) -> bool {
-        self.is_statically_cordoned && self.endpoints.is_empty()
+        self.is_statically_cordoned && self.endpoints.len() == 1
     }
 
     /// The advertised endpoint of the listener with this name.
