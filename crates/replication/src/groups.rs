@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use openraft::Config;
 use openraft::vote::RaftTerm;
-use openraft::{Config, SnapshotPolicy};
 use ottla_platform::clock::Clock;
 use ottla_platform::disk::is_resource_exhausted;
 use ottla_platform::work::blocking;
@@ -23,12 +23,12 @@ use crate::cleaner::{Cleaner, CleanerConfig};
 use crate::cluster::{AssignmentValidity, Cluster, HostedReplica, NoFrames};
 use crate::codec::{encode_membership, encode_vote};
 use crate::corruption::CorruptLogs;
-use crate::limits::LEASE_MS;
 use crate::log_conflict::resolve_conflict;
 use crate::log_store::LogStore;
 use crate::lost_vote::recover_vote;
 use crate::members::ReplicaKey;
 use crate::partition::{Partition, Raft};
+use crate::raft_config::raft_config;
 use crate::raft_rpc::RaftPeerClient;
 use crate::renewal_limit::RenewalLimits;
 use crate::replica::ReplicaState;
@@ -140,31 +140,11 @@ impl RaftGroups {
         clock: Arc<dyn Clock>,
         cluster: Option<Arc<Cluster>>,
     ) -> RaftGroups {
-        let config = Config {
-            cluster_name: String::new(),
-            // Liveness is tracked per broker, not per group: an idle group costs no CPU.
-            enable_tick: false,
-            enable_heartbeat: false,
-            enable_elect: false,
-            enable_pre_vote: Some(true),
-            enable_leader_restore: Some(false),
-            // A follower that flushes asynchronously may lose entries that it has acknowledged when the
-            // power fails. The leader has to continue from where the follower's log ends now.
-            allow_log_reversion: Some(true),
-            snapshot_policy: SnapshotPolicy::Never,
-            max_in_snapshot_log_to_keep: 0,
-            purge_batch_size: 1,
-            heartbeat_interval: 100,
-            // Without timers this only limits pre-votes and leadership transfers. A vote may take longer.
-            election_timeout_min: LEASE_MS - 1,
-            election_timeout_max: LEASE_MS,
-            ..Config::default()
-        };
         RaftGroups {
             node_id: RaftNodeId(node_id.0),
             dirs: dirs.into(),
             clock,
-            config: Arc::new(config.validate().expect("the settings are constants")),
+            config: Arc::new(raft_config()),
             cluster,
             corrupt_logs: Arc::default(),
             renewals: Arc::default(),

@@ -41,6 +41,7 @@ mod lost_vote;
 mod members;
 mod partition;
 mod quorum;
+mod raft_config;
 mod raft_rpc;
 mod renewal_limit;
 mod replica;

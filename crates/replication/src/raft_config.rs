@@ -1,0 +1,29 @@
+//! The settings of openraft, which are the same for all groups.
+
+use openraft::{Config, SnapshotPolicy};
+
+use crate::limits::LEASE_MS;
+
+pub(crate) fn raft_config() -> Config {
+    let config = Config {
+        cluster_name: String::new(),
+        // Liveness is tracked per broker, not per group: an idle group costs no CPU.
+        enable_tick: false,
+        enable_heartbeat: false,
+        enable_elect: false,
+        enable_pre_vote: Some(true),
+        enable_leader_restore: Some(false),
+        // A follower that flushes asynchronously may lose entries that it has acknowledged when the
+        // power fails. The leader has to continue from where the follower's log ends now.
+        allow_log_reversion: Some(true),
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: 0,
+        purge_batch_size: 1,
+        heartbeat_interval: 100,
+        // Without timers this only limits pre-votes and leadership transfers. A vote may take longer.
+        election_timeout_min: LEASE_MS - 1,
+        election_timeout_max: LEASE_MS,
+        ..Config::default()
+    };
+    config.validate().expect("the settings are constants")
+}
