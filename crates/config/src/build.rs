@@ -11,19 +11,17 @@ use ottla_replication::{CleanerConfig, ScrubConfig};
 use ottla_transactions::config::TransactionConfig;
 
 use super::authorizer::{authorizer, super_users};
-use super::bitnami::BitnamiSettings;
 use super::error::{ConfigError, InvalidValueReason};
-use super::existing_directory::ExistingDirectory;
 use super::founding::founding_user;
 use super::groups::groups;
 use super::internal_topics::{InternalTopicSettings, internal_topic};
-use super::jaas_file::JaasFile;
 use super::listeners::{self, ControllerListener};
 use super::log_dirs;
+use super::node;
+use super::node_setup::NodeSetup;
 use super::numbers::{int, size, time};
 use super::peers::{self, peers};
-use super::providers::ConfigProviders;
-use super::quorum::{KafkaQuorum, QuorumNode};
+use super::quorum::QuorumNode;
 use super::raw_setting::SettingSource;
 use super::report::ConfigReport;
 use super::settings::MergedSettings;
@@ -34,7 +32,6 @@ use super::typed::{
     NetworkLimits, ProducerLimits, QuotaWindows, ReplicaSelector, SecurityLimits, TelemetryLimits,
     TopicCreationSettings, TransactionSettings,
 };
-use super::{image, node, unsupported};
 
 /// A valid configuration, with notes and warnings about it.
 #[derive(Clone, Debug)]
@@ -51,29 +48,7 @@ impl Config {
     pub fn build(mut sources: Sources) -> Result<BuiltConfig, ConfigError> {
         let mut report = ConfigReport::default();
         let host_name = std::mem::take(&mut sources.host_name);
-        let (environment, files) = (sources.environment.clone(), sources.files);
-        let is_image = image::is_image(&environment);
-        let BitnamiSettings { mut given, users } =
-            BitnamiSettings::read(&environment, files, &mut report);
-        given.extend(sources.gather(&mut report));
-        if is_image {
-            image::complete(&mut given, &environment, files, &mut report);
-        }
-        let providers = ConfigProviders::take(&mut given, environment, files);
-        let quorum = KafkaQuorum::take(&mut given, &providers, &mut report);
-        let unsupported = unsupported::find(&given);
-        let mut settings = MergedSettings::merge(given, &providers, &mut report);
-        report.check()?;
-        settings.jaas_file = JaasFile::read(&settings, files, users, &mut report);
-        let mut dirs = log_dirs::log_dirs(&settings).into_iter();
-        let data_dir = dirs.next().unwrap_or_default();
-        let existing = ExistingDirectory::read(&data_dir, files);
-        if let Some(existing) = existing {
-            image::keep_node_id(&mut settings, existing, &mut report);
-        }
-        node::check_ids(&mut settings, &mut report);
-        log_dirs::check(&settings, &mut report);
-
+        let (mut settings, setup) = NodeSetup::read(sources, &mut report)?;
         let controller = ControllerListener::of(&settings, &host_name);
         let listeners = listeners::resolve_listeners(&mut settings, &host_name, &mut report);
         let has_valid_listeners = listeners.is_some();
@@ -84,27 +59,11 @@ impl Config {
             listeners: &listeners,
             inter_broker,
             controller,
-            existing,
+            existing: setup.existing,
             host_name: &host_name,
-            is_in_container: is_image,
+            is_in_container: setup.is_image,
         };
-        let follows_kafka_quorum = quorum
-            .as_ref()
-            .is_some_and(|it| it.translate(&mut settings, &node, &mut report));
-        let is_broker = node::is_broker(&settings);
-        if !is_broker && quorum.is_none() && !settings.is_explicit(peers::SEEDS) {
-            settings.reject(
-                "process.roles",
-                InvalidValueReason::ControllerWithoutQuorum,
-                &mut report,
-            );
-        }
-        unsupported::check(
-            &unsupported,
-            &settings,
-            (&data_dir, existing.is_none()),
-            &mut report,
-        );
+        let follows_kafka_quorum = setup.apply_cluster_settings(&mut settings, &node, &mut report);
         check_times(&settings, &mut report);
         super::balance::check(&settings, &mut report);
         let observability = super::observability::observability(&settings, &mut report);
@@ -132,11 +91,11 @@ impl Config {
         let config = Config {
             node_id: NodeId(int(settings.number(settings.effective_name("node.id")))),
             rack: settings.text("broker.rack"),
-            is_broker,
+            is_broker: node::is_broker(&settings),
             cluster_id,
             follows_kafka_quorum,
-            data_dir,
-            other_dirs: dirs.collect(),
+            data_dir: setup.data_dir,
+            other_dirs: log_dirs::log_dirs(&settings).into_iter().skip(1).collect(),
             cordoned_dirs: log_dirs::cordoned(&settings).unwrap_or_default(),
             lost_dirs: settings.items("ottla.lost.log.dirs"),
             places_witnesses: settings.boolean("ottla.witness.enable"),

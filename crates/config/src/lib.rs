@@ -43,6 +43,7 @@ mod log_dirs;
 mod merge;
 mod nearest;
 mod node;
+mod node_setup;
 mod numbers;
 mod oauth;
 mod observability;

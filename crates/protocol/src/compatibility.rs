@@ -39,7 +39,7 @@ operators, see [Moving from Kafka](moving-from-kafka.md).
 - **The client telemetry APIs are always advertised.** Kafka advertises them only if a plug-in receives the metrics. As
   a result, librdkafka clients log a harmless message about their telemetry instance id.
 - **Dead letters have three additional headers:** `ottla-cause`, `ottla-reason` and `ottla-source`.
-- **Admin clients cannot connect to controllers,** because there are no separate controllers. Use `bootstrap.servers`
+- **Admin clients cannot connect to controllers,** because the controller listener serves no clients. Use `bootstrap.servers`
   instead of `bootstrap.controllers`.
 - **Dynamic changes to settings that Ottla does not have are rejected.** Examples are the broker setting
   `num.io.threads` and the group setting `streams.num.warmup.replicas`. A few other

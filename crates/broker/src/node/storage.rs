@@ -76,8 +76,7 @@ impl NodeStorage {
     ) -> Result<(NodeStorage, JoinSet<()>), StartError> {
         let (mut meta, is_new) =
             read_or_create_identity(context, &disk, (&listener, advertised)).await?;
-        let state_disk = Arc::clone(&disk);
-        let config = Arc::clone(&context.config);
+        let (state_disk, config) = (Arc::clone(&disk), Arc::clone(&context.config));
         let options = directory_options(context);
         let others = config.other_dirs.iter().map(|path| {
             let id = bootstrap::random_uuid(&mut context.random);
