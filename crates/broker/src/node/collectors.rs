@@ -246,6 +246,7 @@ fn collect_log_directories(directories: &LogDirSet, page: &mut MetricsPage) {
         ("ottla_log_scrubbed_bytes_total", stats.checked_bytes),
         ("ottla_log_repaired_batches_total", stats.repaired_frames),
         ("ottla_log_evicted_producers_total", stats.evicted_producers),
+        ("ottla_log_evicted_files_total", stats.evicted_files),
         ("ottla_wal_size_bytes", stats.wal.size_bytes),
         ("ottla_wal_used_bytes", stats.wal.used_bytes),
         ("ottla_wal_written_bytes_total", stats.wal.written_bytes),

@@ -303,9 +303,10 @@ impl LogDir {
             .map(|log| log.inner.lock().derived.producers.len());
         let most_producers = producers.max().unwrap_or_default();
         let delay = self.shared.background_pace.lock().total_delay();
+        let (evicted, wal) = (self.shared.open_files.evicted(), self.shared.wal.stats());
         self.shared
             .counters
-            .read(logs.len(), most_producers, delay, self.shared.wal.stats())
+            .read(logs.len(), most_producers, evicted, delay, wal)
     }
 
     /// Ends the threads, and removes the write-ahead log after a last checkpoint. If every log was closed, marks the directory as cleanly shut down, which

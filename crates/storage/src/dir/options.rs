@@ -80,6 +80,8 @@ pub struct LogDirStats {
     pub max_producers: u64,
     /// Producers evicted before they expired, because a log had too many.
     pub evicted_producers: u64,
+    /// Segment and index files that were closed because too many were open.
+    pub evicted_files: u64,
     /// How long uploads and compaction have waited for producers.
     pub background_delay: Duration,
     pub wal: WalStats,
@@ -104,6 +106,7 @@ impl LogDirStats {
             open_logs: self.open_logs + other.open_logs,
             max_producers: self.max_producers.max(other.max_producers),
             evicted_producers: self.evicted_producers + other.evicted_producers,
+            evicted_files: self.evicted_files + other.evicted_files,
             background_delay: self.background_delay + other.background_delay,
             wal: self.wal.plus(other.wal),
         }
@@ -171,6 +174,7 @@ impl LogDirCounters {
         &self,
         open_logs: usize,
         most_producers: usize,
+        evicted_files: u64,
         background_delay: Duration,
         wal: WalStats,
     ) -> LogDirStats {
@@ -188,6 +192,7 @@ impl LogDirCounters {
             open_logs: open_logs as u64,
             max_producers: most_producers as u64,
             evicted_producers: get(&self.evicted_producers),
+            evicted_files,
             background_delay,
             wal,
         }

@@ -4,7 +4,7 @@
 //! opened, the one that was opened first is closed. It is reopened when it is needed.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use ottla_platform::disk::DiskFile;
@@ -40,7 +40,7 @@ impl FileHandles {
     }
 
     /// Returns false if the file is in use. A retired segment keeps its files for its last readers.
-    fn try_close(&self, kind: SegmentFileKind) -> bool {
+    fn try_close(&self, kind: SegmentFileKind, closed: &AtomicU64) -> bool {
         let Some(mut files) = self.files.try_lock() else {
             return false;
         };
@@ -49,7 +49,9 @@ impl FileHandles {
         if file.as_ref().is_some_and(|it| Arc::strong_count(it) > 1) {
             return false;
         }
-        file.take_if(|_| !self.is_retired());
+        if file.take_if(|_| !self.is_retired()).is_some() {
+            closed.fetch_add(1, Ordering::Relaxed);
+        }
         true
     }
 }
@@ -59,6 +61,7 @@ pub(crate) struct OpenFileCache {
     files_max: usize,
     /// In the order of opening, including files that have been closed since. Nothing else is locked while it is held.
     queue: Mutex<VecDeque<(Weak<FileHandles>, SegmentFileKind)>>,
+    evicted: AtomicU64,
 }
 
 impl OpenFileCache {
@@ -66,7 +69,13 @@ impl OpenFileCache {
         OpenFileCache {
             files_max,
             queue: Mutex::default(),
+            evicted: AtomicU64::new(0),
         }
+    }
+
+    /// How many files have been closed to make room for others.
+    pub(crate) fn evicted(&self) -> u64 {
+        self.evicted.load(Ordering::Relaxed)
     }
 
     /// Counts a file that has just been opened, and closes others if there are too many.
@@ -76,7 +85,10 @@ impl OpenFileCache {
             let Some((oldest, kind)) = self.take_surplus() else {
                 return;
             };
-            if oldest.upgrade().is_some_and(|it| !it.try_close(kind)) {
+            if oldest
+                .upgrade()
+                .is_some_and(|it| !it.try_close(kind, &self.evicted))
+            {
                 self.queue.lock().push_back((oldest, kind));
             }
         }
@@ -113,7 +125,9 @@ mod tests {
         let mut files = vec![open(&segments[0])];
         let _held = prepare(&segments[0]);
         files.extend(segments[1..].iter().map(open));
-        (0..6).filter(|at| files[*at].strong_count() > 0).collect()
+        let open = Vec::from_iter((0..6).filter(|at| files[*at].strong_count() > 0));
+        assert_eq!(cache.evicted(), 6 - open.len() as u64);
+        open
     }
 
     #[test]

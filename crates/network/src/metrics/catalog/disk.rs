@@ -100,6 +100,10 @@ pub(super) const DISK: &[MetricDefinition] = &[
         "Producers whose state was evicted before it expired because a partition had too many producers.",
     ),
     counter(
+        "ottla_log_evicted_files_total",
+        "Segment and index files that were closed because too many were open. If this keeps growing, raise the limit of open files (ulimit -n).",
+    ),
+    counter(
         "ottla_logging_lost_lines_total",
         "Log messages that the broker could not write to standard error.",
     ),
