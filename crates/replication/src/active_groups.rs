@@ -1,7 +1,7 @@
 //! Which groups the group monitor has to check.
 //!
 //! A group is idle while its leader is known and alive, everyone knows its leader and commit index, and its
-//! replicas are the planned ones and have the whole log. Nothing about it changes by itself then, and it
+//! replicas are the planned ones and, unless their broker is dead, have the whole log. Nothing about it changes by itself then, and it
 //! costs nothing: it is checked again when something wakes it, or when the set of live brokers changes.
 
 use std::collections::BTreeSet;

@@ -29,7 +29,7 @@ use crate::lost_vote::recover_vote;
 use crate::members::ReplicaKey;
 use crate::partition::{Partition, Raft};
 use crate::raft_config::raft_config;
-use crate::raft_rpc::RaftPeerClient;
+use crate::raft_rpc::{RaftPeerClient, RetryDelays, WaitingGroups};
 use crate::renewal_limit::RenewalLimits;
 use crate::replica::ReplicaState;
 use crate::scrubber::Scrubber;
@@ -51,6 +51,7 @@ pub struct RaftGroups {
     cluster: Option<Arc<Cluster>>,
     corrupt_logs: Arc<CorruptLogs>,
     renewals: Arc<RenewalLimits>,
+    retrying: Arc<WaitingGroups>,
 }
 
 /// What is needed to open a partition's replica.
@@ -148,6 +149,7 @@ impl RaftGroups {
             cluster,
             corrupt_logs: Arc::default(),
             renewals: Arc::default(),
+            retrying: Arc::default(),
         }
     }
 
@@ -422,12 +424,12 @@ impl RaftGroups {
         let counted = Weak::clone(&cluster);
         let replica_count = move || counted.upgrade().map_or(0, |it| it.replica_count());
         let is_dead = move |node| cluster.upgrade().is_some_and(|it| it.is_dead(node));
-        RaftPeerClient::new(
-            state,
-            endpoint,
-            throttle,
-            (Arc::new(is_dead), Arc::new(replica_count)),
-        )
+        let retries = RetryDelays {
+            is_dead: Arc::new(is_dead),
+            replica_count: Arc::new(replica_count),
+            waiting: Arc::clone(&self.retrying),
+        };
+        RaftPeerClient::new(state, endpoint, throttle, retries)
     }
 
     /// Elects the only member of a group; waits until it leads and its first entry is committed.

@@ -11,6 +11,7 @@ use openraft::vote::RaftTerm;
 use ottla_protocol::LeaderEpoch;
 use ottla_protocol::types::NodeId;
 use ottla_storage::LogIndex;
+use tokio::time::timeout;
 
 use crate::heartbeat_requests::HeartbeatPurpose;
 use crate::limits::LEASE;
@@ -64,10 +65,19 @@ impl Partition {
         log.read_committed() == log.state().last
     }
 
-    /// Sends a heartbeat to the followers: who leads, and the commit index.
+    /// Sends a heartbeat to the followers: who leads, and the commit index. Waits a short time for a majority to respond.
     pub(crate) async fn send_heartbeats(&self) {
-        self.request_heartbeat(HeartbeatPurpose::ReachFollowers)
-            .await;
+        let mut metrics = self.raft.metrics();
+        let acked = || self.raft.metrics().borrow_watched().last_quorum_acked;
+        let before = acked();
+        if self
+            .request_heartbeat(HeartbeatPurpose::ReachFollowers)
+            .await
+        {
+            let responded = async { while acked() == before && metrics.changed().await.is_ok() {} };
+            // The commit index is announced again when a silent follower returns.
+            let _ = timeout(LEASE / 2, responded).await;
+        }
     }
 
     /// Returns false if the replica has stopped.
@@ -76,16 +86,27 @@ impl Partition {
         self.raft.trigger().heartbeat().await.is_ok()
     }
 
-    /// Whether every follower has been told that all entries below an index are committed.
-    pub(crate) fn is_commit_known(&self, below: LogIndex) -> bool {
+    /// Whether every live follower has been told that all entries below an index are committed.
+    pub(crate) fn is_commit_known(
+        &self,
+        below: LogIndex,
+        is_alive: impl Fn(NodeId) -> bool,
+    ) -> bool {
         let (acks, term) = (&self.state.lease_tracker, self.leader_epoch());
         let mut followers = self.follower_next_indexes().into_iter();
-        followers.all(|(node, _)| acks.knows_commit(RaftNodeId(node.0), term, below))
+        followers
+            .all(|(node, _)| !is_alive(node) || acks.knows_commit(RaftNodeId(node.0), term, below))
     }
 
-    /// Retries at once to reach followers that were unreachable.
-    pub(crate) async fn retry_followers(&self) {
-        if let Err(reason) = self.raft.trigger().reset_backoff([]).await {
+    /// Retries at once to reach the followers on these brokers, if they were unreachable.
+    pub(crate) async fn retry_followers(&self, brokers: &BTreeSet<NodeId>) {
+        let followers = self.follower_next_indexes().into_iter();
+        let followers = followers.filter(|(node, _)| brokers.contains(&node.host()));
+        let followers = Vec::from_iter(followers.map(|(node, _)| RaftNodeId(node.0)));
+        // openraft takes an empty list for all followers.
+        if !followers.is_empty()
+            && let Err(reason) = self.raft.trigger().reset_backoff(followers).await
+        {
             tracing::debug!(partition = %self.log().name(), %reason, "Could not resume replication");
         }
     }

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ottla_protocol::LeaderEpoch;
+use ottla_protocol::{LeaderEpoch, NodeId};
 use ottla_storage::LogIndex;
 use parking_lot::Mutex;
 
@@ -65,6 +65,12 @@ impl LeaseTracker {
             let known = now.known_commits.entry(member).or_default();
             *known = below.max(*known);
         }
+    }
+
+    /// Forgets what the members on a broker have been told about the commit index.
+    pub(crate) fn forget_commits_of(&self, broker: NodeId) {
+        let known = &mut self.acks.lock().known_commits;
+        known.retain(|member, _| NodeId(member.0).host() != broker);
     }
 
     /// Whether a member has been told in this term that all entries below an index are committed.

@@ -2,17 +2,29 @@
 //!
 //! openraft sends it with the next entries, or with an empty request of its own, but only once. If that
 //! request is lost, because a connection breaks or a broker is just starting, followers would not learn of
-//! the last commit until there is another. So a heartbeat follows, unless all followers have responded to that request.
+//! the last commit until there is another. So a heartbeat follows, unless all live followers have responded to that request.
 
+use std::sync::Arc;
+
+use futures::{StreamExt, stream};
 use ottla_platform::seed::HashMap;
+use ottla_protocol::types::NodeId;
 use ottla_storage::LogIndex;
+use tokio::sync::Mutex;
 
 use super::registry::HostedReplica;
+use crate::partition::Partition;
+
+/// The groups that wait for the response to their heartbeat at the same time.
+const IN_FLIGHT_MAX: usize = 64;
 
 /// The groups led here whose followers may not know the last commit index.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct CommitAnnouncer {
     groups: HashMap<u64, GroupCommit>,
+    due: Vec<Partition>,
+    /// Held while the heartbeats of one check are sent.
+    turn: Arc<Mutex<()>>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -21,13 +33,15 @@ struct GroupCommit {
     next_index: LogIndex,
     /// The followers have been sent a commit index that covers it.
     is_announced: bool,
-    /// A follower may have restarted since it responded.
-    must_repeat: bool,
 }
 
 impl CommitAnnouncer {
-    /// Sends a heartbeat to the followers that may need one, in those groups whose log has not grown since the last check.
-    pub(super) fn check(&mut self, replicas: &[(u64, HostedReplica)]) {
+    /// Finds the groups whose followers may need a heartbeat, among those whose log has not grown since the last check.
+    pub(super) fn check(
+        &mut self,
+        replicas: &[(u64, Arc<HostedReplica>)],
+        is_alive: impl Fn(NodeId) -> bool,
+    ) {
         for (group, replica) in replicas {
             let partition = &replica.partition;
             if partition.is_sole_replica() || !partition.is_leader() {
@@ -41,20 +55,35 @@ impl CommitAnnouncer {
             if commit.is_announced || !partition.has_applied_all() {
                 continue;
             }
-            if !commit.must_repeat && partition.is_commit_known(next_index) {
+            if partition.is_commit_known(next_index, &is_alive) {
                 commit.is_announced = true;
             } else if !has_grown {
-                (commit.is_announced, commit.must_repeat) = (true, false);
-                let partition = partition.clone();
-                tokio::spawn(async move { partition.send_heartbeats().await });
+                commit.is_announced = true;
+                self.due.push(partition.clone());
             }
         }
     }
 
-    /// Has every commit index announced again, because a broker has returned.
+    /// Sends the heartbeats that the check has found to be due. They share a connection with the brokers' own heartbeats,
+    /// which thousands at once would delay until a broker counted as dead.
+    pub(super) fn end_check(&mut self) {
+        if self.due.is_empty() {
+            return;
+        }
+        let (due, turn) = (std::mem::take(&mut self.due), Arc::clone(&self.turn));
+        tokio::spawn(async move {
+            let _turn = turn.lock().await;
+            let send = async |partition: Partition| partition.send_heartbeats().await;
+            stream::iter(due)
+                .for_each_concurrent(IN_FLIGHT_MAX, send)
+                .await;
+        });
+    }
+
+    /// Announces each commit index again unless all followers have acknowledged it, because a broker has returned.
     pub(super) fn repeat(&mut self) {
         for commit in self.groups.values_mut() {
-            (commit.is_announced, commit.must_repeat) = (false, true);
+            commit.is_announced = false;
         }
     }
 

@@ -225,7 +225,7 @@ impl Cluster {
 
     fn hand_over_from_slow_disks(&self) {
         for group in self.registry.groups() {
-            let Some(HostedReplica { partition, .. }) = self.registry.get(group) else {
+            let Some(partition) = self.registry.partition(group) else {
                 continue;
             };
             let disk = partition.log().directory().condition();

@@ -26,13 +26,14 @@ const PASSES_PER_CHECK: u32 = 10;
 /// While many groups are not idle, there is one pass for this many of them between two checks, ...
 const ACTIVE_GROUPS_PER_PASS: usize = 100;
 /// ... up to this many passes.
-const PASSES_PER_CHECK_MAX: u32 = 40;
-/// A pass visits this many groups at a time, and lets the heartbeats run in between.
-const GROUPS_PER_STEP: usize = 128;
+const PASSES_PER_CHECK_MAX: u32 = 200;
+/// A pass visits this many groups at a time, and lets the heartbeats run in between. A heartbeat waits for about ten steps.
+const GROUPS_PER_STEP: usize = 16;
 /// Every so many passes, all groups are checked, whether or not anything woke them.
 const PASSES_PER_FULL_CHECK: u32 = 400;
-/// So many passes after a broker has returned, commit indexes are announced again: it needs a while to open its replicas.
-const PASSES_AFTER_RETURN: [u32; 2] = [40, 400];
+/// So many passes after a broker has returned, the commit indexes that it has not acknowledged are announced again: it needs
+/// a while to open its replicas.
+const PASSES_AFTER_RETURN: [u32; 3] = [40, 400, 1_600];
 /// Events within this time after an early pass was requested are handled together.
 const EARLY_PASS_DELAY: Duration = Duration::from_millis(5);
 /// How long a change of members may take before it is tried again.
@@ -53,6 +54,8 @@ struct GroupMonitor {
     passes_until_check: u32,
     /// The pass in which a broker has last come alive.
     return_pass: u32,
+    /// The brokers that have come alive since the last repetition for a return.
+    returned: BTreeSet<NodeId>,
 }
 
 /// Monitors all groups, forever.
@@ -79,16 +82,17 @@ pub(super) async fn monitor_groups(cluster: Arc<Cluster>) {
 impl GroupMonitor {
     async fn run_pass(&mut self, cluster: &Arc<Cluster>, is_early: bool) {
         let now = cluster.clock.boottime();
-        let alive = {
+        let (alive, (mut returned, restarted)) = {
             let mut liveness = cluster.liveness.lock();
             liveness.check_delay(now);
-            liveness.alive(now)
+            (liveness.alive(now), liveness.take_returned())
         };
         self.disks.run_pass(cluster, now);
-        let alive_changed = alive != self.alive;
-        let has_returned = !alive.is_subset(&self.alive);
+        let has_returned = !returned.is_empty();
+        let alive_changed = has_returned || alive != self.alive;
         if has_returned {
             self.return_pass = self.passes;
+            self.returned.extend(&returned);
         }
         self.alive = alive;
         let (mut checks, mut checks_all, mut repeats) = (false, false, false);
@@ -101,6 +105,7 @@ impl GroupMonitor {
         }
         if repeats {
             self.commit_announcer.repeat();
+            returned.append(&mut self.returned);
         }
         if alive_changed || checks_all || repeats {
             self.active.extend(cluster.registry.groups());
@@ -109,14 +114,18 @@ impl GroupMonitor {
         let mut views = Vec::new();
         for some in groups.chunks(GROUPS_PER_STEP) {
             let (replicas, now) = (self.visit(cluster, some), cluster.clock.boottime());
-            if has_returned || repeats {
-                retry_followers(&replicas);
+            // A long pass is not a delay of this broker, because the heartbeats run between its steps.
+            cluster.liveness.lock().check_delay(now);
+            forget_known_commits(&replicas, &restarted);
+            if !returned.is_empty() {
+                retry_followers(&replicas, &returned);
             }
             if checks {
                 self.in_sync.check(&replicas, cluster.me(), now);
                 cluster.change_members(&replicas, &self.in_sync, now);
                 self.leadership_log.check(&replicas);
-                self.commit_announcer.check(&replicas);
+                let is_alive = |node: NodeId| self.alive.contains(&node.host());
+                self.commit_announcer.check(&replicas, is_alive);
             }
             cluster.announce_leadership(&replicas, &self.in_sync, now);
             for (group, replica) in &replicas {
@@ -135,6 +144,7 @@ impl GroupMonitor {
         cluster.start_elections(&mut self.elections, views);
         if checks {
             self.leadership_log.end_check();
+            self.commit_announcer.end_check();
             let passes = u32::try_from(groups.len() / ACTIVE_GROUPS_PER_PASS).unwrap_or(u32::MAX);
             self.passes_until_check = passes.clamp(PASSES_PER_CHECK, PASSES_PER_CHECK_MAX);
             #[cfg(test)]
@@ -144,8 +154,7 @@ impl GroupMonitor {
         }
     }
 
-    /// All groups that are not idle, or only those that cannot wait for the next check. While a broker is down, none of its
-    /// groups is idle.
+    /// All groups that are not idle, or only those that cannot wait for the next check.
     fn take_active(&mut self, cluster: &Cluster, all: bool, is_early: bool) -> Vec<u64> {
         let mut groups = cluster.active_groups.take_woken();
         self.active.extend(&groups);
@@ -160,7 +169,7 @@ impl GroupMonitor {
     }
 
     /// The replicas of these groups. Forgets the groups that have none here any more.
-    fn visit(&mut self, cluster: &Cluster, groups: &[u64]) -> Vec<(u64, HostedReplica)> {
+    fn visit(&mut self, cluster: &Cluster, groups: &[u64]) -> Vec<(u64, Arc<HostedReplica>)> {
         let mut replicas = Vec::with_capacity(groups.len());
         let mut gone = Vec::new();
         for group in groups {
@@ -185,7 +194,12 @@ impl GroupMonitor {
     }
 
     /// Marks those of these groups as idle that need no further work.
-    fn mark_idle(&mut self, cluster: &Cluster, replicas: &[(u64, HostedReplica)], now: Duration) {
+    fn mark_idle(
+        &mut self,
+        cluster: &Cluster,
+        replicas: &[(u64, Arc<HostedReplica>)],
+        now: Duration,
+    ) {
         for (group, replica) in replicas {
             let is_done = match cluster.campaign_state(*group, replica, now) {
                 CampaignState::Led => true,
@@ -201,7 +215,8 @@ impl GroupMonitor {
         }
     }
 
-    /// Whether the followers of a group that is led here have the whole log, and are the planned ones.
+    /// Whether the live followers of a group that is led here have the whole log, and its members are the planned ones. A
+    /// broker's return wakes all groups.
     fn is_settled(&self, cluster: &Cluster, group: u64, replica: &HostedReplica) -> bool {
         let partition = &replica.partition;
         if partition.is_sole_replica() {
@@ -212,29 +227,45 @@ impl GroupMonitor {
             let wanted = replica.planned_members();
             wanted.is_none_or(|wanted| partition.current_members().matches(&wanted))
         };
+        let is_alive = |node: NodeId| self.alive.contains(&node.host());
         self.commit_announcer.is_announced(group, next_index)
-            && self.in_sync.is_fully_replicated(group, next_index)
+            && self
+                .in_sync
+                .is_fully_replicated(group, next_index, is_alive)
             && partition.state.leadership.transfer_duration().is_none()
             && !cluster.changing_members.lock().contains(&group)
             && is_as_wanted()
     }
 }
 
-/// Ends the delays after which the leaders among these replicas would try to reach their followers again.
-fn retry_followers(replicas: &[(u64, HostedReplica)]) {
+/// A broker that has restarted may have lost the commit indexes that it had acknowledged.
+fn forget_known_commits(replicas: &[(u64, Arc<HostedReplica>)], restarted: &BTreeSet<NodeId>) {
+    for broker in restarted {
+        for (_, replica) in replicas {
+            replica
+                .partition
+                .state
+                .lease_tracker
+                .forget_commits_of(*broker);
+        }
+    }
+}
+
+/// Ends the delays after which the leaders among these replicas would try again to reach their followers on some brokers.
+fn retry_followers(replicas: &[(u64, Arc<HostedReplica>)], brokers: &BTreeSet<NodeId>) {
     let partitions = replicas.iter().map(|(_, replica)| &replica.partition);
     let led =
         partitions.filter(|it| it.leader() == Some(NodeId(it.state.me.0)) && !it.is_sole_replica());
-    let led: Vec<Partition> = led.cloned().collect();
+    let (led, brokers): (Vec<Partition>, _) = (led.cloned().collect(), brokers.clone());
     tokio::spawn(async move {
         for partition in led {
-            partition.retry_followers().await;
+            partition.retry_followers(&brokers).await;
         }
     });
 }
 
 /// Has a replica bootstrap its group or start an election. Raft decides the outcome.
-async fn campaign(replica: HostedReplica) {
+async fn campaign(replica: Arc<HostedReplica>) {
     let log = replica.partition.log();
     let is_empty = log.state().last.is_none() && log.read_vote().is_none();
     if is_empty && !replica.bootstrap_replicas.is_empty() {
@@ -269,7 +300,7 @@ impl Cluster {
     /// working disk.
     fn announce_leadership(
         &self,
-        replicas: &[(u64, HostedReplica)],
+        replicas: &[(u64, Arc<HostedReplica>)],
         sync: &InSyncTracker,
         now: Duration,
     ) {
@@ -345,7 +376,7 @@ impl Cluster {
     /// Continues the membership changes of the groups that are led here.
     fn change_members(
         self: &Arc<Self>,
-        replicas: &[(u64, HostedReplica)],
+        replicas: &[(u64, Arc<HostedReplica>)],
         sync: &InSyncTracker,
         now: Duration,
     ) {
@@ -413,7 +444,7 @@ impl Cluster {
         let alive = self.liveness.lock().alive(now);
         for group in elections.plan(now, self.me(), views, |node| alive.contains(&node)) {
             // The planner may not have seen the group in this pass.
-            let is_due = |replica: &HostedReplica| {
+            let is_due = |replica: &Arc<HostedReplica>| {
                 let view = self.election_view(group, replica, now);
                 view.is_some_and(|it| it.state.delay().is_some())
             };

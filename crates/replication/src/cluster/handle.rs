@@ -305,7 +305,7 @@ impl Cluster {
 
     /// The open replica of a group.
     pub(crate) fn replica(&self, group: u64) -> Option<Partition> {
-        Some(self.registry.get(group)?.partition)
+        self.registry.partition(group)
     }
 
     /// Sets the members that a group should have.

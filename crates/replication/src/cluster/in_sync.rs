@@ -1,6 +1,7 @@
 //! Which replicas of the groups led here are in sync.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_platform::seed::HashMap;
@@ -19,8 +20,8 @@ pub(super) struct InSyncTracker {
 struct GroupProgress {
     /// The end of the leader's log at the last check, if there was one.
     next_index: Option<LogIndex>,
-    /// All followers had the whole log at the last check.
-    fully_replicated: bool,
+    /// The followers that did not have the whole log at the last check.
+    behind: Vec<NodeId>,
     /// When this broker became leader.
     leader_since: Duration,
     followers: BTreeMap<NodeId, FollowerProgress>,
@@ -38,7 +39,12 @@ struct FollowerProgress {
 
 impl InSyncTracker {
     /// Updates those of these groups that are led here.
-    pub(super) fn check(&mut self, replicas: &[(u64, HostedReplica)], me: NodeId, now: Duration) {
+    pub(super) fn check(
+        &mut self,
+        replicas: &[(u64, Arc<HostedReplica>)],
+        me: NodeId,
+        now: Duration,
+    ) {
         for (group, replica) in replicas {
             if replica.partition.is_sole_replica() || replica.partition.leader() != Some(me) {
                 self.groups.remove(group);
@@ -53,11 +59,17 @@ impl InSyncTracker {
         }
     }
 
-    /// Whether all followers had the whole log at the last check, and it has not grown since.
-    pub(super) fn is_fully_replicated(&self, group: u64, next_index: LogIndex) -> bool {
+    /// Whether all live followers had the whole log at the last check, and it has not grown since.
+    pub(super) fn is_fully_replicated(
+        &self,
+        group: u64,
+        next_index: LogIndex,
+        is_alive: impl Fn(NodeId) -> bool,
+    ) -> bool {
         let progress = self.groups.get(&group);
         progress.is_some_and(|progress| {
-            progress.fully_replicated && progress.next_index == Some(next_index)
+            !progress.behind.iter().any(|it| is_alive(*it))
+                && progress.next_index == Some(next_index)
         })
     }
 
@@ -96,7 +108,8 @@ impl InSyncTracker {
 impl GroupProgress {
     /// Records the ends of the followers' logs, and of the leader's own.
     fn record(&mut self, followers: Vec<(NodeId, LogIndex)>, end: LogIndex, now: Duration) {
-        self.fully_replicated = followers.iter().all(|(_, next_index)| *next_index >= end);
+        let behind = followers.iter().filter(|(_, next_index)| *next_index < end);
+        self.behind = behind.map(|(node, _)| *node).collect();
         // There is no earlier end to compare with at the first check.
         let known_end = self.next_index.unwrap_or(end);
         // A follower that was removed and is added again is a new replica.
@@ -192,13 +205,23 @@ mod tests {
     fn a_follower_with_the_whole_log_stays_in_sync_while_the_group_is_idle() {
         let mut progress = GroupProgress::default();
         progress.record(vec![(ONE, LogIndex(10))], LogIndex(10), second(0));
-        assert!(progress.fully_replicated);
+        assert!(progress.behind.is_empty());
         assert!(progress.is_in_sync(ONE, second(1000), LAG_MAX));
         assert!(progress.has_caught_up(ONE, LogIndex(10), second(1000), LAG_MAX));
         progress.record(vec![(ONE, LogIndex(10))], LogIndex(20), second(1001));
-        assert!(!progress.fully_replicated);
+        assert_eq!(progress.behind, [ONE]);
         assert!(progress.is_in_sync(ONE, second(1031), LAG_MAX));
         assert!(!progress.is_in_sync(ONE, second(1032), LAG_MAX));
+    }
+
+    #[test]
+    fn a_dead_follower_does_not_keep_a_group_from_being_fully_replicated() {
+        let mut tracker = InSyncTracker::default();
+        let progress = tracker.groups.entry(9).or_default();
+        progress.record(vec![(ONE, LogIndex(5))], LogIndex(10), second(0));
+        assert!(!tracker.is_fully_replicated(9, LogIndex(10), |_| true));
+        assert!(tracker.is_fully_replicated(9, LogIndex(10), |it| it != ONE));
+        assert!(!tracker.is_fully_replicated(9, LogIndex(11), |it| it != ONE));
     }
 
     #[test]

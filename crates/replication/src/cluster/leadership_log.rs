@@ -4,6 +4,8 @@
 //! the first few and counts the rest. Partitions with a single replica are left out, because nobody else could lead
 //! them.
 
+use std::sync::Arc;
+
 use ottla_platform::seed::HashMap;
 use ottla_protocol::LeaderEpoch;
 
@@ -22,7 +24,7 @@ pub(super) struct LeadershipLog {
 
 impl LeadershipLog {
     /// Logs which of these partitions this broker has begun to lead.
-    pub(super) fn check(&mut self, replicas: &[(u64, HostedReplica)]) {
+    pub(super) fn check(&mut self, replicas: &[(u64, Arc<HostedReplica>)]) {
         let others = replicas
             .iter()
             .filter(|(_, it)| !it.partition.is_sole_replica());

@@ -3,6 +3,7 @@
 //! dead until the others have had time to respond.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 use std::time::Duration;
 
 use ottla_protocol::types::NodeId;
@@ -12,6 +13,10 @@ use ottla_protocol::types::NodeId;
 pub(super) struct Liveness {
     silence_max: Duration,
     last_responses: BTreeMap<NodeId, Duration>,
+    /// The peers that have responded after a silence, until they are taken.
+    returned: BTreeSet<NodeId>,
+    /// Those that respond from a new process.
+    restarted: BTreeSet<NodeId>,
     last_check: Option<Duration>,
     /// No peer is declared dead before this.
     grace_until: Duration,
@@ -23,15 +28,31 @@ impl Liveness {
         Liveness {
             silence_max,
             last_responses: BTreeMap::new(),
+            returned: BTreeSet::new(),
+            restarted: BTreeSet::new(),
             last_check: None,
             grace_until: now + silence_max,
         }
     }
 
-    /// A peer has responded to a heartbeat that was sent at `sent`.
-    pub(super) fn heartbeat_answered(&mut self, node: NodeId, sent: Duration) {
+    /// A peer has just responded to a heartbeat that was sent at `sent`.
+    pub(super) fn heartbeat_answered(&mut self, node: NodeId, sent: Duration, now: Duration) {
+        if !self.is_alive(node, now) {
+            self.returned.insert(node);
+        }
         let heard = self.last_responses.entry(node).or_default();
         *heard = sent.max(*heard);
+    }
+
+    /// A new process of a peer has accepted a connection.
+    pub(super) fn peer_restarted(&mut self, node: NodeId) {
+        self.returned.insert(node);
+        self.restarted.insert(node);
+    }
+
+    /// The peers that have come alive since the last call, however short their silence was, and those of them that have restarted.
+    pub(super) fn take_returned(&mut self) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
+        (take(&mut self.returned), take(&mut self.restarted))
     }
 
     /// The peer's connections broke: it is dead until it responds again. Returns whether it was alive
@@ -83,27 +104,43 @@ mod tests {
     fn a_peer_is_alive_as_long_as_it_responds() {
         let mut liveness = Liveness::new(ms(400), ms(0));
         assert!(!liveness.is_alive(PEER, ms(10)) && !liveness.is_dead(PEER, ms(10)));
-        liveness.heartbeat_answered(PEER, ms(100));
+        liveness.heartbeat_answered(PEER, ms(100), ms(100));
         assert!(liveness.is_alive(PEER, ms(500)));
         assert!(liveness.is_dead(PEER, ms(501)));
-        liveness.heartbeat_answered(PEER, ms(600));
-        liveness.heartbeat_answered(PEER, ms(550));
+        liveness.heartbeat_answered(PEER, ms(600), ms(600));
+        liveness.heartbeat_answered(PEER, ms(550), ms(600));
         assert!(liveness.is_alive(PEER, ms(1000)));
     }
 
     #[test]
     fn a_peer_whose_connection_breaks_is_dead_at_once() {
         let mut liveness = Liveness::new(ms(400), ms(0));
-        liveness.heartbeat_answered(PEER, ms(500));
+        liveness.heartbeat_answered(PEER, ms(500), ms(500));
         assert!(liveness.connection_lost(PEER));
         assert!(!liveness.connection_lost(PEER));
         assert!(liveness.is_dead(PEER, ms(501)));
     }
 
     #[test]
+    fn a_return_is_reported_once_even_after_a_short_absence() {
+        let mut liveness = Liveness::new(ms(400), ms(0));
+        liveness.heartbeat_answered(PEER, ms(100), ms(101));
+        assert_eq!(liveness.take_returned(), ([PEER].into(), [].into()));
+        liveness.heartbeat_answered(PEER, ms(200), ms(201));
+        assert!(liveness.take_returned().0.is_empty());
+        liveness.connection_lost(PEER);
+        liveness.heartbeat_answered(PEER, ms(250), ms(251));
+        assert_eq!(liveness.take_returned(), ([PEER].into(), [].into()));
+        liveness.peer_restarted(PEER);
+        assert_eq!(liveness.take_returned(), ([PEER].into(), [PEER].into()));
+        liveness.heartbeat_answered(PEER, ms(350), ms(700));
+        assert_eq!(liveness.take_returned(), ([PEER].into(), [].into()));
+    }
+
+    #[test]
     fn a_delayed_broker_declares_nobody_dead() {
         let mut liveness = Liveness::new(ms(400), ms(0));
-        liveness.heartbeat_answered(PEER, ms(1000));
+        liveness.heartbeat_answered(PEER, ms(1000), ms(1000));
         liveness.check_delay(ms(1000));
         liveness.check_delay(ms(3000));
         assert!(!liveness.is_dead(PEER, ms(3000)) && !liveness.is_alive(PEER, ms(3000)));

@@ -30,7 +30,7 @@ impl Cluster {
     pub async fn clone_end_max(&self, group: u64) -> Option<Offset> {
         let node = self.leader(group)?.node;
         if node == self.me() {
-            return stable_offset(self.registry.get(group)?.partition).await;
+            return stable_offset(self.registry.partition(group)?).await;
         }
         let response = self
             .send_outline_request(node, group, STABLE_OFFSET_REQUEST)
@@ -57,7 +57,7 @@ impl Cluster {
         must_lead: bool,
     ) -> Option<SegmentSnapshot> {
         if node == self.me() {
-            return outline(self.registry.get(group)?.partition, must_lead).await;
+            return outline(self.registry.partition(group)?, must_lead).await;
         }
         let response = self
             .send_outline_request(node, group, must_lead.into())

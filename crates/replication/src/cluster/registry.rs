@@ -87,11 +87,11 @@ impl HostedReplica {
 
 /// Open replicas by group id.
 #[derive(Default)]
-pub(crate) struct ReplicaRegistry(RwLock<HashMap<u64, HostedReplica>>);
+pub(crate) struct ReplicaRegistry(RwLock<HashMap<u64, Arc<HostedReplica>>>);
 
 impl ReplicaRegistry {
     pub(crate) fn insert(&self, group: u64, replica: HostedReplica) {
-        self.0.write().insert(group, replica);
+        self.0.write().insert(group, Arc::new(replica));
     }
 
     pub(crate) fn set_members(
@@ -101,7 +101,7 @@ impl ReplicaRegistry {
         learners: Vec<ReplicaKey>,
         held: AssignmentValidity,
     ) {
-        if let Some(replica) = self.0.write().get_mut(&group) {
+        if let Some(replica) = self.0.write().get_mut(&group).map(Arc::make_mut) {
             replica.voters = voters.into();
             replica.learners = learners.into();
             replica.validity = held;
@@ -112,8 +112,12 @@ impl ReplicaRegistry {
         self.0.write().remove(&group);
     }
 
-    pub(crate) fn get(&self, group: u64) -> Option<HostedReplica> {
+    pub(crate) fn get(&self, group: u64) -> Option<Arc<HostedReplica>> {
         self.0.read().get(&group).cloned()
+    }
+
+    pub(crate) fn partition(&self, group: u64) -> Option<Partition> {
+        Some(self.0.read().get(&group)?.partition.clone())
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -39,16 +39,16 @@ impl PeerRequestHandler for Cluster {
             PeerRequestKind::PreVote if self.has_live_leader(call.group, from.node) => {
                 ready(Err(PeerError::LeaderAlive))
             }
-            PeerRequestKind::FetchFrames => match self.registry.get(call.group) {
-                Some(replica) => frame_repair::handle_request(replica.partition, &call.body),
+            PeerRequestKind::FetchFrames => match self.registry.partition(call.group) {
+                Some(partition) => frame_repair::handle_request(partition, &call.body),
                 None => ready(Err(PeerError::UnknownGroup)),
             },
-            PeerRequestKind::Outline => match self.registry.get(call.group) {
-                Some(replica) => outline::handle_request(replica.partition, &call.body),
+            PeerRequestKind::Outline => match self.registry.partition(call.group) {
+                Some(partition) => outline::handle_request(partition, &call.body),
                 None => ready(Err(PeerError::UnknownGroup)),
             },
-            PeerRequestKind::CompactedOffset => match self.registry.get(call.group) {
-                Some(replica) => compaction_progress::handle_request(replica.partition, call.body),
+            PeerRequestKind::CompactedOffset => match self.registry.partition(call.group) {
+                Some(partition) => compaction_progress::handle_request(partition, call.body),
                 None => ready(Err(PeerError::UnknownGroup)),
             },
             PeerRequestKind::Append
@@ -56,16 +56,16 @@ impl PeerRequestHandler for Cluster {
             | PeerRequestKind::PreVote
             | PeerRequestKind::Snapshot
             | PeerRequestKind::TransferLeader => {
-                let Some(replica) = self.registry.get(call.group) else {
+                let Some(partition) = self.registry.partition(call.group) else {
                     return ready(Err(PeerError::UnknownGroup));
                 };
                 // A request that waits for a stalled disk would hold up other groups on the same connection.
-                let interrupts = call.kind == PeerRequestKind::PreVote
-                    && replica.partition.state.is_election_pending();
+                let interrupts =
+                    call.kind == PeerRequestKind::PreVote && partition.state.is_election_pending();
                 if interrupts || self.has_unusable_disk(call.group) {
                     return ready(Err(PeerError::Unavailable));
                 }
-                let answer = raft_rpc::handle_raft_request(replica.partition, call.kind, call.body);
+                let answer = raft_rpc::handle_raft_request(partition, call.kind, call.body);
                 answer.unwrap_or_else(|| ready(Err(PeerError::Unsupported)))
             }
         }
@@ -84,14 +84,14 @@ impl Cluster {
         let Ok(successor) = successor.map(|bytes| NodeId(i32::from_be_bytes(bytes))) else {
             return ready(Err(PeerError::Malformed));
         };
-        let Some(replica) = self.registry.get(call.group) else {
+        let Some(partition) = self.registry.partition(call.group) else {
             return ready(Err(PeerError::UnknownGroup));
         };
-        if !replica.partition.is_leader() {
+        if !partition.is_leader() {
             return ready(Err(PeerError::Unavailable));
         }
         let answer = async move {
-            replica.partition.transfer_leadership(successor).await;
+            partition.transfer_leadership(successor).await;
             Ok(bytes::Bytes::new())
         };
         answer.boxed()
@@ -132,10 +132,10 @@ impl Cluster {
     /// Whether a group needs no new leader: the known one is not the candidate, is alive, and has announced
     /// its leadership.
     fn has_live_leader(&self, group: u64, candidate: NodeId) -> bool {
-        let Some(replica) = self.registry.get(group) else {
+        let Some(partition) = self.registry.partition(group) else {
             return false;
         };
-        let epoch = replica.partition.leader_epoch();
+        let epoch = partition.leader_epoch();
         let leader = self.leader(replica_group(group));
         leader.is_some_and(|leader| leader.node != candidate && leader.epoch >= epoch)
     }

@@ -123,6 +123,7 @@ impl Cluster {
         if heartbeats.incarnation != remote.incarnation {
             (heartbeats.incarnation, heartbeats.acked_version) = (remote.incarnation, 0);
             heartbeats.reported_version = 0;
+            self.liveness.lock().peer_restarted(node);
         }
         let sent = self.clock.boottime();
         let body = heartbeat::encode(
@@ -136,7 +137,8 @@ impl Cluster {
             Ok(Ok(echo)) => {
                 self.endpoint
                     .reset_older_incarnations(node, remote.incarnation);
-                self.liveness.lock().heartbeat_answered(node, sent);
+                let now = self.clock.boottime();
+                self.liveness.lock().heartbeat_answered(node, sent, now);
                 heartbeats.acked_version = heartbeat::decode_response(echo).unwrap_or(0);
                 heartbeats.acked_at = Instant::now();
                 self.send_report(link, heartbeats).await;

@@ -10,5 +10,6 @@ mod service;
 mod wire;
 
 pub(crate) use network::RaftPeerClient;
+pub(crate) use retry::{RetryDelays, WaitingGroups};
 pub(crate) use service::handle_raft_request;
 pub(crate) use wire::{PeerVoteRequest, decode_frames, encode_frames};

@@ -24,7 +24,7 @@ use ottla_storage::SegmentSnapshot;
 use tokio::time::{Instant, timeout, timeout_at};
 use uuid::Uuid;
 
-use super::retry::{ReplicaCount, retry_delay};
+use super::retry::RetryDelays;
 use super::wire::{self, AppendResponse, PeerVoteRequest};
 use crate::heartbeat_requests::{HeartbeatPurpose, SeenRequests};
 use crate::lease::LeaseTracker;
@@ -35,7 +35,7 @@ use crate::transport::{
 };
 use crate::type_config::TypeConfig;
 use crate::types::{DirectoryId, RaftLogId, RaftNodeId, Vote, next_index_after, to_log_id};
-use crate::witness::{IsDead, group_of, hold_back, remove_records};
+use crate::witness::{group_of, hold_back, remove_records};
 
 /// Append requests in flight to one follower of one group.
 const IN_FLIGHT_MAX: usize = 16;
@@ -60,8 +60,7 @@ pub(crate) struct RaftPeerClient {
     lease_tracker: Arc<LeaseTracker>,
     clock: Arc<dyn Clock>,
     state: Weak<ReplicaState>,
-    is_dead: IsDead,
-    replica_count: ReplicaCount,
+    retries: RetryDelays,
     target: NodeId,
     /// The log directory of the target's replica, according to the group. A replica in another directory is
     /// a different one that has lost its log: nothing is sent to it.
@@ -77,7 +76,7 @@ impl RaftPeerClient {
         state: &Arc<ReplicaState>,
         endpoint: Option<Arc<Endpoint>>,
         throttle: Option<ReplicationThrottle>,
-        (is_dead, replica_count): (IsDead, ReplicaCount),
+        retries: RetryDelays,
     ) -> RaftPeerClient {
         RaftPeerClient {
             group: state.log.identity().group_id,
@@ -86,8 +85,7 @@ impl RaftPeerClient {
             lease_tracker: Arc::clone(&state.lease_tracker),
             clock: Arc::clone(&state.clock),
             state: Arc::downgrade(state),
-            is_dead,
-            replica_count,
+            retries,
             target: NodeId::NONE,
             directory: DirectoryId::default(),
             channel: Channel::Data,
@@ -138,7 +136,7 @@ impl RaftPeerClient {
         self.state.upgrade().is_some_and(|state| {
             state.heartbeats.take(&mut self.seen_heartbeats) == HeartbeatPurpose::AdmitProposals
                 && heartbeat.prev_log_id.as_ref().map(to_log_id) == state.log.state().last
-                && !(self.is_dead)(self.target.host())
+                && !(self.retries.is_dead)(self.target.host())
         })
     }
 
@@ -151,7 +149,7 @@ impl RaftPeerClient {
         remove_records(&mut request.entries);
         if let (Some(last), Some(state)) = (request.entries.last(), self.state.upgrade()) {
             let (term, end) = (request.vote.leader_id.term.0, last.id().index.next());
-            hold_back(&state, term, end, &self.is_dead)
+            hold_back(&state, term, end, &self.retries.is_dead)
                 .await
                 .map_err(|error| unreachable(&error))?;
         }
@@ -407,10 +405,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     }
 
     fn backoff(&self) -> Option<Backoff> {
-        let (is_dead, broker) = (Arc::clone(&self.is_dead), self.target.host());
-        let replica_count = Arc::clone(&self.replica_count);
-        let rest = move |retries| retry_delay(retries, is_dead(broker), replica_count());
-        Some(Backoff::new((0..).map(rest)))
+        Some(Backoff::new(self.retries.clone().of(self.target.host())))
     }
 
     async fn vote(
