@@ -78,6 +78,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-metadata",
             "ottla-security",
             "ottla-protocol",
+            "ottla-platform",
         ],
     ),
     (
@@ -98,6 +99,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-config",
             "ottla-client",
             "ottla-replication",
+            "ottla-security",
         ],
     ),
     (

@@ -8,8 +8,8 @@ use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
-    acl, apply, backup, cluster, completions, config, consume, doctor, dump, group, health, man,
-    perf, plan, produce, profile, quota, recover, restore, role, schema, serve, store, token,
+    acl, apply, backup, cluster, completions, config, consume, dev, doctor, dump, group, health,
+    man, perf, plan, produce, profile, quota, recover, restore, role, schema, serve, store, token,
     topic, user,
 };
 use crate::sourced::{Sourced, SourcedParser};
@@ -33,6 +33,7 @@ pub(crate) struct OttlaArgs {
 const EXAMPLES: &str = "\
 Examples:
   ottla serve                              start a broker on 127.0.0.1:9092, with data in ./ottla-data
+  ottla dev                                start a local cluster of three brokers
   ottla topic create orders --partitions 3
   echo 'hello' | ottla produce orders
   ottla consume orders --from earliest --exit-at-end
@@ -42,6 +43,7 @@ Examples:
 #[derive(Debug, Subcommand)]
 pub(crate) enum OttlaCommand {
     Serve(serve::ServeArgs),
+    Dev(dev::DevArgs),
     #[command(subcommand)]
     Topic(topic::TopicCommand),
     #[command(subcommand)]
@@ -85,7 +87,7 @@ pub(crate) enum OttlaCommand {
 }
 
 /// Commands that do not connect to a cluster.
-const OFFLINE_COMMANDS: [&str; 5] = ["serve", "dump", "profile", "completions", "man"];
+const OFFLINE_COMMANDS: [&str; 6] = ["serve", "dev", "dump", "profile", "completions", "man"];
 
 impl OttlaArgs {
     /// Parses the command line, or exits with help or a usage error.

@@ -4,12 +4,15 @@
 //! selected profile must agree on it. The default profile applies only if nothing else specifies brokers.
 
 use std::path::PathBuf;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use clap::builder::{PathBufValueParser, StringValueParser};
 use ottla_client::{Address, Client, ClientConfig, ConnectionSecurity};
+use tokio::time::sleep;
 
 use crate::broker_lists::{BrokerList, check_same_cluster};
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::profiles::{self, ClusterProfile};
 use crate::properties::{self, ClientProperty, ClientPropertyParser, SettingHandler};
@@ -17,6 +20,7 @@ use crate::sourced::{Sourced, SourcedParser};
 
 /// The bootstrap server if none is given.
 const DEFAULT_BROKER: &str = "127.0.0.1:9092";
+const RECONNECT_INTERVAL: Duration = Duration::from_millis(250);
 const SERVERS_SETTING: &str = "bootstrap.servers";
 const SERVERS_VARIABLE: &str = "OTTLA_BOOTSTRAP_SERVERS";
 
@@ -41,15 +45,55 @@ pub(crate) struct ConnectArgs {
     /// A Kafka client setting, such as security.protocol=SSL; may be repeated
     #[arg(short = 'X', long, value_name = "NAME=VALUE", value_parser = ClientPropertyParser)]
     pub(crate) property: Vec<ClientProperty>,
+
+    /// Kafka's tools wait for a broker to start, and only warn about unknown settings. Scripts rely on both.
+    #[arg(skip)]
+    is_for_kafka_tool: bool,
 }
 
 impl ConnectArgs {
+    pub(crate) fn for_kafka_tool(
+        servers: Option<String>,
+        file: Option<PathBuf>,
+        property: Vec<ClientProperty>,
+    ) -> ConnectArgs {
+        ConnectArgs {
+            bootstrap_server: servers.map(|value| Sourced {
+                value,
+                is_flag: true,
+            }),
+            command_config: file.map(|value| Sourced {
+                value,
+                is_flag: true,
+            }),
+            property,
+            is_for_kafka_tool: true,
+        }
+    }
+
     /// Connects. Settings of the profile, of the file and of `--property` go to the client or to `taker`. A setting
     /// that neither knows is reported on standard error if it comes from a file, which other programs may share,
     /// and is a usage error if it is one of `--property`.
     pub(crate) async fn client(&self, taker: SettingHandler<'_>) -> Result<Client, CommandError> {
         let config = self.config(profiles::in_use()?, taker)?;
-        Ok(Client::connect(config).await?)
+        let (deadline, mut has_warned) = (Instant::now() + config.call_timeout, false);
+        loop {
+            match Client::connect(config.clone()).await {
+                Err(error)
+                    if self.is_for_kafka_tool
+                        && error.is_retriable()
+                        && Instant::now() < deadline =>
+                {
+                    if !std::mem::replace(&mut has_warned, true) {
+                        let (error, seconds) =
+                            (escaped(&error.to_string()), config.call_timeout.as_secs());
+                        eprintln!("ottla: {error}; retrying for up to {seconds} s");
+                    }
+                    sleep(RECONNECT_INTERVAL).await;
+                }
+                connected => return Ok(connected?),
+            }
+        }
     }
 
     /// Connects, for a command without settings of its own.
@@ -132,14 +176,17 @@ impl ConnectArgs {
             None => file_settings.extend(profile_settings),
         }
         let mut client = |name: &str, value: &str| config.set(name, value);
-        let unknown = properties::apply(&file_settings, &mut [&mut client, &mut *taker])?;
-        if !unknown.is_empty() {
+        let mut ignored = properties::apply(&file_settings, &mut [&mut client, &mut *taker])?;
+        let mut unknown = properties::apply(&self.property, &mut [&mut client, taker])?;
+        if self.is_for_kafka_tool {
+            ignored.append(&mut unknown);
+        }
+        if !ignored.is_empty() {
             eprintln!(
                 "ottla: unknown settings are ignored: {}",
-                unknown.join(", ")
+                ignored.join(", ")
             );
         }
-        let unknown = properties::apply(&self.property, &mut [&mut client, taker])?;
         if !unknown.is_empty() {
             return Err(CommandError::Usage(format!(
                 "unknown settings: {}",
@@ -217,6 +264,7 @@ mod tests {
             }),
             command_config: None,
             property: property.to_vec(),
+            is_for_kafka_tool: false,
         }
     }
 

@@ -74,6 +74,7 @@ impl Config {
         let security = security(&settings, &mut report);
         let groups = groups(&settings, &mut report);
         let founding_user = founding_user(&settings, &mut report);
+        let initial = super::initial::initial_resources(&settings, &mut report);
         let super_users = super_users(&settings, &mut report);
         let peers = has_valid_listeners.then_some(()).and_then(|()| {
             let super_users = super_users.clone();
@@ -110,6 +111,8 @@ impl Config {
             worker_threads: NonZeroUsize::new(size(settings.number("ottla.worker.threads"))),
             security,
             founding_user,
+            initial,
+            memory: setup.memory,
             audit: match settings.text("ottla.audit").as_deref() {
                 Some("log") => true,
                 Some("off") => false,

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use super::bitnami::{SETTING_PREFIX, is_bitnami_variable};
 use super::error::ConfigProblem;
-use super::image::IMAGE_VARIABLE;
+use super::image::{IMAGE_VARIABLE, TOPICS_VARIABLE};
 use super::jaas_file::JAAS_FILE;
 use super::kafka::{SettingSupport, is_of_others, own_suggestion, setting_support, suggestion};
 use super::providers::FileReader;
@@ -42,6 +42,7 @@ const JVM_OPTIONS: &str = "KAFKA_OPTS";
 
 /// Variables with Kafka's prefix that are not settings.
 const NOT_KAFKA_SETTINGS: &[&str] = &[
+    TOPICS_VARIABLE,
     "KAFKA_GC_LOG_OPTS",
     "KAFKA_HEAP_OPTS",
     "KAFKA_JMX_HOSTNAME",

@@ -177,6 +177,10 @@ pub enum InvalidValueReason {
     /// Not `address:count`.
     #[error("`{0}` must have the format <IP address>:<count> (host names are not supported)")]
     BadOverride(String),
+    #[error(
+        "`{0}` is not a topic in the format NAME[:PARTITIONS[:REPLICAS[:compact]]], such as orders:6"
+    )]
+    InitialTopic(String),
     /// Another setting is missing.
     #[error("{0} must also be set")]
     Needs(&'static str),

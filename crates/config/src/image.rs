@@ -6,6 +6,8 @@
 //! | data | `log.dirs` if it is set; else a volume at another image's place; else `/data`. Data in `/data` stays there |
 //! | listeners | derived from the advertised ones if only those are set; `localhost:9092` is advertised if neither is |
 //! | `CLUSTER_ID` | sets `ottla.cluster.id` |
+//! | Debezium's `NODE_ID`, `NODE_ROLE` | with a quorum, set `node.id` and `process.roles`; `CONTROLLER` is the controller listener |
+//! | wurstmeister's `KAFKA_CREATE_TOPICS`, `KAFKA_ADVERTISED_HOST_NAME` | set `ottla.initial.topics` and the advertised address |
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -14,6 +16,7 @@ use super::address::parse_named;
 use super::bitnami::SETTING_PREFIX;
 use super::error::ConfigProblem;
 use super::existing_directory::ExistingDirectory;
+use super::initial;
 use super::providers::FileReader;
 use super::raw_setting::{RawSetting, SettingSource};
 use super::report::ConfigReport;
@@ -21,6 +24,8 @@ use super::settings::MergedSettings;
 use super::source::PropertiesFile;
 
 pub(super) const IMAGE_VARIABLE: &str = "OTTLA_IMAGE";
+pub(super) const TOPICS_VARIABLE: &str = "KAFKA_CREATE_TOPICS";
+const HOST_VARIABLE: &str = "KAFKA_ADVERTISED_HOST_NAME";
 const DATA: &str = "/data";
 const MOUNTED_FILES: [&str; 3] = [
     "/mnt/shared/config/server.properties",
@@ -75,16 +80,57 @@ pub(super) fn complete(
     files: FileReader,
     report: &mut ConfigReport,
 ) {
+    let has_listeners = given
+        .iter()
+        .any(|it| [LISTENERS, ADVERTISED].contains(&&*it.key));
+    if let Some(host) = variable(environment, HOST_VARIABLE).filter(|_| !has_listeners) {
+        let port = variable(environment, "KAFKA_ADVERTISED_PORT").unwrap_or("9092");
+        let address = format!("PLAINTEXT://{host}:{port}");
+        given.push(RawSetting::of_variable(ADVERTISED, &address, HOST_VARIABLE));
+        given.push(default(LISTENERS, "PLAINTEXT://:9092"));
+    }
     let mut defaults = listener_defaults(given);
     defaults.extend(data_directory(given, files, report));
-    if let Some(id) = variable(environment, "CLUSTER_ID") {
-        defaults.push(RawSetting::of_variable(
-            "ottla.cluster.id",
-            id,
-            "CLUSTER_ID",
-        ));
+    defaults.extend(quorum_defaults(given, environment, files));
+    for (name, key) in [
+        ("CLUSTER_ID", "ottla.cluster.id"),
+        (TOPICS_VARIABLE, initial::TOPICS),
+    ] {
+        defaults
+            .extend(variable(environment, name).map(|it| RawSetting::of_variable(key, it, name)));
     }
     given.splice(..0, defaults);
+}
+
+/// What Debezium's image provides to a node of Kafka's quorum. A broker that has run without the quorum stays as it is.
+fn quorum_defaults(
+    given: &[RawSetting],
+    environment: &[(String, String)],
+    files: FileReader,
+) -> Vec<RawSetting> {
+    let existing = ExistingDirectory::read(Path::new(DATA), files);
+    let has_quorum = given
+        .iter()
+        .any(|it| it.key.starts_with("controller.quorum."));
+    if !has_quorum || existing.is_some_and(|it| !it.follows_kafka_quorum) {
+        return Vec::new();
+    }
+    let has_id = given
+        .iter()
+        .any(|it| ["node.id", "broker.id"].contains(&&*it.key));
+    let id = variable(environment, "NODE_ID").filter(|_| !has_id);
+    let id = id.map(|it| RawSetting::of_variable("node.id", it, "NODE_ID"));
+    let roles =
+        variable(environment, "NODE_ROLE").map(|it| it.replace("combined", "broker,controller"));
+    let roles = roles.map(|it| RawSetting::of_variable("process.roles", &it, "NODE_ROLE"));
+    let has_listener = given
+        .iter()
+        .any(|it| it.key == LISTENERS && it.value.contains("CONTROLLER://"));
+    let listener = has_listener.then(|| default("controller.listener.names", "CONTROLLER"));
+    let missing = [id, roles, listener].into_iter().flatten();
+    missing
+        .filter(|new| given.iter().all(|it| it.key != new.key))
+        .collect()
 }
 
 fn default(key: &str, value: &str) -> RawSetting {
@@ -100,7 +146,10 @@ fn is_ottlas_own(setting: &RawSetting) -> bool {
     match &setting.source {
         SettingSource::Flag { .. } => true,
         SettingSource::Environment { variable } => variable.starts_with("OTTLA_"),
-        SettingSource::File { .. } | SettingSource::Image | SettingSource::Default => false,
+        SettingSource::File { .. }
+        | SettingSource::Image
+        | SettingSource::MemoryLimit
+        | SettingSource::Default => false,
     }
 }
 
@@ -204,7 +253,10 @@ pub(super) fn keep_node_id(
         let was_ignored = match &source {
             SettingSource::Environment { variable } => variable.starts_with(SETTING_PREFIX),
             SettingSource::File { name, .. } => MOUNTED_FILES.contains(&&**name),
-            SettingSource::Flag { .. } | SettingSource::Image | SettingSource::Default => false,
+            SettingSource::Flag { .. }
+            | SettingSource::Image
+            | SettingSource::MemoryLimit
+            | SettingSource::Default => false,
         };
         if let Some(kept) = existing
             .node_id

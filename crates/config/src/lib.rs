@@ -13,6 +13,7 @@
 //! - `peers` configures the connections between brokers, and `founding` the first user of a new cluster.
 //! - `quorum` translates Kafka's cluster settings, unless `existing_directory` finds data from before, and `unsupported`
 //!   rejects those that cannot be translated.
+//! - `memory` fits buffers to a container's memory limit, and `initial` lists the topics of a new cluster.
 //! - `build` creates the typed configuration, `dynamic` and `dynamic_key_stores` apply changes at run time, and
 //!   `print` displays it.
 
@@ -30,6 +31,7 @@ mod founding;
 mod groups;
 mod http;
 mod image;
+mod initial;
 mod internal_topics;
 mod jaas_file;
 mod kafka;
@@ -40,6 +42,7 @@ mod listener_setting_names;
 mod listener_settings;
 mod listeners;
 mod log_dirs;
+mod memory;
 mod merge;
 mod nearest;
 mod node;
@@ -79,6 +82,7 @@ pub use error::{
 pub use existing_directory::KAFKA_QUORUM_FILE;
 pub use founding::FoundingUserSettings;
 pub use http::{HTTP_LISTENER, HttpAccessSetting, HttpAddress, HttpSettings};
+pub use initial::{InitialResources, InitialTopic};
 pub use internal_topics::InternalTopicSettings;
 pub use kafka::is_known_setting;
 pub use key::{
@@ -86,6 +90,7 @@ pub use key::{
 };
 pub use listeners::ListenerConfig;
 pub use log_dirs::CORDON_RULE;
+pub use memory::MemoryLimit;
 pub use observability::ObservabilitySettings;
 pub use peers::{PeerKeys, PeerSecuritySettings, PeerSettings};
 pub use print::template;

@@ -6,6 +6,7 @@ use super::bitnami::BitnamiSettings;
 use super::error::{ConfigError, InvalidValueReason};
 use super::existing_directory::ExistingDirectory;
 use super::jaas_file::JaasFile;
+use super::memory::{MemoryLimit, fit_budgets};
 use super::providers::ConfigProviders;
 use super::quorum::{KafkaQuorum, QuorumNode};
 use super::raw_setting::RawSetting;
@@ -19,6 +20,7 @@ pub(super) struct NodeSetup {
     pub(super) data_dir: PathBuf,
     pub(super) existing: Option<ExistingDirectory>,
     pub(super) is_image: bool,
+    pub(super) memory: MemoryLimit,
     quorum: Option<KafkaQuorum>,
     unsupported: Vec<RawSetting>,
 }
@@ -54,6 +56,7 @@ impl NodeSetup {
         log_dirs::check(&settings, report);
 
         let setup = NodeSetup {
+            memory: fit_budgets(&mut settings, files, report),
             data_dir,
             existing,
             is_image,

@@ -21,6 +21,8 @@ pub enum SettingSource {
     },
     /// A default of the container image.
     Image,
+    /// A default that was reduced to fit the memory limit.
+    MemoryLimit,
     Default,
 }
 
@@ -51,7 +53,7 @@ impl SettingSource {
             SettingSource::Flag { .. } => 4,
             SettingSource::Environment { .. } => 3,
             SettingSource::File { .. } => 2,
-            SettingSource::Image => 1,
+            SettingSource::Image | SettingSource::MemoryLimit => 1,
             SettingSource::Default => 0,
         }
     }
@@ -64,6 +66,7 @@ impl fmt::Display for SettingSource {
             SettingSource::Environment { variable } => write!(formatter, "environment {variable}"),
             SettingSource::File { name, line } => write!(formatter, "file {name}:{line}"),
             SettingSource::Image => write!(formatter, "default of the image"),
+            SettingSource::MemoryLimit => write!(formatter, "default for the memory limit"),
             SettingSource::Default => write!(formatter, "default"),
         }
     }

@@ -21,6 +21,7 @@ use super::error::TlsProblem;
 use super::listener_settings::ListenerSettings;
 use super::report::ConfigReport;
 
+const CERTIFICATE_FILE: &str = "ottla.ssl.certificate.location";
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const MAPPING_RULES: &str = "ssl.principal.mapping.rules";
 
@@ -66,10 +67,24 @@ pub(super) fn tls_settings(
 fn key_store(settings: ListenerSettings<'_>) -> Result<KeyMaterial, SettingProblem> {
     let pem = options::key_pem(settings.password(KEY), settings.password(CERTIFICATES));
     let store = pem.and_then(|pem| store(settings, &KEY_STORE, pem).material(&KEY_STORE));
-    store.map_err(of_option)?.ok_or_else(|| {
+    let material = store.map_err(of_option)?.ok_or_else(|| {
         let listener = settings.listener.to_owned();
         (KEY_STORE.location, TlsProblem::NoKey { listener })
-    })
+    })?;
+    // The certificate of all listeners does not belong to one listener's own key.
+    let applies = settings.has_own(CERTIFICATE_FILE) || !settings.has_own(KEY_STORE.location);
+    Ok(
+        match (
+            material,
+            settings.text(CERTIFICATE_FILE).filter(|_| applies),
+        ) {
+            (KeyMaterial::File { path, .. }, Some(file)) => KeyMaterial::Files {
+                key: path,
+                certificates: file.into(),
+            },
+            (material, _) => material,
+        },
+    )
 }
 
 fn trust_store(settings: ListenerSettings<'_>) -> Result<Option<KeyMaterial>, SettingProblem> {

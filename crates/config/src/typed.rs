@@ -61,6 +61,8 @@ pub struct Config {
     pub worker_threads: Option<NonZeroUsize>,
     pub security: SecurityLimits,
     pub founding_user: Option<FoundingUserSettings>,
+    pub initial: super::initial::InitialResources,
+    pub memory: super::memory::MemoryLimit,
     /// `authorizer.class.name`; without an authorizer everybody may do everything.
     pub authorizer: Option<AuthorizerSettings>,
     /// `ottla.audit`: whether there is an audit log.

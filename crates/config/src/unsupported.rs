@@ -4,9 +4,10 @@
 
 use std::path::Path;
 
+use super::bitnami::SETTING_PREFIX;
 use super::error::{ConfigProblem, InvalidValueReason};
 use super::peers::SEEDS;
-use super::raw_setting::RawSetting;
+use super::raw_setting::{RawSetting, SettingSource};
 use super::report::ConfigReport;
 use super::settings::MergedSettings;
 
@@ -63,9 +64,12 @@ fn sign_of_other_brokers(settings: &MergedSettings) -> Option<String> {
     if id > 1 && id != FIRST_GENERATED_ID {
         return Some(format!("{name}={id}"));
     }
-    // Kafka cannot store offsets on one broker with the default factor. Images that generate an id lower it themselves.
+    // Kafka cannot store offsets on one broker with the default factor. Bitnami's image, and those that generate an id,
+    // lower it themselves.
+    let is_bitnamis = matches!(settings.source(name),
+        SettingSource::Environment { variable } if variable.starts_with(SETTING_PREFIX));
     let offsets = Some("offsets.topic.replication.factor")
-        .filter(|it| settings.is_explicit(it) || settings.is_explicit(name));
+        .filter(|it| settings.is_explicit(it) || settings.is_explicit(name) && !is_bitnamis);
     let mut factors = offsets.into_iter().chain(["default.replication.factor"]);
     let factor = factors.find(|it| settings.number(it) > 1)?;
     Some(format!("{factor}={}", settings.number(factor)))

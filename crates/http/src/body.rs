@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use axum::body::{Body, HttpBody as _};
 use http_body_util::BodyExt;
+use ottla_config::MemoryLimit;
 use ottla_metadata::registry::{RegistryError, RegistryErrorCode};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
@@ -15,7 +16,10 @@ const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Taken as bytes arrive, so that announcing a large body reserves nothing.
 #[derive(Clone)]
-pub(crate) struct BodyMemory(Arc<Semaphore>);
+pub(crate) struct BodyMemory {
+    free: Arc<Semaphore>,
+    bytes_max: usize,
+}
 
 #[derive(Default)]
 pub(crate) struct RequestBody {
@@ -23,15 +27,15 @@ pub(crate) struct RequestBody {
     memory: Option<OwnedSemaphorePermit>,
 }
 
-impl Default for BodyMemory {
-    fn default() -> BodyMemory {
-        BodyMemory(Arc::new(Semaphore::new(ALL_BODIES_BYTES_MAX)))
-    }
-}
-
 impl BodyMemory {
+    pub(crate) fn new(limit: MemoryLimit) -> BodyMemory {
+        let bytes_max = limit.fit(ALL_BODIES_BYTES_MAX).max(BODY_BYTES_MAX);
+        let free = Arc::new(Semaphore::new(bytes_max));
+        BodyMemory { free, bytes_max }
+    }
+
     pub(crate) fn used_bytes(&self) -> usize {
-        ALL_BODIES_BYTES_MAX - self.0.available_permits()
+        self.bytes_max - self.free.available_permits()
     }
 
     pub(crate) async fn read(&self, body: Body) -> Result<RequestBody, RegistryError> {
@@ -60,7 +64,7 @@ impl BodyMemory {
             };
             let data = frame.map_err(cut_off)?.into_data().unwrap_or_default();
             check_size(read.bytes.len() + data.len())?;
-            let taken = Arc::clone(&self.0).try_acquire_many_owned(data.len() as u32);
+            let taken = Arc::clone(&self.free).try_acquire_many_owned(data.len() as u32);
             let taken = taken.map_err(|_| {
                 let message = "Too many large requests are in progress. Try again later.";
                 RegistryError::new(RegistryErrorCode::Busy, message)
@@ -94,7 +98,7 @@ mod tests {
 
     #[tokio::test]
     async fn bodies_are_limited_alone_and_together_until_they_are_dropped() {
-        let memory = BodyMemory::default();
+        let memory = BodyMemory::new(MemoryLimit::default());
         assert_eq!(status(&memory, BODY_BYTES_MAX + 1).await.err(), Some(413));
         let mut held = Vec::new();
         for _ in 0..4 {
@@ -109,7 +113,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_body_that_never_ends_is_given_up() {
         let endless = futures::stream::pending::<Result<Vec<u8>, std::io::Error>>();
-        let read = BodyMemory::default().read(Body::from_stream(endless)).await;
+        let read = BodyMemory::new(MemoryLimit::default())
+            .read(Body::from_stream(endless))
+            .await;
         assert_eq!(read.err().map(|it| it.code.http_status()), Some(408));
     }
 }

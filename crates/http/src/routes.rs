@@ -105,7 +105,7 @@ impl HttpRoutes {
         relay: Relay,
         sign_in: Arc<HttpSignIn>,
     ) -> HttpRoutes {
-        let body_memory = BodyMemory::default();
+        let body_memory = BodyMemory::new(broker.config.memory);
         let streamed_pages = Arc::<StreamedPages>::default();
         let (measured, pages) = (body_memory.clone(), Arc::clone(&streamed_pages));
         broker.metrics.register_collector(move |page| {

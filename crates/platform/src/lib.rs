@@ -6,6 +6,7 @@
 //! [`disk`].
 
 pub mod allocator;
+pub mod cgroup;
 pub mod clock;
 pub mod disk;
 #[cfg(any(feature = "faults", test))]

@@ -6,6 +6,7 @@
 
 use std::fmt;
 use std::io;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,8 +17,10 @@ use ottla_client::cluster::{BrokerNode, ClusterView};
 use ottla_client::connection::{DialedStream, Dialer};
 use ottla_client::{Address, Client, ClientConfig};
 use ottla_config::HTTP_LISTENER;
+use ottla_network::http_port::http_peer;
 use ottla_network::server::{ClientPeer, SocketServer, introduce};
 use ottla_replication::transport::{ClientStreamHandler, PeerStream};
+use ottla_security::principal::Principal;
 use tokio::runtime::Handle;
 
 /// A person may be waiting for the result, so calls fail sooner than those of other clients.
@@ -59,6 +62,15 @@ impl Relay {
             user: user.clone(),
         };
         Client::with_dialer(config, Arc::new(dialer), view)
+    }
+
+    /// Returns a client with all permissions, for work that the broker's own configuration asks for.
+    pub fn administrator_client(&self, client_id: &str) -> Client {
+        let address = (Ipv4Addr::LOCALHOST, 0).into();
+        self.client_for(
+            &http_peer(address, Principal::local_administrator()),
+            client_id,
+        )
     }
 
     /// Returns a client that shares the connections of `client`, but knows only the current brokers and no topics.

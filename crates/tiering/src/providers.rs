@@ -77,7 +77,7 @@ pub(crate) fn open(url: &str) -> io::Result<Arc<dyn StoreProvider>> {
         }
     };
     Ok(Arc::new(Provider {
-        store: built.map_err(|error| io::Error::other(printable(&error.to_string())))?,
+        store: built.map_err(|error| io::Error::other(printable(&to_io(error).to_string())))?,
         prefix: Path::parse(if directory.is_some() { "" } else { prefix })
             .map_err(io::Error::other)?,
         directory,

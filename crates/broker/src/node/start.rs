@@ -21,11 +21,12 @@ use ottla_platform::clock::{self, Clock};
 use ottla_platform::disk::{self, Disk};
 use ottla_platform::process;
 use ottla_platform::seed::Random;
-use ottla_service::{Service, ServiceContext};
+use ottla_service::{Relay, Service, ServiceContext};
 use ottla_tiering::Store;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use super::bootstrap::read_bootstrap_state;
 use super::bound_listeners::BoundListeners;
 use super::broker_tasks;
 use super::cluster_components::ClusterComponents;
@@ -83,6 +84,7 @@ pub struct Node {
     pub(super) listeners: Vec<(String, SocketAddr)>,
     pub(super) http_addresses: Vec<(SocketAddr, bool)>,
     pub(super) health: Arc<Health>,
+    relay: Relay,
     pub(super) storage: NodeStorage,
     pub(super) subsystems: Subsystems,
     pub(super) failure: watch::Receiver<Option<String>>,
@@ -190,8 +192,11 @@ impl Node {
             http_port,
         };
         start_services(&services, &context, &mut subsystems);
-        health.set_ready();
+        if broker.config.initial.is_empty() {
+            health.set_ready();
+        }
         Ok(Node {
+            relay: context.relay,
             broker,
             listeners,
             http_addresses: http.map(|http| http.addresses).unwrap_or_default(),
@@ -200,6 +205,26 @@ impl Node {
             subsystems,
             failure,
         })
+    }
+
+    /// Reports the broker as ready. If the configuration has initial resources, the caller creates them first.
+    pub fn set_ready(&self) {
+        self.health.set_ready();
+    }
+
+    pub fn relay(&self) -> &Relay {
+        &self.relay
+    }
+
+    /// Whether this is the first start on this log directory.
+    pub fn is_first_start(&self) -> bool {
+        self.storage.meta.starts == 1
+    }
+
+    /// Whether this broker was among those that formed the cluster.
+    pub fn is_founder(&self) -> bool {
+        let state = read_bootstrap_state(&self.storage.meta);
+        state.is_ok_and(|it| it.is_none_or(|it| it.is_founder))
     }
 
     /// The names and bound addresses of the client listeners.

@@ -48,7 +48,8 @@ pub enum StartError {
     )]
     WrongClusterId { found: String, configured: String },
     #[error(
-        "{0}; make the directory of log.dirs (KAFKA_LOG_DIRS) writable for the broker's user, or choose another one"
+        "{0}; make the directory of log.dirs (KAFKA_LOG_DIRS) writable for the broker's user, which is 10001 in \
+         the container images, or choose another directory"
     )]
     NotWritable(io::Error),
     /// Keys or certificates of a listener cannot be used.

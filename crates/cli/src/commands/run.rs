@@ -20,6 +20,7 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Man(man) => man.run(OttlaArgs::clap_command()),
         OttlaCommand::Dump(dump) => dump.run(),
         OttlaCommand::Profile(profile) => profile.run(),
+        OttlaCommand::Dev(dev) => as_client(dev.run()),
         OttlaCommand::Topic(topic) => as_client(topic.run()),
         OttlaCommand::Group(group) => as_client(group.run()),
         OttlaCommand::Cluster(cluster) => as_client(cluster.run()),
@@ -44,7 +45,9 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
     }
 }
 
-fn as_client(command: impl Future<Output = Result<(), CommandError>>) -> Result<(), CommandError> {
+pub(super) fn as_client(
+    command: impl Future<Output = Result<(), CommandError>>,
+) -> Result<(), CommandError> {
     logging::start(LogFormat::Text, "warn", BoxMakeWriter::new(io::stderr));
     let runtime = Builder::new_multi_thread()
         .worker_threads(CLIENT_THREADS)

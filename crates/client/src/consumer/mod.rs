@@ -1,6 +1,7 @@
 //! Consuming records of assigned partitions. In reading order:
 //!
 //! - `handle`: the consumer;
+//! - `group`: a consumer whose partitions a group assigns;
 //! - `config`, `error`: settings and errors;
 //! - `fetched`: the records of one partition from one fetch;
 //! - `batch_filter`: which batches are visible, considering transactions. Pure;
@@ -15,6 +16,7 @@ mod cursor;
 mod error;
 mod fetched;
 mod fetcher;
+mod group;
 mod handle;
 mod request;
 mod single_fetch;
@@ -25,5 +27,6 @@ mod tests;
 pub use config::{ConsumerConfig, OffsetResetPolicy, StartFrom};
 pub use error::ConsumerError;
 pub use fetched::{FetchedRecords, FetchedRecordsIter};
+pub use group::{GroupConsumer, GroupConsumerError};
 pub use handle::Consumer;
 pub use single_fetch::{FetchOutcome, PartitionFetch};

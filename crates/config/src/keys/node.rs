@@ -43,6 +43,22 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          consumers can fetch from a replica in their own rack.",
     ),
     SettingDefinition::new(
+        "ottla.initial.topics",
+        SettingType::List,
+        Some(""),
+        SettingValidator::Any,
+        "The topics to create when a new cluster starts, each in the format NAME[:PARTITIONS[:REPLICAS[:compact]]]. \
+         The broker is not ready until they exist. Later starts do not create them again.",
+    ),
+    SettingDefinition::new(
+        "ottla.initial.definitions",
+        SettingType::List,
+        Some(""),
+        SettingValidator::Any,
+        "The files or directories with topics, ACLs and quotas to apply when a new cluster starts, in the format of \
+         ottla apply. The broker is not ready until they are applied. Later starts do not apply them again.",
+    ),
+    SettingDefinition::new(
         "cordoned.log.dirs",
         SettingType::List,
         Some(""),

@@ -187,6 +187,14 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          of the current one.",
     ),
     of_listeners(
+        "ottla.ssl.certificate.location",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "A PEM file with the certificate chain, if ssl.keystore.location is a PEM file with only the private key. \
+         Kubernetes and cert-manager store them separately.",
+    ),
+    of_listeners(
         "ottla.ssl.crl.location",
         SettingType::String,
         None,

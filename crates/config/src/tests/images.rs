@@ -166,3 +166,83 @@ fn contradictory_variables_are_rejected() {
         "num.partitions has different values",
     );
 }
+
+#[test]
+fn wurstmeisters_variables_set_the_advertised_address_and_the_initial_topics() {
+    let variables = "KAFKA_ADVERTISED_HOST_NAME=10.0.0.7 KAFKA_ADVERTISED_PORT=19092";
+    assert_eq!(listeners(variables), ["PLAINTEXT :9092 10.0.0.7:19092"]);
+    let config = built(container("KAFKA_CREATE_TOPICS=a,b:6,c::1:Compact", &[])).config;
+    let topics = config.initial.topics.iter();
+    let topics = topics.map(|it| {
+        (
+            &*it.name,
+            it.partitions,
+            it.replication_factor,
+            it.cleanup_policy.as_deref(),
+        )
+    });
+    assert_eq!(
+        Vec::from_iter(topics),
+        [
+            ("a", None, None, None),
+            ("b", Some(6), None, None),
+            ("c", None, Some(1), Some("compact"))
+        ]
+    );
+    for invalid in ["a:0", "a:x", "a:1:1:never", "a/b", ":1"] {
+        let sources = container(&format!("KAFKA_CREATE_TOPICS={invalid}"), &[]);
+        let error = Config::build(sources).unwrap_err().to_string();
+        assert!(
+            error.contains("KAFKA_CREATE_TOPICS") && error.contains("orders:6"),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn a_single_bitnami_broker_with_zookeeper_starts() {
+    let config = built(container(
+        "KAFKA_CFG_BROKER_ID=1 KAFKA_CFG_ZOOKEEPER_CONNECT=z:2181",
+        &[],
+    ))
+    .config;
+    assert_eq!(config.node_id.0, 1);
+}
+
+#[test]
+fn budgets_without_a_setting_shrink_with_the_memory_limit() {
+    let under = |mib: usize, variables: &str| {
+        let bytes = (mib << 20).to_string();
+        let files = [
+            ("/proc/self/cgroup", "0::/\n"),
+            ("/sys/fs/cgroup/memory.max", &*bytes),
+        ];
+        built(container(variables, &files))
+    };
+    let mib = |built: &BuiltConfig| {
+        let config = &built.config;
+        let requests = config.network.queued_request_bytes_max;
+        [
+            requests,
+            config.log.wal_bytes as usize,
+            config.memory.fit(64 << 20),
+        ]
+        .map(|it| it >> 20)
+    };
+    assert_eq!(mib(&under(4096, "")), [256, 128, 64]);
+    assert_eq!(mib(&under(1024, "")), [128, 64, 32]);
+    assert_eq!(mib(&under(256, "")), [100, 16, 8]);
+    assert_eq!(mib(&under(256, "OTTLA_WAL_BYTES=0")), [100, 0, 8]);
+    let small = under(64, "");
+    assert_eq!(mib(&small), [100, 16, 8]);
+    assert!(small.warnings[0].contains("64 MiB is too low"));
+}
+
+#[test]
+fn debeziums_variables_name_the_node_and_its_controller_listener_serves_no_clients() {
+    let variables = "NODE_ID=2 NODE_ROLE=combined KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093 \
+                     KAFKA_LISTENERS=PLAINTEXT://b:9092,CONTROLLER://b:9093";
+    assert_eq!(listeners(variables), ["PLAINTEXT b:9092 b:9092"]);
+    assert_eq!(built(container(variables, &[])).config.node_id.0, 2);
+    assert_eq!(built(container("NODE_ID=2", &[])).config.node_id.0, 1);
+}

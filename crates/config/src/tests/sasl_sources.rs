@@ -57,9 +57,9 @@ fn kerberos_is_configured_in_the_sections_of_a_jaas_file() {
     sources
         .environment
         .push(("KAFKA_OPTS".to_owned(), options.to_owned()));
-    sources.files.read = |path| {
-        assert_eq!(path.to_str(), Some("/jaas.conf"));
-        Ok(JAAS_FILE.into())
+    sources.files.read = |path| match path.to_str() {
+        Some("/jaas.conf") => Ok(JAAS_FILE.into()),
+        _ => Err(std::io::ErrorKind::NotFound.into()),
     };
     let listeners = built(sources).config.listeners.into_iter();
     let found = listeners.map(|it| it.sasl.unwrap().kerberos.unwrap());

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 /// Records of all requests and consumers: encoded and not yet written, fetched, or in responses that are not yet sent.
 pub(super) const BUFFER_BYTES_MAX: usize = 128 << 20;
+/// A low memory limit does not reduce it below this, so that the largest request and response fit.
+pub(super) const BUFFER_BYTES_MIN: usize = PRODUCED_BYTES_MAX + RENDERED_BYTES_MAX;
 /// Requests that read records or wait for some. Half of the port's connections remain for probes and all else.
 pub(super) const READS_MAX: usize = 256;
 /// Threads that convert records.

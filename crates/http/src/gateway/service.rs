@@ -9,13 +9,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use super::consumers::ConsumerTable;
 use super::error::{GatewayError, GatewayErrorCode};
-use super::limits::{BUFFER_BYTES_MAX, CONVERSIONS_MAX, READS_MAX};
+use super::limits::{BUFFER_BYTES_MAX, BUFFER_BYTES_MIN, CONVERSIONS_MAX, READS_MAX};
 
 pub(crate) struct GatewayService {
     pub(super) consumers: ConsumerTable,
     pub(super) buffer: GatewayBuffer,
     reads: Semaphore,
     conversions: Arc<Semaphore>,
+    buffer_bytes_max: usize,
     pub(super) produced_records: Counter,
     pub(super) consumed_records: Counter,
 }
@@ -25,9 +26,12 @@ pub(super) struct GatewayBuffer(Arc<Semaphore>);
 
 impl GatewayService {
     pub(crate) fn new(broker: &BrokerContext) -> Arc<GatewayService> {
+        let fitted = broker.config.memory.fit(BUFFER_BYTES_MAX);
+        let buffer_bytes_max = fitted.max(BUFFER_BYTES_MIN);
         let service = Arc::new(GatewayService {
             consumers: ConsumerTable::new(&broker.config),
-            buffer: GatewayBuffer(Arc::new(Semaphore::new(BUFFER_BYTES_MAX))),
+            buffer: GatewayBuffer(Arc::new(Semaphore::new(buffer_bytes_max))),
+            buffer_bytes_max,
             reads: Semaphore::new(READS_MAX),
             conversions: Arc::new(Semaphore::new(CONVERSIONS_MAX)),
             produced_records: Counter::default(),
@@ -77,7 +81,7 @@ impl GatewayService {
         self.consumers.write_metrics(page);
         let reads = READS_MAX - self.reads.available_permits();
         page.sample("ottla_gateway_reads", reads);
-        let used_bytes = BUFFER_BYTES_MAX - self.buffer.0.available_permits();
+        let used_bytes = self.buffer_bytes_max - self.buffer.0.available_permits();
         page.sample("ottla_gateway_buffer_bytes", used_bytes);
         let (produced, consumed) = (self.produced_records.get(), self.consumed_records.get());
         page.sample("ottla_gateway_produced_records_total", produced);

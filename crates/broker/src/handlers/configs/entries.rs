@@ -202,6 +202,7 @@ fn static_values(view: &DescribedSetting<'_>) -> Vec<DescribedSynonym> {
         SettingSource::Default => None,
         SettingSource::Flag { .. }
         | SettingSource::Image
+        | SettingSource::MemoryLimit
         | SettingSource::Environment { .. }
         | SettingSource::File { .. } => {
             let value = view.value.clone().unwrap_or_default();

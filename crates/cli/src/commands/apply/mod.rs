@@ -5,7 +5,8 @@
 //! - `files`, `export`: reading and writing them as TOML;
 //! - `diff`: the changes between the two. Pure;
 //! - `dependents`: the topics that are not pruned;
-//! - `execute`: checking and making the changes.
+//! - `execute`: checking and making the changes;
+//! - `initial`: what a broker applies when a new cluster starts.
 
 mod definitions;
 mod dependents;
@@ -13,6 +14,8 @@ mod diff;
 mod execute;
 mod export;
 mod files;
+mod initial;
 mod run;
 
+pub(crate) use initial::InitialDefinitions;
 pub(crate) use run::ApplyArgs;

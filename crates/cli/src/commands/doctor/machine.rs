@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use ottla_platform::disk::{Disk, RealDisk};
-use ottla_platform::process;
+use ottla_platform::{cgroup, process};
 use serde::Serialize;
 
 const SYNCS: usize = 100;
@@ -18,6 +18,8 @@ pub(super) struct MachineFacts {
     pub(super) kernel: Option<String>,
     pub(super) processors: Option<usize>,
     pub(super) memory_bytes: Option<u64>,
+    /// The limit of the container or the systemd unit.
+    pub(super) memory_limit_bytes: Option<u64>,
     /// The hard limit, to which a broker raises its own.
     pub(super) open_files_max: Option<u64>,
     /// `ulimit -v`; `None` without a limit.
@@ -60,6 +62,10 @@ pub(super) fn measure(log_dir: Option<&Path>, pid: Option<u32>) -> Result<Machin
         kernel: read("/proc/sys/kernel/osrelease"),
         processors: std::thread::available_parallelism().ok().map(usize::from),
         memory_bytes: memory_kib.map(|kib| kib * 1024),
+        memory_limit_bytes: cgroup::memory_limit(
+            &pid.map_or("self".to_owned(), |it| it.to_string()),
+            |path| fs::read_to_string(path).ok(),
+        ),
         open_files_max: number_after(&limits, "Max open files", 1)
             .or_else(|| Some(process::raise_open_files())),
         address_space_bytes_max: number_after(&limits, "Max address space", 0),

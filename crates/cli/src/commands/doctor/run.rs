@@ -181,9 +181,12 @@ fn lines(machine: &MachineFacts, cluster: Option<String>) -> Vec<String> {
     let size = |bytes: u64| format_bytes(bytes as f64);
     let mut lines = vec![
         format!(
-            "machine  {} processors, {} of memory, kernel {}",
+            "machine  {} processors, {} of memory{}, kernel {}",
             or_dash(machine.processors.map(|it| it.to_string())),
             or_dash(machine.memory_bytes.map(size)),
+            machine
+                .memory_limit_bytes
+                .map_or_else(String::new, |it| format!(" (limited to {})", size(it))),
             or_dash(machine.kernel.clone()),
         ),
         format!(

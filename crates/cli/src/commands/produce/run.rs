@@ -94,6 +94,27 @@ impl From<CompressionArg> for Compression {
 }
 
 impl ProduceArgs {
+    /// Sends the lines of standard input, with the producer settings of `connect`.
+    pub(crate) fn of_standard_input(
+        topic: String,
+        key_separator: Option<String>,
+        null: Option<String>,
+        connect: ConnectArgs,
+    ) -> ProduceArgs {
+        ProduceArgs {
+            topic,
+            file: None,
+            key_separator,
+            null,
+            header: Vec::new(),
+            partition: None,
+            acks: None,
+            compression: None,
+            json: false,
+            connect,
+        }
+    }
+
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         let mut config = ProducerConfig::default();
         let client = self

@@ -10,3 +10,4 @@ mod signals;
 
 pub(crate) use run::ServeArgs;
 pub(crate) use settings::SettingsArgs;
+pub(crate) use signals::StopSignals;

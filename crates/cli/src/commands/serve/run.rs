@@ -15,6 +15,7 @@ use tracing_subscriber::fmt::writer::BoxMakeWriter;
 
 use super::SettingsArgs;
 use super::signals::StopSignals;
+use crate::commands::apply::InitialDefinitions;
 use crate::failure::CommandError;
 use crate::log_writer::LogWriter;
 use crate::logging::{self, LogFormat};
@@ -59,6 +60,21 @@ pub(crate) struct ServeArgs {
         default_value = "text"
     )]
     log_format: LogFormat,
+
+    /// When the broker is ready, also log the messages for which Testcontainers and scripts for Kafka wait
+    #[arg(long)]
+    kafka_startup_messages: bool,
+
+    /// Shut down when standard input ends, so that the broker does not outlive `ottla dev`
+    #[arg(long, hide = true)]
+    stop_at_end_of_input: bool,
+}
+
+/// What a broker does besides serving.
+struct ServeOptions {
+    initial: InitialDefinitions,
+    has_kafka_startup_messages: bool,
+    stops_at_end_of_input: bool,
 }
 
 impl ServeArgs {
@@ -78,10 +94,15 @@ impl ServeArgs {
             output.bytes(built.config.print().as_bytes())?;
             return Ok(output.finish()?);
         }
+        let options = ServeOptions {
+            initial: InitialDefinitions::read(&built.config)?,
+            has_kafka_startup_messages: self.kafka_startup_messages,
+            stops_at_end_of_input: self.stop_at_end_of_input,
+        };
         let lines = LogWriter::to_standard_error().map_err(CommandError::failed)?;
         let writer = BoxMakeWriter::new(Arc::clone(&lines));
         let loggers = logging::start(log_format, "info", writer).with_writer_stats(lines.counts());
-        let served = run(built, loggers);
+        let served = run(built, loggers, options);
         if let Err(reason) = &served {
             // Written like the log lines: a direct write to standard error could block for ever.
             lines.push(format!("ottla: {reason}\n").as_bytes());
@@ -104,26 +125,29 @@ fn default_worker_threads() -> usize {
     cores.saturating_sub(1).max(1)
 }
 
-fn run(built: BuiltConfig, loggers: Loggers) -> Result<(), String> {
+fn run(built: BuiltConfig, loggers: Loggers, options: ServeOptions) -> Result<(), String> {
     let threads = built.config.worker_threads;
     let runtime = Builder::new_multi_thread()
         .worker_threads(threads.map_or_else(default_worker_threads, usize::from))
         .enable_all()
         .build()
         .map_err(text)?;
-    runtime.block_on(serve(built, loggers))
+    runtime.block_on(serve(built, loggers, options))
 }
 
-async fn serve(built: BuiltConfig, loggers: Loggers) -> Result<(), String> {
+async fn serve(built: BuiltConfig, loggers: Loggers, serving: ServeOptions) -> Result<(), String> {
     // Signals that arrive while the node starts are handled as well.
     let mut signals = StopSignals::listen().map_err(text)?;
+    if serving.stops_at_end_of_input {
+        signals.watch_input().map_err(text)?;
+    }
     tracing::info!(version = version(), "Starting ottla");
     built.notes.iter().for_each(|note| tracing::info!("{note}"));
     built
         .warnings
         .iter()
         .for_each(|warning| tracing::warn!("{warning}"));
-    let is_broker = built.config.is_broker;
+    let (is_broker, node_id) = (built.config.is_broker, built.config.node_id);
     let mut options = NodeOptions::system(Arc::new(built.config), loggers);
     // A controller has no listeners, whose security the console, the registry and the gateway would follow.
     if is_broker {
@@ -137,10 +161,24 @@ async fn serve(built: BuiltConfig, loggers: Loggers) -> Result<(), String> {
         }
     };
     log_addresses(&node, is_broker);
+    let failure = async {
+        if let Err(reason) = serving.initial.apply(&node).await {
+            return reason;
+        }
+        node.set_ready();
+        if serving.has_kafka_startup_messages {
+            tracing::info!(
+                "Ready. For tools that wait for Kafka's messages: Transitioning from RECOVERY to RUNNING; \
+                 [KafkaServer id={node_id}] started; Kafka Server started"
+            );
+        }
+        std::future::pending().await
+    };
     let mut result = Ok(());
     tokio::select! {
         signal = signals.next() => tracing::info!(signal, "Stopping; another signal stops the broker immediately"),
         reason = node.failed() => result = Err(reason),
+        reason = failure => result = Err(reason),
     }
     stop(node.shutdown(), signals.next()).await.and(result)
 }

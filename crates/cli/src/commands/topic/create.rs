@@ -60,9 +60,9 @@ pub(crate) struct CreateTopicArgs {
 
 /// The replicas of each partition. A type of its own, because clap lets a flag with a `Vec` be repeated.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-struct ReplicaAssignmentArg(Vec<Vec<NodeId>>);
+pub(crate) struct ReplicaAssignmentArg(pub(crate) Vec<Vec<NodeId>>);
 
-fn parse_assignment(text: &str) -> Result<ReplicaAssignmentArg, String> {
+pub(crate) fn parse_assignment(text: &str) -> Result<ReplicaAssignmentArg, String> {
     let broker = |id: &str| {
         let id = id.trim().parse::<i32>().ok().filter(|&id| id >= 0);
         id.map(NodeId)

@@ -12,4 +12,5 @@ mod run;
 mod statistics;
 mod two_replicas;
 
+pub(crate) use create::{ReplicaAssignmentArg, parse_assignment};
 pub(crate) use run::TopicCommand;

@@ -46,6 +46,10 @@ pub(crate) struct CreateUserArgs {
     #[command(flatten)]
     iterations: IterationsArg,
 
+    /// If the user exists, replace its password for these mechanisms instead of failing
+    #[arg(long, requires = "password_file")]
+    replace: bool,
+
     /// Only check whether the user could be created
     #[arg(long)]
     dry_run: bool,
@@ -107,7 +111,7 @@ impl CreateUserArgs {
         let client = self.connect.client_without_settings().await?;
         let users = client.admin().describe_scram_users().await?;
         let shown = escaped(&self.name);
-        if users.iter().any(|user| user.name == self.name) {
+        if !self.replace && users.iter().any(|user| user.name == self.name) {
             return Err(CommandError::Failed(format!(
                 "user {shown} already exists: use `ottla user password` to change the password"
             )));
