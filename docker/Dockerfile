@@ -1,18 +1,15 @@
-# The image of Ottla: one static program, its settings, and an empty folder for data. Needs BuildKit, which Docker
-# uses by itself since version 23 and before that with DOCKER_BUILDKIT=1 in the environment.
+# The two images of Ottla. Building them needs BuildKit, which Docker uses by itself since version 23, and before that
+# with DOCKER_BUILDKIT=1 in the environment.
 #
-#   docker build --tag ottla --file docker/Dockerfile .     from source, with nothing but Docker
-#   cargo xtask docker                                      from a program made outside, and proves the image
+#   docker build --tag ottla --file docker/Dockerfile .                         only the program
+#   docker build --tag ottla:shell --target shell --file docker/Dockerfile .    with a shell and Kafka's tool names
 #
-# | stage | is |
-# |---|---|
-# | build | the static program, made by Rust from the source |
-# | settings | what is the same however the program came |
-# | ottla | the image from source, and what comes out without --target |
-# | dist | the image from a ready program: the context is a folder with `ottla`, `server.properties` and an empty `data` |
+# By default the files are built from the source. With --build-arg FILES=assembled, the context is a directory that
+# docker/assemble.sh has made, and no other image is needed. `cargo xtask docker` builds them that way and tests them.
+ARG FILES=built
 
 # Slim has Rust, a C compiler and a C library: all that is needed.
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.95-slim-bookworm AS built
 WORKDIR /source
 COPY . .
 # There is no .git in the context to tell it from.
@@ -21,53 +18,49 @@ ARG OTTLA_COMMIT=
 RUN target="$(rustc --print host-tuple)" \
     && RUSTFLAGS="-C target-feature=+crt-static" \
        cargo build --locked --release --package ottla-cli --target "$target" \
-    && mkdir -p /image/data \
-    && cp "target/$target/release/ottla" docker/server.properties /image/ \
+    && apt-get update \
+    && docker/assemble.sh "target/$target/release/ottla" /image \
     && rm -r target
 
-FROM scratch AS settings
+FROM scratch AS assembled
+COPY . /image
+
+FROM ${FILES} AS files
+
+FROM scratch AS ottla
 ARG OTTLA_COMMIT=
 LABEL org.opencontainers.image.title="Ottla" \
       org.opencontainers.image.description="A log broker that speaks the Kafka protocol" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.revision="$OTTLA_COMMIT"
+COPY --from=files --chown=10001:10001 /image/writable/ /
+COPY --from=files /image/base/ /
 # Variables override the file, and users can mount their own file in its place. OTTLA_IMAGE turns on the conventions
 # of Kafka's images for listeners, mounted files and the data directory (crates/config/src/image.rs).
 ENV OTTLA_CONFIG=/etc/ottla/server.properties \
     OTTLA_IMAGE=true
 USER 10001:10001
-# Clients, brokers among each other, metrics and health.
+WORKDIR /data
+VOLUME /data
+# Clients, other brokers, and HTTP.
 EXPOSE 9092 9093 9680
 STOPSIGNAL SIGTERM
-# The second port, because it stays where it is whatever the listeners are. Who is not healthy may be restarted, and
-# that helps no broker that waits for others of its cluster: whether one is ready is for who sends clients to it.
+# The HTTP port stays where it is, whatever the listeners are. An unhealthy container may be restarted, which does not
+# help a broker that waits for the rest of its cluster. So this checks liveness and not readiness.
 HEALTHCHECK --interval=10s --timeout=6s --start-period=60s --retries=3 \
     CMD ["/bin/ottla", "health", "--http", "127.0.0.1:9680", "--live"]
 ENTRYPOINT ["/bin/ottla"]
 CMD ["serve"]
 
-FROM settings AS ottla
-COPY --from=build /image/ottla /bin/ottla
-COPY --from=build /image/server.properties /etc/ottla/server.properties
-# A new volume gets the owner of the image's directory. The others are where Kafka's images keep their data.
-COPY --from=build --chown=10001:10001 /image/data /data
-COPY --from=build --chown=10001:10001 /image/data /var/lib/kafka/data
-COPY --from=build --chown=10001:10001 /image/data /bitnami/kafka
-COPY --from=build --chown=10001:10001 /image/data /kafka/data
-COPY --from=build --chown=10001:10001 /image/data /tmp
-WORKDIR /data
-VOLUME /data
+# As in Kafka's images, a container's command replaces the broker.
+FROM ottla AS shell
+LABEL org.opencontainers.image.licenses="Apache-2.0 AND GPL-2.0-only AND GPL-3.0-or-later"
+COPY --from=files --chown=10001:10001 /image/shell-writable/ /
+COPY --from=files /image/shell/ /
+# Scripts create files in their working directory.
+WORKDIR /tmp
+ENTRYPOINT []
+CMD ["/etc/kafka/docker/run"]
 
-FROM settings AS dist
-COPY ottla /bin/ottla
-COPY server.properties /etc/ottla/server.properties
-COPY --chown=10001:10001 data /data
-COPY --chown=10001:10001 data /var/lib/kafka/data
-COPY --chown=10001:10001 data /bitnami/kafka
-COPY --chown=10001:10001 data /kafka/data
-COPY --chown=10001:10001 data /tmp
-WORKDIR /data
-VOLUME /data
-
-# The last stage is the one that is built where none is named.
+# The last stage is built if none is named.
 FROM ottla

@@ -14,6 +14,46 @@ pub(crate) fn test_single_container(image: &TestImage<'_>, clients: &Clients) {
     on_a_volume(image, clients, "/data");
     on_a_volume(image, clients, "/var/lib/kafka/data");
     waiting_for_others(image);
+    with_an_object_store_and_little_memory(image);
+    on_a_volume_of_another_user(image);
+}
+
+/// The client of an object store cannot be created without CA certificates. Nothing listens at the store's address.
+fn with_an_object_store_and_little_memory(image: &TestImage<'_>) {
+    let options = "--memory 512m --env OTTLA_REMOTE_URL=s3://bucket/prefix --env AWS_ENDPOINT=https://127.0.0.1:9 \
+                   --env AWS_ACCESS_KEY_ID=test --env AWS_SECRET_ACCESS_KEY=test";
+    let TemporaryContainer(broker) =
+        &TemporaryContainer::run(image, &Vec::from_iter(options.split_whitespace()));
+    broker.wait_until_ready();
+    println!("alone: starts with an object store");
+    // Docker drops the limit on a machine without the memory controller.
+    if broker.inspect("{{.HostConfig.Memory}}") != "0" {
+        let settings = broker.ottla(&["serve", "--print-config"]);
+        assert!(
+            settings
+                .iter()
+                .any(|it| it.contains("ottla.remote.cache.bytes=33554432")),
+            "{settings:?}"
+        );
+        println!("alone: fits its caches to the memory limit");
+    }
+}
+
+fn on_a_volume_of_another_user(image: &TestImage<'_>) {
+    let run = [
+        "run",
+        "--rm",
+        "--tmpfs",
+        "/logs:mode=755",
+        "--env",
+        "KAFKA_LOG_DIRS=/logs",
+        image.name(),
+    ];
+    let failed = image.engine.docker(&run).fail();
+    failed
+        .expect_error_text("KAFKA_LOG_DIRS")
+        .expect_error_text("10001");
+    println!("alone: explains a volume that it cannot write to");
 }
 
 /// A supervisor that restarts unhealthy containers must not restart a broker that waits for its

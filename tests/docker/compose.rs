@@ -65,7 +65,7 @@ impl<'a> Compose<'a> {
         let project = Project {
             compose: self,
             file,
-            image: image.name(),
+            image: image.name().to_owned(),
         };
         project.command(&["up", "--detach"]).succeed();
         project
@@ -86,7 +86,7 @@ impl<'a> Compose<'a> {
 pub(crate) struct Project<'a> {
     compose: &'a Compose<'a>,
     file: PathBuf,
-    image: &'static str,
+    image: String,
 }
 
 impl<'a> Project<'a> {
@@ -100,7 +100,7 @@ impl<'a> Project<'a> {
             .tool(&["--project-name", PROJECT, "--file"])
             .arg(&self.file)
             .args(arguments)
-            .env("OTTLA_IMAGE", self.image)
+            .env("OTTLA_IMAGE", &self.image)
     }
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use ottla_tests::wait;
+use ottla_tests::{Tool, wait};
 
 use crate::engine::TestEngine;
 use crate::image::TestImage;
@@ -57,6 +57,12 @@ impl<'a> Container<'a> {
         );
     }
 
+    pub(crate) fn wait_for_log(&self, message: &str) {
+        let logged = || self.log().contains(message).then_some(());
+        let logged = wait::poll_at(POLL_INTERVAL, HEALTHY_WITHIN, logged);
+        assert!(logged.is_some(), "no {message:?}: {}", self.log());
+    }
+
     /// Fails unless the broker runs as the image's user; skipped if its process is not visible
     /// here.
     pub(crate) fn expect_image_user(&self) {
@@ -86,8 +92,15 @@ impl<'a> Container<'a> {
         printed.lines().into_iter().map(str::to_owned).collect()
     }
 
-    fn log(&self) -> String {
-        let log = self.engine.docker(&["logs", "--tail", "30", &self.id]);
+    /// A command in the container, with its standard input connected.
+    pub(crate) fn exec(&self, command: &[&str]) -> Tool {
+        self.engine
+            .docker(&["exec", "--interactive", &self.id])
+            .args(command)
+    }
+
+    pub(crate) fn log(&self) -> String {
+        let log = self.engine.docker(&["logs", "--tail", "200", &self.id]);
         let log = log.run();
         log.stdout + &log.stderr
     }

@@ -1,4 +1,4 @@
-//! The image, built from the stage `dist`, and its configuration.
+//! The images, built from assembled files, and their configuration.
 
 use std::path::Path;
 use std::time::Duration;
@@ -7,42 +7,46 @@ use ottla_tests::folders;
 
 use crate::engine::TestEngine;
 
-/// A tag that no user has, so that no image of a user is removed.
-const NAME: &str = "ottla:proof";
 const BUILT_WITHIN: Duration = Duration::from_secs(300);
 
 /// An image that is removed at the end.
 pub(crate) struct TestImage<'a> {
     pub(crate) engine: &'a TestEngine,
+    name: String,
 }
 
 impl<'a> TestImage<'a> {
     /// Builds the image from the directory and checks its configuration.
-    pub(crate) fn build(engine: &'a TestEngine, context: &Path) -> TestImage<'a> {
+    pub(crate) fn build(engine: &'a TestEngine, context: &Path, stage: &str) -> TestImage<'a> {
+        // A tag that no user has, so that no image of a user is removed.
+        let name = format!("ottla:proof-{stage}");
         engine
-            .docker(&["build", "--target", "dist", "--tag", NAME, "--file"])
+            .docker(&["build", "--build-arg", "FILES=assembled"])
+            .args(["--target", stage, "--tag", &name, "--file"])
             .arg(folders::workspace().join("docker").join("Dockerfile"))
             .arg(context)
             .env("DOCKER_BUILDKIT", "1")
             .within(BUILT_WITHIN)
             .succeed();
-        let image = TestImage { engine };
-        let says = |template: &str| engine.inspect("image", NAME, template);
+        let image = TestImage { engine, name };
+        let says = |template: &str| engine.inspect("image", &image.name, template);
         assert_eq!(says("{{.Config.User}}"), "10001:10001");
         assert_eq!(says("{{json .Config.Volumes}}"), r#"{"/data":{}}"#);
         assert_eq!(says("{{.Config.StopSignal}}"), "SIGTERM");
         assert!(says("{{json .Config.Healthcheck.Test}}").contains(r#""/bin/ottla","health""#));
-        println!("image: {} bytes, user 10001", says("{{.Size}}"));
+        println!("image {stage}: {} bytes, user 10001", says("{{.Size}}"));
         image
     }
 
-    pub(crate) fn name(&self) -> &'static str {
-        NAME
+    pub(crate) fn name(&self) -> &str {
+        &self.name
     }
 }
 
 impl Drop for TestImage<'_> {
     fn drop(&mut self) {
-        self.engine.docker(&["image", "rm", "--force", NAME]).run();
+        self.engine
+            .docker(&["image", "rm", "--force", &self.name])
+            .run();
     }
 }

@@ -10,6 +10,7 @@
 )]
 
 mod alone;
+mod chart;
 mod clients;
 mod cluster;
 mod compose;
@@ -17,6 +18,7 @@ mod container;
 mod engine;
 mod image;
 mod secure;
+mod shell;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -64,11 +66,15 @@ fn run(options: DockerTestOptions) -> Result<(), String> {
     let DockerTestCommand::Prove { context } = options.command else {
         return engine.check();
     };
-    let clients = Clients::find(context.join("ottla"))?;
-    let image = TestImage::build(&engine, &context);
+    let clients = Clients::find(context.join("base/bin/ottla"))?;
+    let image = TestImage::build(&engine, &context, "ottla");
+    let with_shell = TestImage::build(&engine, &context, "shell");
+    shell::test_start_scripts(&with_shell, &clients);
+    chart::test_chart(&image);
     alone::test_single_container(&image, &clients);
     for compose in &composes {
         cluster::test_cluster(&image, compose, &clients);
+        shell::test_kafka_style_file(&with_shell, compose);
         secure::test_secured_cluster(&image, compose, &clients);
     }
     Ok(())

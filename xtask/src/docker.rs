@@ -27,7 +27,7 @@ pub(crate) struct DockerArgs {
     /// Where there is no Docker engine and none can be started, say why and end well
     #[arg(long)]
     if_possible: bool,
-    /// Only make the image `ottla`, in the engine that runs here
+    /// Only make the images `ottla` and `ottla:shell`, in the engine that runs here
     #[arg(long, conflicts_with = "if_possible")]
     image_only: bool,
 }
@@ -42,7 +42,9 @@ pub(crate) fn run(arguments: &DockerArgs) -> CommandResult {
     if arguments.image_only {
         let engine = DockerEngine::running()?;
         let program = build_static(profile)?;
-        return shell::run(&mut engine.build(&context::prepare(&program)?));
+        let context = context::prepare(&program)?;
+        shell::run(&mut engine.build(&context, "ottla", "ottla"))?;
+        return shell::run(&mut engine.build(&context, "shell", "ottla:shell"));
     }
     let built = |name: &str| {
         let path = |directory: &PathBuf| shell::root().join(directory).join(name);

@@ -1,28 +1,19 @@
-//! The build context of the stage `dist` in docker/Dockerfile: everything that is in the image.
+//! The build context for `FILES=assembled` in docker/Dockerfile: everything that is in the images.
 
 use std::path::{Path, PathBuf};
 
 use crate::shell::{self, CommandResult};
 
-const SETTINGS: &str = "server.properties";
-
 /// Writes the directory again.
 pub(super) fn prepare(program: &Path) -> CommandResult<PathBuf> {
     let context = shell::build_directory().join("docker-context");
-    fill(&context, program)
-        .map_err(|error| format!("cannot fill {}: {error}", context.display()))?;
-    Ok(context)
-}
-
-fn fill(context: &Path, program: &Path) -> std::io::Result<()> {
     if context.exists() {
-        std::fs::remove_dir_all(context)?;
+        std::fs::remove_dir_all(&context)
+            .map_err(|error| format!("cannot remove {}: {error}", context.display()))?;
     }
-    std::fs::create_dir_all(context.join("data"))?;
-    std::fs::copy(program, context.join("ottla"))?;
-    let settings = shell::root().join("docker").join(SETTINGS);
-    std::fs::copy(settings, context.join(SETTINGS))?;
-    Ok(())
+    let script = shell::root().join("docker").join("assemble.sh");
+    shell::run(shell::command(script).arg(program).arg(&context))?;
+    Ok(context)
 }
 
 #[cfg(test)]

@@ -84,11 +84,12 @@ impl DockerEngine {
         command
     }
 
-    /// Builds the image from the directory.
-    pub(super) fn build(&self, context: &Path) -> Command {
+    /// Builds one stage of the Dockerfile from the directory.
+    pub(super) fn build(&self, context: &Path, stage: &str, tag: &str) -> Command {
         let mut command = shell::command(&self.docker);
         command
-            .args(["build", "--target", "dist", "--tag", "ottla"])
+            .args(["build", "--build-arg", "FILES=assembled"])
+            .args(["--target", stage, "--tag", tag])
             .args(["--file", "docker/Dockerfile"])
             .arg(context)
             .env("DOCKER_BUILDKIT", "1");
