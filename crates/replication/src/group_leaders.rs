@@ -75,6 +75,10 @@ impl GroupLeaders {
             let same_leader = !known.has_resigned && known.leader == leader;
             known.leader.epoch <= leader.epoch && !same_leader
         });
+        // The group monitor has nothing to do if only the in-sync replicas have changed.
+        let is_same_term =
+            |known: &KnownLeader| known.leads(leader.node) && known.leader.epoch == leader.epoch;
+        let keeps_leader = all.get(&group).is_some_and(is_same_term);
         if is_newer {
             let known = KnownLeader {
                 leader,
@@ -82,7 +86,10 @@ impl GroupLeaders {
             };
             all.insert(group, known);
             drop(all);
-            self.notify(group);
+            if !keeps_leader {
+                self.active_groups.wake(group);
+            }
+            self.notify();
         }
     }
 
@@ -92,7 +99,8 @@ impl GroupLeaders {
         if let Some(known) = all.get_mut(&group).filter(|known| known.leads(node)) {
             known.has_resigned = true;
             drop(all);
-            self.notify(group);
+            self.active_groups.wake(group);
+            self.notify();
         }
     }
 
@@ -116,8 +124,7 @@ impl GroupLeaders {
         all.retain(|group, known| !known.has_resigned || is_there(*group));
     }
 
-    fn notify(&self, group: u64) {
-        self.active_groups.wake(group);
+    fn notify(&self) {
         self.changes.send_modify(|moves| *moves += 1);
     }
 }

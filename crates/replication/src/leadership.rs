@@ -86,25 +86,30 @@ impl Partition {
         self.raft.trigger().heartbeat().await.is_ok()
     }
 
-    /// Whether every live follower has been told that all entries below an index are committed.
-    pub(crate) fn is_commit_known(
+    /// The ends of the logs of the live followers that have not been told that all entries below an index are committed.
+    pub(crate) fn followers_without_commit(
         &self,
         below: LogIndex,
         is_alive: impl Fn(NodeId) -> bool,
-    ) -> bool {
+    ) -> Vec<LogIndex> {
         let (acks, term) = (&self.state.lease_tracker, self.leader_epoch());
-        let mut followers = self.follower_next_indexes().into_iter();
-        followers
-            .all(|(node, _)| !is_alive(node) || acks.knows_commit(RaftNodeId(node.0), term, below))
+        let live = self
+            .follower_next_indexes()
+            .into_iter()
+            .filter(|(node, _)| is_alive(*node));
+        let unaware = live.filter(|(node, _)| !acks.knows_commit(RaftNodeId(node.0), term, below));
+        unaware.map(|(_, next_index)| next_index).collect()
     }
 
     /// Retries at once to reach the followers on these brokers, if they were unreachable.
     pub(crate) async fn retry_followers(&self, brokers: &BTreeSet<NodeId>) {
-        let followers = self.follower_next_indexes().into_iter();
-        let followers = followers.filter(|(node, _)| brokers.contains(&node.host()));
+        let all = self.follower_next_indexes();
+        let followers = all
+            .iter()
+            .filter(|(node, _)| brokers.contains(&node.host()));
         let followers = Vec::from_iter(followers.map(|(node, _)| RaftNodeId(node.0)));
-        // openraft takes an empty list for all followers.
-        if !followers.is_empty()
+        // A new leader has not published its followers yet. openraft takes an empty list for all of them.
+        if (all.is_empty() || !followers.is_empty())
             && let Err(reason) = self.raft.trigger().reset_backoff(followers).await
         {
             tracing::debug!(partition = %self.log().name(), %reason, "Could not resume replication");

@@ -1,7 +1,7 @@
 //! Leadership announcements: the groups that this broker leads, with a version for each change, so that a
 //! peer is only sent what it does not know yet.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::group_leaders::GroupLeader;
 
@@ -26,6 +26,8 @@ pub(super) struct LeadershipAnnouncements {
     version: u64,
     led_groups: BTreeMap<u64, (u64, GroupLeader)>,
     resigned: BTreeMap<u64, u64>,
+    /// The version and the group of each entry in the two maps above.
+    by_version: BTreeSet<(u64, u64)>,
     /// Resignations up to this version may have been dropped.
     dropped_version: u64,
 }
@@ -44,20 +46,21 @@ impl LeadershipAnnouncements {
                 continue;
             }
             changed = true;
+            let led_since = self.led_groups.remove(&group).map(|(version, _)| version);
+            if let Some(version) = led_since.or_else(|| self.resigned.remove(&group)) {
+                self.by_version.remove(&(version, group));
+            }
+            self.by_version.insert((next, group));
             match leader {
-                Some(leader) => {
-                    self.led_groups.insert(group, (next, leader));
-                    self.resigned.remove(&group);
-                }
-                None => {
-                    self.led_groups.remove(&group);
-                    self.resigned.insert(group, next);
-                }
+                Some(leader) => drop(self.led_groups.insert(group, (next, leader))),
+                None => drop(self.resigned.insert(group, next)),
             }
         }
         if self.resigned.len() > RESIGNED_MAX {
             self.dropped_version = next;
-            self.resigned.clear();
+            for (group, version) in std::mem::take(&mut self.resigned) {
+                self.by_version.remove(&(version, group));
+            }
         }
         if changed {
             self.version = next;
@@ -76,20 +79,18 @@ impl LeadershipAnnouncements {
         }
         let full = known == 0 || known < self.dropped_version || known > self.version;
         let after = if full { 0 } else { known };
-        let led = self
-            .led_groups
-            .iter()
-            .filter(|(_, (version, _))| *version > after)
-            .map(|(group, (_, leader))| (*group, Some(leader.clone())));
-        let resigned = self
-            .resigned
-            .iter()
-            .filter(|(_, version)| !full && **version > after)
-            .map(|(group, _)| (*group, None));
+        let changes = self.by_version.range((after + 1, 0)..).map(|(_, group)| {
+            (
+                *group,
+                self.led_groups.get(group).map(|(_, leader)| leader.clone()),
+            )
+        });
         LeadershipUpdate {
             base_version: after,
             version: self.version,
-            changes: led.chain(resigned).collect(),
+            changes: changes
+                .filter(|(_, leader)| !full || leader.is_some())
+                .collect(),
         }
     }
 }

@@ -55,10 +55,11 @@ impl CommitAnnouncer {
             if commit.is_announced || !partition.has_applied_all() {
                 continue;
             }
-            if partition.is_commit_known(next_index, &is_alive) {
-                commit.is_announced = true;
-            } else if !has_grown {
-                commit.is_announced = true;
+            let ends = partition.followers_without_commit(next_index, &is_alive);
+            // A follower that is behind gets the commit index with the entries.
+            let needs_heartbeat = !has_grown && ends.iter().any(|end| *end >= next_index);
+            commit.is_announced = ends.is_empty() || needs_heartbeat;
+            if needs_heartbeat {
                 self.due.push(partition.clone());
             }
         }

@@ -54,8 +54,6 @@ struct GroupMonitor {
     passes_until_check: u32,
     /// The pass in which a broker has last come alive.
     return_pass: u32,
-    /// The brokers that have come alive since the last repetition for a return.
-    returned: BTreeSet<NodeId>,
 }
 
 /// Monitors all groups, forever.
@@ -82,7 +80,7 @@ pub(super) async fn monitor_groups(cluster: Arc<Cluster>) {
 impl GroupMonitor {
     async fn run_pass(&mut self, cluster: &Arc<Cluster>, is_early: bool) {
         let now = cluster.clock.boottime();
-        let (alive, (mut returned, restarted)) = {
+        let (alive, (returned, restarted)) = {
             let mut liveness = cluster.liveness.lock();
             liveness.check_delay(now);
             (liveness.alive(now), liveness.take_returned())
@@ -92,7 +90,6 @@ impl GroupMonitor {
         let alive_changed = has_returned || alive != self.alive;
         if has_returned {
             self.return_pass = self.passes;
-            self.returned.extend(&returned);
         }
         self.alive = alive;
         let (mut checks, mut checks_all, mut repeats) = (false, false, false);
@@ -105,7 +102,6 @@ impl GroupMonitor {
         }
         if repeats {
             self.commit_announcer.repeat();
-            returned.append(&mut self.returned);
         }
         if alive_changed || checks_all || repeats {
             self.active.extend(cluster.registry.groups());
@@ -117,7 +113,7 @@ impl GroupMonitor {
             // A long pass is not a delay of this broker, because the heartbeats run between its steps.
             cluster.liveness.lock().check_delay(now);
             forget_known_commits(&replicas, &restarted);
-            if !returned.is_empty() {
+            if has_returned {
                 retry_followers(&replicas, &returned);
             }
             if checks {
