@@ -12,11 +12,6 @@ use crate::heartbeat_requests::HeartbeatPurpose;
 use crate::limits::LEASE_MS;
 
 const LIMIT_MIN: usize = 64;
-/// A long queue raises the lowest limit, by one for so many waiting groups. More of them then share each sync and each
-/// message, and the broker does not idle while it waits for the disk.
-const WAITING_PER_PERMIT: usize = 4;
-/// It does so up to this limit, at which a turn still takes much less than half a lease.
-const RAISED_LIMIT_MAX: usize = 192;
 const LIMIT_MAX: usize = 2_048;
 /// The limit can double within a round trip, after which a response must still come within half a lease.
 const QUICK_RESPONSE: Duration = Duration::from_millis(LEASE_MS / 6);
@@ -83,29 +78,22 @@ impl RenewalLimit {
 
     /// Returns the permit of a heartbeat that was awaited for this long.
     pub(crate) fn release(&self, permit: SemaphorePermit<'_>, waited: Duration) {
-        let change = |next: &dyn Fn(usize) -> Option<usize>| {
+        let change = |next: fn(usize) -> Option<usize>| {
             let changed = self
                 .limit
                 .fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
             changed.is_ok()
         };
-        let lowest = lowest_limit(self.waiting.load(Ordering::Relaxed));
-        if change(&|limit| (limit < lowest).then(|| limit + 1)) {
-            self.permits.add_permits(1);
-        } else if waited > self.quick_response {
-            if change(&|limit| (limit > lowest).then(|| limit - 1)) {
+        if waited > self.quick_response {
+            if change(|limit| (limit > LIMIT_MIN).then(|| limit - 1)) {
                 permit.forget();
             }
         } else if self.permits.available_permits() == 0
-            && change(&|limit| (limit < LIMIT_MAX).then(|| limit + 1))
+            && change(|limit| (limit < LIMIT_MAX).then(|| limit + 1))
         {
             self.permits.add_permits(1);
         }
     }
-}
-
-fn lowest_limit(waiting: usize) -> usize {
-    (waiting / WAITING_PER_PERMIT).clamp(LIMIT_MIN, RAISED_LIMIT_MAX)
 }
 
 #[cfg(test)]
@@ -128,13 +116,5 @@ mod tests {
             renewals.release(renewals.acquire().await, 2 * QUICK_RESPONSE);
         }
         assert_eq!(renewals.permits.available_permits(), LIMIT_MIN);
-    }
-
-    #[test]
-    fn a_long_queue_raises_the_lowest_limit() {
-        assert_eq!(
-            [0, 400, 5_000].map(lowest_limit),
-            [LIMIT_MIN, 100, RAISED_LIMIT_MAX]
-        );
     }
 }
