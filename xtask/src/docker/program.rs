@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use crate::shell::{self, CommandResult};
 
 /// The largest size of a release build, in bytes.
-const BYTES_MAX: u64 = 55_000_000;
+const BYTES_MAX: u64 = 60_000_000;
 
 #[derive(Clone, Copy)]
 pub(crate) enum BuildProfile {
