@@ -117,10 +117,8 @@ impl Node {
         let peer_security = peer_security(&config, &listener_keys)?;
         let keytabs = Keytabs::check(&config, &clock)?;
         let token_keys = TokenKeys::start(&config, &clock)?;
-        let tiering = config
-            .tiering
-            .clone()
-            .map(|settings| TieredStorage::open(settings, object_store));
+        let open_store = |settings| TieredStorage::open(settings, object_store);
+        let tiering = config.tiering.clone().map(open_store);
         let tiering = tiering.transpose().map_err(StartError::Store)?;
         let bound = BoundListeners::bind_all(&config).await?;
         let mut context = StartupContext::new(

@@ -4,15 +4,14 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
-use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use ottla_platform::net;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use super::serve::StopSignals;
@@ -20,6 +19,7 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::counted;
 
+const HOST: &str = "127.0.0.1";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -90,7 +90,7 @@ struct DevBroker {
 impl DevArgs {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         let mut signals = StopSignals::listen().map_err(CommandError::failed)?;
-        self.check_ports()?;
+        self.check_ports().await?;
         self.check_directory()?;
         let mut brokers = Vec::new();
         let running = async {
@@ -132,7 +132,7 @@ impl DevArgs {
     }
 
     /// Otherwise another program on one of the ports could be mistaken for a broker of this cluster.
-    fn check_ports(&self) -> Result<(), CommandError> {
+    async fn check_ports(&self) -> Result<(), CommandError> {
         let mut bound = Vec::new();
         for it in (1..=self.brokers).map(|id| self.ports(id)) {
             for (port, flag) in [
@@ -140,7 +140,7 @@ impl DevArgs {
                 (it.peers, "--port"),
                 (it.http, "--http-port"),
             ] {
-                bound.push(TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
+                bound.push(net::Listener::bind(HOST, port).await.map_err(|error| {
                     CommandError::Failed(format!(
                         "cannot listen on port {port}: {error}. Stop the program that uses it, or choose other ports \
                          with {flag}"
@@ -240,7 +240,7 @@ impl DevArgs {
 }
 
 fn address(port: u16) -> String {
-    format!("127.0.0.1:{port}")
+    format!("{HOST}:{port}")
 }
 
 impl DevBroker {
@@ -250,7 +250,7 @@ impl DevBroker {
 
     async fn is_ready(&self) -> bool {
         let probe = async {
-            let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.ports.http)).await?;
+            let mut stream = net::connect(HOST, self.ports.http).await?;
             stream
                 .write_all(b"GET /readyz HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
                 .await?;
