@@ -34,10 +34,9 @@ pub(super) async fn read(shared: RunState, number: history::ClientNumber) -> tur
         }
         if let Some(goal) = reader.shared.read_goal() {
             let position = |partition| reader.positions.get(partition).copied().unwrap_or(0);
-            if goal
-                .iter()
-                .all(|(partition, end)| position(partition) >= *end)
-            {
+            // A partition whose records were all deleted returns nothing that would move the position.
+            let reached = |it| position(it).max(reader.shared.deleted_below(*it));
+            if goal.iter().all(|(it, end)| reached(it) >= *end) {
                 break;
             }
             if Instant::now() > *deadline.get_or_insert_with(|| Instant::now() + AFTER_HEAL_MAX) {
