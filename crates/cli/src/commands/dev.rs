@@ -10,10 +10,11 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use ottla_client::Address;
 use ottla_platform::net;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
 
+use super::health;
 use super::serve::StopSignals;
 use crate::failure::CommandError;
 use crate::output::Output;
@@ -249,16 +250,8 @@ impl DevBroker {
     }
 
     async fn is_ready(&self) -> bool {
-        let probe = async {
-            let mut stream = net::connect(HOST, self.ports.http).await?;
-            stream
-                .write_all(b"GET /readyz HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
-                .await?;
-            let mut status = [0; 12];
-            stream.read_exact(&mut status).await?;
-            io::Result::Ok(status.ends_with(b" 200"))
-        };
-        matches!(timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(true)))
+        let address = Address::new(HOST, self.ports.http);
+        timeout(PROBE_TIMEOUT, health::is_ready(&address)).await == Ok(true)
     }
 }
 

@@ -167,6 +167,11 @@ async fn query_http(address: &Address, probe: &Probe) -> Result<String, String> 
     judge_http(&String::from_utf8_lossy(&answer), probe)
 }
 
+/// Whether the broker with this HTTP port can serve clients.
+pub(super) async fn is_ready(address: &Address) -> bool {
+    query_http(address, &READINESS).await.is_ok()
+}
+
 /// Status 200 is success; otherwise the body has the reason.
 fn judge_http(answer: &str, probe: &Probe) -> Result<String, String> {
     let status = answer.split_whitespace().nth(1).unwrap_or_default();
