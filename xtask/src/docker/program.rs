@@ -47,7 +47,11 @@ pub(crate) fn build_static(profile: BuildProfile) -> CommandResult<PathBuf> {
     build
         .args(["build", "--package", "ottla-cli", "--target", target])
         .args(profile.options())
-        .env("RUSTFLAGS", "-C target-feature=+crt-static")
+        // The variable replaces the flags in .cargo/config.toml, which explains the second one.
+        .env(
+            "RUSTFLAGS",
+            "-C target-feature=+crt-static -C relro-level=partial",
+        )
         .env("CARGO_PROFILE_DEV_DEBUG", "none")
         .env("CARGO_PROFILE_DEV_STRIP", "symbols");
     shell::run(&mut build)?;
