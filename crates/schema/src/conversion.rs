@@ -96,6 +96,36 @@ fn check_tree_within(tree_bytes: usize, bytes_max: usize) -> Result<(), String> 
     }
 }
 
+/// The names of the members that enclose a position in JSON, joined by dots. Lines and columns start at 1.
+#[cfg(feature = "schemas")]
+pub(crate) fn field_at(json: &str, line: usize, column: usize) -> Option<String> {
+    const CHARACTERS_MAX: usize = 200;
+    let earlier_lines = json.split_inclusive('\n').take(line.saturating_sub(1));
+    let end = earlier_lines.map(str::len).sum::<usize>() + column.saturating_sub(1);
+    let (mut names, mut name_start) = (Vec::<&str>::new(), 0);
+    let mut is_in_array = Vec::new();
+    for (at, byte) in outside_strings(json.as_bytes()).take_while(|(at, _)| *at < end) {
+        match (byte, names.last_mut()) {
+            (b'{', _) => names.push(""),
+            (b'}', _) => drop(names.pop()),
+            (b',', Some(name)) if !is_in_array.last().is_some_and(|it| *it) => *name = "",
+            (b':', Some(name)) => *name = json[name_start..at].trim().trim_matches('"'),
+            _ => {}
+        }
+        match byte {
+            b'{' | b'[' => is_in_array.push(byte == b'['),
+            b'}' | b']' => drop(is_in_array.pop()),
+            _ => {}
+        }
+        if matches!(byte, b'{' | b',') {
+            name_start = at + 1;
+        }
+    }
+    names.retain(|it| !it.is_empty());
+    let path = names.join(".");
+    (!path.is_empty()).then(|| path.chars().take(CHARACTERS_MAX).collect())
+}
+
 pub(crate) fn check_size(size_bytes: usize, bytes_max: usize) -> Result<(), String> {
     if size_bytes <= bytes_max {
         Ok(())

@@ -13,6 +13,16 @@ pub enum SchemaType {
     Protobuf,
 }
 
+/// How data is written as JSON.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum JsonStyle {
+    /// The JSON encoding that the specification of Avro or Protobuf defines, as Confluent's REST Proxy uses it.
+    Standard,
+    /// For people. An Avro union is just its value, logical types are decimals, dates and times, and bytes are in
+    /// base64. Protobuf fields have the names that they have in the schema.
+    Readable,
+}
+
 /// How strictly a schema is read.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum SchemaRules {
@@ -180,7 +190,23 @@ impl Schema {
     /// The value as JSON without white space: Avro's JSON encoding, or Protobuf's with the fields that have their default.
     /// The bytes begin as for [`Schema::check`]. May take long.
     pub fn render(&self, payload: &[u8], json_bytes_max: usize) -> Result<String, Mismatch> {
-        let json = in_its_language!(self, schema => schema.render(payload, json_bytes_max))?;
+        self.render_as(JsonStyle::Standard, payload, json_bytes_max)
+    }
+
+    /// The same in either style.
+    pub fn render_as(
+        &self,
+        style: JsonStyle,
+        payload: &[u8],
+        json_bytes_max: usize,
+    ) -> Result<String, Mismatch> {
+        let json = match &self.0 {
+            Language::Avro(schema) => schema.render(style, payload, json_bytes_max),
+            #[cfg(feature = "schemas")]
+            Language::Json(schema) => schema.render(payload, json_bytes_max),
+            #[cfg(feature = "schemas")]
+            Language::Protobuf(schema) => schema.render(style, payload, json_bytes_max),
+        }?;
         check_size(json.len(), json_bytes_max).map_err(Mismatch)?;
         Ok(json)
     }
@@ -188,11 +214,50 @@ impl Schema {
     /// The opposite of [`Schema::render`]; the result passes [`Schema::check`]. In Protobuf, the value is the first message
     /// of the schema. An error may quote the JSON. May take long.
     pub fn encode(&self, json: &str, payload_bytes_max: usize) -> Result<Vec<u8>, Mismatch> {
+        self.encode_as(JsonStyle::Standard, None, json, payload_bytes_max)
+    }
+
+    /// The same in either style. `message` names another Protobuf message than the first.
+    pub fn encode_as(
+        &self,
+        style: JsonStyle,
+        message: Option<&str>,
+        json: &str,
+        payload_bytes_max: usize,
+    ) -> Result<Vec<u8>, Mismatch> {
         vet_json(json.as_bytes()).map_err(Mismatch)?;
-        let payload = in_its_language!(self, schema => schema.encode(json, payload_bytes_max))?;
+        let payload = match &self.0 {
+            #[cfg(feature = "schemas")]
+            Language::Protobuf(schema) => schema.encode(message, json),
+            _ if message.is_some() => Err(Mismatch(
+                "a message type can be chosen only in a Protobuf schema".to_owned(),
+            )),
+            Language::Avro(schema) => schema.encode(style, json, payload_bytes_max),
+            #[cfg(feature = "schemas")]
+            Language::Json(schema) => schema.encode(json, payload_bytes_max),
+        }?;
         check_size(payload.len(), payload_bytes_max).map_err(Mismatch)?;
         self.check(&payload)?;
         Ok(payload)
+    }
+
+    /// The full name of the Protobuf message that the payload holds.
+    #[cfg(feature = "schemas")]
+    pub fn message_name(&self, payload: &[u8]) -> Option<&str> {
+        match &self.0 {
+            Language::Protobuf(schema) => schema.message_name(payload),
+            Language::Avro(_) | Language::Json(_) => None,
+        }
+    }
+
+    pub fn schema_type(&self) -> SchemaType {
+        match self.0 {
+            Language::Avro(_) => SchemaType::Avro,
+            #[cfg(feature = "schemas")]
+            Language::Json(_) => SchemaType::Json,
+            #[cfg(feature = "schemas")]
+            Language::Protobuf(_) => SchemaType::Protobuf,
+        }
     }
 
     /// Whether [`Schema::check`] takes a time that follows from the size of the bytes. In JSON Schema, each value may have

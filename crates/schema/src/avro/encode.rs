@@ -1,10 +1,18 @@
 //! From Avro's JSON encoding to bytes. A field that is left out has its default; one that the record lacks is rejected.
+//!
+//! In the [readable style](JsonStyle::Readable), a union's value has the first type that fits, unless it names its type.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use uuid::Uuid;
 
 use super::defaults::double_from_text;
 use super::json::{AvroJson, AvroMembers};
+use super::logical::LogicalType;
 use super::name::shortened;
 use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
 use crate::conversion::{check_depth, check_size};
+use crate::schema::JsonStyle;
 
 /// Defaults within defaults, and wide unions, make much work of little JSON. So the steps are limited by its size.
 const STEPS_MIN: usize = 100_000;
@@ -16,24 +24,28 @@ const PATH_PARTS_MAX: usize = 10;
 pub(super) fn encode(
     types: &AvroTypes,
     root: AvroTypeId,
+    style: JsonStyle,
     json: &str,
     bytes_max: usize,
 ) -> Result<Vec<u8>, String> {
-    let value = AvroJson::parse(json)?;
-    // Confluent's serializers write these without a length
-    if let (AvroKind::Primitive(AvroPrimitive::Bytes), AvroJson::String(text)) =
-        (&types[root].kind, &value)
-    {
-        return bytes_of(text);
-    }
+    let value = AvroJson::parse_data(json)?;
     let mut encoder = AvroEncoder {
         types,
         bytes: Vec::new(),
         bytes_max,
         steps_left: STEPS_MIN.saturating_add(json.len().saturating_mul(STEPS_PER_BYTE)),
+        style,
         is_in_default: false,
         path: Vec::new(),
     };
+    // Confluent's serializers write these without a length
+    if matches!(types[root].kind, AvroKind::Primitive(AvroPrimitive::Bytes)) {
+        match (encoder.logical_type(root), &value) {
+            (Some(LogicalType::Decimal(decimal)), _) => return decimal.bytes(&value, None),
+            (_, AvroJson::String(text)) => return encoder.bytes_of(text),
+            _ => {}
+        }
+    }
     match encoder.value(root, &value, 0) {
         Ok(()) => Ok(encoder.bytes),
         Err(why) if encoder.path.is_empty() => Err(why),
@@ -50,6 +62,7 @@ struct AvroEncoder<'a> {
     bytes: Vec<u8>,
     bytes_max: usize,
     steps_left: usize,
+    style: JsonStyle,
     /// There, a union's value does not name its type.
     is_in_default: bool,
     /// Filled on the way out from an error.
@@ -61,9 +74,12 @@ impl AvroEncoder<'_> {
         self.spend(1 + value.as_str().map_or(0, str::len) / STEPS_PER_BYTE)?;
         check_depth(depth)?;
         check_size(self.bytes.len(), self.bytes_max)?;
+        if let Some(logical) = self.logical_type(id) {
+            return self.logical(logical, id, value);
+        }
         match (&self.types[id].kind, value) {
             (AvroKind::Primitive(primitive), _) => self.primitive(*primitive, value)?,
-            (AvroKind::Fixed(size), AvroJson::String(text)) => match bytes_of(text)? {
+            (AvroKind::Fixed(size), AvroJson::String(text)) => match self.bytes_of(text)? {
                 bytes if bytes.len() == *size => self.bytes.extend(bytes),
                 _ => return Err(format!("expected {size} bytes")),
             },
@@ -73,6 +89,9 @@ impl AvroEncoder<'_> {
             }
             (AvroKind::Union(branches), _) if self.is_in_default => {
                 self.first_branch_that_fits(branches, value, depth + 1)?;
+            }
+            (AvroKind::Union(branches), _) if self.is_readable() => {
+                self.readable_union(branches, value, depth)?;
             }
             (AvroKind::Union(branches), _) => self.named_branch(branches, value, depth)?,
             (AvroKind::Record(record), AvroJson::Object(members)) => {
@@ -88,6 +107,78 @@ impl AvroEncoder<'_> {
             (kind, _) => return Err(expected(kind.keyword())),
         }
         Ok(())
+    }
+
+    /// Defaults are always written as the specification says.
+    fn is_readable(&self) -> bool {
+        self.style == JsonStyle::Readable && !self.is_in_default
+    }
+
+    fn logical_type(&self, id: AvroTypeId) -> Option<LogicalType> {
+        self.is_readable()
+            .then(|| LogicalType::of(&self.types[id]))?
+    }
+
+    fn logical(
+        &mut self,
+        logical: LogicalType,
+        id: AvroTypeId,
+        value: &AvroJson,
+    ) -> Result<(), String> {
+        match (logical, &self.types[id].kind) {
+            (LogicalType::Decimal(decimal), AvroKind::Fixed(size)) => {
+                self.bytes.extend(decimal.bytes(value, Some(*size))?);
+            }
+            (LogicalType::Decimal(decimal), _) => self.with_length(&decimal.bytes(value, None)?),
+            (LogicalType::Temporal(temporal), AvroKind::Primitive(primitive)) => match value {
+                AvroJson::String(text) => self.long(temporal.number(text)?),
+                _ => self.primitive(*primitive, value)?,
+            },
+            (LogicalType::Temporal(_), kind) => return Err(expected(kind.keyword())),
+            (LogicalType::Uuid, _) => {
+                let uuid = value.as_str().and_then(|it| Uuid::try_parse(it).ok());
+                self.bytes.extend(uuid.ok_or("expected a UUID")?.as_bytes());
+            }
+        }
+        Ok(())
+    }
+
+    fn bytes_of(&self, text: &str) -> Result<Vec<u8>, String> {
+        if self.is_readable() {
+            let bytes = STANDARD.decode(text);
+            return bytes.map_err(|_| "a bytes value must be a string in base64".to_owned());
+        }
+        let bytes: Result<_, _> = text.chars().map(u8::try_from).collect();
+        bytes.map_err(|_| {
+            "a bytes value must contain only the characters U+0000 to U+00FF".to_owned()
+        })
+    }
+
+    fn readable_union(
+        &mut self,
+        branches: &[AvroTypeId],
+        value: &AvroJson,
+        depth: usize,
+    ) -> Result<(), String> {
+        let start = self.bytes.len();
+        if self.named_branch(branches, value, depth).is_ok() {
+            return Ok(());
+        }
+        self.bytes.truncate(start);
+        self.path.clear();
+        self.spend(branches.len())?;
+        let types = self.types;
+        let is_null =
+            |id: AvroTypeId| matches!(types[id].kind, AvroKind::Primitive(AvroPrimitive::Null));
+        let mut others = branches.iter().enumerate().filter(|it| !is_null(*it.1));
+        match (others.next(), others.next()) {
+            // The error of the only type says more than that none fits.
+            (Some((index, &branch)), None) => {
+                self.count(index);
+                self.value(branch, value, depth + 1)
+            }
+            _ => self.first_branch_that_fits(branches, value, depth + 1),
+        }
     }
 
     fn primitive(&mut self, primitive: AvroPrimitive, value: &AvroJson) -> Result<(), String> {
@@ -107,7 +198,9 @@ impl AvroEncoder<'_> {
                 let double = double_of(value).ok_or_else(wrong)?;
                 self.bytes.extend(double.to_le_bytes());
             }
-            (AvroPrimitive::Bytes, AvroJson::String(text)) => self.with_length(&bytes_of(text)?),
+            (AvroPrimitive::Bytes, AvroJson::String(text)) => {
+                self.with_length(&self.bytes_of(text)?)
+            }
             (AvroPrimitive::String, AvroJson::String(text)) => self.with_length(text.as_bytes()),
             _ => return Err(wrong()),
         }
@@ -156,7 +249,12 @@ impl AvroEncoder<'_> {
             self.bytes.truncate(start);
             self.path.clear();
         }
-        Err("the default value does not match any type in the union".to_owned())
+        let which = if self.is_in_default {
+            "default value"
+        } else {
+            "value"
+        };
+        Err(format!("the {which} does not match any type in the union"))
     }
 
     fn record(
@@ -252,9 +350,4 @@ fn double_of(value: &AvroJson) -> Option<f64> {
         AvroJson::String(text) => double_from_text(text).filter(|it| !it.is_finite()),
         _ => None,
     }
-}
-
-fn bytes_of(text: &str) -> Result<Vec<u8>, String> {
-    let bytes: Result<_, _> = text.chars().map(u8::try_from).collect();
-    bytes.map_err(|_| "a bytes value must contain only the characters U+0000 to U+00FF".to_owned())
 }

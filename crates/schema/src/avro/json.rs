@@ -17,7 +17,7 @@ pub(super) enum AvroJson {
     Null,
     Boolean(bool),
     Integer(i64),
-    /// The digits of an integer beyond 64 bits.
+    /// The digits of an integer beyond 64 bits. In data, also those of a fraction that a double would round.
     Huge(String),
     Double(f64),
     String(String),
@@ -28,8 +28,21 @@ pub(super) enum AvroJson {
 impl AvroJson {
     /// Skips a byte-order mark.
     pub(super) fn parse(text: &str) -> Result<AvroJson, String> {
+        AvroJson::read(text, false)
+    }
+
+    /// The same, but a fraction keeps all its digits, because it may be a decimal.
+    pub(super) fn parse_data(text: &str) -> Result<AvroJson, String> {
+        AvroJson::read(text, true)
+    }
+
+    fn read(text: &str, keeps_digits: bool) -> Result<AvroJson, String> {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let mut reader = AvroJsonReader { text, at: 0 };
+        let mut reader = AvroJsonReader {
+            text,
+            at: 0,
+            keeps_digits,
+        };
         let json = reader.value(0)?;
         // Java allows no comment here
         match reader.rest().bytes().position(|byte| byte > b' ') {
@@ -69,6 +82,7 @@ struct AvroJsonReader<'a> {
     text: &'a str,
     /// Always between two characters.
     at: usize,
+    keeps_digits: bool,
 }
 
 impl<'a> AvroJsonReader<'a> {
@@ -224,6 +238,12 @@ impl<'a> AvroJsonReader<'a> {
         if self.at == end_of_whole {
             let huge = |_| AvroJson::Huge(literal.to_owned());
             return Ok(literal.parse().map_or_else(huge, AvroJson::Integer));
+        }
+        if self.keeps_digits
+            && literal.len() > f64::DIGITS as usize
+            && !literal.contains(['e', 'E'])
+        {
+            return Ok(AvroJson::Huge(literal.to_owned()));
         }
         match literal.parse::<f64>() {
             Ok(number) if number.is_finite() => Ok(AvroJson::Double(number)),

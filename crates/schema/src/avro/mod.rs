@@ -5,7 +5,7 @@
 //! - [`json_text`], [`text`], [`normalize`]: from types to a text;
 //! - [`compare`], [`finding`]: whether one schema reads the data of another;
 //! - [`layout`], [`check`]: whether bytes are a value;
-//! - [`render`], [`encode`]: from bytes to JSON, and back.
+//! - [`render`], [`encode`]: from bytes to JSON, and back; [`logical`]: decimals, dates and times in JSON.
 
 mod check;
 mod compare;
@@ -15,6 +15,7 @@ mod finding;
 mod json;
 mod json_text;
 mod layout;
+mod logical;
 mod name;
 mod normalize;
 mod parse;

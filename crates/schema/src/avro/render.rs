@@ -1,30 +1,42 @@
 //! From bytes that were checked to Avro's JSON encoding: a union's value stands under the name of its type unless it is
-//! null, bytes are the characters U+0000 to U+00FF, and logical types are their underlying ones.
+//! null, bytes are the characters U+0000 to U+00FF, and logical types are their underlying ones. The
+//! [readable style](JsonStyle::Readable) differs in these three points.
 //!
 //! Each value adds to the text, whose size is limited: so is the time, also for billions of items without bytes.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use uuid::Uuid;
 
 use super::check::{AvroFlaw, AvroWalker};
 use super::json_text::{push_double, push_string};
 use super::layout::AvroLayout;
+use super::logical::LogicalType;
 use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
 use crate::conversion::{check_depth, check_size};
+use crate::schema::JsonStyle;
 
 pub(super) fn render(
     types: &AvroTypes,
     layout: &AvroLayout,
     root: AvroTypeId,
+    style: JsonStyle,
     payload: &[u8],
     bytes_max: usize,
 ) -> Result<String, String> {
     let mut renderer = AvroRenderer {
         types,
+        is_readable: style == JsonStyle::Readable,
         reader: AvroWalker::new(layout, payload),
         json: String::new(),
         bytes_max,
     };
     match types[root].kind {
         // Confluent's serializers write these without a length
-        AvroKind::Primitive(AvroPrimitive::Bytes) => renderer.bytes(payload)?,
+        AvroKind::Primitive(AvroPrimitive::Bytes) => match renderer.logical_type(root) {
+            Some(LogicalType::Decimal(decimal)) => return decimal.text(payload),
+            _ => renderer.bytes(payload)?,
+        },
         _ => renderer.value(root, 0)?,
     }
     Ok(renderer.json)
@@ -32,6 +44,7 @@ pub(super) fn render(
 
 struct AvroRenderer<'a> {
     types: &'a AvroTypes,
+    is_readable: bool,
     reader: AvroWalker<'a>,
     json: String,
     bytes_max: usize,
@@ -46,6 +59,9 @@ impl From<AvroFlaw> for String {
 impl AvroRenderer<'_> {
     fn value(&mut self, id: AvroTypeId, depth: usize) -> Result<(), String> {
         check_size(self.json.len(), self.bytes_max)?;
+        if let Some(logical) = self.logical_type(id) {
+            return self.logical(logical, id);
+        }
         match &self.types[id].kind {
             AvroKind::Primitive(primitive) => self.primitive(*primitive),
             AvroKind::Fixed(size) => {
@@ -62,6 +78,34 @@ impl AvroRenderer<'_> {
             AvroKind::Map(inner) => self.blocks(*inner, true, depth + 1),
             AvroKind::Forward { .. } => Err(AvroFlaw::Endless.into()),
         }
+    }
+
+    fn logical_type(&self, id: AvroTypeId) -> Option<LogicalType> {
+        self.is_readable.then(|| LogicalType::of(&self.types[id]))?
+    }
+
+    fn logical(&mut self, logical: LogicalType, id: AvroTypeId) -> Result<(), String> {
+        match logical {
+            LogicalType::Decimal(decimal) => {
+                let bytes = match self.types[id].kind {
+                    AvroKind::Fixed(size) => self.reader.take(size)?,
+                    _ => self.reader.bytes()?,
+                };
+                self.json += &decimal.text(bytes)?;
+            }
+            LogicalType::Temporal(temporal) => {
+                let number = self.reader.long()?;
+                match temporal.text(number) {
+                    Some(text) => self.string(&text)?,
+                    None => self.json += &number.to_string(),
+                }
+            }
+            LogicalType::Uuid => {
+                let uuid = Uuid::from_bytes(self.array()?);
+                self.string(&uuid.to_string())?;
+            }
+        }
+        Ok(())
     }
 
     fn primitive(&mut self, primitive: AvroPrimitive) -> Result<(), String> {
@@ -102,6 +146,9 @@ impl AvroRenderer<'_> {
             return self.value(branch, depth);
         }
         check_depth(depth + 1)?;
+        if self.is_readable {
+            return self.value(branch, depth + 1);
+        }
         self.json.push('{');
         self.string(&self.types[branch].label())?;
         self.json.push(':');
@@ -159,6 +206,9 @@ impl AvroRenderer<'_> {
 
     fn bytes(&mut self, bytes: &[u8]) -> Result<(), String> {
         check_size(self.json.len() + bytes.len(), self.bytes_max)?;
+        if self.is_readable {
+            return self.string(&STANDARD.encode(bytes));
+        }
         self.string(&bytes.iter().copied().map(char::from).collect::<String>())
     }
 

@@ -6,7 +6,7 @@ use super::parse::AvroParser;
 use super::text::{self, AvroStyle};
 use super::types::{AvroTypeId, AvroTypes};
 use super::{check, compare, encode, render};
-use crate::schema::{InvalidSchema, Mismatch, ReferencedText, SchemaRules};
+use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, SchemaRules};
 
 pub(crate) struct AvroSchema {
     types: AvroTypes,
@@ -83,13 +83,31 @@ impl AvroSchema {
         check::check(&self.types, &self.layout, self.root, payload)
     }
 
-    pub(crate) fn render(&self, payload: &[u8], bytes_max: usize) -> Result<String, Mismatch> {
+    pub(crate) fn render(
+        &self,
+        style: JsonStyle,
+        payload: &[u8],
+        bytes_max: usize,
+    ) -> Result<String, Mismatch> {
         self.check(payload)?;
-        render::render(&self.types, &self.layout, self.root, payload, bytes_max).map_err(Mismatch)
+        render::render(
+            &self.types,
+            &self.layout,
+            self.root,
+            style,
+            payload,
+            bytes_max,
+        )
+        .map_err(Mismatch)
     }
 
-    pub(crate) fn encode(&self, json: &str, bytes_max: usize) -> Result<Vec<u8>, Mismatch> {
-        encode::encode(&self.types, self.root, json, bytes_max).map_err(Mismatch)
+    pub(crate) fn encode(
+        &self,
+        style: JsonStyle,
+        json: &str,
+        bytes_max: usize,
+    ) -> Result<Vec<u8>, Mismatch> {
+        encode::encode(&self.types, self.root, style, json, bytes_max).map_err(Mismatch)
     }
 
     pub(crate) fn record_names(&self) -> Vec<String> {

@@ -7,10 +7,11 @@ use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, Serialize
 
 use super::check::indexed_message;
 use super::encode::encode_in_order;
-use super::limits::library_message;
+use super::limits::{excerpt, library_message};
 use super::model::{ProtobufMessage, ProtobufModel};
 use super::weight::ProtobufWeight;
-use crate::conversion::check_size;
+use crate::conversion::{check_size, field_at};
+use crate::schema::JsonStyle;
 
 /// The message indexes that stand for the first message.
 const FIRST_MESSAGE: u8 = 0;
@@ -18,6 +19,7 @@ const FIRST_MESSAGE: u8 = 0;
 pub(super) fn render(
     model: &ProtobufModel,
     pool: &DescriptorPool,
+    style: JsonStyle,
     mut payload: &[u8],
     bytes_max: usize,
 ) -> Result<String, String> {
@@ -28,7 +30,9 @@ pub(super) fn render(
         bytes_max,
     };
     // As Confluent's REST Proxy does.
-    let options = SerializeOptions::new().skip_default_fields(false);
+    let options = SerializeOptions::new()
+        .skip_default_fields(false)
+        .use_proto_field_name(style == JsonStyle::Readable);
     message
         .serialize_with_options(&mut serde_json::Serializer::new(&mut json), &options)
         .map_err(|why| library_message(&why))?;
@@ -38,20 +42,53 @@ pub(super) fn render(
 pub(super) fn encode(
     model: &ProtobufModel,
     pool: &DescriptorPool,
+    message: Option<&str>,
     json: &str,
 ) -> Result<Vec<u8>, String> {
-    let descriptor = descriptor(pool, indexed_message(model, &mut &[FIRST_MESSAGE][..])?)?;
+    let indexes = match message {
+        Some(name) => indexes_of(model, name)?,
+        None => vec![FIRST_MESSAGE],
+    };
+    let descriptor = descriptor(pool, indexed_message(model, &mut &indexes[..])?)?;
     let mut reader = serde_json::Deserializer::from_str(json);
     let message = DynamicMessage::deserialize(descriptor, &mut reader)
         .and_then(|message| reader.end().map(|()| message))
-        .map_err(|why| library_message(&why))?;
+        .map_err(|why| match field_at(json, why.line(), why.column()) {
+            Some(field) if why.is_data() => format!("at {field}: {}", library_message(&why)),
+            _ => library_message(&why),
+        })?;
     // Equal keys of records need equal bytes, to get to one partition; without maps, those of Google's libraries.
     let bytes = if model.messages.iter().any(|it| it.is_map_entry) {
         encode_in_order(message)
     } else {
         message.encode_to_vec()
     };
-    Ok([&[FIRST_MESSAGE], &*bytes].concat())
+    Ok([indexes, bytes].concat())
+}
+
+/// The message indexes for a message's full name, or for its name without the package.
+fn indexes_of(model: &ProtobufModel, name: &str) -> Result<Vec<u8>, String> {
+    let qualified = format!("{}.{name}", model.package);
+    let mut pending = vec![(Vec::new(), &model.top_level)];
+    while let Some((outer, places)) = pending.pop() {
+        for (index, place) in places.iter().enumerate() {
+            let (message, path) = (&model.messages[*place], [&outer[..], &[index]].concat());
+            if message.name != name && message.name != qualified {
+                pending.push((path, &message.nested));
+                continue;
+            }
+            if path == [0] {
+                return Ok(vec![FIRST_MESSAGE]);
+            }
+            let mut bytes = Vec::new();
+            for number in std::iter::once(path.len()).chain(path) {
+                // In zigzag encoding.
+                prost::encoding::encode_varint(2 * number as u64, &mut bytes);
+            }
+            return Ok(bytes);
+        }
+    }
+    Err(format!("the schema has no message '{}'", excerpt(name)))
 }
 
 fn descriptor(

@@ -15,7 +15,7 @@ use super::options::decode_with_written_options;
 use super::parse::{editions_rejected, parse_file};
 use super::text::file_text;
 use super::{check, compare, convert, limits, normalize};
-use crate::schema::{InvalidSchema, Mismatch, ReferencedText};
+use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText};
 
 pub(crate) struct ProtobufSchema {
     text: String,
@@ -117,13 +117,23 @@ impl ProtobufSchema {
         check::check(&self.model, payload).map_err(Mismatch)
     }
 
-    pub(crate) fn render(&self, payload: &[u8], bytes_max: usize) -> Result<String, Mismatch> {
+    pub(crate) fn render(
+        &self,
+        style: JsonStyle,
+        payload: &[u8],
+        bytes_max: usize,
+    ) -> Result<String, Mismatch> {
         self.check(payload)?;
-        convert::render(&self.model, self.pool()?, payload, bytes_max).map_err(Mismatch)
+        convert::render(&self.model, self.pool()?, style, payload, bytes_max).map_err(Mismatch)
     }
 
-    pub(crate) fn encode(&self, json: &str, _: usize) -> Result<Vec<u8>, Mismatch> {
-        convert::encode(&self.model, self.pool()?, json).map_err(Mismatch)
+    pub(crate) fn encode(&self, message: Option<&str>, json: &str) -> Result<Vec<u8>, Mismatch> {
+        convert::encode(&self.model, self.pool()?, message, json).map_err(Mismatch)
+    }
+
+    pub(crate) fn message_name(&self, mut payload: &[u8]) -> Option<&str> {
+        let message = check::indexed_message(&self.model, &mut payload).ok()?;
+        Some(&message.name)
     }
 
     fn pool(&self) -> Result<&DescriptorPool, Mismatch> {
