@@ -69,6 +69,16 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "ottla-records",
+        &[
+            "ottla-schema",
+            "ottla-coordinator",
+            "ottla-share",
+            "ottla-transactions",
+            "ottla-protocol",
+        ],
+    ),
+    (
         "ottla-config",
         &[
             "ottla-replication",
@@ -113,6 +123,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-schema",
             "ottla-client",
             "ottla-dead-letters",
+            "ottla-records",
             "ottla-replication",
             "ottla-security",
             "ottla-platform",

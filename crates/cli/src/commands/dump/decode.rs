@@ -1,15 +1,11 @@
 //! Decodes records of Kafka's internal topics, with the codecs of the state machines that write them.
 
 use clap::ValueEnum;
-use ottla_coordinator::record as groups;
 use ottla_metadata::record as metadata;
 use ottla_protocol::NodeId;
 use ottla_protocol::records::Record;
-use ottla_transactions::record as transactions;
+use ottla_records::internal::InternalTopic;
 use serde_json::{Value, json};
-
-use super::modern_groups::{consumer_json, share_json, streams_json};
-use super::share_state::share_state_json;
 
 /// How records are decoded.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
@@ -56,104 +52,11 @@ impl RecordDecoder {
                 let decoded = metadata::decode(value).map_err(|error| error.to_string())?;
                 Ok(metadata_json(&decoded))
             }
-            RecordDecoder::Transactions => {
-                let decoded = transactions::decode(record.key.as_deref(), record.value.as_deref());
-                match decoded.map_err(|error| error.to_string())? {
-                    Some(decoded) => Ok(transaction_json(&decoded)),
-                    None => Ok(json!({"type": "unknown"})),
-                }
-            }
-            RecordDecoder::ShareState => {
-                let decoded =
-                    ottla_share::state::decode(record.key.as_deref(), record.value.as_deref());
-                match decoded.map_err(|error| error.to_string())? {
-                    Some(decoded) => Ok(share_state_json(&decoded)),
-                    None => Ok(json!({"type": "unknown"})),
-                }
-            }
-            RecordDecoder::Auto | RecordDecoder::Offsets => {
-                let decoded = groups::decode(record.key.as_deref(), record.value.as_deref());
-                match decoded.map_err(|error| error.to_string())? {
-                    Some(decoded) => Ok(group_json(&decoded)),
-                    None => Ok(json!({"type": "unknown"})),
-                }
-            }
+            RecordDecoder::Transactions => InternalTopic::Transactions.decode(record),
+            RecordDecoder::ShareState => InternalTopic::ShareState.decode(record),
+            RecordDecoder::Auto | RecordDecoder::Offsets => InternalTopic::Offsets.decode(record),
         }
     }
-}
-
-fn group_json(record: &groups::GroupRecord) -> Value {
-    match record {
-        groups::GroupRecord::OffsetCommit { key, value } => offset_json(key, value.as_ref()),
-        groups::GroupRecord::TransactionalOffset { key, value, .. } => {
-            offset_json(key, Some(value))
-        }
-        groups::GroupRecord::TransactionMarker { marker, .. } => json!({
-            "type": "end_of_transaction",
-            "commits": marker.commits,
-        }),
-        groups::GroupRecord::Consumer { group_id, record } => consumer_json(group_id, record),
-        groups::GroupRecord::Share { group_id, record } => share_json(group_id, record),
-        groups::GroupRecord::Streams { group_id, record } => streams_json(group_id, record),
-        groups::GroupRecord::PartitionMetadataTombstone { group_id } => json!({
-            "type": "consumer_group_partition_metadata",
-            "group": group_id,
-            "value": null,
-        }),
-        groups::GroupRecord::GroupMetadata { group_id, value } => json!({
-            "type": "group_metadata",
-            "group": group_id,
-            "value": value.as_ref().map(|value| json!({
-                "protocol_type": value.protocol_type,
-                "generation": value.generation,
-                "protocol": value.protocol,
-                "leader": value.leader,
-                "current_state_timestamp": value.current_state_timestamp_ms,
-                "members": value.members.iter().map(|member| json!({
-                    "id": member.member_id,
-                    "instance_id": member.instance_id,
-                    "client_id": member.client_id,
-                    "client_host": member.client_host,
-                    "rebalance_timeout_ms": member.rebalance_timeout_ms,
-                    "session_timeout_ms": member.session_timeout_ms,
-                })).collect::<Vec<Value>>(),
-            })),
-        }),
-    }
-}
-
-fn offset_json(key: &groups::OffsetCommitKey, value: Option<&groups::OffsetCommitValue>) -> Value {
-    json!({
-        "type": "offset_commit",
-        "group": key.group_id,
-        "topic": key.topic,
-        "partition": key.partition,
-        "value": value.map(|value| json!({
-            "offset": value.offset,
-            "leader_epoch": value.leader_epoch,
-            "metadata": value.metadata,
-            "commit_timestamp": value.commit_timestamp_ms,
-            "expire_timestamp": value.expire_timestamp_ms,
-            "topic_id": value.topic_id.to_string(),
-        })),
-    })
-}
-
-fn transaction_json(record: &transactions::TransactionRecord) -> Value {
-    let value = record.value.as_ref().map(|value| &value.transaction);
-    json!({
-        "type": "transaction",
-        "transactional_id": record.transactional_id,
-        "value": value.map(|it| json!({
-            "producer_id": it.producer_id,
-            "producer_epoch": it.producer_epoch,
-            "state": it.phase.name(),
-            "timeout_ms": it.timeout_ms,
-            "partitions": it.partitions,
-            "start_timestamp": it.started_ms,
-            "last_update_timestamp": it.updated_ms,
-        })),
-    })
 }
 
 #[expect(clippy::too_many_lines, reason = "one arm for each record")]

@@ -13,9 +13,7 @@ mod decode;
 mod files;
 mod frames;
 mod indexes;
-mod modern_groups;
 mod run;
-mod share_state;
 mod store;
 
 pub(crate) use run::DumpArgs;

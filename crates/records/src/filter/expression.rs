@@ -1,0 +1,289 @@
+//! Evaluates a filter expression. It has no recursive descent and no patterns, so each condition reads a value at most
+//! once for each step of its path, whoever has written it.
+
+use std::borrow::Cow;
+use std::cmp::Ordering;
+use std::sync::atomic::AtomicU8;
+use std::sync::atomic::Ordering::Relaxed;
+
+use ottla_schema::RecordPart;
+
+use super::instant::instant_of;
+use crate::decode::{Content, DecodedRecord};
+use crate::json::{children, string_of};
+
+/// The values of [`Condition::history`]; 0 means that it has not been evaluated.
+const NEVER_FOUND: u8 = 1;
+const FOUND: u8 = 2;
+
+/// It is made by [`str::parse`].
+#[derive(Debug)]
+pub struct FilterExpression(pub(super) FilterNode);
+
+#[derive(Debug)]
+pub(super) enum FilterNode {
+    Any(Vec<FilterNode>),
+    All(Vec<FilterNode>),
+    Not(Box<FilterNode>),
+    Condition(Condition),
+}
+
+/// It holds if the test holds for any value at the path.
+#[derive(Debug)]
+pub(super) struct Condition {
+    /// The path as it was written.
+    pub(super) text: String,
+    pub(super) root: PathRoot,
+    pub(super) steps: Vec<PathStep>,
+    /// Without a test, the value must be neither null nor false.
+    pub(super) test: Option<(Comparison, Scalar<'static>)>,
+    pub(super) history: AtomicU8,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum PathRoot {
+    Part(RecordPart),
+    Headers,
+    Topic,
+    Partition,
+    Offset,
+    Timestamp,
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) enum PathStep {
+    Member(String),
+    Item(usize),
+    Each,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Comparison {
+    Equal,
+    NotEqual,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+    Contains,
+    StartsWith,
+    EndsWith,
+}
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Scalar<'a> {
+    Null,
+    Boolean(bool),
+    /// Its digits.
+    Number(Cow<'a, str>),
+    Text(Cow<'a, str>),
+    /// The JSON of an object or an array.
+    Structure(&'a str),
+}
+
+/// The search for the values at one path in one record.
+struct PathWalk<'a> {
+    condition: &'a Condition,
+    /// Protobuf's `order_id` is also known as `orderId`.
+    is_protobuf: bool,
+    has_found: bool,
+}
+
+impl FilterExpression {
+    pub(super) fn holds(&self, decoded: &DecodedRecord<'_>) -> bool {
+        self.0.holds(decoded)
+    }
+
+    pub(super) fn missing_paths(&self) -> Vec<&str> {
+        let (mut pending, mut paths) = (vec![&self.0], Vec::new());
+        while let Some(node) = pending.pop() {
+            match node {
+                FilterNode::Any(nodes) | FilterNode::All(nodes) => {
+                    pending.extend(nodes.iter().rev())
+                }
+                FilterNode::Not(node) => pending.push(node),
+                FilterNode::Condition(it)
+                    if it.history.load(Relaxed) == NEVER_FOUND && !paths.contains(&&*it.text) =>
+                {
+                    paths.push(&*it.text);
+                }
+                FilterNode::Condition(_) => {}
+            }
+        }
+        paths
+    }
+}
+
+impl FilterNode {
+    fn holds(&self, decoded: &DecodedRecord<'_>) -> bool {
+        match self {
+            FilterNode::Any(nodes) => nodes.iter().any(|it| it.holds(decoded)),
+            FilterNode::All(nodes) => nodes.iter().all(|it| it.holds(decoded)),
+            FilterNode::Not(node) => !node.holds(decoded),
+            FilterNode::Condition(condition) => condition.holds(decoded),
+        }
+    }
+}
+
+impl Condition {
+    fn holds(&self, decoded: &DecodedRecord<'_>) -> bool {
+        let mut walk = PathWalk {
+            condition: self,
+            is_protobuf: false,
+            has_found: false,
+        };
+        let (record, steps) = (decoded.record, &self.steps[..]);
+        let number = |number: i64| Scalar::Number(number.to_string().into());
+        let holds = match self.root {
+            PathRoot::Part(part) => {
+                let part = decoded.part(part);
+                walk.is_protobuf = part.message.is_some();
+                walk.visit(&Scalar::of_content(&part.content), steps)
+            }
+            PathRoot::Headers => {
+                let (step, rest) = steps.split_first().unwrap_or((&PathStep::Each, &[]));
+                let mut named = record.headers.iter().filter(|it| match step {
+                    PathStep::Member(name) => it.key == name.as_bytes(),
+                    PathStep::Item(_) | PathStep::Each => true,
+                });
+                named.any(|it| {
+                    walk.visit(
+                        &Scalar::of_content(
+                            &it.value.as_deref().map_or(Content::Null, Content::of),
+                        ),
+                        rest,
+                    )
+                })
+            }
+            PathRoot::Topic => walk.visit(&Scalar::Text(decoded.topic.into()), steps),
+            PathRoot::Partition => walk.visit(&number(decoded.partition.into()), steps),
+            PathRoot::Offset => walk.visit(&number(record.offset.0), steps),
+            PathRoot::Timestamp => walk.visit(&number(record.timestamp), steps),
+        };
+        let history = if walk.has_found { FOUND } else { NEVER_FOUND };
+        if self.history.load(Relaxed) < history {
+            self.history.fetch_max(history, Relaxed);
+        }
+        // As in jq, what is missing is null, but an empty array has no items.
+        holds
+            || (!walk.has_found && !steps.contains(&PathStep::Each) && self.accepts(&Scalar::Null))
+    }
+
+    fn accepts(&self, found: &Scalar<'_>) -> bool {
+        let Some((comparison, operand)) = &self.test else {
+            return !matches!(found, Scalar::Null | Scalar::Boolean(false));
+        };
+        let order = || found.compare(operand);
+        let texts = || found.text().zip(operand.text());
+        match (comparison, found) {
+            (Comparison::Equal, _) => order() == Some(Ordering::Equal),
+            (Comparison::NotEqual, _) => order() != Some(Ordering::Equal),
+            (Comparison::Less, _) => order().is_some_and(Ordering::is_lt),
+            (Comparison::LessOrEqual, _) => order().is_some_and(Ordering::is_le),
+            (Comparison::Greater, _) => order().is_some_and(Ordering::is_gt),
+            (Comparison::GreaterOrEqual, _) => order().is_some_and(Ordering::is_ge),
+            (Comparison::Contains, Scalar::Structure(json)) => children(json)
+                .any(|(_, it)| Scalar::of_json(it).compare(operand) == Some(Ordering::Equal)),
+            (Comparison::Contains, _) => texts().is_some_and(|(text, part)| text.contains(part)),
+            (Comparison::StartsWith, _) => {
+                texts().is_some_and(|(text, part)| text.starts_with(part))
+            }
+            (Comparison::EndsWith, _) => texts().is_some_and(|(text, part)| text.ends_with(part)),
+        }
+    }
+}
+
+impl PathWalk<'_> {
+    fn visit(&mut self, value: &Scalar<'_>, steps: &[PathStep]) -> bool {
+        let Some((step, rest)) = steps.split_first() else {
+            self.has_found = true;
+            return self.condition.accepts(value);
+        };
+        let Scalar::Structure(json) = value else {
+            return false;
+        };
+        let mut children = children(json);
+        let child = match step {
+            PathStep::Each => {
+                return children.any(|(_, it)| self.visit(&Scalar::of_json(it), rest));
+            }
+            PathStep::Item(index) => children.nth(*index).filter(|(name, _)| name.is_none()),
+            PathStep::Member(wanted) => {
+                children.find(|(name, _)| name.as_ref().is_some_and(|it| self.is_name(it, wanted)))
+            }
+        };
+        child.is_some_and(|(_, it)| self.visit(&Scalar::of_json(it), rest))
+    }
+
+    fn is_name(&self, name: &str, wanted: &str) -> bool {
+        let in_camel_case = || {
+            let mut letters = wanted.chars();
+            let mut words = name.split('_').enumerate();
+            let is_prefix = words.all(|(index, word)| {
+                word.chars().enumerate().all(|(at, it)| {
+                    letters.next()
+                        == Some(if index > 0 && at == 0 {
+                            it.to_ascii_uppercase()
+                        } else {
+                            it
+                        })
+                })
+            });
+            is_prefix && letters.next().is_none()
+        };
+        name == wanted || (self.is_protobuf && in_camel_case())
+    }
+}
+
+impl<'a> Scalar<'a> {
+    fn of_content(content: &'a Content<'_>) -> Scalar<'a> {
+        match content {
+            Content::Json(json) => Scalar::of_json(json.trim_ascii()),
+            Content::PossiblyJson(json) => Scalar::Structure(json),
+            Content::Null | Content::Text(_) | Content::Bytes(_) => {
+                content.text().map_or(Scalar::Null, Scalar::Text)
+            }
+        }
+    }
+
+    fn of_json(json: &'a str) -> Scalar<'a> {
+        match json.as_bytes().first() {
+            Some(b'{' | b'[') => Scalar::Structure(json),
+            Some(b'"') => Scalar::Text(string_of(json).unwrap_or_default()),
+            Some(b't') => Scalar::Boolean(true),
+            Some(b'f') => Scalar::Boolean(false),
+            Some(b'n') | None => Scalar::Null,
+            Some(_) => Scalar::Number(json.into()),
+        }
+    }
+
+    fn text(&self) -> Option<&str> {
+        match self {
+            Scalar::Number(text) | Scalar::Text(text) => Some(text),
+            Scalar::Null | Scalar::Boolean(_) | Scalar::Structure(_) => None,
+        }
+    }
+
+    /// A number is also compared with a string that holds one: keys, headers and Protobuf's 64-bit numbers are strings.
+    fn compare(&self, other: &Scalar<'_>) -> Option<Ordering> {
+        match (self, other) {
+            (Scalar::Null, Scalar::Null) => Some(Ordering::Equal),
+            (Scalar::Boolean(left), Scalar::Boolean(right)) => Some(left.cmp(right)),
+            (Scalar::Text(text), Scalar::Boolean(right)) => {
+                Some(text.parse::<bool>().ok()?.cmp(right))
+            }
+            (Scalar::Text(left), Scalar::Text(right)) => {
+                let as_times =
+                    instant_of(right).and_then(|right| Some(instant_of(left)?.cmp(&right)));
+                as_times.or_else(|| Some(left.cmp(right)))
+            }
+            _ => {
+                let (left, right) = self.text().zip(other.text())?;
+                match left.parse::<i128>().ok().zip(right.parse::<i128>().ok()) {
+                    Some((left, right)) => Some(left.cmp(&right)),
+                    None => left.parse::<f64>().ok()?.partial_cmp(&right.parse().ok()?),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! All conditions of one search.
+
+use ottla_schema::RecordPart;
+
+use super::expression::FilterExpression;
+use crate::decode::{Content, DecodedRecord};
+use crate::json::string_of;
+
+/// A record is selected if all conditions hold.
+#[derive(Debug, Default)]
+pub struct RecordFilter {
+    /// In lower case.
+    text: Option<String>,
+    key: Option<String>,
+    /// Names, each perhaps with a value.
+    headers: Vec<(String, Option<String>)>,
+    expression: Option<FilterExpression>,
+}
+
+impl RecordFilter {
+    /// `text` may be anywhere in the key, the value or the headers, in any letter case. `key` is the whole key. Each of
+    /// `headers` is `name` or `name=value`.
+    pub fn new<'a>(
+        text: Option<&str>,
+        key: Option<&str>,
+        headers: impl IntoIterator<Item = &'a str>,
+        expression: Option<FilterExpression>,
+    ) -> RecordFilter {
+        let header = |text: &str| match text.split_once('=') {
+            Some((name, value)) => (name.to_owned(), Some(value.to_owned())),
+            None => (text.to_owned(), None),
+        };
+        RecordFilter {
+            text: text.map(str::to_lowercase),
+            key: key.map(str::to_owned),
+            headers: headers.into_iter().map(header).collect(),
+            expression,
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.text.is_none()
+            && self.key.is_none()
+            && self.headers.is_empty()
+            && self.expression.is_none()
+    }
+
+    /// The paths that were looked for, but that no record had. They are probably mistyped.
+    pub fn missing_paths(&self) -> Vec<&str> {
+        self.expression
+            .as_ref()
+            .map(FilterExpression::missing_paths)
+            .unwrap_or_default()
+    }
+
+    /// What is cheap comes first: a record is decoded only if that is needed.
+    pub fn matches(&self, decoded: &DecodedRecord<'_>) -> bool {
+        let headers = &decoded.record.headers;
+        let has_header = |(name, value): &(String, Option<String>)| {
+            let mut named = headers.iter().filter(|it| it.key == name.as_bytes());
+            named.any(|it| {
+                value
+                    .as_ref()
+                    .is_none_or(|value| it.value.as_deref() == Some(value.as_bytes()))
+            })
+        };
+        let has_key = |wanted: &String| {
+            let content = &decoded.part(RecordPart::Key).content;
+            // A string with a schema is shown in quotes.
+            let unquoted = content.json().and_then(string_of);
+            [content.text(), unquoted]
+                .iter()
+                .flatten()
+                .any(|it| it == wanted)
+        };
+        let has_text = |wanted: &String| {
+            let is_in = |content: &Content<'_>| {
+                content
+                    .text()
+                    .is_some_and(|it| it.to_lowercase().contains(wanted))
+            };
+            let mut in_headers = headers
+                .iter()
+                .flat_map(|it| [Some(&*it.key), it.value.as_deref()])
+                .flatten();
+            [RecordPart::Value, RecordPart::Key]
+                .into_iter()
+                .any(|it| is_in(&decoded.part(it).content))
+                || in_headers.any(|it| is_in(&Content::of(it)))
+        };
+        self.headers.iter().all(has_header)
+            && self.key.as_ref().is_none_or(has_key)
+            && self.expression.as_ref().is_none_or(|it| it.holds(decoded))
+            && self.text.as_ref().is_none_or(has_text)
+    }
+}

@@ -1,0 +1,47 @@
+//! Records as rows of a CSV file, for spreadsheets.
+
+use std::borrow::Cow;
+
+use ottla_schema::RecordPart;
+
+use crate::decode::{Content, DecodedRecord};
+
+pub const CSV_HEADING: &str = "topic,partition,offset,timestamp,key,value,headers\r\n";
+
+/// Appends one row. `time` is the record's timestamp as it is to be shown. Null is an empty cell.
+pub fn write_csv(decoded: &DecodedRecord<'_>, time: &str, out: &mut Vec<u8>) {
+    let headers = decoded.record.headers.iter().map(|it| {
+        let text = |bytes| Content::of(bytes).text().unwrap_or_default().into_owned();
+        format!(
+            "{}={}",
+            text(&it.key),
+            it.value.as_deref().map_or("null".to_owned(), text)
+        )
+    });
+    let part = |part| decoded.part(part).content.text().unwrap_or_default();
+    let cells = [
+        decoded.topic.into(),
+        decoded.partition.to_string().into(),
+        decoded.record.offset.to_string().into(),
+        time.into(),
+        part(RecordPart::Key),
+        part(RecordPart::Value),
+        Vec::from_iter(headers).join("\n").into(),
+    ];
+    let mut writer = csv::WriterBuilder::new()
+        .terminator(csv::Terminator::CRLF)
+        .from_writer(out);
+    let written = writer.write_record(cells.map(as_text).iter().map(|it| it.as_bytes()));
+    written.expect("a vector takes all");
+}
+
+/// Spreadsheets run a cell that begins like a formula. An apostrophe in front makes it text.
+fn as_text(cell: Cow<'_, str>) -> Cow<'_, str> {
+    let is_formula =
+        cell.trim_start().starts_with(['=', '+', '-', '@']) || cell.starts_with(['\t', '\r']);
+    if is_formula && !cell.parse::<f64>().is_ok_and(f64::is_finite) {
+        format!("'{cell}").into()
+    } else {
+        cell
+    }
+}
