@@ -38,6 +38,10 @@ pub struct HttpSettings {
     pub gateway_consumers_max: usize,
     /// `ottla.gateway.consumer.idle.ms`.
     pub gateway_consumer_idle: Duration,
+    /// `ottla.console.cluster.name`.
+    pub cluster_name: Option<String>,
+    /// `ottla.console.cluster.color`.
+    pub cluster_color: String,
     /// `ottla.http.search.bytes.max`.
     pub search_bytes_max: usize,
     /// `ottla.schema.bytes.max`.
@@ -87,6 +91,12 @@ pub(super) fn http_settings(settings: &MergedSettings, report: &mut ConfigReport
         gateway_url: gateway_url(settings, report),
         gateway_consumers_max: size("ottla.gateway.consumers.max"),
         gateway_consumer_idle: Duration::from_millis(size("ottla.gateway.consumer.idle.ms") as u64),
+        cluster_name: settings
+            .text("ottla.console.cluster.name")
+            .filter(|it| !it.is_empty()),
+        cluster_color: settings
+            .text("ottla.console.cluster.color")
+            .unwrap_or_default(),
         search_bytes_max: size("ottla.http.search.bytes.max"),
         schema_bytes_max: size("ottla.schema.bytes.max"),
         registry_bytes_max: size("ottla.schemas.bytes.max"),

@@ -44,7 +44,7 @@ mod listeners;
 mod log_dirs;
 mod memory;
 mod merge;
-mod nearest;
+pub mod nearest;
 mod node;
 mod node_setup;
 mod numbers;

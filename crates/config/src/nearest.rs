@@ -4,10 +4,7 @@
 //! alignment). A name is similar if at most two in five of its letters differ.
 
 /// The most similar name, the first one of several; `None` if no name is similar.
-pub(super) fn most_similar<'a>(
-    typed: &str,
-    names: impl Iterator<Item = &'a str>,
-) -> Option<&'a str> {
+pub fn most_similar<'a>(typed: &str, names: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     names
         .map(|name| (distance(typed, name), name))
         .min_by_key(|(distance, _)| *distance)

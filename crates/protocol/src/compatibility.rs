@@ -30,8 +30,9 @@ operators, see [Moving from Kafka](moving-from-kafka.md).
   its follower is unavailable, the leader alone stores new records.
 - **Unclean leader elections are held only on request.** A partition that has lost its majority is unavailable until
   enough replicas return, or until you [recover it](disaster-recovery.md#recover-a-partition).
-- **Leader epochs start at 1, not 0.** If an application seeks to an offset with a hard-coded leader epoch of 0, the
-  consumer is told that the log was truncated. Omit the epoch if you do not know it.
+- **Leader epochs start at 1, not 0.** If an application seeks to an offset with a leader epoch of 0, the broker takes
+  that to mean the first epoch of the log.
+- **ShareFetch ignores `BatchSize`.** Adjacent records are acquired as one range, where Kafka splits the range.
 - **An auto-created topic appears in the first Metadata response.** Kafka first returns UNKNOWN_TOPIC_OR_PARTITION, and
   the client retries.
 - **Error messages are worded differently.** Match on error codes, not on message text. For some invalid requests,

@@ -22,6 +22,7 @@
 pub mod api;
 pub mod client_codec;
 pub mod compatibility;
+pub mod connection_report;
 pub mod disk_report;
 pub mod error;
 pub mod fetch;

@@ -1,13 +1,14 @@
 //! The number of groups and their lag, for the metrics.
 //!
 //! It is measured periodically, so that a scrape costs nothing: the committed offset of each group
-//! and partition is compared with the high watermark. The number of listed lags is limited; the
-//! largest come first, and the rest is counted. Partitions without an in-sync replica on this node are
-//! not measured, nor those without a committed offset: where the group would begin is up to its
-//! consumers. A share group's lag is what it has not finished, and its age that of its start offset.
+//! and partition is compared with the high watermark, which [`LogProber`] finds on this broker or on
+//! the leader. The number of listed lags is limited; the largest come first, and the rest is counted.
+//! A partition without a committed offset has no lag, because where the group would begin is up to its
+//! consumers; its records are counted separately. A share group's lag is what it has not finished, and
+//! its age that of its start offset.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -15,13 +16,11 @@ use ottla_coordinator::machine::{GroupInput, GroupReply, GroupStateMachine};
 use ottla_coordinator::operations::{ListGroups, ListedGroup, OffsetFetch, OffsetFetchTopicResult};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_network::metrics::{MetricFamily, MetricsPage};
-use ottla_platform::work::blocking;
-use ottla_protocol::Offset;
-use ottla_protocol::records::{BatchHeader, Batches, TimestampType};
+use ottla_protocol::{Offset, TopicId};
 use ottla_replication::cluster::Cluster;
-use ottla_replication::{FetchIsolation, Partition};
 use parking_lot::RwLock;
 
+use super::log_probes::{LogProbe, LogProber, ProbedLog};
 use super::shards::GroupShards;
 use crate::metadata_cache::MetadataCache;
 use crate::partitions::ReplicaManager;
@@ -47,25 +46,30 @@ pub struct GroupLags {
     pub listed: Vec<GroupPartitionLag>,
     /// Number of lags that are not listed.
     pub unlisted: usize,
+    /// Number of committed partitions whose log could not be asked.
+    pub unknown: usize,
+    /// The records in partitions without a committed offset, with their group and topic. The most first.
+    pub uncommitted: Vec<(i64, Arc<str>, Arc<str>)>,
     /// The number of groups, by type and state.
     pub counts: BTreeMap<(&'static str, &'static str), usize>,
 }
 
-/// A lag whose age is still to be measured.
-struct UntimedLag {
-    lag: GroupPartitionLag,
-    log: Partition,
-    /// The first record that the group has not committed.
-    first: Offset,
+/// Where a group is in the partitions of one topic.
+struct TopicPositions<'a> {
+    group: Arc<str>,
+    topic: &'a TopicImage,
+    /// By partition: the committed offset, and how many later records a share group has finished.
+    offsets: BTreeMap<i32, (Offset, i64)>,
+    is_share: bool,
 }
+
+type ProbedLogs = BTreeMap<(TopicId, i32), ProbedLog>;
 
 pub struct LagMeter {
     share_coordinators: Arc<ShareShards>,
     groups: Arc<GroupShards>,
     metadata_cache: Arc<MetadataCache>,
-    partitions: Arc<ReplicaManager>,
-    /// Knows which replicas are in sync.
-    peers: Arc<Cluster>,
+    pub(crate) prober: LogProber,
     /// As they were measured last.
     latest: RwLock<Arc<GroupLags>>,
 }
@@ -82,8 +86,7 @@ impl LagMeter {
             share_coordinators,
             groups,
             metadata_cache,
-            partitions,
-            peers,
+            prober: LogProber { partitions, peers },
             latest: RwLock::default(),
         }
     }
@@ -96,84 +99,140 @@ impl LagMeter {
     /// Measures again, and lists at most this many lags.
     pub async fn measure(&self, now_ms: i64, listed_max: usize) {
         let image = self.metadata_cache.current();
+        let mut measured = GroupLags::default();
+        let positions = self.positions(&image, &mut measured).await;
+        let logs = self.probe_logs(&image, &positions).await;
         let mut lags = Vec::new();
-        let mut counts = BTreeMap::new();
+        for it in &positions {
+            it.add_lags(&logs, &mut lags, &mut measured);
+        }
+        measured.uncommitted.sort_by_key(|it| Reverse(it.0));
+        measured.uncommitted.truncate(listed_max);
+        lags.sort_by_key(|(lag, _)| Reverse(lag.records));
+        measured.unlisted = lags.len().saturating_sub(listed_max);
+        lags.truncate(listed_max);
+        // Only the listed lags get an age, because the first unread record may have to be read from disk.
+        let behind = lags.iter().take_while(|(lag, _)| lag.records > 0);
+        let probes = Vec::from_iter(behind.map(|(_, probe)| *probe));
+        let mut ages = self.prober.probe(&image, &probes).await.into_iter();
+        for (mut lag, _) in lags {
+            if let Some(written_ms) = ages.next().flatten().and_then(|it| it.written_ms) {
+                lag.seconds = now_ms.saturating_sub(written_ms).max(0) as f64 / 1000.0;
+            }
+            measured.listed.push(lag);
+        }
+        *self.latest.write() = Arc::new(measured);
+    }
+
+    /// Also counts the groups.
+    async fn positions<'a>(
+        &self,
+        image: &'a MetadataImage,
+        measured: &mut GroupLags,
+    ) -> Vec<TopicPositions<'a>> {
+        let mut positions = Vec::new();
         for (_, machine) in self.groups.loaded_shards().0 {
             for (group, topics) in committed_offsets(&machine.handle).await.unwrap_or_default() {
-                *counts.entry((group.group_type, group.state)).or_default() += 1;
-                let group = group.group_id.into();
-                let lags_in_topic = topics
-                    .iter()
-                    .flat_map(|topic| self.lags_in_topic(&image, &group, topic));
-                lags.extend(lags_in_topic);
+                *measured
+                    .counts
+                    .entry((group.group_type, group.state))
+                    .or_default() += 1;
+                let group: Arc<str> = group.group_id.into();
+                positions.extend(topics.iter().filter_map(|it| {
+                    let committed = it.partitions.iter().filter(|it| it.offset >= Offset::ZERO);
+                    Some(TopicPositions {
+                        group: Arc::clone(&group),
+                        topic: image.topic(&it.name)?,
+                        offsets: committed.map(|it| (it.partition, (it.offset, 0))).collect(),
+                        is_share: false,
+                    })
+                }));
             }
         }
         for (key, state) in share::summaries(&self.share_coordinators).await {
-            let (topic, progress) = (image.topic_by_id(key.topic_id), state.progress);
-            let group = key.group_id.into();
-            let lag =
-                topic.and_then(|it| self.lag(&group, it, key.partition, progress.start_offset));
-            lags.extend(lag.map(|mut it| {
-                let finished = i64::from(progress.finished_count.max(0));
-                it.lag.records = (it.lag.records - finished).max(0);
-                it
-            }));
+            let (start, finished) = (state.progress.start_offset, state.progress.finished_count);
+            let topic = image.topic_by_id(key.topic_id);
+            if let Some(topic) = topic.filter(|_| start >= Offset::ZERO) {
+                positions.push(TopicPositions {
+                    group: key.group_id.into(),
+                    topic,
+                    offsets: [(key.partition, (start, finished.max(0).into()))].into(),
+                    is_share: true,
+                });
+            }
         }
-        lags.sort_by_key(|lags| Reverse(lags.lag.records));
-        let unlisted = lags.len().saturating_sub(listed_max);
-        lags.truncate(listed_max);
-        // The first unread record may have to be read from disk.
-        let timed = blocking(move || {
-            let timed = lags.into_iter().map(|lags| lags.timed(now_ms));
-            timed.collect()
-        });
-        if let Ok(listed) = timed.await {
-            *self.latest.write() = Arc::new(GroupLags {
-                listed,
-                unlisted,
-                counts,
-            });
-        }
+        positions
     }
 
-    /// The group's lags in the partitions of a topic that have an in-sync replica here.
-    fn lags_in_topic(
+    /// Asks once about each partition of the topics that the groups read.
+    async fn probe_logs(
         &self,
         image: &MetadataImage,
-        group: &Arc<str>,
-        topic: &OffsetFetchTopicResult,
-    ) -> Vec<UntimedLag> {
-        let Some(image_topic) = image.topic(&topic.name) else {
-            return Vec::new();
-        };
-        let committed = topic.partitions.iter();
-        let lags =
-            committed.filter_map(|one| self.lag(group, image_topic, one.partition, one.offset));
-        lags.collect()
+        positions: &[TopicPositions<'_>],
+    ) -> ProbedLogs {
+        let topics = positions
+            .iter()
+            .map(|it| (it.topic.id, it.topic.partitions.len()));
+        let probes = BTreeSet::from_iter(topics)
+            .into_iter()
+            .flat_map(|(topic_id, count)| {
+                (0..).take(count).map(move |partition| LogProbe {
+                    topic_id,
+                    partition,
+                    unread: None,
+                })
+            });
+        let probes = Vec::from_iter(probes);
+        let logs = self.prober.probe(image, &probes).await;
+        let found = probes.iter().zip(logs);
+        found
+            .filter_map(|(it, log)| Some(((it.topic_id, it.partition), log?)))
+            .collect()
     }
+}
 
-    fn lag(
+impl TopicPositions<'_> {
+    /// Each lag comes with the probe that finds its age.
+    fn add_lags(
         &self,
-        group: &Arc<str>,
-        topic: &TopicImage,
-        partition: i32,
-        offset: Offset,
-    ) -> Option<UntimedLag> {
-        let leader = self.peers.leader(topic.partition(partition)?.group_id)?;
-        if offset < Offset::ZERO || !leader.in_sync.contains(&self.peers.me()) {
-            return None;
+        logs: &ProbedLogs,
+        lags: &mut Vec<(GroupPartitionLag, LogProbe)>,
+        measured: &mut GroupLags,
+    ) {
+        let (group, topic, topic_id) = (&self.group, &self.topic.name, self.topic.id);
+        for (&partition, &(offset, finished)) in &self.offsets {
+            let Some(log) = logs.get(&(topic_id, partition)) else {
+                measured.unknown += usize::from(self.topic.partition(partition).is_some());
+                continue;
+            };
+            let first = offset.max(log.start);
+            let lag = GroupPartitionLag {
+                group: Arc::clone(group),
+                topic: Arc::clone(topic),
+                partition,
+                records: (log.high_watermark.saturating_sub(first) - finished).max(0),
+                seconds: 0.0,
+            };
+            lags.push((
+                lag,
+                LogProbe {
+                    topic_id,
+                    partition,
+                    unread: Some(first),
+                },
+            ));
         }
-        let log = self.partitions.find(topic.id, partition).ok()?.partition;
-        let watermarks = log.watermarks();
-        let first = offset.max(watermarks.log_start_offset);
-        let lag = GroupPartitionLag {
-            group: Arc::clone(group),
-            topic: Arc::clone(&topic.name),
-            partition,
-            records: watermarks.high_watermark.saturating_sub(first).max(0),
-            seconds: 0.0,
-        };
-        Some(UntimedLag { lag, log, first })
+        if self.is_share || self.offsets.is_empty() {
+            return;
+        }
+        let of_topic = logs.range((topic_id, 0)..=(topic_id, i32::MAX));
+        let uncommitted = of_topic.filter(|((_, it), _)| !self.offsets.contains_key(it));
+        let records = uncommitted.map(|(_, it)| it.high_watermark.saturating_sub(it.start).max(0));
+        if let records @ 1.. = records.sum() {
+            measured
+                .uncommitted
+                .push((records, Arc::clone(group), Arc::clone(topic)));
+        }
     }
 }
 
@@ -201,53 +260,6 @@ pub(crate) async fn committed_offsets(
     Some(all)
 }
 
-impl UntimedLag {
-    /// Blocks.
-    fn timed(self, now_ms: i64) -> GroupPartitionLag {
-        let UntimedLag {
-            mut lag,
-            log,
-            first,
-        } = self;
-        if lag.records > 0
-            && let Some(written_ms) = written_at(&log, first)
-        {
-            let age_ms = now_ms.saturating_sub(written_ms).max(0);
-            lag.seconds = age_ms as f64 / 1000.0;
-        }
-        lag
-    }
-}
-
-/// The timestamp of the batch that contains this offset, from its header.
-fn written_at(log: &Partition, offset: Offset) -> Option<i64> {
-    if offset < log.log().first_local_offset() {
-        // A metric is not worth a download: the record is at least as old as its segment.
-        return Some(
-            log.log()
-                .remote_list()
-                .segments_from(offset)
-                .first()?
-                .newest_ms,
-        );
-    }
-    let read = log
-        .read(offset, 1, true, FetchIsolation::ReadUncommitted)
-        .ok()?;
-    let batch = Batches(read.records.slices.into_iter().next()?.bytes).next()?;
-    let BatchHeader {
-        attributes,
-        base_timestamp,
-        max_timestamp,
-        ..
-    } = batch.ok()?.header;
-    let written_ms = match attributes.timestamp_type() {
-        TimestampType::CreateTime => base_timestamp,
-        TimestampType::LogAppendTime => max_timestamp,
-    };
-    (written_ms >= 0).then_some(written_ms)
-}
-
 impl GroupLags {
     /// Writes the lags of the last measurement.
     pub fn write(&self, page: &mut MetricsPage) {
@@ -255,6 +267,11 @@ impl GroupLags {
         self.sample(records, |lag| lag.records);
         let seconds = page.family("ottla_group_lag_seconds");
         self.sample(seconds, |lag| lag.seconds);
+        let mut uncommitted = page.family("ottla_group_uncommitted_partition_records");
+        for (records, group, topic) in &self.uncommitted {
+            uncommitted.sample(&[("group", group), ("topic", topic)], records);
+        }
+        page.sample("ottla_group_lag_unknown_partitions", self.unknown as u64);
         page.sample("ottla_group_lag_omitted_partitions", self.unlisted as u64);
         let mut groups = page.family("ottla_groups");
         for ((group_type, state), count) in &self.counts {

@@ -1,7 +1,7 @@
 //! Consumer groups on this node.
 //!
 //! - [`facts`]: the topics and settings that they depend on;
-//! - [`lag`]: their number and lag, for the metrics;
+//! - [`lag`]: their number and lag, for the metrics, with [`log_probes`] of the partitions;
 //! - [`patterns`]: matching their regular expressions;
 //! - [`records`]: encoding of the records in `__consumer_offsets`;
 //! - [`shards`]: the state machines of the partitions that are open here;
@@ -9,6 +9,7 @@
 
 mod facts;
 mod lag;
+pub(crate) mod log_probes;
 mod patterns;
 mod records;
 mod shards;

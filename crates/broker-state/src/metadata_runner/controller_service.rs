@@ -18,6 +18,7 @@ use super::load_report::LoadReporter;
 use super::quorum::QuorumTracker;
 use crate::context::BrokerContext;
 use crate::dynamic_config::DynamicConfig;
+use crate::groups::log_probes::LogProbe;
 use crate::metadata_cache::MetadataCache;
 use crate::recovery::{RecoveryService, SurvivorRequest};
 use crate::shard::ShardHandle;
@@ -31,6 +32,8 @@ pub(crate) enum ControllerRequest {
     DescribeLoad,
     /// A broker asks another for the points of its charts.
     DescribeHistory(HistoryQuery),
+    /// A group coordinator asks the leader of partitions, for the lag metrics.
+    ProbeLogs(Vec<LogProbe>),
     /// The broker that leads a recovery asks another.
     Recovery(SurvivorRequest),
 }
@@ -76,6 +79,16 @@ impl PeerRequestHandler for ControllerService {
                 let points = serde_json::to_vec(&self.metrics.history.lock().query(&query));
                 let answer = points.map(Bytes::from).map_err(|_| PeerError::Malformed);
                 return std::future::ready(answer).boxed();
+            }
+            Ok(ControllerRequest::ProbeLogs(probes)) => {
+                let broker = self.load_reporter.broker();
+                let answer = async move {
+                    let broker = broker.ok_or(PeerError::Unavailable)?;
+                    let logs = broker.lag_meter.prober.probe_here(probes).await;
+                    let encoded = serde_json::to_vec(&logs.ok_or(PeerError::Unavailable)?);
+                    encoded.map(Bytes::from).map_err(|_| PeerError::Malformed)
+                };
+                return answer.boxed();
             }
             Ok(ControllerRequest::Recovery(request)) => {
                 return self.recovery.handle_survivor_request(request);

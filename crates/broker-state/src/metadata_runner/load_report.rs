@@ -29,8 +29,13 @@ impl LoadReporter {
         self.0.get_or_init(|| Arc::downgrade(broker));
     }
 
+    /// `None` before the broker has started, and after it has stopped.
+    pub(super) fn broker(&self) -> Option<Arc<BrokerContext>> {
+        self.0.get()?.upgrade()
+    }
+
     pub(super) async fn report(&self) -> Option<LoadReport> {
-        let broker = self.0.get()?.upgrade()?;
+        let broker = self.broker()?;
         let replicas = broker
             .partitions
             .open_replicas()

@@ -3,16 +3,16 @@
 //! - [`parsed`]: reads stored schemas with their references, and keeps the results;
 //! - [`rights`]: who may do what with a subject;
 //! - [`validation`]: checks the records of producers;
-//! - [`rendering`]: shows keys and values as JSON;
+//! - [`lookup`]: finds the schema of a key or a value;
 //! - [`service`]: the state of all this, and the threads for slow work.
 
+mod lookup;
 mod parsed;
-mod rendering;
 mod rights;
 mod service;
 mod validation;
 
-pub use rendering::{RecordPart, RenderError, RenderedPart, render_record_part};
+pub use lookup::{readable_schema_key, subject_of};
 pub use rights::{SubjectOperation, SubjectRights};
 pub use service::SchemaService;
 pub(crate) use service::run_in_turn;

@@ -14,9 +14,8 @@ use ottla_metadata::image::MetadataImage;
 use ottla_metadata::registry::{DEFAULT_CONTEXT, SchemaKey, StoredSchema, SubjectName};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::records::{Batch, CompressionError, RecordError, RecordView};
-use ottla_schema::Schema;
+use ottla_schema::{Schema, SchemaName};
 use smallvec::SmallVec;
-use uuid::Uuid;
 
 use super::service::{SchemaService, run_in_turn};
 use crate::context::BrokerContext;
@@ -42,12 +41,6 @@ pub enum ValidationOutcome {
     Invalid(PartitionProduceError),
     /// Only [`BatchValidation::validate`] can tell.
     Later,
-}
-
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum SchemaName {
-    Id(i32),
-    Guid(Uuid),
 }
 
 enum RecordProblem {
@@ -347,32 +340,5 @@ impl FieldValidator<'_> {
             .map_err(|why| {
                 RecordProblem::Invalid(format!("schema {} cannot be read: {why}", key.id))
             })
-    }
-}
-
-impl SchemaName {
-    /// Returns what follows, too.
-    #[inline]
-    pub(super) fn read(bytes: &[u8]) -> Option<(SchemaName, &[u8])> {
-        match bytes.split_first()? {
-            (0, rest) => {
-                let (id, rest) = rest.split_first_chunk()?;
-                Some((SchemaName::Id(i32::from_be_bytes(*id)), rest))
-            }
-            (1, rest) => {
-                let (guid, rest) = rest.split_first_chunk()?;
-                Some((SchemaName::Guid(Uuid::from_bytes(*guid)), rest))
-            }
-            _ => None,
-        }
-    }
-}
-
-impl std::fmt::Display for SchemaName {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            SchemaName::Id(id) => write!(formatter, "schema {id}"),
-            SchemaName::Guid(guid) => write!(formatter, "schema {guid}"),
-        }
     }
 }

@@ -33,10 +33,6 @@ const NAMES_IN_KAFKA: &str = "
 With `ottla.metrics.kafka.names=true`, the broker also serves the following metrics, so that
 [dashboards built for Kafka](monitoring.md#dashboards-for-kafka) can show them.
 
-Unlike the metric of the same name from kafka_exporter, Ottla's `kafka_consumergroup_lag` covers only partitions that
-have an in-sync replica on the group's coordinator. If a topic has fewer replicas than the cluster has brokers, some
-partitions can be missing, and the total lag is then too low. `ottla group lag` covers all partitions.
-
 ";
 
 /// Deprecated metrics that are in the catalog, and not aliases, because their unit differs from their replacement's.

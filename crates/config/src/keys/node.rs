@@ -55,8 +55,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::List,
         Some(""),
         SettingValidator::Any,
-        "The files or directories with topics, ACLs and quotas to apply when a new cluster starts, in the format of \
-         ottla apply. The broker is not ready until they are applied. Later starts do not apply them again.",
+        "The files or directories with topics, group settings, ACLs and quotas to apply when a new cluster starts, in the \
+         format of ottla apply. The broker is not ready until they are applied. Later starts do not apply them again.",
     ),
     SettingDefinition::new(
         "cordoned.log.dirs",
@@ -109,6 +109,20 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          listener requires authentication, so does the HTTP port, and if all such listeners require a client \
          certificate, so does the HTTP port. With anonymous, clients without credentials are accepted as \
          User:ANONYMOUS. With authenticated, clients need a password, an access token or a client certificate.",
+    ),
+    SettingDefinition::new(
+        "ottla.console.cluster.name",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "A name for the cluster, such as Production, that the console shows on every page.",
+    ),
+    SettingDefinition::new(
+        "ottla.console.cluster.color",
+        SettingType::String,
+        Some("gray"),
+        SettingValidator::OneOf(&["gray", "red", "orange", "green", "blue", "purple"]),
+        "The color in which the console shows ottla.console.cluster.name.",
     ),
     SettingDefinition::new(
         "ottla.http.hosts",

@@ -215,6 +215,13 @@ impl GroupConfigDefaults {
         ];
         let set = layers.into_iter();
         set.filter_map(|(source, layer)| Some((source, layer.get(key.setting?)?.as_str())))
+            // The broker's list of assignors may name Java classes, which are ignored.
+            .filter(|(_, value)| match key.rule {
+                GroupValueRule::OneOf(valid) if key.name == "streams.assignor.name" => {
+                    valid.contains(value)
+                }
+                _ => true,
+            })
             .chain([(ConfigValueSource::Default, key.default)])
             .filter_map(|(source, value)| {
                 Some(DescribedSynonym {
@@ -329,6 +336,15 @@ fn find_key(name: &str) -> Result<&'static GroupKey, InvalidGroupConfig> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_java_class_in_the_brokers_assignors_is_not_shown_as_the_groups_assignor() {
+        let mut defaults = GroupConfigDefaults::default();
+        let (name, value) = ("group.streams.assignors", "sticky,com.example.Assignor");
+        defaults.startup.insert(name.to_owned(), value.to_owned());
+        let assignor = defaults.text(&Configs::new(), "streams.assignor.name");
+        assert_eq!(assignor, "sticky");
+    }
 
     const HEARTBEAT: &str = "consumer.heartbeat.interval.ms";
     const SESSION: &str = "consumer.session.timeout.ms";

@@ -259,17 +259,27 @@ const TOPICS: &[MetricDefinition] = &[
 const COORDINATORS: &[MetricDefinition] = &[
     gauge(
         "ottla_group_lag_records",
-        "Consumer lag: the number of records after the group's committed offset. A partition is reported only if \
-         it has a committed offset and the group's coordinator hosts one of its in-sync replicas. The sum can \
-         therefore understate the group's lag.",
+        "Consumer lag: the number of records after the group's committed offset, for each partition that has a \
+         committed offset. The broker that coordinates the group reports it.",
     )
     .by(&["group", "topic", "partition"]),
     gauge(
         "ottla_group_lag_seconds",
-        "Age of the oldest batch that the group has not fully committed, for the same partitions as \
-         ottla_group_lag_records. A transaction marker counts as a batch.",
+        "Age of the oldest batch of records that the group has not fully committed, for the same partitions as \
+         ottla_group_lag_records. It is 0 if only transaction markers are left.",
     )
     .by(&["group", "topic", "partition"]),
+    gauge(
+        "ottla_group_uncommitted_partition_records",
+        "Records in the partitions in which the group has no committed offset, for each topic in which it has one. \
+         They are not part of ottla_group_lag_records. The series is absent if there are no such records.",
+    )
+    .by(&["group", "topic"]),
+    gauge(
+        "ottla_group_lag_unknown_partitions",
+        "Committed partitions that are missing from the lag metrics because they have no leader, or because their \
+         leader did not respond.",
+    ),
     gauge(
         "ottla_group_lag_omitted_partitions",
         "Partitions left out of the lag metrics because the limit ottla.group.lag.listed.max was reached. The \

@@ -38,6 +38,7 @@ const RECORDED: &[(&str, Combined, bool, bool)] = &[
     ("ottla_topic_fetched_bytes_total", Combined::Sum, true, true),
     ("ottla_group_lag_records", Combined::Sum, false, true),
     ("ottla_group_lag_seconds", Combined::Largest, false, true),
+    ("ottla_group_uncommitted_partition_records", Combined::Sum, false, true),
 ];
 
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]

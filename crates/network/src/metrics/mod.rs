@@ -8,6 +8,7 @@
 
 mod aliases;
 mod catalog;
+mod connections;
 mod counter;
 mod fetches;
 mod histogram;
@@ -25,6 +26,8 @@ pub mod exposition;
 
 pub use aliases::ALIASES;
 pub use catalog::{MetricDefinition, SECTIONS};
+pub use connections::ClientConnections;
+pub(crate) use connections::ListedConnection;
 pub use counter::Counter;
 pub use fetches::FetchMetrics;
 pub use histogram::{Histogram, HistogramSnapshot};

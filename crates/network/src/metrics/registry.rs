@@ -21,6 +21,7 @@ pub struct Metrics {
     /// Fetched records.
     pub fetches: FetchMetrics,
     pub network: NetworkMetrics,
+    pub connections: super::ClientConnections,
     pub http: HttpMetrics,
     /// The memory for requests.
     pub memory: MemoryMetrics,

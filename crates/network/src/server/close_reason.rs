@@ -59,7 +59,8 @@ impl CloseReason {
                 tracing::warn!(target: LOGGER, %peer, %listener, %error, "Closed a connection: {cause}");
             }
             CloseReason::Request(error) => {
-                tracing::warn!(target: LOGGER, %peer, %listener, %error, "Closed a connection: unsupported or malformed request");
+                let client_id = client_id_of(error);
+                tracing::warn!(target: LOGGER, %peer, %listener, ?client_id, %error, "Closed a connection: unsupported or malformed request");
             }
             CloseReason::UnencodableResponse(error) => {
                 tracing::error!(target: LOGGER, %peer, %listener, %error,
@@ -76,6 +77,19 @@ impl CloseReason {
             CloseReason::Shutdown => {
                 tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection: the broker is shutting down")
             }
+        }
+    }
+}
+
+/// The client ID helps the operator to find the program. It is empty if the header cannot be read.
+fn client_id_of(error: &DecodeRequestError) -> String {
+    const CHARACTERS_MAX: usize = 200;
+    match error {
+        DecodeRequestError::Header(_) => String::new(),
+        DecodeRequestError::UnsupportedVersion { header }
+        | DecodeRequestError::Malformed { header, .. } => {
+            let id = header.client_id.as_deref().unwrap_or_default();
+            id.chars().take(CHARACTERS_MAX).collect()
         }
     }
 }
@@ -100,6 +114,19 @@ fn invalid_frame_cause(error: &FrameError) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_client_with_an_unsupported_request_is_named() {
+        let header = ottla_protocol::header::RequestHeader {
+            api: ottla_protocol::api::ApiSpec::find(3).unwrap(),
+            version: 99,
+            correlation_id: 1,
+            client_id: Some(format!("burrow{}", "x".repeat(500))),
+        };
+        let id = client_id_of(&DecodeRequestError::UnsupportedVersion { header });
+        assert!(id.starts_with("burrow"));
+        assert_eq!(id.len(), 200);
+    }
 
     #[test]
     fn clients_with_another_protocol_are_recognized() {

@@ -38,6 +38,7 @@ use super::sasl_session::SaslSession;
 use super::send_queue::{ResponseSink, SendQueue};
 use super::work_time::WorkTime;
 use crate::limits::{IN_FLIGHT_PER_CONNECTION_MAX, STALLED_FRAME_MAX, UNSENT_RESPONSE_BYTES_MAX};
+use crate::metrics::ListedConnection;
 
 /// Serves a connection until it is closed; returns the reason.
 pub(super) async fn run(
@@ -100,6 +101,7 @@ struct ClientConnectionTask<S> {
     stream: S,
     session: Option<Arc<SaslSession>>,
     peer: Arc<ClientPeer>,
+    listed: ListedConnection,
     network: Arc<SocketServer>,
     frames: RequestFrameReader,
     memory: FrameMemory,
@@ -167,6 +169,7 @@ impl<S: RequestStream> ClientConnectionTask<S> {
         ClientConnectionTask {
             stream,
             session,
+            listed: network.metrics.connections.add(&peer),
             peer,
             frames: RequestFrameReader::new(network.limits.request_bytes_max),
             network,
@@ -412,6 +415,9 @@ impl<S: RequestStream> ClientConnectionTask<S> {
         }
         let (requests, time) = (&self.network.metrics.requests, started.elapsed());
         requests.finished(header.api.key.code(), time, frame_bytes, response_bytes);
+        let sizes_bytes = [frame_bytes, response_bytes];
+        self.listed
+            .count(header.client_id.as_deref(), started + time, sizes_bytes);
         self.network.service.on_completed(&CompletedRequest {
             peer: &self.peer,
             header: &header,

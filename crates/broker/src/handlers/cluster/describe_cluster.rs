@@ -1,9 +1,10 @@
-//! DescribeCluster: the brokers and the controller.
+//! DescribeCluster: the brokers and the controller, and on request the client connections of this broker.
 
 use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::connection_report::CONNECTION_REPORT_TAG;
 use ottla_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use ottla_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, StrBytes};
 
@@ -41,6 +42,20 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeClusterRequest) 
             } else {
                 0
             };
+    }
+    if request
+        .unknown_tagged_fields
+        .contains_key(&CONNECTION_REPORT_TAG)
+    {
+        if call.is_authorized(Operation::Describe, AclResource::Cluster) {
+            let report = serde_json::to_vec(&call.broker.metrics.connections.report());
+            let report = report.expect("a report is made of texts and numbers");
+            response
+                .unknown_tagged_fields
+                .insert(CONNECTION_REPORT_TAG, report.into());
+        } else {
+            response.error_code = ErrorCode::ClusterAuthorizationFailed.code();
+        }
     }
     Access::open(Open::ToEverybody).now(response)
 }

@@ -52,7 +52,18 @@ fn epoch_end(
 ) -> Result<EpochEnd, ErrorCode> {
     let replica = leader_by_name(call, image, topic, requested.partition)?;
     check_epoch(&replica, known_epoch(requested.current_leader_epoch))?;
-    Ok(replica
-        .partition
-        .epoch_end(LeaderEpoch(requested.leader_epoch)))
+    let (partition, epoch) = (&replica.partition, LeaderEpoch(requested.leader_epoch));
+    if epoch == LeaderEpoch(0) {
+        // Programs store 0 for an unknown epoch, which works with Kafka because its first epoch is 0. Ours is at least 1.
+        let first = partition
+            .log()
+            .epoch_for_offset(partition.watermarks().log_start_offset);
+        if first > epoch {
+            return Ok(EpochEnd {
+                epoch,
+                ..partition.epoch_end(first)
+            });
+        }
+    }
+    Ok(partition.epoch_end(epoch))
 }

@@ -88,3 +88,49 @@ async fn the_coordinator_reports_the_lag_in_partitions_that_others_lead() {
     let series = "ottla_group_lag_records{group=\"g\",topic=\"t\",partition=\"0\"}";
     until(coordinator, series, Some(1.0)).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_coordinator_reports_partitions_that_it_does_not_host_and_those_without_a_commit() {
+    let settings = |_| {
+        vec![
+            "ottla.group.lag.interval.ms=100".to_owned(),
+            "default.replication.factor=1".to_owned(),
+        ]
+    };
+    let nodes = start_three_with(settings).await;
+    let id = nodes[0].client().await.create("t", 6, &[]).await;
+    let request = FindCoordinatorRequest::default().with_key(text("g"));
+    nodes[0].client().await.request(3, &request).await;
+    // Only the leader accepts the records, and only the coordinator accepts the offset.
+    let mut coordinator = &nodes[0];
+    for partition in 0..6 {
+        let (mut is_written, mut is_committed) = (false, partition == 5);
+        for node in nodes.iter().cycle() {
+            let mut client = node.client().await;
+            if !is_written {
+                let produced = client
+                    .produce("t", partition, batch(&["a", "b", "c"]))
+                    .await;
+                is_written = produced.error_code == 0;
+            } else if !is_committed {
+                let committed = client.request(9, &commit("t", id, partition, 1)).await;
+                (is_committed, coordinator) =
+                    (committed.topics[0].partitions[0].error_code == 0, node);
+            } else {
+                break;
+            }
+        }
+    }
+    for partition in 0..5 {
+        let labels = format!("{{group=\"g\",topic=\"t\",partition=\"{partition}\"}}");
+        until(
+            coordinator,
+            &format!("ottla_group_lag_records{labels}"),
+            Some(2.0),
+        )
+        .await;
+    }
+    let series = "ottla_group_uncommitted_partition_records{group=\"g\",topic=\"t\"}";
+    until(coordinator, series, Some(3.0)).await;
+    until(coordinator, "ottla_group_lag_unknown_partitions", Some(0.0)).await;
+}

@@ -150,6 +150,8 @@ async fn an_epoch_ends_where_the_log_ends_or_the_next_begins() {
         epoch_end(&mut client, "t", 0, -1, second + 9).await,
         ("NONE", -1, -1)
     );
+    // Epoch 0, which programs store for an unknown epoch, ends where the first epoch ends.
+    assert_eq!(epoch_end(&mut client, "t", 0, -1, 0).await, ("NONE", 0, 2));
     let fenced = epoch_end(&mut client, "t", 0, first, first).await;
     assert_eq!(fenced, ("FENCED_LEADER_EPOCH", -1, -1));
     let unknown = epoch_end(&mut client, "nope", 0, -1, first).await;

@@ -1,0 +1,46 @@
+//! Finds the schema that a key or a value refers to.
+
+use ottla_metadata::registry::{DEFAULT_CONTEXT, RegistryState, SchemaKey, SubjectName};
+use ottla_schema::{RecordPart, SchemaName};
+
+use super::rights::SubjectRights;
+
+/// The subject of this part of a topic's records, or the one that it is an alias of.
+pub fn subject_of(registry: &RegistryState, topic: &str, part: RecordPart) -> SubjectName {
+    let name = [topic, part.name()].join("-");
+    registry.resolve_alias(SubjectName::parse(&name, DEFAULT_CONTEXT))
+}
+
+/// A schema that the caller may not read looks as if it did not exist.
+pub fn readable_schema_key(
+    rights: SubjectRights<'_>,
+    registry: &RegistryState,
+    topic: &str,
+    part: RecordPart,
+    name: SchemaName,
+) -> Option<SchemaKey> {
+    let may_read = |key: &SchemaKey| rights.may_read_schema(registry, key);
+    match name {
+        SchemaName::Id(id) => {
+            Some(key_of_id(registry, &subject_of(registry, topic, part), id)).filter(may_read)
+        }
+        SchemaName::Guid(guid) => registry
+            .keys_with_guid(guid)
+            .find(|it| may_read(it))
+            .cloned(),
+    }
+}
+
+/// Each context counts its own ids. That of the topic's subject comes first, then one with a subject of the same name.
+fn key_of_id(registry: &RegistryState, subject: &SubjectName, id: i32) -> SchemaKey {
+    let own = SchemaKey::new(subject.context(), id);
+    if registry.schema(&own).is_some() {
+        return own;
+    }
+    let mut others = registry.contexts().map(|it| SchemaKey::new(it, id));
+    let found = others.find(|key| {
+        let mut versions = registry.versions_with(key);
+        versions.any(|it| it.0.name() == subject.name())
+    });
+    found.unwrap_or(own)
+}

@@ -1,0 +1,110 @@
+//! The open client connections and their traffic, for `ottla cluster connections`.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
+
+use ottla_protocol::connection_report::{
+    ConnectionReport, REPORTED_CONNECTIONS_MAX, ReportedConnection,
+};
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::server::ClientPeer;
+
+const CLIENT_ID_CHARACTERS_MAX: usize = 200;
+
+/// It has one entry for each open connection, so the limits on connections bound it.
+#[derive(Default)]
+pub struct ClientConnections(Arc<Mutex<BTreeMap<u64, Arc<ConnectionTraffic>>>>);
+
+struct ConnectionTraffic {
+    peer: Arc<ClientPeer>,
+    opened: Instant,
+    client_id: OnceLock<Option<String>>,
+    /// The time of the last response, counted from `opened`.
+    answered_ms: AtomicU64,
+    requests: AtomicU64,
+    request_bytes: AtomicU64,
+    response_bytes: AtomicU64,
+}
+
+/// A connection's entry, which is removed when this is dropped.
+pub(crate) struct ListedConnection {
+    all: ClientConnections,
+    traffic: Arc<ConnectionTraffic>,
+}
+
+impl ClientConnections {
+    pub(crate) fn add(&self, peer: &Arc<ClientPeer>) -> ListedConnection {
+        let traffic = Arc::new(ConnectionTraffic {
+            peer: Arc::clone(peer),
+            opened: Instant::now(),
+            client_id: OnceLock::new(),
+            answered_ms: AtomicU64::new(0),
+            requests: AtomicU64::new(0),
+            request_bytes: AtomicU64::new(0),
+            response_bytes: AtomicU64::new(0),
+        });
+        self.0
+            .lock()
+            .insert(peer.connection_id, Arc::clone(&traffic));
+        let all = ClientConnections(Arc::clone(&self.0));
+        ListedConnection { all, traffic }
+    }
+
+    pub fn report(&self) -> ConnectionReport {
+        let (listed, count) = {
+            let all = self.0.lock();
+            let listed = all.values().take(REPORTED_CONNECTIONS_MAX).cloned();
+            (Vec::from_iter(listed), all.len())
+        };
+        ConnectionReport {
+            omitted: count - listed.len(),
+            connections: listed.iter().map(|it| it.report()).collect(),
+        }
+    }
+}
+
+impl ConnectionTraffic {
+    fn report(&self) -> ReportedConnection {
+        let age_ms = self.opened.elapsed().as_millis() as u64;
+        let (software_name, software_version) = self.peer.software.get();
+        ReportedConnection {
+            address: self.peer.address.to_string(),
+            listener: self.peer.listener.to_string(),
+            principal: self.peer.principal.to_string(),
+            client_id: self.client_id.get().cloned().flatten(),
+            software_name: software_name.to_owned(),
+            software_version: software_version.to_owned(),
+            age_ms,
+            idle_ms: age_ms.saturating_sub(self.answered_ms.load(Relaxed)),
+            requests: self.requests.load(Relaxed),
+            request_bytes: self.request_bytes.load(Relaxed),
+            response_bytes: self.response_bytes.load(Relaxed),
+        }
+    }
+}
+
+impl ListedConnection {
+    /// Counts a request that was completed at `now`, with the sizes of the request and of its response.
+    pub(crate) fn count(&self, client_id: Option<&str>, now: Instant, sizes_bytes: [usize; 2]) {
+        let traffic = &*self.traffic;
+        let shortened = |id: &str| id.chars().take(CLIENT_ID_CHARACTERS_MAX).collect();
+        traffic.client_id.get_or_init(|| client_id.map(shortened));
+        let answered_ms = now.duration_since(traffic.opened).as_millis() as u64;
+        traffic.answered_ms.store(answered_ms, Relaxed);
+        // Only the connection's task writes, so no atomic addition is needed.
+        let add = |to: &AtomicU64, more: usize| to.store(to.load(Relaxed) + more as u64, Relaxed);
+        add(&traffic.requests, 1);
+        add(&traffic.request_bytes, sizes_bytes[0]);
+        add(&traffic.response_bytes, sizes_bytes[1]);
+    }
+}
+
+impl Drop for ListedConnection {
+    fn drop(&mut self) {
+        self.all.0.lock().remove(&self.traffic.peer.connection_id);
+    }
+}
