@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use ottla_security::secret::Secret;
+
 use crate::address::Address;
 use crate::backoff::Backoff;
 use crate::security::SecuritySettings;
@@ -29,6 +31,10 @@ pub struct ClientConfig {
     pub response_bytes_max: usize,
     /// TLS and SASL (`security.protocol`, `ssl.…`, `sasl.…`).
     pub security: SecuritySettings,
+    /// The schema registry's URL (`schema.registry.url`).
+    pub registry_url: Option<String>,
+    /// The user and password for the registry, separated by a colon (`basic.auth.user.info`).
+    pub registry_user_info: Option<Secret>,
     /// Seed of all random numbers; `None` takes one from the system.
     pub seed: Option<u64>,
 }
@@ -50,6 +56,8 @@ impl ClientConfig {
             metadata_age_max: Duration::from_secs(300),
             response_bytes_max: crate::limits::RESPONSE_BYTES_MAX,
             security: SecuritySettings::default(),
+            registry_url: None,
+            registry_user_info: None,
             seed: None,
         }
     }
@@ -70,6 +78,10 @@ impl ClientConfig {
             "retry.backoff.ms" => self.backoff.initial = milliseconds(name, value)?,
             "retry.backoff.max.ms" => self.backoff.max = milliseconds(name, value)?,
             "metadata.max.age.ms" => self.metadata_age_max = milliseconds(name, value)?,
+            "schema.registry.url" => self.registry_url = Some(value.trim().to_owned()),
+            "basic.auth.user.info" | "schema.registry.basic.auth.user.info" => {
+                self.registry_user_info = Some(Secret::new(value));
+            }
             _ => return self.security.set(name, value),
         }
         Ok(true)

@@ -1,7 +1,7 @@
 //! A small Kafka client for the command line, the console, tests and benchmarks.
 //!
 //! The client works with Ottla and with Apache Kafka. It is not intended for applications: it joins groups only
-//! with the consumer protocol, and does not support transactions. The modules, in reading order:
+//! with the consumer and share protocols, and does not support transactions. The modules, in reading order:
 //!
 //! - [`address`], [`config`], [`error`] and [`limits`] define shared types, settings and limits.
 //! - [`security`] sets up TLS and SASL.

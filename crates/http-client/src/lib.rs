@@ -14,6 +14,6 @@ mod transport;
 
 pub use error::HttpError;
 pub use request::{
-    AuthorizationRequest, HeaderValue, Url, ask_authorization_server, fetch, is_encrypted,
-    is_loopback, parse_url, post_json, transfer,
+    AuthorizationRequest, HeaderValue, Method, StatusCode, Url, ask_authorization_server, fetch,
+    is_encrypted, is_loopback, parse_url, post_json, transfer, transfer_json,
 };

@@ -13,7 +13,8 @@ pub use hyper::Uri as Url;
 pub use hyper::header::HeaderValue;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use hyper::http::uri::Scheme;
-use hyper::{Method, Request, Response, StatusCode};
+pub use hyper::{Method, StatusCode};
+use hyper::{Request, Response};
 use ottla_security::tls::ClientConfig;
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
@@ -118,10 +119,34 @@ pub async fn transfer(
     authorization: Option<&HeaderValue>,
     text: Option<String>,
     tls: Option<&Arc<ClientConfig>>,
-    mut take: impl FnMut(StatusCode, &[u8]) -> bool,
+    take: impl FnMut(StatusCode, &[u8]) -> bool,
 ) -> Result<StatusCode, HttpError> {
     let body = text.map(|text| (text, "text/plain; charset=utf-8"));
-    let request = request(url, authorization.cloned(), body)?;
+    receive(request(url, authorization.cloned(), body)?, tls, take).await
+}
+
+/// Like [`transfer`], with any method and a JSON document as the body.
+///
+/// # Errors
+/// See [`HttpError`].
+pub async fn transfer_json(
+    (method, url): (Method, &Url),
+    authorization: Option<&HeaderValue>,
+    json: Option<String>,
+    tls: Option<&Arc<ClientConfig>>,
+    take: impl FnMut(StatusCode, &[u8]) -> bool,
+) -> Result<StatusCode, HttpError> {
+    let body = json.map(|json| (json, "application/json"));
+    let mut request = request(url, authorization.cloned(), body)?;
+    *request.method_mut() = method;
+    receive(request, tls, take).await
+}
+
+async fn receive(
+    request: Request<Bytes>,
+    tls: Option<&Arc<ClientConfig>>,
+    mut take: impl FnMut(StatusCode, &[u8]) -> bool,
+) -> Result<StatusCode, HttpError> {
     let sending = async {
         let mut response = send(request, Route::Direct, tls).await?;
         while let Some(frame) = response.frame().await {

@@ -12,8 +12,9 @@ use parking_lot::Mutex;
 
 use super::Admin;
 use crate::client::LeaderResponse;
+use crate::consumer::batch_filter::{AbortedTransactionStart, BatchFilter};
 use crate::error::ClientError;
-use crate::partition::TopicPartition;
+use crate::partition::{IsolationLevel, TopicPartition};
 use crate::producer::init_producer_id;
 use crate::wire::{Request, str_bytes};
 
@@ -27,6 +28,18 @@ pub struct ReadBatches {
     /// Whole batches, also those of markers and of aborted transactions. The first may begin before the offset.
     pub batches: Vec<Batch>,
     pub high_watermark: Offset,
+    /// Only a read with `read_committed` has them.
+    aborted: Vec<AbortedTransactionStart>,
+}
+
+/// What has become of the transaction that wrote a batch.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum TransactionOutcome {
+    NotTransactional,
+    Committed,
+    Aborted,
+    /// This transaction, or one that began before it, is still open. Brokers do not tell which.
+    Undecided,
 }
 
 #[derive(Clone, Debug)]
@@ -45,7 +58,52 @@ impl Admin<'_> {
         partition: &TopicPartition,
         from: Offset,
     ) -> Result<ReadBatches, ClientError> {
-        self.read_up_to(partition, from, READ_BYTES_MAX).await
+        self.read_up_to(
+            partition,
+            from,
+            READ_BYTES_MAX,
+            IsolationLevel::ReadUncommitted,
+        )
+        .await
+    }
+
+    /// Like [`read_batches`](Self::read_batches), with the outcome of each batch. If there are transactions, it reads
+    /// twice, because only a read with `read_committed` learns which were aborted.
+    pub async fn read_batches_with_outcomes(
+        &self,
+        partition: &TopicPartition,
+        from: Offset,
+    ) -> Result<Vec<(Batch, TransactionOutcome)>, ClientError> {
+        let mut read = self.read_batches(partition, from).await?;
+        let mut stable = None;
+        if read
+            .batches
+            .iter()
+            .any(|it| it.header.attributes.is_transactional())
+        {
+            let isolation = IsolationLevel::ReadCommitted;
+            let again = self
+                .read_up_to(partition, from, READ_BYTES_MAX, isolation)
+                .await?;
+            if !again.batches.is_empty() {
+                (read.batches, stable) = (
+                    again.batches,
+                    Some(BatchFilter::new(isolation, again.aborted)),
+                );
+            }
+        }
+        let with_outcome = |batch: Batch| {
+            let outcome = match stable.as_mut().map(|it| it.is_visible(&batch)) {
+                _ if !batch.header.attributes.is_transactional() => {
+                    TransactionOutcome::NotTransactional
+                }
+                Some(true) => TransactionOutcome::Committed,
+                Some(false) => TransactionOutcome::Aborted,
+                None => TransactionOutcome::Undecided,
+            };
+            (batch, outcome)
+        };
+        Ok(read.batches.into_iter().map(with_outcome).collect())
     }
 
     /// Like [`read_batches`](Self::read_batches), but at most one.
@@ -54,7 +112,8 @@ impl Admin<'_> {
         partition: &TopicPartition,
         from: Offset,
     ) -> Result<ReadBatches, ClientError> {
-        self.read_up_to(partition, from, 1).await
+        self.read_up_to(partition, from, 1, IsolationLevel::ReadUncommitted)
+            .await
     }
 
     async fn read_up_to(
@@ -62,6 +121,7 @@ impl Admin<'_> {
         partition: &TopicPartition,
         from: Offset,
         bytes_max: i32,
+        isolation: IsolationLevel,
     ) -> Result<ReadBatches, ClientError> {
         let asked = FetchPartition::default()
             .with_partition(partition.partition)
@@ -72,6 +132,7 @@ impl Admin<'_> {
             .with_partitions(vec![asked]);
         let request = &FetchRequest::default()
             .with_replica_id(BrokerId(-1))
+            .with_isolation_level(isolation.code())
             .with_max_bytes(bytes_max)
             .with_topics(vec![topic]);
         self.on_leader(partition, |leader| async move {
@@ -79,7 +140,14 @@ impl Admin<'_> {
             let found = response.responses.into_iter().flat_map(|it| it.partitions);
             let results = found.map(|it| {
                 let read = as_result(it.error_code).and_then(|()| {
+                    let aborted = it.aborted_transactions.iter().flatten().map(|it| {
+                        AbortedTransactionStart {
+                            producer_id: it.producer_id.0,
+                            first_offset: Offset(it.first_offset),
+                        }
+                    });
                     Ok(ReadBatches {
+                        aborted: aborted.collect(),
                         batches: whole_batches(Batches(it.records.unwrap_or_default()))?,
                         high_watermark: Offset(it.high_watermark),
                     })
@@ -143,7 +211,7 @@ impl Admin<'_> {
         })
     }
 
-    async fn on_leader<T, F: Future<Output = LeaderResponse<T>>>(
+    pub(super) async fn on_leader<T, F: Future<Output = LeaderResponse<T>>>(
         &self,
         partition: &TopicPartition,
         ask: impl Fn(NodeId) -> F,
@@ -174,7 +242,7 @@ impl Admin<'_> {
     }
 }
 
-fn as_result(error_code: i16) -> Result<(), ErrorCode> {
+pub(super) fn as_result(error_code: i16) -> Result<(), ErrorCode> {
     match ErrorCode::from_code(error_code) {
         ErrorCode::None => Ok(()),
         code => Err(code),
@@ -197,7 +265,7 @@ fn is_rejection(error: &ClientError) -> bool {
 }
 
 /// Kafka cuts off the last batch at the size limit.
-fn whole_batches(batches: Batches) -> Result<Vec<Batch>, ErrorCode> {
+pub(crate) fn whole_batches(batches: Batches) -> Result<Vec<Batch>, ErrorCode> {
     let whole = batches.take_while(|it| !matches!(it, Err(BatchError::Truncated { .. })));
     let checked = whole.map(|it| it.and_then(|batch| batch.verify_crc().map(|()| batch)));
     checked

@@ -1,5 +1,6 @@
 //! Describing the cluster and its brokers.
 
+use ottla_protocol::connection_report::{CONNECTION_REPORT_TAG, ConnectionReport};
 use ottla_protocol::messages::DescribeClusterRequest;
 use ottla_protocol::{ErrorCode, NodeId};
 
@@ -22,6 +23,27 @@ pub struct DescribedBroker {
 }
 
 impl Admin<'_> {
+    /// Asks a broker once for its client connections. Returns `None` if it does not report them, like Kafka.
+    pub async fn describe_connections(
+        &self,
+        node: NodeId,
+    ) -> Result<Option<ConnectionReport>, ClientError> {
+        let build = |_| {
+            DescribeClusterRequest::default()
+                .with_unknown_tagged_field(CONNECTION_REPORT_TAG, bytes::Bytes::new())
+        };
+        let response = self.client.send_to_node(node, build).await?;
+        let subject = format!("the connections of broker {node}");
+        super::authorization::check(
+            subject,
+            response.error_code,
+            None,
+            "DESCRIBE on the cluster",
+        )?;
+        let report = response.unknown_tagged_fields.get(&CONNECTION_REPORT_TAG);
+        Ok(report.and_then(|json| serde_json::from_slice(json).ok()))
+    }
+
     /// Describes the cluster, with its fenced brokers if the broker can list them.
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, ClientError> {
         let build = |version| {

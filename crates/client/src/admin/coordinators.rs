@@ -10,6 +10,7 @@ use crate::error::ClientError;
 use crate::wire::{Request, str_bytes};
 
 const KEY_TYPE_GROUP: i8 = 0;
+const KEY_TYPE_TRANSACTION: i8 = 1;
 /// The first version of FindCoordinator that takes several keys.
 const FIRST_WITH_KEYS: i16 = 4;
 /// The newest version that both sides support.
@@ -22,16 +23,35 @@ impl Admin<'_> {
     }
 
     async fn find_coordinator_once(&self, group: &str) -> Result<BrokerNode, ClientError> {
+        self.coordinator_of(KEY_TYPE_GROUP, group, subject(group))
+            .await
+    }
+
+    /// Asks once.
+    pub(super) async fn find_transaction_coordinator(
+        &self,
+        id: &str,
+    ) -> Result<BrokerNode, ClientError> {
+        self.coordinator_of(KEY_TYPE_TRANSACTION, id, format!("transactional ID {id}"))
+            .await
+    }
+
+    async fn coordinator_of(
+        &self,
+        key_type: i8,
+        key: &str,
+        subject: String,
+    ) -> Result<BrokerNode, ClientError> {
         let build = |version| {
-            let request = FindCoordinatorRequest::default().with_key_type(KEY_TYPE_GROUP);
+            let request = FindCoordinatorRequest::default().with_key_type(key_type);
             if version < FIRST_WITH_KEYS {
-                request.with_key(str_bytes(group))
+                request.with_key(str_bytes(key))
             } else {
-                request.with_coordinator_keys(vec![str_bytes(group)])
+                request.with_coordinator_keys(vec![str_bytes(key)])
             }
         };
         let response = self.client.send_to_any_node(build).await?;
-        let found = one_coordinator(response, group)?;
+        let found = one_coordinator(response, &subject)?;
         match ErrorCode::from_code(found.error_code) {
             ErrorCode::None => Ok(BrokerNode::new(
                 found.node_id,
@@ -39,8 +59,8 @@ impl Admin<'_> {
                 found.port,
                 None,
             )),
-            code => Err(rejected(
-                group,
+            code => Err(ClientError::rejected(
+                subject,
                 code,
                 found.error_message.as_ref().map(|text| text.as_str()),
             )),
@@ -77,12 +97,12 @@ impl Admin<'_> {
 /// The coordinator from a response about one group, in the form of the newer versions.
 fn one_coordinator(
     response: FindCoordinatorResponse,
-    group: &str,
+    subject: &str,
 ) -> Result<Coordinator, ClientError> {
     if response.coordinators.is_empty() && response.host.is_empty() && response.error_code == 0 {
         return Err(ClientError::Incomplete {
             api: "FindCoordinator",
-            subject: subject(group),
+            subject: subject.to_owned(),
         });
     }
     let legacy = Coordinator::default()

@@ -4,8 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_protocol::disk_report::{DISK_REPORT_TAG, DiskReport};
+use ottla_protocol::messages::alter_replica_log_dirs_request::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic,
+};
 use ottla_protocol::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsResult};
-use ottla_protocol::messages::{DescribeLogDirsRequest, TopicName};
+use ottla_protocol::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, TopicName};
 use ottla_protocol::store_report::{STORE_REPORT_TAG, StoreReport};
 use ottla_protocol::{ErrorCode, NodeId};
 
@@ -76,6 +79,32 @@ impl Admin<'_> {
         let response = self.client.send_to_node(node, build).await?;
         let report = response.unknown_tagged_fields.get(&STORE_REPORT_TAG);
         Ok(report.and_then(|json| serde_json::from_slice(json).ok()))
+    }
+
+    /// Starts to move a broker's replica to another of its log directories.
+    pub async fn move_to_log_dir(
+        &self,
+        node: NodeId,
+        partition: &TopicPartition,
+        path: &str,
+    ) -> Result<(), ClientError> {
+        let topic = AlterReplicaLogDirTopic::default()
+            .with_name(TopicName(str_bytes(&partition.topic)))
+            .with_partitions(vec![partition.partition]);
+        let directory = AlterReplicaLogDir::default()
+            .with_path(str_bytes(path))
+            .with_topics(vec![topic]);
+        let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![directory]);
+        let response = self.client.send_to_node(node, |_| request.clone()).await?;
+        let subject = format!("{partition} on broker {node}");
+        let mut results = response.results.iter().flat_map(|it| &it.partitions);
+        match results.next() {
+            Some(result) => check(subject, result.error_code, None, "ALTER on the cluster"),
+            None => Err(ClientError::Incomplete {
+                api: "AlterReplicaLogDirs",
+                subject,
+            }),
+        }
     }
 
     async fn log_dirs(

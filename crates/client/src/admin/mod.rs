@@ -20,6 +20,7 @@
 //! - `assignment`: the assignment of a group member;
 //! - `group_offsets`: read, commit and delete offsets of a group;
 //! - `readers`: find the groups that read a topic;
+//! - `transactions`: list, describe and abort transactions;
 //! - `users`, `acls`, `delegation_tokens`, `quotas`: security;
 //! - `authorization`: the errors of these four;
 //! - `permissions`: the operations that this client is allowed.
@@ -50,13 +51,15 @@ mod records;
 mod recovery;
 mod share_groups;
 mod topics;
+mod transactions;
 mod users;
 
 #[cfg(test)]
 mod tests;
 
 pub use acls::{AclBinding, AclBindingFilter};
-pub use batches::{AppendFailure, ReadBatches};
+pub(crate) use batches::whole_batches;
+pub use batches::{AppendFailure, ReadBatches, TransactionOutcome};
 pub use cluster::{ClusterDescription, DescribedBroker};
 pub use configs::{
     AlterConfigOp, ConfigEntry, ConfigOperation, ConfigResource, ConfigSource, ConfigSynonym,
@@ -76,4 +79,5 @@ pub use readers::TopicReaders;
 pub use reassignments::{OngoingReassignment, PartitionReassignment};
 pub use share_groups::{SHARE_GROUP, ShareOffset};
 pub use topics::{CreateTopicResult, NewPartitions, NewTopic};
+pub use transactions::{ActiveProducer, TransactionDescription, TransactionListing};
 pub use users::{PasswordChange, ScramAlteration, ScramUser};

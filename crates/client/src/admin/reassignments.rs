@@ -1,10 +1,11 @@
 //! Partition reassignments and preferred leader elections.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
+use ottla_protocol::messages::elect_leaders_request::TopicPartitions;
 use ottla_protocol::messages::{
     AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest,
     ListPartitionReassignmentsRequest, TopicName,
@@ -13,7 +14,9 @@ use ottla_protocol::placement::{PLACEMENT_TAG, PlacementReport};
 use ottla_protocol::{ErrorCode, NodeId};
 
 use super::Admin;
+use super::group_offsets::by_topic;
 use crate::error::ClientError;
+use crate::partition::TopicPartition;
 use crate::wire::str_bytes;
 
 /// The replicas that a partition is to have.
@@ -21,7 +24,7 @@ use crate::wire::str_bytes;
 pub struct PartitionReassignment {
     pub topic: String,
     pub partition: i32,
-    /// The new replicas, preferred leader first.
+    /// The new replicas, preferred leader first. If there are none, an ongoing reassignment is canceled.
     pub replicas: Vec<NodeId>,
 }
 
@@ -30,6 +33,9 @@ pub struct PartitionReassignment {
 pub struct OngoingReassignment {
     pub topic: String,
     pub partition: i32,
+    /// The old and the new replicas together.
+    pub replicas: Vec<NodeId>,
+    pub adding: Vec<NodeId>,
     /// Replicas that are being removed.
     pub removing: Vec<NodeId>,
 }
@@ -97,6 +103,8 @@ impl Admin<'_> {
             topic.partitions.iter().map(|one| OngoingReassignment {
                 topic: topic.name.to_string(),
                 partition: one.partition_index,
+                replicas: one.replicas.iter().map(|id| NodeId(id.0)).collect(),
+                adding: one.adding_replicas.iter().map(|id| NodeId(id.0)).collect(),
                 removing: one
                     .removing_replicas
                     .iter()
@@ -131,9 +139,31 @@ impl Admin<'_> {
     /// Elects the preferred leaders of all partitions. Returns how many leaders have changed, and the errors of the
     /// partitions whose election failed.
     pub async fn elect_preferred_leaders(&self) -> Result<(usize, Vec<ClientError>), ClientError> {
+        self.elect(None).await
+    }
+
+    /// The same for these partitions.
+    pub async fn elect_preferred_leaders_of(
+        &self,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Result<(usize, Vec<ClientError>), ClientError> {
+        let topics = by_topic(partitions.iter().map(|it| (it, ())))
+            .into_iter()
+            .map(|(name, numbers)| {
+                TopicPartitions::default()
+                    .with_topic(TopicName(str_bytes(name)))
+                    .with_partitions(numbers.iter().map(|it| it.0).collect())
+            });
+        self.elect(Some(topics.collect())).await
+    }
+
+    async fn elect(
+        &self,
+        topics: Option<Vec<TopicPartitions>>,
+    ) -> Result<(usize, Vec<ClientError>), ClientError> {
         let build = |_| {
             ElectLeadersRequest::default()
-                .with_topic_partitions(None)
+                .with_topic_partitions(topics.clone())
                 .with_timeout_ms(self.broker_timeout_ms())
         };
         let attempt = |_| async {
@@ -169,7 +199,7 @@ fn reassignable(one: &PartitionReassignment) -> ReassignableTopic {
     let replicas = one.replicas.iter().map(|id| BrokerId(id.0)).collect();
     let partition = ReassignablePartition::default()
         .with_partition_index(one.partition)
-        .with_replicas(Some(replicas));
+        .with_replicas((!one.replicas.is_empty()).then_some(replicas));
     ReassignableTopic::default()
         .with_name(TopicName(str_bytes(&one.topic)))
         .with_partitions(vec![partition])

@@ -12,13 +12,13 @@ use crate::partition::IsolationLevel;
 
 /// An aborted transaction: its producer and its first offset.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct AbortedTransactionStart {
-    pub(super) producer_id: i64,
-    pub(super) first_offset: Offset,
+pub(crate) struct AbortedTransactionStart {
+    pub(crate) producer_id: i64,
+    pub(crate) first_offset: Offset,
 }
 
 /// Decides for the batches of one response, in order, whether they are visible.
-pub(super) struct BatchFilter {
+pub(crate) struct BatchFilter {
     isolation: IsolationLevel,
     /// Aborted transactions that begin later, in order of their first offsets.
     ahead: VecDeque<AbortedTransactionStart>,
@@ -27,7 +27,7 @@ pub(super) struct BatchFilter {
 }
 
 impl BatchFilter {
-    pub(super) fn new(
+    pub(crate) fn new(
         isolation: IsolationLevel,
         mut aborted: Vec<AbortedTransactionStart>,
     ) -> Self {
@@ -40,7 +40,7 @@ impl BatchFilter {
     }
 
     /// Whether the next batch is visible.
-    pub(super) fn is_visible(&mut self, batch: &Batch) -> bool {
+    pub(crate) fn is_visible(&mut self, batch: &Batch) -> bool {
         let header = &batch.header;
         while let Some(aborted) = self
             .ahead

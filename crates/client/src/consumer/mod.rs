@@ -2,6 +2,7 @@
 //!
 //! - `handle`: the consumer;
 //! - `group`: a consumer whose partitions a group assigns;
+//! - `share`: a member of a share group;
 //! - `config`, `error`: settings and errors;
 //! - `fetched`: the records of one partition from one fetch;
 //! - `batch_filter`: which batches are visible, considering transactions. Pure;
@@ -10,7 +11,7 @@
 //! - `fetcher`: the task that fetches ahead;
 //! - `single_fetch`: one fetch, for callers that keep the positions themselves.
 
-mod batch_filter;
+pub(crate) mod batch_filter;
 mod config;
 mod cursor;
 mod error;
@@ -19,6 +20,7 @@ mod fetcher;
 mod group;
 mod handle;
 mod request;
+mod share;
 mod single_fetch;
 
 #[cfg(test)]
@@ -29,4 +31,5 @@ pub use error::ConsumerError;
 pub use fetched::{FetchedRecords, FetchedRecordsIter};
 pub use group::{GroupConsumer, GroupConsumerError};
 pub use handle::Consumer;
+pub use share::{AcknowledgeType, AcquiredRecords, ShareConsumer};
 pub use single_fetch::{FetchOutcome, PartitionFetch};

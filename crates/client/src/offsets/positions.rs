@@ -6,6 +6,7 @@ use ottla_protocol::{ErrorCode, Offset};
 
 use crate::admin::{GroupDescription, ListedOffset, SHARE_GROUP, ShareOffset};
 use crate::client::PerPartition;
+use crate::text::quantities::counted;
 use crate::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -13,6 +14,8 @@ pub struct GroupPosition {
     pub partition: TopicPartition,
     /// Of a share group, the start offset.
     pub committed: Option<Offset>,
+    /// The log start offset. It is looked up only if there is no committed offset.
+    pub log_start: Option<Offset>,
     /// The log end offset; `None` if the leader did not return it.
     pub end: Option<Offset>,
     /// The lag of a share group, which does not count the records after the start offset that are finished.
@@ -25,12 +28,65 @@ impl GroupPosition {
         self.share_lag
             .or_else(|| Some(self.end?.saturating_sub(self.committed?)))
     }
+
+    /// The records in the partition, if the group has no committed offset in it.
+    pub fn uncommitted_records(&self) -> Option<i64> {
+        let records = self.end?.saturating_sub(self.log_start?).max(0);
+        self.committed.is_none().then_some(records)
+    }
 }
 
-/// The total lag of all partitions where it is known.
-pub fn total_lag(positions: &[GroupPosition]) -> i64 {
-    let lags = positions.iter().filter_map(GroupPosition::lag);
-    lags.fold(0, |total, lag| total.saturating_add(lag.max(0)))
+/// The sum of a group's lags, and what the sum leaves out.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct TotalLag {
+    /// The sum of the lags that are known.
+    pub records: i64,
+    /// Partitions that have records, but no committed offset.
+    pub uncommitted_partitions: usize,
+    pub uncommitted_records: i64,
+    /// Partitions whose leader did not respond.
+    pub unknown_partitions: usize,
+}
+
+impl TotalLag {
+    pub fn of(positions: &[GroupPosition]) -> TotalLag {
+        let mut total = TotalLag::default();
+        for position in positions {
+            match (position.lag(), position.uncommitted_records()) {
+                (Some(lag), _) => total.records = total.records.saturating_add(lag.max(0)),
+                (None, Some(0)) => {}
+                (None, Some(records)) => {
+                    total.uncommitted_partitions += 1;
+                    total.uncommitted_records = total.uncommitted_records.saturating_add(records);
+                }
+                (None, None) => total.unknown_partitions += 1,
+            }
+        }
+        total
+    }
+
+    pub fn is_partial(&self) -> bool {
+        self.uncommitted_partitions + self.unknown_partitions > 0
+    }
+
+    /// What the sum leaves out, such as `5 partitions without a committed offset hold 16960 records`.
+    pub fn omissions(&self) -> Option<String> {
+        let (uncommitted, unknown) = (self.uncommitted_partitions, self.unknown_partitions);
+        let parts = [
+            (uncommitted > 0).then(|| {
+                let verb = if uncommitted == 1 { "holds" } else { "hold" };
+                let (partitions, records) = (
+                    counted(uncommitted, "partition"),
+                    counted(self.uncommitted_records, "record"),
+                );
+                format!("{partitions} without a committed offset {verb} {records}")
+            }),
+            (unknown > 0)
+                .then(|| format!("the lag of {} is unknown", counted(unknown, "partition"))),
+        ];
+        self.is_partial()
+            .then(|| Vec::from_iter(parts.into_iter().flatten()).join(", and "))
+    }
 }
 
 /// The positions in all partitions of the topics that the group reads: those in which it has committed an offset, and
@@ -59,7 +115,16 @@ pub async fn positions(
         partitions.extend(numbers.map(|number| TopicPartition::new(topic.clone(), number)));
     }
     let ends = lookup_offsets(client, &partitions, OffsetSpec::Latest).await;
+    let is_uncommitted = |it: &&TopicPartition| {
+        committed.get(it).is_none_or(|it| it.start.is_none())
+            && ends.get(it).is_some_and(Result::is_ok)
+    };
+    let uncommitted = partitions.iter().filter(is_uncommitted).cloned().collect();
+    let starts = lookup_offsets(client, &uncommitted, OffsetSpec::Earliest).await;
     let position = |partition: TopicPartition| GroupPosition {
+        log_start: starts
+            .get(&partition)
+            .and_then(|it| Some(it.as_ref().ok()?.offset)),
         committed: committed.get(&partition).and_then(|it| it.start),
         share_lag: committed.get(&partition).and_then(|it| it.lag),
         end: ends
@@ -107,4 +172,33 @@ pub async fn lookup_offsets(
     admin
         .list_offsets(questions.collect(), IsolationLevel::ReadUncommitted)
         .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_total_says_what_it_leaves_out() {
+        let position = |committed: Option<i64>, end: Option<i64>| GroupPosition {
+            partition: TopicPartition::new("t", 0),
+            committed: committed.map(Offset),
+            log_start: Some(Offset(2)),
+            end: end.map(Offset),
+            share_lag: None,
+        };
+        let mut all = vec![
+            position(Some(3), Some(10)),
+            position(Some(12), Some(10)),
+            position(None, Some(2)),
+        ];
+        assert_eq!(
+            (TotalLag::of(&all).records, TotalLag::of(&all).omissions()),
+            (7, None)
+        );
+        all.extend([position(None, Some(10)), position(Some(1), None)]);
+        let expected = "1 partition without a committed offset holds 8 records, and the lag of 1 partition is unknown";
+        assert_eq!(TotalLag::of(&all).omissions().unwrap(), expected);
+        assert_eq!(TotalLag::of(&all).records, 7);
+    }
 }

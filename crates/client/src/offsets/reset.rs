@@ -15,6 +15,8 @@ pub struct OffsetReset<'a> {
     client: &'a Client,
     group: &'a str,
     is_share: bool,
+    /// Whether the commit creates the group.
+    pub is_new: bool,
     committed: BTreeMap<TopicPartition, ShareOffset>,
 }
 
@@ -54,8 +56,8 @@ pub enum ResetError {
 impl<'a> OffsetReset<'a> {
     /// A group that does not exist will be a consumer group.
     pub async fn of(client: &'a Client, group: &'a str) -> Result<OffsetReset<'a>, ResetError> {
-        let is_share = match client.admin().describe_group(group).await {
-            Ok(group) if group.state == "Empty" => is_share(&group),
+        let (is_share, is_new) = match client.admin().describe_group(group).await {
+            Ok(group) if group.state == "Empty" => (is_share(&group), false),
             Ok(group) => {
                 return Err(ResetError::HasMembers {
                     members: group.members.len(),
@@ -63,7 +65,7 @@ impl<'a> OffsetReset<'a> {
                     state: group.state,
                 });
             }
-            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => false,
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => (false, true),
             Err(error) => return Err(error.into()),
         };
         Ok(OffsetReset {
@@ -71,6 +73,7 @@ impl<'a> OffsetReset<'a> {
             client,
             group,
             is_share,
+            is_new,
         })
     }
 

@@ -14,7 +14,7 @@ pub enum ResetTarget {
     Earliest,
     Latest,
     Offset(Offset),
-    /// As written behind the `@`.
+    /// As it was written, without `@`.
     Moment(String),
     ShiftBy(i64),
     ByDuration(Duration),
@@ -29,14 +29,21 @@ pub fn parse_to(text: &str) -> Result<ResetTarget, String> {
         "latest" => return Ok(ResetTarget::Latest),
         _ => {}
     }
-    if let Some(moment) = text.strip_prefix('@') {
+    let invalid = || {
+        format!(
+            "\"{text}\" is not earliest, latest, an offset, or a time such as 2026-11-23T10:00:00Z or -2h"
+        )
+    };
+    match text.parse::<i64>() {
+        Ok(offset @ 0..) => Ok(ResetTarget::Offset(Offset(offset))),
+        Ok(_) => Err(invalid()),
         // Whether the time is valid does not depend on the current time.
-        return parse_timestamp(moment, 0).map(|_| ResetTarget::Moment(moment.to_owned()));
+        Err(_) => match parse_timestamp(text, 0) {
+            Ok(_) => Ok(ResetTarget::Moment(text.trim_start_matches('@').to_owned())),
+            Err(why) if text.starts_with('@') => Err(why),
+            Err(_) => Err(invalid()),
+        },
     }
-    let offset = text.parse::<i64>().ok().filter(|&offset| offset >= 0);
-    offset.map(|offset| ResetTarget::Offset(Offset(offset))).ok_or_else(|| {
-        format!("\"{text}\" is not earliest, latest, an offset, or a time such as @2026-11-23T10:00:00Z or @-2h")
-    })
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -111,12 +118,21 @@ impl ResetTarget {
     }
 }
 
+/// The end of a message about an offset that is out of range, if the number may have been meant as a time.
+pub fn time_advice(offset: Offset) -> Option<String> {
+    (offset.0 >= 1_000_000_000)
+        .then(|| "; if you mean a time, write @ and the milliseconds since 1970".to_owned())
+}
+
 /// The offset in the log that is the nearest to the one wanted.
 fn clamp_to_log(known: PartitionOffsets, wanted: Offset) -> ResolvedOffset {
     let offset = wanted.clamp(known.start, known.end.max(known.start));
     let warning = (offset != wanted).then(|| {
         let (start, end) = (known.start, known.end);
-        format!("offset {wanted} is out of range ({start} to {end}): using {offset} instead")
+        let advice = time_advice(wanted).unwrap_or_default();
+        format!(
+            "offset {wanted} is out of range ({start} to {end}): using {offset} instead{advice}"
+        )
     });
     ResolvedOffset { offset, warning }
 }
@@ -177,6 +193,7 @@ mod tests {
         assert_eq!(parse_to("latest"), Ok(ResetTarget::Latest));
         assert_eq!(parse_to("42"), Ok(ResetTarget::Offset(Offset(42))));
         assert_eq!(parse_to("@-2h"), Ok(ResetTarget::Moment("-2h".to_owned())));
+        assert_eq!(parse_to("-2h"), parse_to("@-2h"));
         for wrong in ["", "-1", "@", "@noon", "soon"] {
             assert!(parse_to(wrong).is_err(), "{wrong}");
         }

@@ -17,7 +17,7 @@ pub enum ProducerError {
         limit_bytes: usize,
     },
     /// The record names a partition that the topic does not have.
-    #[error("partition {partition} does not exist: topic {topic} has {partitions} partitions")]
+    #[error("partition {partition} does not exist: topic {topic} has {}", crate::text::quantities::counted(*partitions, "partition"))]
     NoSuchPartition {
         topic: String,
         partition: i32,

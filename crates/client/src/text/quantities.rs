@@ -1,4 +1,4 @@
-//! Numbers with a unit: `10M` is 10,485,760, as in Java's options.
+//! Numbers with a unit: `10M` and `10MiB` are 10,485,760, as in Java's options.
 
 const UNITS: [(char, u64); 4] = [
     ('K', 1 << 10),
@@ -9,11 +9,12 @@ const UNITS: [(char, u64); 4] = [
 
 /// Parses a number that is at least 0, and may have a fraction and a unit.
 pub fn parse_quantity(text: &str) -> Result<f64, String> {
+    let short = text.strip_suffix("iB").unwrap_or(text);
     let unit = UNITS
         .into_iter()
-        .find(|(unit, _)| text.ends_with([*unit, unit.to_ascii_lowercase()]));
+        .find(|(unit, _)| short.ends_with([*unit, unit.to_ascii_lowercase()]));
     let (number, factor) = match unit {
-        Some((_, factor)) => (&text[..text.len() - 1], factor as f64),
+        Some((_, factor)) => (&short[..short.len() - 1], factor as f64),
         None => (text, 1.0),
     };
     let is_plain = number
@@ -23,6 +24,30 @@ pub fn parse_quantity(text: &str) -> Result<f64, String> {
     parsed
         .map(|number| number * factor)
         .ok_or_else(|| format!("\"{text}\" is not a number such as 500, 0.5, 64K, 10M or 1G"))
+}
+
+/// The value of a Kafka config without a unit: `7d` for `retention.ms` becomes `604800000`, and `1G` for
+/// `retention.bytes` becomes `1073741824`. Any other value stays as it is, for the broker to check.
+///
+/// # Errors
+/// The config is a time or a size, and its value is a number with an invalid unit.
+pub fn without_unit(config: &str, value: &str) -> Result<String, String> {
+    let text = value.trim();
+    let has_unit = text.starts_with(|it: char| it.is_ascii_digit())
+        && text.ends_with(|it: char| it.is_ascii_alphabetic());
+    let number = match config.rsplit('.').next() {
+        Some("ms") if has_unit => super::durations::parse_duration(text).map(|it| it.as_millis()),
+        _ if has_unit
+            && (config.split('.').any(|it| it == "bytes")
+                || config.ends_with(".throttled.rate")) =>
+        {
+            parse_quantity(text).map(|it| it as u128)
+        }
+        _ => return Ok(value.to_owned()),
+    };
+    number
+        .map(|it| it.to_string())
+        .map_err(|why| format!("the value of {config} is invalid: {why}"))
 }
 
 /// Formats a number with the largest unit of which it is a multiple.
@@ -57,6 +82,34 @@ pub fn counted(count: impl TryInto<u64>, noun: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_configs_for_times_and_sizes_take_units() {
+        for (config, value, expected) in [
+            ("retention.ms", "7d", "604800000"),
+            ("retention.ms", "7", "7"),
+            ("retention.ms", "-1", "-1"),
+            ("segment.bytes", "1.5K", "1536"),
+            ("max.message.bytes", "2MiB", "2097152"),
+            ("compression.type", "1d", "1d"),
+        ] {
+            assert_eq!(
+                without_unit(config, value).unwrap(),
+                expected,
+                "{config}={value}"
+            );
+        }
+        assert!(
+            without_unit("retention.ms", "1w")
+                .unwrap_err()
+                .ends_with("use ms, s, m, h or d")
+        );
+        assert!(
+            without_unit("retention.bytes", "1GB")
+                .unwrap_err()
+                .ends_with("10M or 1G")
+        );
+    }
 
     #[test]
     fn units_are_powers_of_1024() {

@@ -1,9 +1,9 @@
-//! Parses points in time: `2026-11-23T10:00:00Z` (RFC 3339), `2026-11-23`, milliseconds since the epoch, or a
-//! duration ago: `-2h`. Prints them in the first of these forms.
+//! Parses points in time: `2026-11-23T10:00:00Z` (RFC 3339), `2026-11-23 10:00`, `2026-11-23`, milliseconds since the
+//! epoch, `now`, or a duration ago: `-2h`. Each may have `@` in front. A time without a zone is in UTC.
 
 use chrono::{DateTime, Datelike, NaiveDate, NaiveTime, Timelike};
 
-use super::durations::parse_duration;
+use super::durations::{format_seconds, parse_duration};
 
 const DAY_MS: i64 = 86_400_000;
 /// The calendar repeats after 400 years, which have 146,097 days.
@@ -11,6 +11,10 @@ const CALENDAR_CYCLE_MS: i64 = 146_097 * DAY_MS;
 
 /// Parses a time as milliseconds since the epoch, given the current time.
 pub fn parse_timestamp(text: &str, now_ms: i64) -> Result<i64, String> {
+    let text = without_mark(text);
+    if text.eq_ignore_ascii_case("now") {
+        return Ok(now_ms);
+    }
     if let Some(span) = text.strip_prefix('-') {
         let ago = parse_duration(span)?;
         return Ok(now_ms
@@ -21,8 +25,49 @@ pub fn parse_timestamp(text: &str, now_ms: i64) -> Result<i64, String> {
         return i64::try_from(ms).map_err(|_| format!("\"{text}\" is too far in the future"));
     }
     rfc3339(text).ok_or_else(|| {
-        format!("\"{text}\" is not a time such as 2026-11-23T10:00:00Z, 2026-11-23, -2h, or milliseconds since 1970")
+        format!("\"{text}\" is not a time such as 2026-11-23T10:00:00Z, 2026-11-23 10:00, 2026-11-23, -2h, or milliseconds since 1970")
     })
+}
+
+fn without_mark(text: &str) -> &str {
+    text.trim().strip_prefix('@').unwrap_or(text.trim())
+}
+
+/// Says which time was understood: `2026-11-23T10:00:00Z (2.0 h ago)`.
+pub fn describe_timestamp(ms: i64, now_ms: i64) -> String {
+    let (time, distance) = (format_timestamp(ms), ms.abs_diff(now_ms));
+    match format_seconds(distance as f64 / 1000.0) {
+        _ if distance < 1000 => format!("{time} (now)"),
+        span if ms < now_ms => format!("{time} ({span} ago)"),
+        span => format!("{time} ({span} from now)"),
+    }
+}
+
+/// A warning for a number that is probably not meant as milliseconds since the epoch.
+pub fn doubt_timestamp(text: &str) -> Option<String> {
+    match without_mark(text).parse::<i64>().ok()? {
+        number @ 100_000_000..100_000_000_000 => Some(format!(
+            "{number} is read as milliseconds since 1970, but it looks like seconds: for {}, write {number}000",
+            format_timestamp(number * 1000)
+        )),
+        number @ 1..100_000_000 => Some(format!(
+            "{number} is read as milliseconds since 1970, not as an offset"
+        )),
+        number @ ..=-1 => Some(format!(
+            "{number} is read as seconds before now, not as a number of records"
+        )),
+        _ => None,
+    }
+}
+
+/// Like [`format_timestamp`], with milliseconds.
+pub fn format_timestamp_ms(ms: i64) -> String {
+    let whole = format_timestamp(ms);
+    format!(
+        "{}.{:03}Z",
+        whole.trim_end_matches('Z'),
+        ms.rem_euclid(1000)
+    )
 }
 
 /// Formats milliseconds since the epoch, without the fraction of a second.
@@ -36,7 +81,7 @@ pub fn format_timestamp(ms: i64) -> String {
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z")
 }
 
-/// A date, or a date and a time with a zone. Unlike chrono's parser for RFC 3339, this does not require seconds.
+/// A date, or a date and a time. Unlike chrono's parser for RFC 3339, this requires neither seconds nor a zone.
 fn rfc3339(text: &str) -> Option<i64> {
     let (date, time) = match text.split_once(['T', 't', ' ']) {
         Some((date, time)) => (date, Some(time)),
@@ -57,7 +102,7 @@ fn calendar_date(date: &str) -> Option<NaiveDate> {
 
 /// Hours, minutes, seconds, perhaps a fraction, and the zone: milliseconds of the day in UTC.
 fn time_of_day(time: &str) -> Option<i64> {
-    let zone_at = time.find(['Z', 'z', '+', '-'])?;
+    let zone_at = time.find(['Z', 'z', '+', '-']).unwrap_or(time.len());
     let (clock, zone) = time.split_at(zone_at);
     let (clock, fraction) = clock.split_once('.').unwrap_or((clock, "0"));
     let mut parts = clock.split(':');
@@ -76,7 +121,7 @@ fn time_of_day(time: &str) -> Option<i64> {
 }
 
 fn zone_ms(zone: &str) -> Option<i64> {
-    if zone.eq_ignore_ascii_case("z") {
+    if zone.is_empty() || zone.eq_ignore_ascii_case("z") {
         return Some(0);
     }
     let sign = if zone.starts_with('-') { -1 } else { 1 };
@@ -125,10 +170,37 @@ mod tests {
             ("2000-02-29 12:00Z", 951_825_600_000),
             ("1969-12-31T23:59:59Z", -1000),
             ("2024-03-01", 1_709_251_200_000),
+            ("2000-02-29 12:00", 951_825_600_000),
+            ("@-2h", NOW - 7_200_000),
+            ("now", NOW),
             ("12345", 12_345),
             ("-2h", NOW - 7_200_000),
         ] {
             assert_eq!(parse_timestamp(text, NOW), Ok(ms), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_time_is_explained_and_seconds_get_a_warning() {
+        assert_eq!(
+            describe_timestamp(NOW - 7_200_000, NOW),
+            "2001-09-08T23:46:40Z (2.0 h ago)"
+        );
+        assert_eq!(format_timestamp_ms(NOW + 7), "2001-09-09T01:46:40.007Z");
+        let doubt = doubt_timestamp("@1000000000").unwrap();
+        assert!(doubt.ends_with("for 2001-09-09T01:46:40Z, write 1000000000000"));
+        assert!(
+            doubt_timestamp("1500")
+                .unwrap()
+                .contains("not as an offset")
+        );
+        assert!(
+            doubt_timestamp("-5")
+                .unwrap()
+                .contains("seconds before now")
+        );
+        for text in ["0", "1000000000000", "-2h", "2026-11-23"] {
+            assert_eq!(doubt_timestamp(text), None, "{text}");
         }
     }
 
@@ -141,7 +213,6 @@ mod tests {
             "2026-02-29",
             "2026-00-10",
             "2026-1-1",
-            "2026-11-23T10:00:00",
             "2026-11-23T25:00Z",
             "2026-11-23T10:60Z",
             "2026-11-23T10:00+5",

@@ -1,0 +1,460 @@
+//! A member of a share group (KIP-932). It asks one leader at a time, and acknowledges what it got before it asks again.
+//!
+//! It has no task, and sends heartbeats only during [`ShareConsumer::next`]. Records that it does not acknowledge are
+//! delivered again when their locks expire or its session ends.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use ottla_protocol::messages::share_acknowledge::{
+    AcknowledgePartition, AcknowledgeTopic, AcknowledgementBatch,
+};
+use ottla_protocol::messages::share_fetch::ShareFetchedPartition;
+use ottla_protocol::messages::{
+    GroupId, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
+    ShareGroupHeartbeatResponse, StrBytes, TopicName,
+};
+use ottla_protocol::records::{Batches, Record};
+use ottla_protocol::{ErrorCode, NodeId, TopicId};
+use tokio::time::{Instant, sleep, sleep_until};
+use uuid::Uuid;
+
+use crate::admin::whole_batches;
+use crate::client::{Client, IfMissing};
+use crate::error::ClientError;
+use crate::limits::DECOMPRESSED_BYTES_MAX;
+use crate::partition::TopicPartition;
+use crate::wire::str_bytes;
+
+const JOIN_EPOCH: i32 = 0;
+/// It leaves the group, or closes a session.
+const LAST_EPOCH: i32 = -1;
+/// The acknowledgement of an offset that has no record.
+const GAP: i8 = 0;
+const RECORD_LIMIT_MODE: i8 = 1;
+const RECORDS_MAX: u64 = 500;
+const FETCH_BYTES_MAX: i32 = 8 << 20;
+/// For all leaders together.
+const ROUND_WAIT_MS: usize = 500;
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The numbers are those on the wire.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum AcknowledgeType {
+    Accept = 1,
+    Release = 2,
+    Reject = 3,
+}
+
+/// The records that one leader has locked for this member.
+#[derive(Debug)]
+pub struct AcquiredRecords {
+    leader: NodeId,
+    partitions: Vec<AcquiredPartition>,
+}
+
+#[derive(Debug)]
+struct AcquiredPartition {
+    name: TopicPartition,
+    topic_id: TopicId,
+    /// First and last offsets, ascending.
+    ranges: Vec<(i64, i64)>,
+    records: Vec<Record>,
+}
+
+type AssignedPartitions = BTreeSet<(TopicId, i32)>;
+
+pub struct ShareConsumer {
+    client: Client,
+    group: String,
+    member_id: StrBytes,
+    topics: Vec<String>,
+    epoch: i32,
+    heartbeat_at: Instant,
+    assigned: AssignedPartitions,
+    /// The next epoch of each session, and its partitions.
+    sessions: BTreeMap<NodeId, (i32, AssignedPartitions)>,
+    /// Counts the fetches, to take the leaders in turn.
+    turn: usize,
+}
+
+impl AcquiredRecords {
+    pub fn records(&self) -> impl Iterator<Item = (&TopicPartition, &Record)> {
+        let partitions = self.partitions.iter();
+        partitions.flat_map(|it| it.records.iter().map(move |record| (&it.name, record)))
+    }
+}
+
+impl ShareConsumer {
+    /// It joins the group when it is first asked for records.
+    pub fn new(client: &Client, group: &str, topics: Vec<String>) -> ShareConsumer {
+        let id = TopicId(Uuid::from_u64_pair(
+            client.random_u64(),
+            client.random_u64(),
+        ));
+        ShareConsumer {
+            client: client.with_own_connections(),
+            group: group.to_owned(),
+            member_id: str_bytes(&id.to_string()),
+            topics,
+            epoch: JOIN_EPOCH,
+            heartbeat_at: Instant::now(),
+            assigned: BTreeSet::new(),
+            sessions: BTreeMap::new(),
+            turn: 0,
+        }
+    }
+
+    /// Waits for records; an older broker may return more than `records_max`. There may be none if only gaps were
+    /// acquired. After this future is dropped, only [`ShareConsumer::close`] may follow.
+    pub async fn next(&mut self, records_max: u64) -> Result<AcquiredRecords, ClientError> {
+        loop {
+            if Instant::now() >= self.heartbeat_at {
+                self.heartbeat().await?;
+            }
+            let led = self.partitions_by_leader();
+            let count = led.len();
+            self.turn += 1;
+            let Some((leader, partitions)) = led.into_iter().nth(self.turn % count.max(1)) else {
+                sleep_until(self.heartbeat_at.min(Instant::now() + RETRY_INTERVAL)).await;
+                self.refresh_topics().await?;
+                continue;
+            };
+            let limits = (
+                records_max.min(RECORDS_MAX) as i32,
+                (ROUND_WAIT_MS / count) as i32,
+            );
+            match self.fetch(leader, partitions, limits).await {
+                Ok(acquired) if acquired.partitions.is_empty() => {}
+                Ok(acquired) => return Ok(acquired),
+                Err(error) if error.is_retriable() => {
+                    self.sessions.remove(&leader);
+                    sleep(RETRY_INTERVAL).await;
+                    self.refresh_topics().await?;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Answers for the first `count` of the [records](AcquiredRecords::records), and releases the others.
+    pub async fn acknowledge(
+        &mut self,
+        acquired: &AcquiredRecords,
+        answer: AcknowledgeType,
+        count: usize,
+    ) -> Result<(), ClientError> {
+        let mut answers = std::iter::repeat_n(answer, count);
+        let partitions = acquired.partitions.iter().map(|it| {
+            let offsets = it.records.iter().map(|it| {
+                (
+                    it.offset.0,
+                    answers.next().unwrap_or(AcknowledgeType::Release),
+                )
+            });
+            (
+                (it.topic_id, it.name.partition),
+                acknowledgements(&it.ranges, offsets),
+            )
+        });
+        let topics = request_topics(partitions);
+        let session = self.sessions.entry(acquired.leader).or_default();
+        let epoch = session.0;
+        session.0 = next_epoch(epoch);
+        let request = self.acknowledge_request(epoch, topics);
+        let response = self
+            .client
+            .send_to_node(acquired.leader, |_| request.clone())
+            .await?;
+        self.check(response.error_code, response.error_message.as_ref())?;
+        let mut partitions = response.responses.iter().flat_map(|it| &it.partitions);
+        partitions.try_for_each(|it| self.check(it.error_code, it.error_message.as_ref()))
+    }
+
+    /// Releases the records that it still holds, and leaves the group.
+    pub async fn close(self) -> Result<(), ClientError> {
+        let request = self.acknowledge_request(LAST_EPOCH, Vec::new());
+        for leader in self.sessions.keys() {
+            // If this fails, the session ends with its connection.
+            self.client
+                .send_to_node(*leader, |_| request.clone())
+                .await
+                .ok();
+        }
+        if self.epoch != JOIN_EPOCH {
+            self.send_heartbeat(LAST_EPOCH).await?;
+        }
+        Ok(())
+    }
+
+    async fn heartbeat(&mut self) -> Result<(), ClientError> {
+        let response = self.send_heartbeat(self.epoch).await?;
+        let code = ErrorCode::from_code(response.error_code);
+        if self.epoch != JOIN_EPOCH
+            && matches!(
+                code,
+                ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch
+            )
+        {
+            self.epoch = JOIN_EPOCH;
+            self.assigned.clear();
+            return Ok(());
+        }
+        self.check(response.error_code, response.error_message.as_ref())?;
+        self.epoch = response.member_epoch;
+        if let Some(assignment) = response.assignment {
+            let topics = assignment.topic_partitions.iter();
+            let partitions = topics.flat_map(|topic| {
+                topic
+                    .partitions
+                    .iter()
+                    .map(|it| (TopicId(topic.topic_id), *it))
+            });
+            self.assigned = partitions.collect();
+        }
+        let interval =
+            Duration::from_millis(response.heartbeat_interval_ms.try_into().unwrap_or(0));
+        // A new group gets its first assignment a moment after the first heartbeat.
+        let is_new = self.assigned.is_empty();
+        self.heartbeat_at = Instant::now()
+            + if is_new {
+                interval.min(RETRY_INTERVAL)
+            } else {
+                interval
+            };
+        self.refresh_topics().await
+    }
+
+    async fn send_heartbeat(&self, epoch: i32) -> Result<ShareGroupHeartbeatResponse, ClientError> {
+        let topics = self.topics.iter().map(|it| TopicName(str_bytes(it)));
+        let request = ShareGroupHeartbeatRequest::default()
+            .with_group_id(GroupId(str_bytes(&self.group)))
+            .with_member_id(self.member_id.clone())
+            .with_member_epoch(epoch)
+            .with_subscribed_topic_names((epoch != LAST_EPOCH).then(|| topics.collect()));
+        let (admin, code) = (self.client.admin(), |it: &ShareGroupHeartbeatResponse| {
+            it.error_code
+        });
+        Ok(admin
+            .send_to_coordinator(&self.group, i16::MAX, |_| request.clone(), code)
+            .await?
+            .1)
+    }
+
+    async fn refresh_topics(&self) -> Result<(), ClientError> {
+        let topics = Vec::from_iter(self.topics.iter().map(String::as_str));
+        self.client
+            .retry(|_| self.client.refresh_metadata(&topics, IfMissing::Fail))
+            .await
+            .map(drop)
+    }
+
+    fn partitions_by_leader(&self) -> BTreeMap<NodeId, AssignedPartitions> {
+        let (view, mut led) = (self.client.view(), BTreeMap::<_, AssignedPartitions>::new());
+        for &(id, number) in &self.assigned {
+            if let Some(leader) = view
+                .topic_by_id(id)
+                .and_then(|it| view.leader(&it.name, number))
+            {
+                led.entry(leader).or_default().insert((id, number));
+            }
+        }
+        led
+    }
+
+    async fn fetch(
+        &mut self,
+        leader: NodeId,
+        partitions: AssignedPartitions,
+        (max_records, max_wait_ms): (i32, i32),
+    ) -> Result<AcquiredRecords, ClientError> {
+        // It holds no records now, so it can open a new session for other partitions.
+        let session = self.sessions.get(&leader).filter(|it| it.1 == partitions);
+        let epoch = session.map_or(0, |it| it.0);
+        let request = ShareFetchRequest {
+            group_id: Some(str_bytes(&self.group)),
+            member_id: Some(self.member_id.clone()),
+            share_session_epoch: epoch,
+            max_wait_ms,
+            min_bytes: 1,
+            max_bytes: FETCH_BYTES_MAX,
+            max_records,
+            batch_size: max_records,
+            topics: request_topics(partitions.iter().map(|it| (*it, Vec::new()))),
+            ..ShareFetchRequest::default()
+        };
+        self.sessions
+            .insert(leader, (next_epoch(epoch), partitions));
+        let build = |version| ShareFetchRequest {
+            share_acquire_mode: if version >= 2 { RECORD_LIMIT_MODE } else { 0 },
+            ..request.clone()
+        };
+        let response = self.client.send_to_node(leader, build).await?;
+        self.check(response.error_code, response.error_message.as_ref())?;
+        let (view, mut partitions, mut outcome) = (self.client.view(), Vec::new(), Ok(()));
+        for topic in response.responses {
+            let Some(known) = view.topic_by_id(topic.topic_id) else {
+                continue;
+            };
+            for fetched in topic.partitions {
+                let name = TopicPartition::new(known.name.clone(), fetched.partition_index);
+                outcome =
+                    outcome.and(self.check(fetched.error_code, fetched.error_message.as_ref()));
+                if !fetched.acquired_records.is_empty() {
+                    partitions.push(acquired_partition(name, topic.topic_id, fetched)?);
+                }
+            }
+        }
+        // An error of one partition comes again when the others have no records.
+        if partitions.is_empty() {
+            outcome?;
+        }
+        Ok(AcquiredRecords { leader, partitions })
+    }
+
+    fn acknowledge_request(
+        &self,
+        epoch: i32,
+        topics: Vec<AcknowledgeTopic>,
+    ) -> ShareAcknowledgeRequest {
+        ShareAcknowledgeRequest {
+            group_id: Some(str_bytes(&self.group)),
+            member_id: Some(self.member_id.clone()),
+            share_session_epoch: epoch,
+            topics,
+            ..ShareAcknowledgeRequest::default()
+        }
+    }
+
+    fn check(&self, code: i16, message: Option<&StrBytes>) -> Result<(), ClientError> {
+        match ErrorCode::from_code(code) {
+            ErrorCode::None => Ok(()),
+            code => Err(ClientError::rejected(
+                format!("share group {}", self.group),
+                code,
+                message.map(|it| it.as_str()),
+            )),
+        }
+    }
+}
+
+fn next_epoch(epoch: i32) -> i32 {
+    epoch.checked_add(1).unwrap_or(1)
+}
+
+fn acquired_partition(
+    name: TopicPartition,
+    topic_id: TopicId,
+    fetched: ShareFetchedPartition,
+) -> Result<AcquiredPartition, ClientError> {
+    let corrupt = |why: &dyn ToString| {
+        ClientError::rejected(
+            name.to_string(),
+            ErrorCode::InvalidRecord,
+            Some(&why.to_string()),
+        )
+    };
+    let mut ranges = Vec::from_iter(
+        fetched
+            .acquired_records
+            .iter()
+            .map(|it| (it.first_offset, it.last_offset)),
+    );
+    ranges.sort_unstable();
+    let is_acquired = |offset: i64| {
+        ranges
+            .get(ranges.partition_point(|it| it.1 < offset))
+            .is_some_and(|it| it.0 <= offset)
+    };
+    let mut records = Vec::new();
+    for slice in fetched.records.into_iter().flat_map(|it| it.0) {
+        let batches = whole_batches(Batches(slice.bytes)).map_err(|it| corrupt(&it.message()))?;
+        for batch in batches
+            .iter()
+            .filter(|it| !it.header.attributes.is_control())
+        {
+            for record in batch
+                .records(DECOMPRESSED_BYTES_MAX)
+                .map_err(|it| corrupt(&it))?
+            {
+                records.extend(
+                    Some(record.map_err(|it| corrupt(&it))?).filter(|it| is_acquired(it.offset.0)),
+                );
+            }
+        }
+    }
+    Ok(AcquiredPartition {
+        name,
+        topic_id,
+        ranges,
+        records,
+    })
+}
+
+/// Covers each offset of the ranges. An offset without an answer is a gap.
+fn acknowledgements(
+    ranges: &[(i64, i64)],
+    answers: impl Iterator<Item = (i64, AcknowledgeType)>,
+) -> Vec<AcknowledgementBatch> {
+    let (mut batches, mut answers) = (Vec::<AcknowledgementBatch>::new(), answers.peekable());
+    let mut add = |first_offset: i64, last_offset: i64, code: i8| match batches.last_mut() {
+        _ if first_offset > last_offset => {}
+        Some(last) if last.last_offset + 1 == first_offset && last.acknowledge_types == [code] => {
+            last.last_offset = last_offset;
+        }
+        _ => batches.push(AcknowledgementBatch {
+            first_offset,
+            last_offset,
+            acknowledge_types: vec![code],
+            ..AcknowledgementBatch::default()
+        }),
+    };
+    for &(mut next, last) in ranges {
+        while let Some((offset, answer)) = answers.next_if(|it| it.0 <= last) {
+            add(next, offset - 1, GAP);
+            add(offset, offset, answer as i8);
+            next = offset + 1;
+        }
+        add(next, last, GAP);
+    }
+    batches
+}
+
+fn request_topics(
+    partitions: impl Iterator<Item = ((TopicId, i32), Vec<AcknowledgementBatch>)>,
+) -> Vec<AcknowledgeTopic> {
+    let mut topics: BTreeMap<TopicId, Vec<AcknowledgePartition>> = BTreeMap::new();
+    for ((topic_id, partition_index), acknowledgement_batches) in partitions {
+        let partition = AcknowledgePartition {
+            partition_index,
+            acknowledgement_batches,
+            ..AcknowledgePartition::default()
+        };
+        topics.entry(topic_id).or_default().push(partition);
+    }
+    let topic = |(topic_id, partitions)| AcknowledgeTopic {
+        topic_id,
+        partitions,
+        ..AcknowledgeTopic::default()
+    };
+    topics.into_iter().map(topic).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::AcknowledgeType::{Accept, Release};
+    use super::*;
+
+    #[test]
+    fn each_acquired_offset_is_answered_or_is_a_gap() {
+        let answers = [(1, Accept), (2, Accept), (3, Release), (8, Release)];
+        let batches = acknowledgements(&[(0, 5), (8, 8)], answers.into_iter());
+        let found = batches
+            .iter()
+            .map(|it| (it.first_offset, it.last_offset, it.acknowledge_types[0]));
+        assert_eq!(
+            Vec::from_iter(found),
+            [(0, 0, GAP), (1, 2, 1), (3, 3, 2), (4, 5, GAP), (8, 8, 2)]
+        );
+    }
+}
