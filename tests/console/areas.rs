@@ -54,6 +54,13 @@ pub(crate) fn messages() {
     browse("messages", &[&start(settings)]);
 }
 
+pub(crate) fn records() {
+    let settings = secured()
+        .with("ottla.console.cluster.name", "Production")
+        .with("ottla.console.cluster.color", "red");
+    browse("records", &[&start(settings)]);
+}
+
 pub(crate) fn dead_letters() {
     let broker = start(secured());
     for group in ["by-mouse", "by-keyboard", "by-command", "untouched"] {

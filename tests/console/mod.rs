@@ -23,6 +23,7 @@ const IN_A_BROWSER: &[(&str, fn())] = &[
     ("actions_do_what_their_commands_do_by_mouse_and_by_keyboard", areas::actions),
     ("pages_show_what_the_cluster_has", areas::pages),
     ("records_are_searched_and_decoded", areas::messages),
+    ("records_are_produced_followed_and_exported", areas::records),
     ("dead_letters_are_redriven_and_discarded", areas::dead_letters),
     ("charts_have_a_line_for_each_broker", areas::charts),
     ("hostile_names_stay_text", areas::hostile_names),

@@ -28,7 +28,7 @@ const PAGES: &[(&str, Option<usize>)] = &[
     ("/ui/topics/topic-00007/settings", None),
     ("/ui/topics/topic-00007/messages", None),
     ("/ui/topics/topic-00007/charts", Some(3)),
-    ("/ui/charts", Some(15)),
+    ("/ui/charts", Some(16)),
     ("/ui/dead-letters", Some(0)),
     ("/ui/groups", Some(100)),
     ("/ui/groups?q=group-00007", Some(1)),

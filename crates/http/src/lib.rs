@@ -6,6 +6,7 @@
 //! - [`body`] reads request bodies up to a size limit, and [`reply`] builds responses.
 //! - [`kept_client`] holds the Kafka client that acts as the user of a request.
 //! - [`share`] says how much one user may take of what all share.
+//! - [`record_schemas`] finds the schemas of records for the console and the gateway.
 //! - [`registry`] implements the Confluent Schema Registry API.
 //! - [`console`] implements the web console.
 //! - [`gateway`] produces and consumes records over HTTP.
@@ -17,6 +18,7 @@ mod body;
 mod console;
 mod gateway;
 mod kept_client;
+mod record_schemas;
 mod registry;
 mod reply;
 #[cfg(test)]

@@ -17,7 +17,7 @@ scenario("pages say what is down, and show the rest", async (visitor) => {
   await visitor.sees(async () => assert.match(await visitor.text(), /3 \(not in sync\)/));
   await visitor.look("topic-degraded");
   await visitor.goTo("Groups");
-  await visitor.sees(async () => assert.equal((await visitor.rows())[0][4], "30"));
+  await visitor.sees(async () => assert.equal((await visitor.rows())[0][1], "30"));
 });
 
 run();

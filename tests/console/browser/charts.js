@@ -4,7 +4,7 @@ const { assert, eventually, ottla, run, scenario, urls } = require("./lab.js");
 
 const chart = (visitor, title) => visitor.page.locator(".chart", { has: visitor.page.getByRole("heading", { name: title, exact: true }) });
 // The highest value of each broker.
-const highest = (visitor, title) => chart(visitor, title).locator("td:last-child").allInnerTexts();
+const highest = (visitor, title) => chart(visitor, title).locator("tbody td:last-child").allInnerTexts();
 
 scenario("a search finds the records of all leaders, at any broker", async (visitor) => {
   for (const url of urls) {
@@ -34,14 +34,19 @@ scenario("the cluster, a topic and a group have a line for each broker", async (
   });
   await visitor.open("/ui/groups/billing");
   await visitor.follow("Charts");
-  await visitor.sees(async () => assert.match((await highest(visitor, "Lag in records")).join(" "), /[1-9]/));
+  await visitor.sees(async () => assert.match((await highest(visitor, "Lag in records")).join(" "), /^[1-9][\d,.]*$/));
+  await visitor.look("group-charts");
   await visitor.goTo("Charts");
   assert.match((await highest(visitor, "Memory")).join(" "), /^([\d.]+ MiB ?){3}$/);
   const lines = await chart(visitor, "Memory").locator(".line").evaluateAll((all) => all.map((it) => it.getAttribute("d")));
   assert.deepEqual(lines.map((it) => /^M\d+ [\d.]+h0/.test(it)), [true, true, true]);
   await visitor.look("charts");
   await visitor.follow("Week");
-  assert.match(await chart(visitor, "Memory").innerText(), /a week ago[^]*MiB/);
+  assert.match(await chart(visitor, "Memory").innerText(), /\d\d-\d\d \d\d:\d\d[^]*MiB[^]*Total/);
+  await visitor.follow("15 minutes");
+  await visitor.page.setViewportSize({ width: 1360, height: 800 });
+  const isCutOff = (all) => all.some((it) => it.scrollWidth > it.clientWidth);
+  assert.equal(await visitor.page.locator(".chart").evaluateAll(isCutOff), false);
 });
 
 scenario("a user sees only the charts that ACLs allow", async (visitor) => {

@@ -206,7 +206,7 @@ class Visitor {
 }
 
 async function play(browser, body) {
-  const context = await browser.newContext({ viewport: DESK });
+  const context = await browser.newContext({ viewport: DESK, timezoneId: "Asia/Tokyo" });
   const visitor = new Visitor(await context.newPage());
   try {
     await body(visitor);

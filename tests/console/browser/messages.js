@@ -26,7 +26,7 @@ for (const usesKeyboard of [false, true]) {
     await visitor.open("/ui/topics/orders");
     await visitor.follow("Messages");
     assert.deepEqual(await keys(visitor), range(249, 150).map((it) => `k${it}`));
-    await visitor.fill("JSON path", "$.total >= 248");
+    await visitor.fill("Filter", "$.total >= 248");
     await visitor.choose("Order", "Oldest first");
     await visitor.press("Search");
     assert.deepEqual(await keys(visitor), ["k248", "k249"]);

@@ -25,15 +25,15 @@ for (const usesKeyboard of [false, true]) {
     await visitor.sees(async () => assert.deepEqual((await row("0")).slice(1, 7), ["Healthy", "Broker 1", "1", "0", "1,200", "1,200"]));
     await look("topic");
     await visitor.follow("Groups");
-    await shows("billing", ["billing", "classic", "Stable", "orders", "1,000"]);
+    await shows("billing", ["billing", "1,000", "classic", "Stable", "orders"]);
     assert.deepEqual(await visitor.names(), ["billing", "shipping"]);
     await visitor.follow("Settings");
     assert.deepEqual((await visitor.rows())[0], ["retention.ms", "259200000 3 days", "this topic", "Change"]);
     await look("settings");
 
     await visitor.goTo("Groups");
-    assert.deepEqual((await visitor.rows()).map((cells) => cells[1]), ["classic", "consumer", "streams", "share"]);
-    await visitor.sees(async () => assert.deepEqual((await visitor.rows()).map((cells) => cells[4]), ["1,000", "50", "–", "7"]));
+    assert.deepEqual((await visitor.rows()).map((cells) => cells[2]), ["classic", "consumer", "streams", "share"]);
+    await visitor.sees(async () => assert.deepEqual((await visitor.rows()).map((cells) => cells[1]), ["1,000", "50", "–", "7"]));
     await look("groups");
     await visitor.follow("billing");
     await shows("orders", ["orders", "0", "200", "1,200", "1,000", "by-hand"]);

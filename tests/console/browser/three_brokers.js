@@ -11,7 +11,7 @@ scenario("one sign-in is valid on all brokers, and each shows the figures of all
     await visitor.open("/ui/topics/orders", url);
     await visitor.sees(async () => assert.equal((await visitor.facts()).Records, "30"));
     await visitor.open("/ui/groups", url);
-    await visitor.sees(async () => assert.deepEqual(await visitor.rows(), [["billing", "classic", "Empty", "orders", "30"]]));
+    await visitor.sees(async () => assert.deepEqual(await visitor.rows(), [["billing", "30", "classic", "Empty", "orders"]]));
   }
   await visitor.open("/ui/");
   await visitor.sees(async () => assert.match(await visitor.text(), /Healthy[^]*3 of 3/));

@@ -20,6 +20,7 @@ const ASSETS: &[(&str, &str, &str)] = &[
     ("console.js", SCRIPT, include_str!("assets/console.js")),
     ("charts.css", CSS, include_str!("assets/charts.css")),
     ("records.css", CSS, include_str!("assets/records.css")),
+    ("records.js", SCRIPT, include_str!("assets/records.js")),
     ("stream.js", SCRIPT, include_str!("assets/stream.js")),
     ("icon.svg", "image/svg+xml", include_str!("assets/icon.svg")),
 ];

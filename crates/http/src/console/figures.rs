@@ -1,5 +1,5 @@
-//! What is not in the image: leaders, and what only they know. Leaders are asked only about the rows that are shown,
-//! and a page does without those that do not answer soon.
+//! What is not in the image: leaders, and what only they know. Leaders are asked only about the rows that are shown
+//! or sorted, and a page does without those that do not answer soon.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -102,7 +102,11 @@ impl ConsolePage {
                 (self.body)
             }
         };
-        document(&self.title, self.assets, body)
+        let title = match &visit.broker().config.http.cluster_name {
+            Some(name) => format!("{} · {}", self.title, shown(name)),
+            None => self.title,
+        };
+        document(&title, self.assets, body)
     }
 }
 
@@ -115,10 +119,13 @@ fn sidebar(visit: &PageRequest, current: ConsoleSection) -> Markup {
                 ConsoleSection::Charts | ConsoleSection::Users | ConsoleSection::Acls
             )
     };
-    let caller = &visit.admission.caller;
+    let (caller, settings) = (&visit.admission.caller, &visit.broker().config.http);
     html! {
         header.sidebar {
             (brand())
+            @if let Some(name) = &settings.cluster_name {
+                p class={ "cluster-name " (settings.cluster_color) } { (shown(name)) }
+            }
             form.find role="search" action=(paths::TOPICS) {
                 input type="search" name="q" placeholder="Find a topic" aria-label="Find a topic" autocomplete="off";
             }

@@ -15,7 +15,7 @@ type RowOrder<T> = fn(&T, &T) -> Ordering;
 pub(super) struct ListColumn<T> {
     label: &'static str,
     is_number: bool,
-    /// `None` for what is only known of the rows that are shown.
+    /// `None` if the table cannot be sorted by it.
     order: Option<RowOrder<T>>,
 }
 
@@ -69,12 +69,7 @@ impl<'a, T> Listing<'a, T> {
         rows: impl IntoIterator<Item = T>,
         searched: impl Fn(&T, &dyn Fn(&str) -> bool) -> bool,
     ) -> Self {
-        let wanted = visit.query.get("q").trim().to_lowercase();
-        let fits = |text: &str| text.to_lowercase().contains(&wanted);
-        let rows = rows
-            .into_iter()
-            .filter(|row| wanted.is_empty() || searched(row, &fits));
-        let mut rows: Vec<T> = rows.collect();
+        let mut rows = matching_rows(visit, rows, searched);
         let is_asked =
             |it: &ListColumn<T>| it.order.is_some() && it.key() == visit.query.get("sort");
         let sorted_by = columns.iter().position(is_asked).unwrap_or(0);
@@ -186,6 +181,19 @@ impl<'a, T> Listing<'a, T> {
             }
         }
     }
+}
+
+/// The rows that the filter leaves. A page that is sorted by figures needs the figures of all of them.
+pub(super) fn matching_rows<T>(
+    visit: &PageRequest,
+    rows: impl IntoIterator<Item = T>,
+    searched: impl Fn(&T, &dyn Fn(&str) -> bool) -> bool,
+) -> Vec<T> {
+    let wanted = visit.query.get("q").trim().to_lowercase();
+    let fits = |text: &str| text.to_lowercase().contains(&wanted);
+    rows.into_iter()
+        .filter(|row| wanted.is_empty() || searched(row, &fits))
+        .collect()
 }
 
 /// The existing page that is nearest to the requested one. An empty table has one page.

@@ -4,7 +4,7 @@
 //! by the requests of a client of that user.
 //!
 //! - [`router`]: the way of a request, and the paths; [`session`]: who sends it; [`visit`]: what a page gets;
-//! - [`pages`]: what can be read, with [`figures`] from the leaders; [`actions`]: what can be done, with its
+//! - [`pages`]: what can be read, with [`figures`] and [`group_lag`] from the leaders; [`actions`]: what can be done, with its
 //!   [`shell_command`];
 //! - [`messages`], [`dead_letters`]: records, on pages that [`stream`] sends piece by piece; [`charts`];
 //! - [`layout`], [`listing`], [`widgets`], [`error`]: the frame and parts of pages; [`assets`]: style and script;
@@ -16,6 +16,7 @@ mod charts;
 mod dead_letters;
 mod error;
 mod figures;
+mod group_lag;
 mod layout;
 mod listing;
 mod messages;

@@ -1,5 +1,6 @@
 //! Links to pages. Any name fits into one segment of a path.
 
+use ottla_protocol::Offset;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 pub(super) const CLUSTER: &str = "/ui/";
@@ -8,6 +9,7 @@ pub(super) const GROUPS: &str = "/ui/groups";
 pub(super) const DEAD_LETTERS: &str = "/ui/dead-letters";
 pub(super) const CHARTS: &str = "/ui/charts";
 pub(super) const SCHEMAS: &str = "/ui/schemas";
+pub(super) const REGISTER_SCHEMA: &str = "/ui/register-schema";
 pub(super) const USERS: &str = "/ui/users";
 pub(super) const ACLS: &str = "/ui/acls";
 pub(super) const ROLES: &str = "/ui/roles";
@@ -23,6 +25,14 @@ const LINK_BYTES_MAX: usize = 12 << 10;
 
 pub(super) fn topic(name: &str) -> String {
     below(TOPICS, name)
+}
+
+/// The page of a single record.
+pub(super) fn record(topic: &str, partition: i32, offset: Offset) -> String {
+    format!(
+        "{}/messages?record={partition}:{offset}",
+        self::topic(topic)
+    )
 }
 
 pub(super) fn group(id: &str) -> String {

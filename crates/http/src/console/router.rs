@@ -17,7 +17,9 @@ use tower_service::Service;
 
 use super::dead_letters::{handling, letters};
 use super::error::{PageError, PageResult};
-use super::pages::{acls, cluster, group, groups, schemas, settings, topic, topics, users};
+use super::pages::{
+    acls, cluster, group, groups, schema_versions, schemas, settings, topic, topics, users,
+};
 use super::visit::PageRequest;
 use super::{actions, assets, charts, messages, paths, session};
 use crate::routes::{Admission, HttpServices};
@@ -47,6 +49,8 @@ const PATHS: &[(MethodFilter, &str, PageHandler)] = &[
     (GET, "/ui/topics/{topic}/groups", page!(groups::of_topic)),
     (GET, "/ui/topics/{topic}/settings", page!(settings::of_topic)),
     (GET, "/ui/topics/{topic}/messages", page!(messages::page::show)),
+    (GET, "/ui/topics/{topic}/export", page!(messages::export::download)),
+    (GET.or(POST), "/ui/topics/{topic}/produce", page!(messages::produce::serve)),
     (GET, "/ui/topics/{topic}/charts", page!(charts::page::of_topic)),
     (GET, "/ui/groups", page!(groups::list)),
     (GET, "/ui/groups/{group}", page!(group::offsets)),
@@ -60,6 +64,8 @@ const PATHS: &[(MethodFilter, &str, PageHandler)] = &[
     (GET, "/ui/charts", page!(charts::page::of_cluster)),
     (GET, "/ui/schemas", page!(schemas::list)),
     (GET, "/ui/schemas/{subject}", page!(schemas::subject)),
+    (GET, "/ui/schemas/{subject}/compare", page!(schema_versions::compare)),
+    (GET.or(POST), paths::REGISTER_SCHEMA, page!(schema_versions::register)),
     (GET, "/ui/users", page!(users::list)),
     (GET, "/ui/acls", page!(acls::list)),
     (GET, "/ui/roles", page!(acls::roles)),

@@ -11,6 +11,8 @@ pub(super) struct ShellCommand {
     names: Vec<String>,
     names_at: usize,
     has_nul: bool,
+    /// The command that reads the output of this one.
+    next: Option<Box<ShellCommand>>,
 }
 
 impl ShellCommand {
@@ -20,6 +22,7 @@ impl ShellCommand {
             names: Vec::new(),
             names_at: 1,
             has_nul: false,
+            next: None,
         }
     }
 
@@ -55,6 +58,13 @@ impl ShellCommand {
             .fold(self, |command, value| command.option(option, value))
     }
 
+    pub(super) fn piped_into(self, next: ShellCommand) -> ShellCommand {
+        ShellCommand {
+            next: Some(Box::new(next)),
+            ..self
+        }
+    }
+
     /// `None` if a shell would cut an argument, and so name something else.
     pub(super) fn line(&self) -> Option<String> {
         let mut words = self.words.clone();
@@ -64,6 +74,9 @@ impl ShellCommand {
             words.extend(names);
         } else {
             words.splice(self.names_at..self.names_at, names);
+        }
+        if let Some(next) = &self.next {
+            words.push(format!("| {}", next.line()?));
         }
         (!self.has_nul).then(|| words.join(" "))
     }

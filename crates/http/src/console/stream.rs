@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use hyper::StatusCode;
+use hyper::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, HeaderValue};
+use hyper::{Response, StatusCode};
 use maud::{Markup, html};
 use parking_lot::Mutex;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::assets;
@@ -79,8 +80,9 @@ impl PageStream {
         self.send(progress(text)).await
     }
 
-    /// In copies of small pieces: all that a browser which has stopped reading can hold on to.
-    async fn send_text(&self, text: String) -> Result<(), PageError> {
+    /// The text must be escaped HTML, or a file. It is sent in copies of small pieces:
+    /// all that a browser which has stopped reading can hold on to.
+    pub(super) async fn send_text(&self, text: String) -> Result<(), PageError> {
         for piece in text.as_bytes().chunks(PIECE_BYTES_MAX) {
             if self
                 .0
@@ -100,6 +102,44 @@ pub(super) fn progress(text: &str) -> Markup {
     html! { p.progress { span { (text) } button.small type="button" data-stop { "Stop" } } }
 }
 
+pub(super) fn take_place(visit: &PageRequest) -> Result<OwnedSemaphorePermit, PageError> {
+    let places = Arc::clone(&visit.admission.services.streamed_pages.places);
+    places.try_acquire_owned().map_err(|_| {
+        let message = format!(
+            "This broker has reached its limit of {PAGES_MAX} concurrent searches and dead-letter pages. Try again later."
+        );
+        PageError::new(StatusCode::SERVICE_UNAVAILABLE, message)
+    })
+}
+
+/// Sends a file for the browser to save. It keeps its place until it is sent, so the places bound the memory.
+pub(super) fn send_file(
+    place: OwnedSemaphorePermit,
+    (name, content_type): (&str, &'static str),
+    text: String,
+) -> Response<Body> {
+    let (sender, mut pieces) = mpsc::channel(1);
+    let body = futures::stream::poll_fn(move |context| {
+        pieces
+            .poll_recv(context)
+            .map(|it| it.map(Ok::<_, Infallible>))
+    });
+    let mut response = response(content_type, Body::from_stream(body));
+    let disposition = HeaderValue::try_from(format!("attachment; filename=\"{name}\""));
+    let headers = response.headers_mut();
+    headers.insert(
+        CONTENT_DISPOSITION,
+        disposition.unwrap_or(HeaderValue::from_static("attachment")),
+    );
+    headers.insert(CONTENT_LENGTH, text.len().into());
+    tokio::spawn(async move {
+        // The browser sees by the length that a file was cut off.
+        let _ = timeout(PAGE_TIME_MAX, PageStream(sender).send_text(text)).await;
+        drop(place);
+    });
+    response
+}
+
 /// Sends the page, and below its body what `work` sends.
 pub(super) fn streamed<F>(
     visit: &PageRequest,
@@ -109,14 +149,7 @@ pub(super) fn streamed<F>(
 where
     F: Future<Output = Result<(), PageError>> + Send + 'static,
 {
-    let places = Arc::clone(&visit.admission.services.streamed_pages.places);
-    let place = places.try_acquire_owned().map_err(|_| {
-        let message = format!(
-            "This broker has reached its limit of {PAGES_MAX} concurrent searches and \
-                 dead-letter pages. Try again later."
-        );
-        PageError::new(StatusCode::SERVICE_UNAVAILABLE, message)
-    })?;
+    let place = take_place(visit)?;
     let body = html! {
         (page.body)
         // The other scripts wait for the end of the page.
@@ -125,7 +158,7 @@ where
     };
     let whole = ConsolePage {
         body,
-        assets: &["records.css"],
+        assets: &["records.css", "records.js"],
         ..page
     }
     .markup(visit)

@@ -60,55 +60,6 @@ pub(super) fn counted(count: usize, noun: &str) -> String {
     )
 }
 
-/// JSON with a line for each member, in its own order. It stops after about `bytes_max`.
-pub(super) fn indented_json(json: &str, bytes_max: usize) -> String {
-    let (mut text, mut depth) = (String::new(), 0_usize);
-    let (mut is_in_string, mut is_escaped) = (false, false);
-    let new_line = |text: &mut String, depth: usize| {
-        text.push('\n');
-        text.extend(std::iter::repeat_n("  ", depth.min(40)));
-    };
-    let mut characters = json.chars().peekable();
-    while let Some(character) = characters.next().filter(|_| text.len() <= bytes_max) {
-        match character {
-            _ if is_in_string => {
-                is_in_string = is_escaped || character != '"';
-                is_escaped = !is_escaped && character == '\\';
-                text.push(character);
-            }
-            '{' | '[' => {
-                text.push(character);
-                if let Some(end) = characters.next_if(|it| matches!(it, '}' | ']')) {
-                    text.push(end);
-                } else {
-                    depth += 1;
-                    new_line(&mut text, depth);
-                }
-            }
-            '}' | ']' => {
-                depth = depth.saturating_sub(1);
-                new_line(&mut text, depth);
-                text.push(character);
-            }
-            ',' => {
-                text.push(',');
-                new_line(&mut text, depth);
-            }
-            ':' => text.push_str(": "),
-            _ if character.is_ascii_whitespace() => {}
-            _ => {
-                is_in_string = character == '"';
-                text.push(character);
-            }
-        }
-    }
-    if characters.peek().is_some() {
-        text + "…"
-    } else {
-        text
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -124,13 +75,5 @@ mod tests {
     fn thousands_are_separated() {
         let texts = [0, 999, 1000, -123_456, 1_234_567].map(number);
         assert_eq!(texts, ["0", "999", "1,000", "-123,456", "1,234,567"]);
-    }
-
-    #[test]
-    fn json_is_indented_outside_of_its_strings() {
-        let indented = indented_json(r#"{"b":"x\",{ ","a":[],"c":[1]}"#, 100);
-        let expected = "{\n  \"b\": \"x\\\",{ \",\n  \"a\": [],\n  \"c\": [\n    1\n  ]\n}";
-        assert_eq!(indented, expected);
-        assert!(indented_json(&"[".repeat(100_000), 100).len() < 200);
     }
 }

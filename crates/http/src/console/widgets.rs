@@ -1,9 +1,13 @@
 //! Small parts that many pages have.
 
 use maud::{Markup, Render, html};
+use ottla_client::text::timestamps::{
+    describe_timestamp, doubt_timestamp, format_timestamp_ms, parse_timestamp,
+};
 
 use super::shell_command::ShellCommand;
-use super::text::{shown, shown_message};
+use super::text::{DASH, shown, shown_message};
+use super::visit::PageRequest;
 
 /// The colour of a state. Its text always says the same.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -32,6 +36,28 @@ pub(super) fn link(path: &str, name: &str) -> Markup {
 /// A figure with its label, for a `dl.facts`.
 pub(super) fn fact(label: &str, value: impl Render) -> Markup {
     html! { div { dt { (label) } dd { (value) } } }
+}
+
+/// In UTC. The script changes it to the visitor's time zone.
+pub(super) fn time(ms: i64) -> Markup {
+    let text = format_timestamp_ms(ms);
+    html! { @if ms < 0 { time { (DASH) } } @else { time datetime=(text) { (text) } } }
+}
+
+/// Says how a time that the visitor has entered was understood.
+pub(super) fn understood_time(visit: &PageRequest, text: &str) -> Markup {
+    let now_ms = visit.broker().clock.now_ms();
+    html! {
+        @if let Ok(ms) = parse_timestamp(text, now_ms) {
+            p.muted { "The time " code { (shown(text)) } " means " (describe_timestamp(ms, now_ms)) "." }
+        }
+        @if let Some(doubt) = doubt_timestamp(text) { (warning(&format!("{doubt}."))) }
+    }
+}
+
+/// The script shows it, with the name of the time zone in use.
+pub(super) fn time_zone_button() -> Markup {
+    html! { button.small type="button" data-zone {} }
 }
 
 pub(super) fn problem(message: &str) -> Markup {

@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use ottla_broker_state::schemas::RecordPart;
+use ottla_broker_state::schemas::subject_of;
 use ottla_metadata::registry::SchemaKey;
-use ottla_schema::{Mismatch, Schema, SchemaType, compact_json};
+use ottla_records::encode::encode_with_schema;
+use ottla_records::{FoundSchema, RecordPart, SchemaName};
+use ottla_schema::{JsonStyle, Mismatch, SchemaType, compact_json};
 
 use super::call::GatewayCall;
 use super::envelope::NamedSchema;
@@ -14,13 +16,10 @@ use super::error::{GatewayError, GatewayErrorCode};
 use super::limits::PRODUCED_BYTES_MAX;
 use crate::registry::register_text;
 
-/// Before a schema's id.
-const MAGIC_BYTE: u8 = 0;
-
 pub(super) enum PartEncoder {
     Base64,
     Json,
-    Schema(i32, Arc<Schema>),
+    Schema(FoundSchema),
 }
 
 impl PartEncoder {
@@ -32,7 +31,7 @@ impl PartEncoder {
         named: &NamedSchema,
     ) -> Result<PartEncoder, GatewayError> {
         let image = call.broker().metadata_cache.current();
-        let subject = part.subject(image.registry(), call.segment("topic"));
+        let subject = subject_of(image.registry(), call.segment("topic"), part);
         let key = match named {
             NamedSchema::Id(id) => SchemaKey::new(subject.context(), *id),
             NamedSchema::Text(text) => {
@@ -73,15 +72,21 @@ impl PartEncoder {
         }
         let schemas = &call.broker().schemas;
         match schemas.parse_stored(registry, &key.context, stored) {
-            Ok(schema) => Ok(PartEncoder::Schema(id, schema)),
+            Ok(schema) => Ok(PartEncoder::Schema(FoundSchema {
+                name: SchemaName::Id(id),
+                schema,
+            })),
             Err(why) => Err(invalid(format!("cannot be parsed: {why}"))),
         }
     }
 
     pub(super) fn schema_id(&self) -> Option<i32> {
         match self {
-            PartEncoder::Schema(id, _) => Some(*id),
-            PartEncoder::Base64 | PartEncoder::Json => None,
+            PartEncoder::Schema(FoundSchema {
+                name: SchemaName::Id(id),
+                ..
+            }) => Some(*id),
+            PartEncoder::Schema(_) | PartEncoder::Base64 | PartEncoder::Json => None,
         }
     }
 
@@ -91,9 +96,9 @@ impl PartEncoder {
             PartEncoder::Base64 => from_base64(json)
                 .ok_or_else(|| Mismatch("expected a base64-encoded string".to_owned())),
             PartEncoder::Json => compact_json(json.as_bytes()).map(String::into_bytes),
-            PartEncoder::Schema(id, schema) => schema
-                .encode(json, PRODUCED_BYTES_MAX)
-                .map(|payload| [&[MAGIC_BYTE][..], &id.to_be_bytes(), &payload].concat()),
+            PartEncoder::Schema(found) => {
+                encode_with_schema(found, JsonStyle::Standard, None, json, PRODUCED_BYTES_MAX)
+            }
         };
         encoded.map_err(|why| {
             let code = match self {

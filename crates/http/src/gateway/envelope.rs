@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use ottla_broker_state::schemas::RecordPart;
+use ottla_records::RecordPart;
 
 use super::error::{GatewayError, GatewayErrorCode};
 use super::format::EmbeddedFormat;

@@ -72,9 +72,7 @@ impl<'a> JsonSlice<'a> {
         let mut rest = self.0.strip_prefix(opening)?.trim_ascii_start();
         let mut parts = Vec::new();
         while parts.len() < count_max && !rest.starts_with([']', '}']) {
-            let mut values = serde_json::Deserializer::from_str(rest).into_iter::<IgnoredAny>();
-            values.next()?.ok()?;
-            let (part, after) = rest.split_at_checked(values.byte_offset())?;
+            let (part, after) = ottla_records::json::split_value(rest)?;
             parts.push(JsonSlice(part));
             let after = after.trim_ascii_start();
             rest = after.trim_start_matches([',', ':']).trim_ascii_start();

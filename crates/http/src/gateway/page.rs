@@ -13,12 +13,13 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use hyper::Response;
 use hyper::header::CONTENT_LENGTH;
-use ottla_broker_state::schemas::{RecordPart, RenderError, render_record_part};
 use ottla_client::consumer::{FetchOutcome, FetchedRecords, PartitionFetch};
 use ottla_client::{ConsumerConfig, IsolationLevel, TopicPartition};
 use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
-use ottla_schema::compact_json;
+use ottla_records::decode::decode_with_schema;
+use ottla_records::{DecodeError, RecordPart};
+use ottla_schema::{JsonStyle, compact_json};
 use serde_json::json;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
@@ -32,6 +33,7 @@ use super::limits::{
     RENDERED_BYTES_MAX,
 };
 use super::service::GatewayBuffer;
+use crate::record_schemas::ReadableSchemas;
 use crate::reply::{response, to_json};
 
 /// The port takes the next piece of a response when it has sent the last one.
@@ -266,15 +268,15 @@ fn part_json(
             return Ok(format!("\"{}\"", STANDARD.encode(bytes)));
         }
     };
-    let (rights, headers) = (call.rights(), &record.headers);
-    match render_record_part(rights, topic, part, headers, bytes, RENDERED_BYTES_MAX) {
-        Ok(rendered) if rendered.schema_type == schema_type => Ok(rendered.json),
-        Ok(rendered) => {
-            let why = format!("the schema type is {}", rendered.schema_type.name());
+    let (schemas, what) = (ReadableSchemas(call.rights()), (topic, record, part));
+    match decode_with_schema(&schemas, what, JsonStyle::Standard, RENDERED_BYTES_MAX) {
+        Ok((json, found)) if found.schema.schema_type() == schema_type => Ok(json),
+        Ok((_, found)) => {
+            let why = format!("the schema type is {}", found.schema.schema_type().name());
             Err(mismatch(about(&why)))
         }
-        Err(why @ RenderError::NoSchema) => as_plain_key(&why),
-        Err(why @ RenderError::UnknownSchema { .. }) => {
+        Err(why @ DecodeError::NoSchema) => as_plain_key(&why),
+        Err(why @ DecodeError::UnknownSchema(_)) => {
             Err(GatewayErrorCode::SchemaUnavailable.because(about(&why)))
         }
         Err(why) => Err(mismatch(about(&why))),

@@ -4,11 +4,11 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use hyper::header::CONTENT_TYPE;
-use ottla_broker_state::schemas::RecordPart;
 use ottla_client::cluster::TopicMetadata;
 use ottla_client::producer::partition_for_key;
 use ottla_client::{IfMissing, TopicPartition};
 use ottla_protocol::ErrorCode;
+use ottla_records::RecordPart;
 use serde::Serialize;
 use serde_json::json;
 

@@ -17,7 +17,7 @@ use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::text::{counted, number, number_or_dash, shown};
 use crate::console::visit::PageRequest;
-use crate::console::widgets::warning;
+use crate::console::widgets::{understood_time, warning};
 
 const PLANNED_ROWS_MAX: usize = 100;
 
@@ -25,6 +25,8 @@ pub(super) struct ResetOffsetsAction {
     group: String,
     /// `None` for all in which the group has offsets.
     topic: Option<String>,
+    /// `None` for all partitions of the topic.
+    partition: Option<i32>,
     /// As it was entered.
     to: String,
     target: ResetTarget,
@@ -39,7 +41,18 @@ impl ResetOffsetsAction {
     ) -> Result<(OffsetReset<'a>, Vec<PlannedOffset>), PageError> {
         let reset = OffsetReset::of(visit.client(), &self.group).await?;
         let partitions = match &self.topic {
-            Some(name) => partitions_of(visible_topic(visit, name)?).collect(),
+            Some(name) => {
+                let all = partitions_of(visible_topic(visit, name)?);
+                let chosen: BTreeSet<_> = all
+                    .filter(|it| self.partition.is_none_or(|one| one == it.partition))
+                    .collect();
+                if chosen.is_empty() {
+                    return Err(PageError::invalid(
+                        "The topic has no partition with this number.",
+                    ));
+                }
+                chosen
+            }
             None => reset.committed_partitions(),
         };
         if partitions.is_empty() {
@@ -68,17 +81,32 @@ impl ConsoleAction for ResetOffsetsAction {
             p { "Choose where the group " (named(&group.id)) " resumes consuming." }
             @if !group.members.is_empty() { (warning("The group has active members. Stop its consumers first.")) }
             (choice_field("topic", "Topic", &topics, visit.query.get("topic")))
-            (text_field(visit, "to", "Position", "Enter earliest, latest, an offset, or a time \
-                 such as @2026-11-23T10:00:00Z or @-2h."))
+            (text_field(visit, "partition", "Partition", "Leave this empty to reset all partitions."))
+            (text_field(visit, "to", "Position", "Enter earliest, latest, an offset, a time such as \
+                 2026-11-23T10:00:00Z or -2h, or a shift such as +1 or -100."))
         })
     }
 
     fn read(visit: &PageRequest) -> Result<Self, PageError> {
         let to = visit.query.get("to").trim();
+        let topic = Some(visit.query.get("topic").to_owned()).filter(|it| !it.is_empty());
+        let partition = Some(visit.query.get("partition").trim()).filter(|it| !it.is_empty());
+        let partition = partition.map(str::parse).transpose();
+        let partition =
+            partition.map_err(|_| PageError::invalid("The partition must be a number."))?;
+        if partition.is_some() && topic.is_none() {
+            return Err(PageError::invalid(
+                "Choose the topic that the partition belongs to.",
+            ));
+        }
+        let shift = to.parse().ok().filter(|_| to.starts_with(['+', '-']));
         Ok(ResetOffsetsAction {
             group: visit.segment("name")?.to_owned(),
-            topic: Some(visit.query.get("topic").to_owned()).filter(|it| !it.is_empty()),
-            target: parse_to(to).map_err(PageError::invalid)?,
+            topic,
+            partition,
+            target: shift
+                .map_or_else(|| parse_to(to), |it| Ok(ResetTarget::ShiftBy(it)))
+                .map_err(PageError::invalid)?,
             to: to.to_owned(),
         })
     }
@@ -88,6 +116,7 @@ impl ConsoleAction for ResetOffsetsAction {
         Ok(html! {
             p { "The group " (named(&self.group)) " will get new offsets in " (counted(plan.len(), "partition")) ". \
                  The offsets are recalculated when you confirm, so they may differ from this preview:" }
+            @if let ResetTarget::Moment(text) = &self.target { (understood_time(visit, text)) }
             .card.scrolls tabindex="0" role="region" aria-label="new offsets" { table {
                 thead { tr {
                     th scope="col" { "Topic" }
@@ -106,11 +135,18 @@ impl ConsoleAction for ResetOffsetsAction {
 
     fn command(&self, visit: &PageRequest) -> ShellCommand {
         let command = ShellCommand::new("ottla group reset-offsets").name(&self.group);
-        let command = match &self.topic {
-            Some(topic) => command.option("--topic", topic),
-            None => command.flag("--all-topics"),
+        let command = match (&self.topic, self.partition) {
+            (Some(topic), Some(partition)) => {
+                command.option("--topic", format!("{topic}:{partition}"))
+            }
+            (Some(topic), None) => command.option("--topic", topic),
+            (None, _) => command.flag("--all-topics"),
         };
-        at_this_broker(visit, command.option("--to", &self.to).flag("--execute"))
+        let command = match self.target {
+            ResetTarget::ShiftBy(count) => command.option("--shift-by", count),
+            _ => command.option("--to", &self.to),
+        };
+        at_this_broker(visit, command.flag("--execute"))
     }
 
     fn destroys(&self) -> Option<&str> {

@@ -2,7 +2,8 @@
 
 pub(super) mod acls;
 mod groups;
-mod schemas;
+mod resend;
+pub(super) mod schemas;
 mod settings;
 pub(super) mod steps;
 mod table;

@@ -16,7 +16,7 @@ use crate::console::text::counted;
 use crate::console::visit::PageRequest;
 use crate::registry::config::LEVELS;
 
-const REJECTION_BYTES_MAX: usize = 64 << 10;
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 pub(super) struct SetCompatibilityAction {
     subject: String,
@@ -25,10 +25,10 @@ pub(super) struct SetCompatibilityAction {
 
 pub(super) struct DeleteSubjectAction(String);
 
-struct RegistryRequest {
-    method: Method,
-    path: String,
-    body: Option<Value>,
+pub(in crate::console) struct RegistryRequest {
+    pub(in crate::console) method: Method,
+    pub(in crate::console) path: String,
+    pub(in crate::console) body: Option<Value>,
 }
 
 impl SetCompatibilityAction {
@@ -142,7 +142,7 @@ impl ConsoleAction for DeleteSubjectAction {
 }
 
 /// curl would take dots alone for steps in the path, so they get their context before them.
-fn segment(subject: &str) -> String {
+pub(in crate::console) fn segment(subject: &str) -> String {
     match subject {
         "" | "." | ".." => format!(":.:{subject}"),
         _ => paths::encoded(subject),
@@ -150,7 +150,7 @@ fn segment(subject: &str) -> String {
 }
 
 impl RegistryRequest {
-    fn command(&self, visit: &PageRequest) -> ShellCommand {
+    pub(in crate::console) fn command(&self, visit: &PageRequest) -> ShellCommand {
         let scheme = if visit.admission.connection.is_encrypted {
             "https"
         } else {
@@ -167,7 +167,8 @@ impl RegistryRequest {
             ))
     }
 
-    async fn send(self, visit: &PageRequest) -> Result<(), PageError> {
+    /// Returns the response's JSON.
+    pub(in crate::console) async fn send(self, visit: &PageRequest) -> Result<Value, PageError> {
         let body = self
             .body
             .map_or_else(Body::empty, |it| it.to_string().into());
@@ -178,16 +179,16 @@ impl RegistryRequest {
         let request = request.map_err(|_| PageError::no_such_page())?;
         let response = visit.admission.clone().send(request).await;
         let status = response.status();
-        if status.is_success() {
-            return Ok(());
-        }
-        let rejection = to_bytes(response.into_body(), REJECTION_BYTES_MAX)
+        let bytes = to_bytes(response.into_body(), RESPONSE_BYTES_MAX)
             .await
             .unwrap_or_default();
-        let rejection: Value = serde_json::from_slice(&rejection).unwrap_or_default();
+        let answer: Value = serde_json::from_slice(&bytes).unwrap_or_default();
+        if status.is_success() {
+            return Ok(answer);
+        }
         Err(PageError::new(
             status,
-            rejection["message"]
+            answer["message"]
                 .as_str()
                 .unwrap_or("The schema registry rejected the request."),
         ))

@@ -4,6 +4,7 @@ use std::slice;
 
 use maud::{Markup, html};
 use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
+use ottla_client::text::quantities::without_unit;
 use ottla_protocol::NodeId;
 
 use super::steps::{ConsoleAction, at_this_broker, choice_field, named, text_field};
@@ -64,7 +65,7 @@ impl ConsoleAction for ChangeSettingAction {
                 input type="hidden" name="kind" value=(kind);
             }
             (text_field(visit, "setting", "Setting", ""))
-            (text_field(visit, "value", "Value", ""))
+            (text_field(visit, "value", "Value", "Times and sizes may have a unit, such as 7d or 1G."))
             label.switch { input type="checkbox" name="unset" checked[visit.query.has("unset")]; "Use the default instead" }
         })
     }
@@ -85,7 +86,13 @@ impl ConsoleAction for ChangeSettingAction {
         let operation = if visit.query.has("unset") {
             ConfigOperation::Unset
         } else {
-            ConfigOperation::Set(visit.query.get("value").trim().to_owned())
+            ConfigOperation::Set(
+                without_unit(
+                    visit.query.get("setting").trim(),
+                    visit.query.get("value").trim(),
+                )
+                .map_err(PageError::invalid)?,
+            )
         };
         let change = AlterConfigOp {
             name: setting.to_owned(),

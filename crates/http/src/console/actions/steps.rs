@@ -72,7 +72,7 @@ pub(super) fn step<A: ConsoleAction>(visit: &PageRequest) -> BoxFuture<'_, PageR
         let mut problem = None;
         if visit.is_change() {
             match confirmed(&action, visit).await {
-                Ok(next) => return done(visit, &next).await,
+                Ok(next) => return done(visit, visit.segment("action")?, &next).await,
                 Err(error) => problem = Some(error),
             }
         }
@@ -98,11 +98,12 @@ async fn confirmed(action: &impl ConsoleAction, visit: &PageRequest) -> Result<S
     action.run(visit).await
 }
 
-async fn done(visit: &PageRequest, next: &str) -> PageResult {
+/// Leads to the next page, which says that the action is done.
+pub(in crate::console) async fn done(visit: &PageRequest, action: &str, next: &str) -> PageResult {
     // The registry is part of the metadata, so this catches up with all of it.
     let _ = timeout(CATCH_UP_MAX, visit.broker().catch_up_with_registry()).await;
     let joint = if next.contains('?') { '&' } else { '?' };
-    let action = paths::encoded(visit.segment("action")?);
+    let action = paths::encoded(action);
     Ok(redirect(&format!("{next}{joint}{}={action}", paths::DONE)))
 }
 
@@ -142,7 +143,16 @@ fn review<A: ConsoleAction>(action: &A, visit: &PageRequest, effects: Markup) ->
                     (ways_back)
                 }
             }
-        } @else if visit.admission.services.sign_in.has_users() {
+        } @else {
+            (sign_in_needed(visit, &ways_back))
+        }
+    }
+}
+
+/// In the place of the button that makes a change.
+pub(in crate::console) fn sign_in_needed(visit: &PageRequest, ways_back: &Markup) -> Markup {
+    html! {
+        @if visit.admission.services.sign_in.has_users() {
             p { "You must sign in to make changes." }
             .buttons { a.button.primary href=(session::sign_in_link(&visit.head.uri)) { "Sign in" } (ways_back) }
         } @else {
@@ -158,13 +168,22 @@ fn page<A: ConsoleAction>(
     body: Markup,
     problem: Option<PageError>,
 ) -> hyper::Response<axum::body::Body> {
+    form_page(visit, (A::SECTION, A::TITLE), &body, problem)
+}
+
+pub(in crate::console) fn form_page(
+    visit: &PageRequest,
+    (section, title): (ConsoleSection, &str),
+    body: &Markup,
+    problem: Option<PageError>,
+) -> hyper::Response<axum::body::Body> {
     let body = html! {
         .card.padded.narrow {
             @if let Some(problem) = &problem { (widgets::problem(&problem.message)) }
             (body)
         }
     };
-    let page = ConsolePage::new(A::SECTION, A::TITLE, body);
+    let page = ConsolePage::new(section, title, body);
     let mut response = ConsolePage {
         is_detail: true,
         ..page
@@ -202,13 +221,33 @@ pub(in crate::console) fn text_field(
     label: &str,
     hint: &str,
 ) -> Markup {
+    line_field(name, label, visit.query.get(name), hint)
+}
+
+pub(in crate::console) fn line_field(name: &str, label: &str, value: &str, hint: &str) -> Markup {
     html! {
         .field {
             label {
                 span { (label) }
-                input name=(name) value=(visit.query.get(name)) aria-describedby={ (name) "-hint" }
+                input name=(name) value=(value) aria-describedby={ (name) "-hint" }
                     autocomplete="off" autocapitalize="none" spellcheck="false";
             }
+            small.muted id={ (name) "-hint" } { (hint) }
+        }
+    }
+}
+
+pub(in crate::console) fn area_field(
+    name: &str,
+    label: &str,
+    (value, rows): (&str, u8),
+    hint: &str,
+) -> Markup {
+    html! {
+        .field {
+            label for=(name) { span { (label) } }
+            // Browsers drop a line feed at the start of the element.
+            textarea id=(name) name=(name) rows=(rows) aria-describedby={ (name) "-hint" } spellcheck="false" { "\n" (value) }
             small.muted id={ (name) "-hint" } { (hint) }
         }
     }

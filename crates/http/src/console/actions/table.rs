@@ -3,7 +3,7 @@
 use futures::future::BoxFuture;
 
 use super::steps::step;
-use super::{acls, groups, schemas, settings, topics, users};
+use super::{acls, groups, resend, schemas, settings, topics, users};
 use crate::console::error::{PageError, PageResult};
 use crate::console::visit::PageRequest;
 
@@ -15,6 +15,7 @@ const ACTIONS: &[(&str, &str, ActionHandler)] = &[
     ("create-topic", "The topic was created.", step::<topics::CreateTopicAction>),
     ("add-partitions", "The partitions were added.", step::<topics::AddPartitionsAction>),
     ("delete-topic", "The topic was deleted.", step::<topics::DeleteTopicAction>),
+    ("resend-record", "The record was sent again.", step::<resend::ResendRecordAction>),
     ("change-setting", "The setting was changed.", step::<settings::ChangeSettingAction>),
     ("reset-offsets", "The offsets were reset.", step::<groups::ResetOffsetsAction>),
     ("delete-group", "The group was deleted.", step::<groups::DeleteGroupAction>),
@@ -33,7 +34,12 @@ pub(in crate::console) async fn serve(visit: &PageRequest) -> PageResult {
 }
 
 pub(in crate::console) fn done_message(action: &str) -> Option<&'static str> {
-    ACTIONS.iter().find(|it| it.0 == action).map(|it| it.1)
+    // These two have pages of their own, because their forms are too large for a URL.
+    match action {
+        "produce" => Some("The record was produced."),
+        "register-schema" => Some("The schema was registered."),
+        _ => ACTIONS.iter().find(|it| it.0 == action).map(|it| it.1),
+    }
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::slice;
 
 use maud::{Markup, html};
 use ottla_client::admin::{NewPartitions, NewTopic};
+use ottla_client::text::quantities::without_unit;
 use ottla_metadata::topic_name::internal_topic_contents;
 
 use super::settings::check_not_secret;
@@ -37,7 +38,7 @@ impl ConsoleAction for CreateTopicAction {
             .field {
                 label for="settings" { span { "Settings" } }
                 textarea #settings name="settings" rows="3" spellcheck="false" { (visit.query.get("settings")) }
-                small.muted { "One setting per line, such as retention.ms=86400000." }
+                small.muted { "One setting per line, such as retention.ms=7d." }
             }
         })
     }
@@ -46,7 +47,11 @@ impl ConsoleAction for CreateTopicAction {
         let lines = visit.query.get("settings").lines().map(str::trim);
         let setting = |line: &str| match line.split_once('=') {
             Some((name, value)) => {
-                check_not_secret(name).map(|()| (name.trim().to_owned(), value.trim().to_owned()))
+                check_not_secret(name)?;
+                Ok((
+                    name.trim().to_owned(),
+                    without_unit(name.trim(), value.trim()).map_err(PageError::invalid)?,
+                ))
             }
             None => Err(PageError::invalid(format!(
                 "Invalid setting \"{}\": expected NAME=VALUE.",

@@ -1,4 +1,4 @@
-// What every page has besides its HTML: `/` to search, buttons that copy, and refreshing. Pages work without it.
+// What every page has besides its HTML: `/` to search, buttons that copy, local times, and refreshing. Pages work without it.
 
 const REFRESH_MS = 5000;
 
@@ -17,7 +17,7 @@ document.addEventListener("keydown", (event) => {
 // A button with data-copy copies the `pre` next to it.
 document.addEventListener("click", async (event) => {
   const button = event.target.closest("[data-copy]");
-  const source = button?.closest(".command, .card").querySelector("pre");
+  const source = button?.closest(".command, dd, .card").querySelector("pre");
   if (!source) return;
   try {
     await navigator.clipboard.writeText(source.textContent);
@@ -28,6 +28,41 @@ document.addEventListener("click", async (event) => {
     button.textContent = "Selected";
   }
   setTimeout(() => (button.textContent = "Copy"), 2000);
+});
+
+// Times arrive in UTC. They are shown in the browser's time zone, unless the visitor has chosen UTC.
+const ZONE_KEY = "ottla-time-zone";
+const PRECISIONS = { minute: [11, 16], day: [5, 16], millisecond: [0, 23] };
+let usesUtc = false;
+try {
+  usesUtc = localStorage.getItem(ZONE_KEY) === "UTC";
+} catch {
+  // The browser may forbid storage.
+}
+
+function showTimes(root) {
+  for (const time of root.querySelectorAll("time[datetime]")) {
+    const date = new Date(time.dateTime);
+    if (!(date.getFullYear() < 9999)) continue;
+    const shifted = new Date(date - (usesUtc ? 0 : date.getTimezoneOffset() * 60_000));
+    time.textContent = shifted.toISOString().slice(...PRECISIONS[time.dataset.precision ?? "millisecond"]).replace("T", " ");
+    time.title = time.dateTime;
+  }
+  const zone = usesUtc ? "UTC" : Intl.DateTimeFormat().resolvedOptions().timeZone;
+  for (const button of root.querySelectorAll("[data-zone]")) button.textContent = `Time zone: ${zone}`;
+}
+
+showTimes(document);
+document.addEventListener("records-added", () => showTimes(document));
+document.addEventListener("click", (event) => {
+  if (!event.target.closest("[data-zone]")) return;
+  usesUtc = !usesUtc;
+  showTimes(document);
+  try {
+    localStorage.setItem(ZONE_KEY, usesUtc ? "UTC" : "local");
+  } catch {
+    // The choice then holds for this page only.
+  }
 });
 
 // Nothing is replaced under somebody's hands.
@@ -42,6 +77,7 @@ async function refresh(main) {
   const response = await fetch(location.href);
   const fresh = new DOMParser().parseFromString(await response.text(), "text/html").querySelector("main[data-live]");
   if (!fresh) throw new Error("not this page any more");
+  showTimes(fresh);
   if (fresh.innerHTML !== main.innerHTML && !isInUse(main)) main.replaceChildren(...fresh.childNodes);
 }
 

@@ -9,13 +9,13 @@ use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_network::metrics::{HistoryPoints, HistoryQuery, HistorySpan};
 use tokio::time::timeout;
 
-use super::drawing::{ChartUnit, chart};
+use super::drawing::{ChartLines, ChartUnit, chart};
 use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::pages::group::{group_page, visible_group};
 use crate::console::pages::topic::{topic_page, visible_topic};
 use crate::console::visit::PageRequest;
-use crate::console::widgets::warning;
+use crate::console::widgets::{time_zone_button, warning};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -29,9 +29,11 @@ const OF_TOPICS: [ChartDefinition; 3] = [
     ("Produced records", ChartUnit::PerSecond, &["ottla_topic_produced_records_total"]),
 ];
 
+/// Which broker coordinates a group is of no interest, so these have one line for all brokers.
 #[rustfmt::skip]
-const OF_GROUPS: [ChartDefinition; 2] = [
+const OF_GROUPS: [ChartDefinition; 3] = [
     ("Lag in records", ChartUnit::Count, &["ottla_group_lag_records"]),
+    ("Records in partitions without a committed offset", ChartUnit::Count, &["ottla_group_uncommitted_partition_records"]),
     ("Maximum time lag", ChartUnit::Seconds, &["ottla_group_lag_seconds"]),
 ];
 
@@ -49,11 +51,12 @@ const OF_BROKERS: [ChartDefinition; 10] = [
     ("Connections", ChartUnit::Count, &["ottla_connections"]),
 ];
 
-/// With its parameter, its name, and that of its beginning.
-const SPANS: [(HistorySpan, &str, &str, &str); 3] = [
-    (HistorySpan::Hour, "", "Hour", "an hour ago"),
-    (HistorySpan::Day, "day", "Day", "a day ago"),
-    (HistorySpan::Week, "week", "Week", "a week ago"),
+/// With its parameter, its name, and a divisor: 4 shows the last quarter of the span.
+const SPANS: [(HistorySpan, &str, &str, i64); 4] = [
+    (HistorySpan::Hour, "quarter", "15 minutes", 4),
+    (HistorySpan::Hour, "", "Hour", 1),
+    (HistorySpan::Day, "day", "Day", 1),
+    (HistorySpan::Week, "week", "Week", 1),
 ];
 
 pub(in crate::console) async fn of_cluster(visit: &PageRequest) -> PageResult {
@@ -101,7 +104,8 @@ async fn charts(
     name: Option<&str>,
 ) -> Markup {
     let asked = SPANS.into_iter().find(|it| it.1 == visit.query.get("span"));
-    let (span, _, _, ago) = asked.unwrap_or(SPANS[0]);
+    let (span, chosen, _, divisor) = asked.unwrap_or(SPANS[1]);
+    let points = span.points() / divisor;
     let query = &HistoryQuery {
         metrics: definitions
             .iter()
@@ -112,6 +116,7 @@ async fn charts(
         span,
         end_ms: visit.broker().clock.now_ms(),
     };
+    let span_ms = query.end_ms - points * span.step_ms()..query.end_ms;
     let (broker, nodes) = (visit.broker(), visit.image.brokers().map(|it| it.id));
     let asked = nodes.map(|node| async move {
         let response = if broker.is_alive(node) {
@@ -132,21 +137,57 @@ async fn charts(
         .collect();
     html! {
         nav.versions aria-label="Time range" {
-            @for (each, parameter, label, _) in SPANS {
-                a href=(visit.link_with(&[("span", parameter)])) aria-current=[(each == span).then_some("page")] { (label) }
+            @for (_, parameter, label, _) in SPANS {
+                a href=(visit.link_with(&[("span", parameter)])) aria-current=[(parameter == chosen).then_some("page")] { (label) }
             }
+            (time_zone_button())
         }
         @if !silent.is_empty() { (warning(&format!("These brokers did not respond and are \
              missing from the charts: {}.", silent.join(", ")))) }
         .charts {
-            @for (title, unit, metrics) in definitions {
-                @let lines: Vec<_> = responses.iter_mut().map(|(node, response)| (*node, next_line(response, metrics.len() > 1))).collect();
-                (chart(title, *unit, ago, &lines))
+            @for definition in definitions {
+                @let lines = responses.iter_mut().map(|(node, response)| {
+                    let mut line = next_line(response, definition.2.len() > 1);
+                    (node.to_string(), line.split_off(line.len().saturating_sub(points as usize)))
+                });
+                (chart(definition.0, definition.1, &span_ms, &chart_lines(definition, lines.collect(), name.is_some())))
             }
         }
         p.footnote { "Each broker samples its metrics every 10 seconds. The history is lost when \
              the broker stops. Charts for a topic or group are empty until it has had traffic or \
              lag." }
+    }
+}
+
+fn chart_lines(
+    definition: &ChartDefinition,
+    lines: Vec<(String, HistoryPoints)>,
+    is_of_one: bool,
+) -> ChartLines {
+    let is_time = definition.1 == ChartUnit::Seconds;
+    let length = lines.iter().map(|it| it.1.len()).max().unwrap_or(0);
+    let combined = (0..length).map(|at| {
+        let values = lines.iter().filter_map(|it| *it.1.get(at)?);
+        values.reduce(|one, other| if is_time { one.max(other) } else { one + other })
+    });
+    let combined = combined.collect();
+    if OF_GROUPS.contains(definition) {
+        let name = if is_of_one {
+            "This group"
+        } else {
+            "All groups"
+        };
+        return ChartLines {
+            heading: "Group",
+            lines: vec![(name.to_owned(), combined)],
+            total: None,
+        };
+    }
+    let total = (lines.len() > 1 && !is_time).then_some(combined);
+    ChartLines {
+        heading: "Broker",
+        lines,
+        total,
     }
 }
 

@@ -11,19 +11,20 @@ use ottla_dead_letters::LetterState::{
 use ottla_dead_letters::{CAUSES, DeadLetterQueue, Letter, LetterSelection, TOPIC_CONFIG};
 use ottla_metadata::image::ResourceType;
 use ottla_protocol::records::Record;
+use ottla_records::{DecodedRecord, RecordFormats};
 use tokio::time::Instant;
 
 use super::selection::{self, letters_page, visible_group};
 use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::listing::{ListColumn, Listing};
-use crate::console::messages::record::{DecodedRecord, SHOWN_BYTES_MAX, time};
+use crate::console::messages::record::{SHOWN_BYTES_MAX, ShownRecord};
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::stream::{PageStream, WORK_TIME_MAX, streamed};
 use crate::console::text::{counted, number, number_or_dash, shown, shown_message};
 use crate::console::visit::PageRequest;
-use crate::console::widgets::{Tone, badge, command, fact, link, problem, switch};
+use crate::console::widgets::{Tone, badge, command, fact, link, problem, switch, time};
 use crate::routes::Admission;
 
 const PAGE_LETTERS: usize = 100;
@@ -166,7 +167,15 @@ impl LetterListing {
             let (topic, place) = (&letter.partition.topic, letter.place.to_string());
             let decoded = record.as_ref().map(|it| {
                 it.as_ref()
-                    .map(|it| DecodedRecord::new(&admission, topic, it))
+                    .map(|it| {
+                        DecodedRecord::new(
+                            (topic, letter.partition.partition),
+                            it,
+                            RecordFormats::default(),
+                            &admission,
+                        )
+                    })
+                    .map(|it| ShownRecord::new(&admission, it))
             });
             let (partition, offset) = (
                 letter.partition.partition.to_string(),

@@ -1,8 +1,9 @@
-//! The records of a topic: [`page`] asks what to look for, [`search`] reads the partitions, [`filter`] and [`json_path`]
-//! choose, and [`record`] decodes and shows them.
+//! The records of a topic: [`page`] asks what to look for, [`query`] reads the answer, [`search`] reads the partitions,
+//! and [`record`] shows what was found. [`export`] puts it into a file, and [`produce`] writes a new record.
 
-mod filter;
-mod json_path;
+pub(super) mod export;
 pub(super) mod page;
+pub(super) mod produce;
+pub(super) mod query;
 pub(super) mod record;
-mod search;
+pub(super) mod search;

@@ -1,115 +1,136 @@
-//! A record on a page: one line, which opens to show all of it. Keys and values that name a schema are shown as JSON.
-
-use std::cell::OnceCell;
+//! A record on a page: one line, which opens to show all of it.
 
 use maud::{Markup, html};
-use ottla_broker_state::schemas::{
-    RecordPart, RenderError, RenderedPart, SubjectRights, render_record_part,
-};
+use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::schemas::{SubjectRights, readable_schema_key};
+use ottla_client::admin::TransactionOutcome;
 use ottla_client::text::quantities::format_bytes;
-use ottla_client::text::timestamps::format_timestamp;
-use ottla_protocol::records::Record;
+use ottla_records::decode::data_of;
+use ottla_records::json::{indented_json, split_value};
+use ottla_records::{
+    Content, DecodeError, DecodedRecord, FoundSchema, RecordPart, SchemaName, SchemaSource,
+};
 
-use crate::console::text::{DASH, indented_json, number, shown, shown_lines, shown_message};
-use crate::console::widgets::{Tone, badge};
+use super::query::RECORD;
+use crate::console::paths;
+use crate::console::text::{number, shown, shown_lines, shown_message};
+use crate::console::widgets::{Tone, badge, time};
+use crate::record_schemas::ReadableSchemas;
 use crate::routes::Admission;
 
 /// Of a key, of a value, and of all headers.
 pub(in crate::console) const SHOWN_BYTES_MAX: usize = 64 << 10;
-const DECODED_BYTES_MAX: usize = 4 << 20;
+/// Larger JSON is shown without colors, which make it several times as large.
+const COLORED_BYTES_MAX: usize = 4 << 10;
 const LINE_BYTES_MAX: usize = 200;
 const HEADERS_MAX: usize = 64;
 
-/// Decodes when it is first asked, which may block.
-pub(in crate::console) struct DecodedRecord<'a> {
+/// Showing it decodes it, which may block.
+pub(in crate::console) struct ShownRecord<'a> {
     admission: &'a Admission,
-    topic: &'a str,
-    pub(super) record: &'a Record,
-    rendered: [OnceCell<Result<RenderedPart, RenderError>>; 2],
+    decoded: DecodedRecord<'a>,
 }
 
-impl<'a> DecodedRecord<'a> {
-    pub(in crate::console) fn new(
-        admission: &'a Admission,
-        topic: &'a str,
-        record: &'a Record,
-    ) -> Self {
-        let rendered = Default::default();
-        DecodedRecord {
-            admission,
+impl SchemaSource for Admission {
+    fn find(
+        &self,
+        topic: &str,
+        part: RecordPart,
+        name: SchemaName,
+    ) -> Result<FoundSchema, DecodeError> {
+        ReadableSchemas(rights_of(self)).find(topic, part, name)
+    }
+}
+
+fn rights_of(admission: &Admission) -> SubjectRights<'_> {
+    SubjectRights {
+        broker: &admission.services.broker,
+        peer: &admission.caller.peer,
+        api: "Console",
+    }
+}
+
+impl<'a> ShownRecord<'a> {
+    pub(in crate::console) fn new(admission: &'a Admission, decoded: DecodedRecord<'a>) -> Self {
+        ShownRecord { admission, decoded }
+    }
+
+    pub(super) fn markup(
+        &self,
+        outcome: TransactionOutcome,
+        is_open: bool,
+        bytes_max: usize,
+    ) -> Markup {
+        let DecodedRecord {
             topic,
+            partition,
             record,
-            rendered,
-        }
-    }
-
-    pub(super) fn key(&self) -> Option<&[u8]> {
-        self.readable(RecordPart::Key)
-    }
-
-    pub(super) fn value(&self) -> Option<&[u8]> {
-        self.readable(RecordPart::Value)
-    }
-
-    fn stored(&self, part: RecordPart) -> Option<&[u8]> {
-        match part {
-            RecordPart::Key => self.record.key.as_deref(),
-            RecordPart::Value => self.record.value.as_deref(),
-        }
-    }
-
-    fn rendered(&self, part: RecordPart, bytes: &[u8]) -> &Result<RenderedPart, RenderError> {
-        self.rendered[part as usize].get_or_init(|| {
-            let rights = SubjectRights {
-                broker: &self.admission.services.broker,
-                peer: &self.admission.caller.peer,
-                api: "Console",
-            };
-            render_record_part(
-                rights,
-                self.topic,
-                part,
-                &self.record.headers,
-                bytes,
-                DECODED_BYTES_MAX,
-            )
-        })
-    }
-
-    fn readable(&self, part: RecordPart) -> Option<&[u8]> {
-        let bytes = self.stored(part)?;
-        Some(
-            self.rendered(part, bytes)
-                .as_ref()
-                .map_or(bytes, |it| it.json.as_bytes()),
-        )
-    }
-
-    pub(super) fn markup(&self, partition: i32, bytes_max: usize) -> Markup {
+            ..
+        } = self.decoded;
+        let position = format!("{partition}:{}", record.offset);
+        let (mark, transaction) = match outcome {
+            TransactionOutcome::NotTransactional => (None, None),
+            TransactionOutcome::Committed => (None, Some("Committed")),
+            TransactionOutcome::Aborted => (
+                Some(badge(Tone::Bad, "aborted")),
+                Some("Aborted. Consumers with read_committed skip this record."),
+            ),
+            TransactionOutcome::Undecided => (
+                Some(badge(Tone::Warning, "open")),
+                Some(
+                    "This transaction or an earlier one is still open. Consumers with read_committed wait for it.",
+                ),
+            ),
+        };
+        let (authorizer, peer) = (
+            &self.admission.services.broker.authorizer,
+            &self.admission.caller.peer,
+        );
+        let may_write = authorizer.is_trial()
+            || authorizer.allows(peer, Operation::Write, AclResource::AnyTopic);
+        let resend = paths::with_query(
+            &paths::action_on("resend-record", topic),
+            &[(RECORD, &position)],
+        );
         html! {
-            details.record {
+            details.record open[is_open] {
                 summary {
-                    (time(self.record.timestamp))
-                    span title="Partition and offset" { (partition) ":" (self.record.offset.0) }
+                    (time(record.timestamp))
+                    span title="Partition and offset" { (position) @if let Some(mark) = mark { " " (mark) } }
                     (self.key_line())
-                    (line(self.value()))
+                    (self.line(RecordPart::Value))
                 }
                 dl {
-                    dt { "Position" } dd { "Partition " (partition) ", offset " (number(self.record.offset.0)) }
+                    dt { "Position" } dd { "Partition " (partition) ", offset " (number(record.offset.0)) }
+                    @if let Some(text) = transaction { dt { "Transaction" } dd { (text) } }
                     (self.fields(bytes_max))
+                }
+                .buttons {
+                    a.button.small href=(paths::record(topic, partition, record.offset)) { "Link to this record" }
+                    @if may_write { a.button.small href=(resend) { "Resend" } }
                 }
             }
         }
     }
 
     pub(in crate::console) fn key_line(&self) -> Markup {
-        line(self.key())
+        self.line(RecordPart::Key)
+    }
+
+    fn line(&self, part: RecordPart) -> Markup {
+        html! {
+            @match excerpt(&self.decoded.part(part).content, LINE_BYTES_MAX) {
+                Some(text) => code { (shown(&text.replace(['\n', '\t'], " "))) },
+                None => em.muted { "null" },
+            }
+        }
     }
 
     /// For a `dl`.
     pub(in crate::console) fn fields(&self, bytes_max: usize) -> Markup {
-        let headers = &self.record.headers;
+        let headers = &self.decoded.record.headers;
         let header_bytes_max = bytes_max / headers.len().clamp(1, HEADERS_MAX) / 2;
+        let text = |bytes| excerpt(&Content::of(bytes), header_bytes_max).unwrap_or_default();
         html! {
             dt { "Key" } dd { (self.part(RecordPart::Key, bytes_max)) }
             @if !headers.is_empty() {
@@ -117,8 +138,8 @@ impl<'a> DecodedRecord<'a> {
                 dd {
                     @for header in headers.iter().take(HEADERS_MAX) {
                         pre {
-                            (text(&header.key, header_bytes_max)) ": "
-                            @match &header.value { Some(value) => (text(value, header_bytes_max)), None => em { "null" } }
+                            (text(&header.key)) ": "
+                            @match &header.value { Some(value) => (text(value)), None => em { "null" } }
                         }
                     }
                     @if headers.len() > HEADERS_MAX { small.muted { "and " (number(headers.len() - HEADERS_MAX)) " more" } }
@@ -129,51 +150,83 @@ impl<'a> DecodedRecord<'a> {
     }
 
     fn part(&self, part: RecordPart, bytes_max: usize) -> Markup {
-        let Some((stored, bytes)) = self.stored(part).zip(self.readable(part)) else {
+        let decoded = self.decoded.part(part);
+        let Some(stored) = data_of(self.decoded.record, part) else {
             return html! { em.muted { "null" } };
         };
-        let json = std::str::from_utf8(bytes).ok();
-        let json = json.filter(|it| serde_json::from_str::<serde::de::IgnoredAny>(it).is_ok());
+        let json = decoded.content.json().and_then(|_| decoded.content.text());
         html! {
             pre {
-                @match json {
-                    Some(json) => (shown_lines(&indented_json(json, bytes_max), bytes_max)),
-                    None => (text(bytes, bytes_max)),
+                @match json.map(|it| indented_json(&it, bytes_max)) {
+                    Some(json) if json.len() <= COLORED_BYTES_MAX.min(bytes_max / 8) => (colored(&json)),
+                    Some(json) => (shown_lines(&json, bytes_max)),
+                    None => (excerpt(&decoded.content, bytes_max).unwrap_or_default()),
                 }
             }
-            small.muted { (format_bytes(stored.len() as f64)) " " }
-            @match self.rendered(part, stored) {
-                Ok(it) => (badge(Tone::Plain, &format!("{} schema {}", it.schema_type.name(), it.schema.id))),
-                Err(RenderError::NoSchema) => {},
-                Err(why) => small.muted { "Not decoded: " (shown_message(&why.to_string())) },
+            .about {
+                small.muted { (format_bytes(stored.len() as f64)) }
+                @if let Some(found) = &decoded.schema { (self.schema_badge(part, found)) }
+                @if let Some(why) = &decoded.problem { small.muted { "Not decoded: " (shown_message(&why.to_string())) } }
+                button.small type="button" data-copy { "Copy" }
+            }
+        }
+    }
+
+    /// It links to a version that has this schema, if the visitor may see one.
+    fn schema_badge(&self, part: RecordPart, found: &FoundSchema) -> Markup {
+        let (rights, label) = (
+            rights_of(self.admission),
+            format!("{} {}", found.schema.schema_type().name(), found.name),
+        );
+        let image = rights.broker.metadata_cache.current();
+        let key = readable_schema_key(
+            rights,
+            image.registry(),
+            self.decoded.topic,
+            part,
+            found.name,
+        );
+        let mut versions = key.iter().flat_map(|it| image.registry().versions_with(it));
+        html! {
+            @match versions.find(|(subject, it)| !it.is_deleted && rights.shows(subject)) {
+                Some((subject, it)) => {
+                    a.badge href=(paths::with_query(&paths::subject(subject.as_str()), &[("version", &it.version.to_string())])) { (label) }
+                },
+                None => (badge(Tone::Plain, &label)),
             }
         }
     }
 }
 
-pub(in crate::console) fn time(timestamp: i64) -> Markup {
-    html! { time { @if timestamp < 0 { (DASH) } @else { (format_timestamp(timestamp)) } } }
+/// The beginning of the content, escaped for `pre`; `None` for null.
+fn excerpt(content: &Content<'_>, length_max: usize) -> Option<String> {
+    let text = match content {
+        Content::Bytes(bytes) => Content::Bytes(&bytes[..bytes.len().min(length_max + 1)])
+            .text()?
+            .into_owned()
+            .into(),
+        _ => content.text()?,
+    };
+    Some(shown_lines(&text, length_max))
 }
 
-fn line(bytes: Option<&[u8]>) -> Markup {
-    html! {
-        @match bytes {
-            Some(bytes) => code { (shown(&text(bytes, LINE_BYTES_MAX).replace(['\n', '\t'], " "))) },
-            None => em.muted { "null" },
-        }
+/// Indented JSON with a class for each name, string and other value.
+fn colored(json: &str) -> Markup {
+    let (mut pieces, mut rest) = (Vec::new(), json);
+    while let Some(start) =
+        rest.find(|it: char| !it.is_ascii_whitespace() && !"{}[],:".contains(it))
+    {
+        let Some((value, after)) = split_value(&rest[start..]) else {
+            break;
+        };
+        let class = match (value.starts_with('"'), after.starts_with(':')) {
+            (true, true) => "json-name",
+            (true, false) => "json-string",
+            (false, _) => "json-number",
+        };
+        pieces.push((&rest[..start], class, value));
+        rest = after;
     }
-}
-
-/// Bytes that are no UTF-8 become `\xff`.
-fn text(bytes: &[u8], bytes_max: usize) -> String {
-    let mut text = String::new();
-    for chunk in bytes[..bytes.len().min(bytes_max)].utf8_chunks() {
-        text += &shown_lines(chunk.valid(), usize::MAX);
-        text += &chunk.invalid().escape_ascii().to_string();
-    }
-    if bytes.len() > bytes_max {
-        text + "…"
-    } else {
-        text
-    }
+    let text = |text| shown_lines(text, usize::MAX);
+    html! { @for (before, class, value) in pieces { (before) span class=(class) { (text(value)) } } (text(rest)) }
 }

@@ -9,15 +9,18 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use ottla_client::admin::TransactionOutcome;
 use ottla_client::text::quantities::format_bytes;
+use ottla_client::text::timestamps::format_timestamp_ms;
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_protocol::records::Batch;
 use ottla_protocol::{ErrorCode, Offset};
+use ottla_records::envelope::write_decoded;
+use ottla_records::table::write_csv;
+use ottla_records::{DecodedRecord, RecordFilter, RecordFormats};
 use tokio::time::Instant;
 
-use super::filter::RecordFilter;
-use super::record::{DecodedRecord, SHOWN_BYTES_MAX};
+use super::record::{SHOWN_BYTES_MAX, ShownRecord};
 use crate::console::error::PageError;
 use crate::console::stream::{PageStream, WORK_TIME_MAX};
 use crate::console::text::counted;
@@ -42,7 +45,18 @@ pub(super) struct RecordSearch {
     pub(super) client: Client,
     pub(super) topic: Arc<str>,
     pub(super) filter: RecordFilter,
+    pub(super) formats: RecordFormats,
+    pub(super) isolation: IsolationLevel,
     pub(super) is_backward: bool,
+    pub(super) output: SearchOutput,
+}
+
+/// What becomes of the records that are found.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum SearchOutput {
+    Page { is_open: bool },
+    Json,
+    Csv,
 }
 
 pub(super) struct SearchOutcome {
@@ -78,7 +92,8 @@ struct SearchedPartition {
 struct FoundRecord {
     offset: Offset,
     timestamp: i64,
-    markup: Markup,
+    /// HTML, or a line of a file.
+    text: String,
 }
 
 /// What was found from an offset up to `next`, ascending.
@@ -86,6 +101,10 @@ struct SiftedRecords {
     found: VecDeque<FoundRecord>,
     next: Offset,
     read: ReadAmount,
+    /// The size of what was found for a file.
+    found_bytes: usize,
+    /// A batch could not be read. A page shows that in the batch's place.
+    problem: Option<String>,
 }
 
 impl ReadAmount {
@@ -100,6 +119,12 @@ impl ReadAmount {
             counted(self.records, "record"),
             format_bytes(self.bytes as f64)
         )
+    }
+}
+
+impl SiftedRecords {
+    fn is_full(&self, quota: StepQuota) -> bool {
+        self.found.len() >= quota.records || self.found_bytes > STEP_BYTES_MAX
     }
 }
 
@@ -153,12 +178,11 @@ impl RecordSearch {
                 let Some(record) = self.take_next(&mut partitions) else {
                     break;
                 };
-                records.push(record.markup);
+                records.push(record.text);
                 shown += 1;
             }
             if !records.is_empty() {
-                page.send(html! { @for record in records { (record) } })
-                    .await?;
+                page.send_text(records.concat()).await?;
             }
             if shown == PAGE_RECORDS
                 || is_at_limit
@@ -181,6 +205,42 @@ impl RecordSearch {
                     .await?;
             }
         }
+    }
+
+    /// Adds all that is found to a file, one partition after the other. Returns false if a limit ends the search.
+    pub(super) async fn export(
+        self: Arc<Self>,
+        unread: UnreadRanges,
+        file: &mut String,
+        file_bytes_max: usize,
+    ) -> Result<bool, PageError> {
+        assert!(!self.is_backward, "a file begins with the oldest record");
+        let quota = StepQuota {
+            records: usize::MAX,
+            shown_bytes: 0,
+        };
+        let (bytes_max, mut read) = (
+            self.admission.services.broker.config.http.search_bytes_max,
+            ReadAmount::default(),
+        );
+        for (number, mut range) in unread {
+            while !range.is_empty() {
+                if read.bytes >= bytes_max {
+                    return Ok(false);
+                }
+                let sifted = self.read(number, range.clone(), quota).await?;
+                if let Some(message) = sifted.problem {
+                    return Err(PageError::new(StatusCode::INTERNAL_SERVER_ERROR, message));
+                }
+                if file.len() + sifted.found_bytes > file_bytes_max {
+                    return Ok(false);
+                }
+                file.extend(sifted.found.into_iter().map(|it| it.text));
+                read.add(sifted.read);
+                range.start = sifted.next;
+            }
+        }
+        Ok(true)
     }
 
     fn take_next(&self, partitions: &mut [SearchedPartition]) -> Option<FoundRecord> {
@@ -252,7 +312,10 @@ impl RecordSearch {
             self.client.admin(),
             TopicPartition::new(Arc::clone(&self.topic), number),
         );
-        let batches = match admin.read_batches(&partition, range.start).await {
+        let batches = match admin
+            .read_batches_with_outcomes(&partition, range.start)
+            .await
+        {
             Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
                 let asked = [(partition, OffsetSpec::Earliest)].into();
                 let listed = admin
@@ -266,9 +329,11 @@ impl RecordSearch {
                     found: VecDeque::new(),
                     next,
                     read: ReadAmount::default(),
+                    found_bytes: 0,
+                    problem: None,
                 });
             }
-            read => read?.batches,
+            read => read?,
         };
         let (search, services) = (Arc::clone(self), &self.admission.services);
         let sifted = services
@@ -287,7 +352,7 @@ impl RecordSearch {
     fn sift(
         &self,
         number: i32,
-        batches: &[Batch],
+        batches: &[(Batch, TransactionOutcome)],
         range: Range<Offset>,
         quota: StepQuota,
     ) -> SiftedRecords {
@@ -295,26 +360,28 @@ impl RecordSearch {
             found: VecDeque::new(),
             next: range.end,
             read: ReadAmount::default(),
+            found_bytes: 0,
+            problem: None,
         };
-        let in_range = |it: &&Batch| {
+        let in_range = |(it, _): &&(Batch, TransactionOutcome)| {
             it.header.next_offset() > range.start && it.header.base_offset < range.end
         };
-        for batch in batches.iter().filter(in_range) {
+        for (batch, outcome) in batches.iter().filter(in_range) {
             sifted.next = batch.header.next_offset().min(range.end);
-            if let Err(why) = self.sift_batch(number, batch, &range, quota, &mut sifted) {
+            if let Err(why) = self.sift_batch(number, (batch, *outcome), &range, quota, &mut sifted)
+            {
                 let offset = batch.header.base_offset.max(range.start);
-                let markup = problem(&format!(
+                let message = format!(
                     "The batch at offset {offset} of partition {number} cannot be shown: {why}"
-                ));
+                );
                 sifted.found.push_back(FoundRecord {
                     offset,
                     timestamp: batch.header.max_timestamp,
-                    markup,
+                    text: problem(&message).into_string(),
                 });
+                sifted.problem = Some(message);
             }
-            if sifted.read.bytes > STEP_BYTES_MAX
-                || !self.is_backward && sifted.found.len() >= quota.records
-            {
+            if sifted.read.bytes > STEP_BYTES_MAX || !self.is_backward && sifted.is_full(quota) {
                 break;
             }
         }
@@ -324,7 +391,7 @@ impl RecordSearch {
     fn sift_batch(
         &self,
         number: i32,
-        batch: &Batch,
+        (batch, outcome): (&Batch, TransactionOutcome),
         range: &Range<Offset>,
         quota: StepQuota,
         sifted: &mut SiftedRecords,
@@ -332,7 +399,12 @@ impl RecordSearch {
         let length = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, |it| it.len());
         let before = sifted.read.bytes;
         sifted.read.bytes += batch.size_bytes();
-        if batch.header.attributes.is_control() {
+        let is_hidden = self.isolation == IsolationLevel::ReadCommitted
+            && matches!(
+                outcome,
+                TransactionOutcome::Aborted | TransactionOutcome::Undecided
+            );
+        if is_hidden || batch.header.attributes.is_control() {
             return Ok(());
         }
         let mut decompressed_bytes = 0;
@@ -344,23 +416,54 @@ impl RecordSearch {
                 continue;
             }
             sifted.read.records += 1;
-            let decoded = DecodedRecord::new(&self.admission, &self.topic, &record);
+            let decoded = DecodedRecord::new(
+                (&self.topic, number),
+                &record,
+                self.formats,
+                &self.admission,
+            );
             if !self.filter.matches(&decoded) {
                 continue;
             }
-            let markup = decoded.markup(number, quota.shown_bytes);
+            let text = self.text_of(decoded, outcome, quota.shown_bytes);
+            if !matches!(self.output, SearchOutput::Page { .. }) {
+                // A file gets whole records, which can be much larger than their bytes.
+                sifted.found_bytes += text.len();
+            }
             sifted.found.push_back(FoundRecord {
                 offset: record.offset,
                 timestamp: record.timestamp,
-                markup,
+                text,
             });
             if self.is_backward && sifted.found.len() > quota.records {
                 sifted.found.pop_front();
-            } else if !self.is_backward && sifted.found.len() >= quota.records {
+            } else if !self.is_backward && sifted.is_full(quota) {
                 sifted.next = Offset(record.offset.0 + 1);
                 break;
             }
         }
         Ok(())
+    }
+
+    fn text_of<'a>(
+        &'a self,
+        decoded: DecodedRecord<'a>,
+        outcome: TransactionOutcome,
+        shown_bytes: usize,
+    ) -> String {
+        let mut line = Vec::new();
+        match self.output {
+            SearchOutput::Page { is_open } => {
+                let shown = ShownRecord::new(&self.admission, decoded);
+                return shown.markup(outcome, is_open, shown_bytes).into_string();
+            }
+            SearchOutput::Json => write_decoded(&decoded, &mut line),
+            SearchOutput::Csv => write_csv(
+                &decoded,
+                &format_timestamp_ms(decoded.record.timestamp),
+                &mut line,
+            ),
+        }
+        String::from_utf8(line).expect("both formats are made of text")
     }
 }

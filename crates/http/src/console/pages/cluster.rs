@@ -26,6 +26,8 @@ struct ClusterTally {
     /// Without internal ones.
     topics: usize,
     partitions: usize,
+    internal_topics: usize,
+    internal_partitions: usize,
     offline: usize,
     under_replicated: usize,
     leaders: BTreeMap<NodeId, usize>,
@@ -83,6 +85,12 @@ pub(in crate::console) async fn overview(visit: &PageRequest) -> PageResult {
                 tr { (cells(visit, broker, &tally, controller)) td { (disk(disks.as_deref())) } }
             } }
         } } }
+        @if tally.internal_topics > 0 {
+            p.footnote {
+                "The numbers of topics and partitions leave out " (counted(tally.internal_topics, "internal topic")) " with "
+                (counted(tally.internal_partitions, "partition")) ". The other numbers include them."
+            }
+        }
         p.footnote {
             "Cluster " code { (shown(visit.image.cluster_id().unwrap_or(DASH))) } ", as seen by broker " (visit.broker().node_id.0)
             ". Ottla " (env!("CARGO_PKG_VERSION")) ". " code { "ottla cluster health" } " runs more detailed checks."
@@ -110,8 +118,13 @@ impl ClusterTally {
     fn of(visit: &PageRequest) -> ClusterTally {
         let mut tally = ClusterTally::default();
         for topic in visible_topics(visit) {
-            tally.topics += usize::from(!is_internal(&topic.name));
-            tally.partitions += topic.partitions.len();
+            if is_internal(&topic.name) {
+                tally.internal_topics += 1;
+                tally.internal_partitions += topic.partitions.len();
+            } else {
+                tally.topics += 1;
+                tally.partitions += topic.partitions.len();
+            }
             for (status, partition) in partition_statuses(visit, topic).zip(&topic.partitions) {
                 tally.offline += usize::from(status.health == PartitionHealth::Offline);
                 tally.under_replicated +=

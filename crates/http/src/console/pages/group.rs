@@ -5,20 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use hyper::StatusCode;
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_client::TopicPartition;
 use ottla_client::admin::{GroupDescription, GroupMember};
-use ottla_client::offsets::positions::{GroupPosition, committed, is_share};
-use ottla_client::{OffsetSpec, TopicPartition};
-use ottla_protocol::Offset;
+use ottla_client::offsets::positions::{GroupPosition, TotalLag, committed, is_share};
 
-use super::groups::known_lag;
 use crate::console::error::{PageError, PageResult};
-use crate::console::figures::LedPartitions;
+use crate::console::group_lag::{LogRanges, total_markup, total_of};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::listing::{ListColumn, Listing};
 use crate::console::paths;
 use crate::console::text::{DASH, counted, number, number_or_dash, shown};
 use crate::console::visit::PageRequest;
-use crate::console::widgets::{Tone, badge, fact, link};
+use crate::console::widgets::{Tone, badge, fact, link, warning};
 
 const PARTITIONS_NAMED_MAX: usize = 8;
 
@@ -74,7 +72,7 @@ pub(super) fn state_badge(state: &str) -> Markup {
 pub(in crate::console) async fn offsets(visit: &PageRequest) -> PageResult {
     let group = visible_group(visit, visit.segment("group")?).await?;
     let positions = positions(visit, &group).await?;
-    let lag = known_lag(&positions);
+    let (lag, omissions) = (total_of(&positions), TotalLag::of(&positions).omissions());
     let mut readers: BTreeMap<&TopicPartition, Vec<&GroupMember>> = BTreeMap::new();
     for member in &group.members {
         for partition in &member.assigned {
@@ -84,15 +82,18 @@ pub(in crate::console) async fn offsets(visit: &PageRequest) -> PageResult {
     let columns: Vec<ListColumn<GroupPosition>> = vec![
         ListColumn::text("Topic").sorted(|a, b| a.partition.cmp(&b.partition)),
         ListColumn::number("Partition"),
+        ListColumn::number("Lag").sorted(|a, b| a.lag().cmp(&b.lag())),
         ListColumn::number(if is_share(&group) {
             "Start"
         } else {
             "Committed"
         }),
         ListColumn::number("End"),
-        ListColumn::number("Lag").sorted(|a, b| a.lag().cmp(&b.lag())),
         ListColumn::text("Consumer"),
+        ListColumn::text(""),
     ];
+    let may_reset = visit.may(Operation::Read, AclResource::Group(&group.id));
+    let reset = paths::action_on("reset-offsets", &group.id);
     let listing = Listing::new(visit, columns, positions, |it, fits| {
         fits(&it.partition.topic)
     });
@@ -100,24 +101,29 @@ pub(in crate::console) async fn offsets(visit: &PageRequest) -> PageResult {
         html! {
             td { (link(&paths::topic(&it.partition.topic), &it.partition.topic)) }
             td.number { (it.partition.partition) }
-            td.number { (number_or_dash(it.committed.map(|it| it.0))) }
-            td.number { (number_or_dash(it.end.map(|it| it.0))) }
             td.number { (number_or_dash(it.lag())) }
+            td.number { (committed_offset(visit, it)) }
+            td.number { (number_or_dash(it.end.map(|it| it.0))) }
             td { @match readers.get(&it.partition).map_or(&[][..], Vec::as_slice) {
                 [] => (DASH),
                 [member] => (shown(&member.client_id)),
                 members => (counted(members.len(), "member")),
             } }
+            td.number { @if may_reset {
+                @let query = [("topic", &*it.partition.topic), ("partition", &it.partition.partition.to_string())];
+                a href=(paths::with_query(&reset, &query)) aria-label={ "Reset " (shown(&it.partition.to_string())) } { "Reset" }
+            } }
         }
     });
     let body = html! {
         dl.facts {
-            (fact("Lag", number_or_dash(lag)))
+            (fact("Lag", total_markup(lag)))
             (fact("Members", number(group.members.len())))
             (fact("Coordinator", format!("Broker {}", group.coordinator.id)))
             @if !group.protocol.is_empty() { (fact("Assignor", shown(&group.protocol))) }
             @if let Some(epochs) = &group.epochs { (fact("Epoch", epochs.group)) }
         }
+        @if let Some(omissions) = omissions { (warning(&format!("The backlog may be larger than the lag: {omissions}."))) }
         (table)
     };
     Ok(ConsolePage {
@@ -127,7 +133,24 @@ pub(in crate::console) async fn offsets(visit: &PageRequest) -> PageResult {
     .respond(visit))
 }
 
-/// In the partitions that have an offset or a member. Unlike the command, it does not wait for those without a leader.
+/// It links to the record that the group reads next.
+fn committed_offset(visit: &PageRequest, position: &GroupPosition) -> Markup {
+    let TopicPartition { topic, partition } = &position.partition;
+    let is_linked = position.lag().is_some_and(|it| it > 0)
+        && visit.may(Operation::Read, AclResource::Topic(topic));
+    html! {
+        @match position.committed {
+            Some(offset) if is_linked => {
+                // There may be no record at the offset itself.
+                @let query = [("partition", &*partition.to_string()), ("at", &offset.to_string()), ("order", "oldest")];
+                a href=(paths::with_query(&(paths::topic(topic) + "/messages"), &query)) { (number(offset.0)) }
+            },
+            offset => (number_or_dash(offset.map(|it| it.0))),
+        }
+    }
+}
+
+/// In the topics that the group reads, except in empty partitions that have neither an offset nor a member.
 async fn positions(
     visit: &PageRequest,
     group: &GroupDescription,
@@ -138,16 +161,13 @@ async fn positions(
         .iter()
         .flat_map(|it| &it.assigned)
         .filter(|it| is_visible(visit, it));
-    let partitions: BTreeSet<TopicPartition> = committed.keys().chain(assigned).cloned().collect();
-    let led = LedPartitions::find(visit, partitions.iter().cloned());
-    let ends = led.offsets(visit, OffsetSpec::Latest).await;
-    let position = |partition: TopicPartition| GroupPosition {
-        committed: committed.get(&partition).and_then(|it| it.start),
-        share_lag: committed.get(&partition).and_then(|it| it.lag),
-        end: ends.get(&partition).copied().map(Offset),
-        partition,
-    };
-    Ok(partitions.into_iter().map(position).collect())
+    let in_use: BTreeSet<&TopicPartition> = committed.keys().chain(assigned).collect();
+    let topics = in_use.iter().map(|it| it.topic.clone()).collect();
+    let mut positions = LogRanges::of(visit, &topics)
+        .await
+        .positions(visit, &topics, &committed);
+    positions.retain(|it| in_use.contains(&it.partition) || it.uncommitted_records() != Some(0));
+    Ok(positions)
 }
 
 fn is_visible(visit: &PageRequest, partition: &TopicPartition) -> bool {

@@ -5,20 +5,21 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use maud::{Markup, html};
-use ottla_client::admin::{GroupListing, SHARE_GROUP};
+use ottla_client::TopicPartition;
+use ottla_client::admin::{GroupListing, SHARE_GROUP, ShareOffset};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
-use ottla_client::offsets::positions::{GroupPosition, total_lag};
-use ottla_client::{OffsetSpec, TopicPartition};
-use ottla_protocol::{NodeId, Offset};
+use ottla_client::offsets::positions::TotalLag;
+use ottla_protocol::NodeId;
 
 use super::group::state_badge;
 use super::topic::{topic_page, visible_topic};
 use crate::console::error::PageResult;
-use crate::console::figures::{LedPartitions, soon};
+use crate::console::figures::soon;
+use crate::console::group_lag::{GroupOffsets, LogRanges, total_markup, total_of};
 use crate::console::layout::{ConsolePage, ConsoleSection};
-use crate::console::listing::{ListColumn, Listing};
+use crate::console::listing::{ListColumn, Listing, matching_rows};
 use crate::console::paths;
-use crate::console::text::{number, number_or_dash, shown};
+use crate::console::text::{number, shown};
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{link, options, warning};
 
@@ -37,24 +38,27 @@ const TYPES: [(&str, &str); 5] = [
 ];
 
 /// By group. One whose coordinator has not answered is missing.
-type PositionsByGroup = BTreeMap<String, Vec<GroupPosition>>;
+type OffsetsByGroup = BTreeMap<String, GroupOffsets>;
+
+struct GroupRow {
+    group: GroupListing,
+    topics: BTreeSet<Arc<str>>,
+    lag: Option<TotalLag>,
+}
 
 pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
     let groups = visit.client().admin().list_groups(&[]).await?;
-    let listing = listing(visit, groups);
-    let positions = committed(visit, &listing.rows, None).await;
-    let body = table(visit, &listing, positions).await;
+    let body = table(visit, groups, None).await;
     Ok(ConsolePage::new(ConsoleSection::Groups, "Groups", body).respond(visit))
 }
 
 pub(in crate::console) async fn of_topic(visit: &PageRequest) -> PageResult {
     let topic = visible_topic(visit, visit.segment("topic")?)?;
     let mut groups = visit.client().admin().list_groups(&[]).await?;
-    let positions = committed(visit, &groups, Some(&topic.name)).await;
-    let unknown = groups.len().saturating_sub(positions.len());
-    groups.retain(|group| positions.get(&group.id).is_some_and(|it| !it.is_empty()));
-    let listing = listing(visit, groups);
-    let table = table(visit, &listing, positions).await;
+    let offsets = committed(visit, &Vec::from_iter(&groups), Some(&topic.name)).await;
+    let unknown = groups.len().saturating_sub(offsets.len());
+    groups.retain(|group| offsets.get(&group.id).is_some_and(|it| !it.is_empty()));
+    let table = table(visit, groups, Some(&offsets)).await;
     let body = html! {
         @if unknown > 0 { (warning(&format!("This list may be incomplete: the offsets of {} of \
              the groups could not be fetched.", number(unknown)))) }
@@ -65,73 +69,86 @@ pub(in crate::console) async fn of_topic(visit: &PageRequest) -> PageResult {
     Ok(topic_page(visit, topic, body).respond(visit))
 }
 
-fn listing(visit: &PageRequest, groups: Vec<GroupListing>) -> Listing<'_, GroupListing> {
-    let columns: Vec<ListColumn<GroupListing>> = vec![
-        ListColumn::text("Name").sorted(|a, b| a.id.cmp(&b.id)),
-        ListColumn::text("Type").sorted(|a, b| a.group_type.cmp(&b.group_type)),
-        ListColumn::text("State").sorted(|a, b| a.state.cmp(&b.state)),
-        ListColumn::text("Topics"),
-        ListColumn::number("Lag"),
-    ];
+/// The lag of all groups is fetched only if the order depends on it.
+async fn table(
+    visit: &PageRequest,
+    groups: Vec<GroupListing>,
+    offsets: Option<&OffsetsByGroup>,
+) -> Markup {
     let wanted = visit.query.get("type");
     let rows = groups
         .into_iter()
         .filter(|it| wanted.is_empty() || it.group_type.eq_ignore_ascii_case(wanted));
-    Listing::new(visit, columns, rows, |group, fits| fits(&group.id))
-}
-
-async fn table(
-    visit: &PageRequest,
-    listing: &Listing<'_, GroupListing>,
-    mut positions: PositionsByGroup,
-) -> Markup {
-    let of_rows = listing
-        .rows
-        .iter()
-        .filter_map(|group| positions.get(&group.id))
-        .flatten();
-    let partitions: BTreeSet<TopicPartition> = of_rows.map(|it| it.partition.clone()).collect();
-    let led = LedPartitions::find(visit, partitions.into_iter());
-    let ends = led.offsets(visit, OffsetSpec::Latest).await;
-    for position in positions.values_mut().flatten() {
-        position.end = ends.get(&position.partition).copied().map(Offset);
+    let rows = rows.map(|group| GroupRow {
+        group,
+        topics: BTreeSet::new(),
+        lag: None,
+    });
+    let mut rows = matching_rows(visit, rows, |row, fits| fits(&row.group.id));
+    let is_sorted_by_lag = visit.query.get("sort") == "lag";
+    if is_sorted_by_lag {
+        add_lags(visit, &mut rows, offsets).await;
     }
-    let filters = html! { select name="type" aria-label="Type" { (options(&TYPES, visit.query.get("type"))) } };
-    listing.render("group", filters, |group| {
-        let positions = positions.get(&group.id).map_or(&[][..], Vec::as_slice);
-        let topics: BTreeSet<&Arc<str>> = positions.iter().map(|it| &it.partition.topic).collect();
+    let columns: Vec<ListColumn<GroupRow>> = vec![
+        ListColumn::text("Name").sorted(|a, b| a.group.id.cmp(&b.group.id)),
+        ListColumn::number("Lag")
+            .sorted(|a, b| a.lag.map(|it| it.records).cmp(&b.lag.map(|it| it.records))),
+        ListColumn::text("Type").sorted(|a, b| a.group.group_type.cmp(&b.group.group_type)),
+        ListColumn::text("State").sorted(|a, b| a.group.state.cmp(&b.group.state)),
+        ListColumn::text("Topics"),
+    ];
+    let mut listing = Listing::new(visit, columns, rows, |_, _| true);
+    if !is_sorted_by_lag {
+        add_lags(visit, &mut listing.rows, offsets).await;
+    }
+    let filters = html! { select name="type" aria-label="Type" { (options(&TYPES, wanted)) } };
+    listing.render("group", filters, |GroupRow { group, topics, lag }| {
         html! {
             td { (link(&paths::group(&group.id), &group.id)) }
+            td.number { (total_markup(*lag)) }
             td.whole { (shown(&group.group_type.to_ascii_lowercase())) }
             td { (state_badge(&group.state)) }
             td.names {
                 @for topic in topics.iter().take(TOPICS_NAMED_MAX) { (link(&paths::topic(topic), topic)) " " }
                 @if topics.len() > TOPICS_NAMED_MAX { span.muted { "and " (topics.len() - TOPICS_NAMED_MAX) " more" } }
             }
-            td.number { (number_or_dash(known_lag(positions))) }
         }
     })
 }
 
-/// `None` without offsets, and if a part is missing: a sum that is too low would reassure.
-pub(super) fn known_lag(positions: &[GroupPosition]) -> Option<i64> {
-    let mut begun = positions
-        .iter()
-        .filter(|it| it.committed.is_some())
-        .peekable();
-    begun.peek()?;
-    begun
-        .all(|it| it.lag().is_some())
-        .then(|| total_lag(positions))
+/// Fetches the groups' offsets unless they are given.
+async fn add_lags(visit: &PageRequest, rows: &mut [GroupRow], known: Option<&OffsetsByGroup>) {
+    let fetched;
+    let offsets = if let Some(known) = known {
+        known
+    } else {
+        let groups = Vec::from_iter(rows.iter().map(|it| &it.group));
+        fetched = committed(visit, &groups, None).await;
+        &fetched
+    };
+    for row in rows.iter_mut() {
+        let partitions = offsets
+            .get(&row.group.id)
+            .into_iter()
+            .flat_map(GroupOffsets::keys);
+        row.topics = partitions.map(|it| it.topic.clone()).collect();
+    }
+    let topics = rows.iter().flat_map(|it| &it.topics).cloned().collect();
+    let ranges = LogRanges::of(visit, &topics).await;
+    for row in rows {
+        row.lag = offsets
+            .get(&row.group.id)
+            .and_then(|it| total_of(&ranges.positions(visit, &row.topics, it)));
+    }
 }
 
-/// Without the ends of the logs.
 async fn committed(
     visit: &PageRequest,
-    groups: &[GroupListing],
+    groups: &[&GroupListing],
     topic: Option<&str>,
-) -> PositionsByGroup {
-    let is_wanted = |it: &GroupPosition| topic.is_none_or(|name| *it.partition.topic == *name);
+) -> OffsetsByGroup {
+    let is_wanted =
+        |it: &(TopicPartition, ShareOffset)| topic.is_none_or(|name| *it.0.topic == *name);
     let (mut shares, mut others) = (Vec::new(), BTreeMap::<NodeId, Vec<&str>>::new());
     for group in groups {
         if group.group_type.eq_ignore_ascii_case(SHARE_GROUP) {
@@ -140,16 +157,22 @@ async fn committed(
             others.entry(group.coordinator).or_default().push(&group.id)
         }
     }
-    let (admin, mut found) = (visit.client().admin(), PositionsByGroup::new());
+    let (admin, mut found) = (visit.client().admin(), OffsetsByGroup::new());
     for (coordinator, groups) in &others {
         for some in groups.chunks(GROUPS_AT_ONCE_MAX) {
             let Some(answered) = soon(admin.offsets_of_groups(*coordinator, some)).await else {
                 break;
             };
             for (group, offsets) in answered {
-                let known = offsets
-                    .into_iter()
-                    .map(|(at, it)| position(at, it.ok().map(|it| it.offset), None));
+                let known = offsets.into_iter().map(|(at, it)| {
+                    (
+                        at,
+                        ShareOffset {
+                            start: it.ok().map(|it| it.offset),
+                            lag: None,
+                        },
+                    )
+                });
                 found.insert(group, known.filter(is_wanted).collect());
             }
         }
@@ -163,25 +186,12 @@ async fn committed(
         let responses = join_all(asked).await;
         for (group, offsets) in some.iter().zip(responses) {
             if let Some(offsets) = offsets {
-                let known = offsets
-                    .into_iter()
-                    .map(|(at, it)| position(at, it.start, it.lag));
-                found.insert((*group).to_owned(), known.filter(is_wanted).collect());
+                found.insert(
+                    (*group).to_owned(),
+                    offsets.into_iter().filter(is_wanted).collect(),
+                );
             }
         }
     }
     found
-}
-
-fn position(
-    partition: TopicPartition,
-    committed: Option<Offset>,
-    share_lag: Option<i64>,
-) -> GroupPosition {
-    GroupPosition {
-        partition,
-        committed,
-        end: None,
-        share_lag,
-    }
 }

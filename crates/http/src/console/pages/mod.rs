@@ -5,6 +5,7 @@ pub(super) mod cluster;
 pub(super) mod group;
 pub(super) mod groups;
 mod object_store;
+pub(super) mod schema_versions;
 pub(super) mod schemas;
 pub(super) mod settings;
 pub(super) mod topic;

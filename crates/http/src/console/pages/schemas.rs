@@ -3,17 +3,18 @@
 use maud::{Markup, html};
 use ottla_broker_state::schemas::SubjectOperation;
 use ottla_metadata::registry::{DEFAULT_CONTEXT, RegistryState, SubjectName, SubjectVersion};
+use ottla_records::schema_text::readable_schema;
 
 use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::listing::{ListColumn, Listing};
 use crate::console::paths;
-use crate::console::text::{indented_json, shown, shown_lines};
+use crate::console::text::{shown, shown_lines};
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{Tone, badge, fact, link};
 use crate::registry::config::{DEFAULT_LEVEL, LEVEL};
 
-const TEXT_BYTES_MAX: usize = 256 << 10;
+pub(super) const TEXT_BYTES_MAX: usize = 256 << 10;
 /// Links on each side of the version that is shown.
 const NEIGHBOURS_MAX: usize = 10;
 const REFERENCES_MAX: usize = 100;
@@ -39,7 +40,9 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
             td.number { (latest.id) }
         }
     });
-    Ok(ConsolePage::new(ConsoleSection::Schemas, "Schemas", body).respond(visit))
+    let buttons = html! { a.button.primary href=(paths::REGISTER_SCHEMA) { "Register schema" } };
+    let page = ConsolePage::new(ConsoleSection::Schemas, "Schemas", body);
+    Ok(ConsolePage { buttons, ..page }.respond(visit))
 }
 
 /// With its latest version.
@@ -80,10 +83,10 @@ pub(in crate::console) async fn subject(visit: &PageRequest) -> PageResult {
     let at = versions.iter().position(|it| Ok(it.version) == wanted);
     let at = at.ok_or_else(|| PageError::not_found("version", asked))?;
     let schema = registry.schema_of(&subject, versions[at]);
-    let text = match &*schema.schema_type {
-        "PROTOBUF" => shown_lines(&schema.text, TEXT_BYTES_MAX),
-        _ => shown_lines(&indented_json(&schema.text, TEXT_BYTES_MAX), TEXT_BYTES_MAX),
-    };
+    let text = shown_lines(
+        &readable_schema(&schema.schema_type, &schema.text, TEXT_BYTES_MAX + 4),
+        TEXT_BYTES_MAX,
+    );
     let body = html! {
         dl.facts {
             (fact("Version", versions[at].version))
@@ -113,6 +116,13 @@ pub(in crate::console) async fn subject(visit: &PageRequest) -> PageResult {
         is_detail: true,
         badges: badge(Tone::Plain, &schema.schema_type),
         buttons: html! {
+            @if versions.len() > 1 {
+                @let (old, new) = (versions[at.max(1) - 1].version.to_string(), versions[at.max(1)].version.to_string());
+                a.button href=(paths::with_query(&(paths::subject(subject.as_str()) + "/compare"), &[("old", &old), ("new", &new)])) { "Compare versions" }
+            }
+            @if may(SubjectOperation::Register) {
+                a.button href=(paths::with_query(paths::REGISTER_SCHEMA, &[("subject", subject.as_str())])) { "Register version" }
+            }
             @if may(SubjectOperation::Configure) { a.button href=(action("set-compatibility")) { "Set compatibility" } }
             @if may(SubjectOperation::Delete) { a.button.danger href=(action("delete-subject")) { "Delete subject" } }
         },

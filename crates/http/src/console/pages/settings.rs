@@ -71,6 +71,24 @@ async fn table(
         .admin()
         .describe_configs(&resource, false)
         .await?;
+    // Brokers list these only where they are set, because Kafka's tools do not know them.
+    for name in [
+        "ottla.key.schema.validation",
+        "ottla.value.schema.validation",
+    ] {
+        if matches!(resource, ConfigResource::Topic(_)) && entries.iter().all(|it| it.name != name)
+        {
+            entries.push(ConfigEntry {
+                name: name.to_owned(),
+                value: Some("none".to_owned()),
+                source: ConfigSource::Default,
+                is_read_only: false,
+                is_sensitive: false,
+                synonyms: Vec::new(),
+                documentation: None,
+            });
+        }
+    }
     entries.sort_by(|a, b| a.name.cmp(&b.name));
     entries.sort_by_key(|it| it.source == ConfigSource::Default);
     let columns: Vec<ListColumn<ConfigEntry>> = ["Setting", "Value", "Source", ""]

@@ -20,6 +20,13 @@ use crate::console::text::{DASH, bytes_or_dash, number, number_or_dash};
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{Tone, badge, fact};
 
+struct PartitionRow {
+    status: PartitionStatus,
+    partition: TopicPartition,
+    records: Option<i64>,
+    size_bytes: Option<u64>,
+}
+
 pub(in crate::console) fn visible_topic<'a>(
     visit: &'a PageRequest,
     name: &str,
@@ -49,6 +56,7 @@ pub(in crate::console) fn topic_page(
         is_detail: true,
         badges: PartitionHealth::of_topic(visit, topic).badge(),
         buttons: html! {
+            @if may(Operation::Write) && !is_internal(&topic.name) { a.button href={ (paths::topic(&topic.name)) "/produce" } { "Produce" } }
             @if may(Operation::Alter) { a.button href=(action("add-partitions")) { "Add partitions" } }
             @if may(Operation::Delete) && !is_internal(&topic.name) { a.button.danger href=(action("delete-topic")) { "Delete topic" } }
         },
@@ -63,15 +71,15 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
     let topic = visible_topic(visit, visit.segment("topic")?)?;
     let led = LedPartitions::find(visit, partitions_of(topic));
     let figures = led.figures(visit).await;
-    let mut columns: Vec<ListColumn<PartitionStatus>> = vec![
-        ListColumn::text("Partition").sorted(|a, b| a.number.cmp(&b.number)),
-        ListColumn::text("State").sorted(|a, b| a.health.cmp(&b.health)),
-        ListColumn::text("Leader").sorted(|a, b| a.leader.cmp(&b.leader)),
+    let mut columns: Vec<ListColumn<PartitionRow>> = vec![
+        ListColumn::text("Partition").sorted(|a, b| a.status.number.cmp(&b.status.number)),
+        ListColumn::text("State").sorted(|a, b| a.status.health.cmp(&b.status.health)),
+        ListColumn::text("Leader").sorted(|a, b| a.status.leader.cmp(&b.status.leader)),
         ListColumn::text("Replicas"),
         ListColumn::number("Start"),
         ListColumn::number("End"),
-        ListColumn::number("Records"),
-        ListColumn::number("Size"),
+        ListColumn::number("Records").sorted(|a, b| a.records.cmp(&b.records)),
+        ListColumn::number("Size").sorted(|a, b| a.size_bytes.cmp(&b.size_bytes)),
     ];
     let mut tiers = Vec::new();
     if topic.is_tiered() {
@@ -88,24 +96,29 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         .as_ref()
         .and_then(|it| visit.image.topic_by_id(*it.sources.first()?));
     let source = source.filter(|it| visit.may(Operation::Describe, AclResource::Topic(&it.name)));
-    let listing = Listing::new(
-        visit,
-        columns,
-        partition_statuses(visit, topic),
-        |it, fits| fits(&it.number.to_string()),
-    );
-    let table = listing.render("partition", html! {}, |status| {
-        let partition = TopicPartition::new(Arc::clone(&topic.name), status.number);
+    let rows = partition_statuses(visit, topic)
+        .zip(partitions_of(topic))
+        .map(|(status, partition)| PartitionRow {
+            records: figures.records(&partition),
+            size_bytes: figures.sizes_bytes.get(&partition).copied(),
+            status,
+            partition,
+        });
+    let listing = Listing::new(visit, columns, rows, |it, fits| {
+        fits(&it.status.number.to_string())
+    });
+    let table = listing.render("partition", html! {}, |row| {
+        let PartitionRow { status, partition, .. } = row;
         html! {
             td { (status.number) }
             td { (status.health.badge()) }
             td.whole { (status.leader.map_or(DASH.to_owned(), |it| format!("Broker {it}"))) }
             td.whole { (replicas(topic, status)) }
-            td.number { (number_or_dash(figures.starts.get(&partition).copied())) }
-            td.number { (number_or_dash(figures.ends.get(&partition).copied())) }
-            td.number { (number_or_dash(figures.records(&partition))) }
-            td.number { (bytes_or_dash(figures.sizes_bytes.get(&partition).copied())) }
-            @for offsets in &tiers { td.number { (number_or_dash(offsets.get(&partition).copied())) } }
+            td.number { (number_or_dash(figures.starts.get(partition).copied())) }
+            td.number { (number_or_dash(figures.ends.get(partition).copied())) }
+            td.number { (number_or_dash(row.records)) }
+            td.number { (bytes_or_dash(row.size_bytes)) }
+            @for offsets in &tiers { td.number { (number_or_dash(offsets.get(partition).copied())) } }
         }
     });
     let body = html! {

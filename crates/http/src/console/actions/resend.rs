@@ -1,0 +1,115 @@
+//! Sending a record again, with its key, value and headers, to the same or another topic.
+
+use maud::{Markup, html};
+use ottla_client::{ProducerRecord, TopicPartition};
+use ottla_protocol::Offset;
+use ottla_protocol::records::Record;
+
+use super::steps::{ConsoleAction, at_this_broker, line_field, named};
+use crate::console::error::PageError;
+use crate::console::layout::ConsoleSection;
+use crate::console::messages::produce::send;
+use crate::console::messages::query::{RECORD, readable_topic, record_position};
+use crate::console::messages::search::DECOMPRESSED_BYTES_MAX;
+use crate::console::pages::topic::visible_topic;
+use crate::console::paths;
+use crate::console::shell_command::ShellCommand;
+use crate::console::visit::PageRequest;
+
+pub(super) struct ResendRecordAction {
+    source: TopicPartition,
+    offset: Offset,
+    target: String,
+}
+
+impl ResendRecordAction {
+    /// In its own topic the record keeps its partition, whichever partitioner has chosen that.
+    fn partition(&self) -> Option<i32> {
+        (*self.source.topic == self.target).then_some(self.source.partition)
+    }
+
+    async fn record(&self, visit: &PageRequest) -> Result<Record, PageError> {
+        visible_topic(visit, &self.target)?;
+        let (admin, offset) = (visit.client().admin(), self.offset);
+        let batches = admin.read_one_batch(&self.source, offset).await?.batches;
+        let find = move || {
+            let batch = batches
+                .first()
+                .filter(|it| !it.header.attributes.is_control())?;
+            let mut records = batch.records(DECOMPRESSED_BYTES_MAX).ok()?.flatten();
+            records.find(|it| it.offset == offset)
+        };
+        let found = visit.broker().schemas.run(find).await.flatten();
+        found.ok_or_else(|| PageError::invalid("There is no record at this offset."))
+    }
+}
+
+impl ConsoleAction for ResendRecordAction {
+    const TITLE: &str = "Resend record";
+    const SECTION: ConsoleSection = ConsoleSection::Topics;
+
+    async fn fields(visit: &PageRequest) -> Result<Markup, PageError> {
+        let topic = readable_topic(visit, visit.segment("name")?)?;
+        let target = Some(visit.query.get("to")).filter(|it| !it.is_empty());
+        Ok(html! {
+            input type="hidden" name=(RECORD) value=(visit.query.get(RECORD));
+            (line_field("to", "Target topic", target.unwrap_or(&topic.name), ""))
+        })
+    }
+
+    fn read(visit: &PageRequest) -> Result<Self, PageError> {
+        let topic = readable_topic(visit, visit.segment("name")?)?;
+        let (partition, offset) = record_position(visit)?;
+        Ok(ResendRecordAction {
+            source: TopicPartition::new(topic.name.clone(), partition),
+            offset,
+            target: visit.query.get("to").trim().to_owned(),
+        })
+    }
+
+    async fn review(&self, visit: &PageRequest) -> Result<Markup, PageError> {
+        self.record(visit).await?;
+        Ok(html! { p {
+            "A copy of the record at offset " (self.offset.0) " of " (named(&self.source.to_string()))
+            " will be written to " (named(&self.target)) ", with the same key, value and headers, and with a new \
+             timestamp. Every consumer of that topic will receive it."
+        } })
+    }
+
+    fn command(&self, visit: &PageRequest) -> ShellCommand {
+        let consume = ShellCommand::new("ottla consume")
+            .name(&self.source.topic)
+            .option("--partition", self.source.partition)
+            .option("--offset", self.offset)
+            .flag("--count 1 --json");
+        let produce = ShellCommand::new("ottla produce")
+            .name(&self.target)
+            .flag("--input records --new-timestamps")
+            .options("--partition", self.partition());
+        at_this_broker(visit, consume).piped_into(at_this_broker(visit, produce))
+    }
+
+    async fn run(&self, visit: &PageRequest) -> Result<String, PageError> {
+        let record = self.record(visit).await?;
+        let headers = record
+            .headers
+            .iter()
+            .map(|it| Some((str::from_utf8(&it.key).ok()?, it.value.as_deref())));
+        let headers: Option<Vec<_>> = headers.collect();
+        let headers = headers
+            .ok_or_else(|| PageError::invalid("The name of a header is not valid UTF-8."))?;
+        let copy = ProducerRecord {
+            topic: &self.target,
+            partition: self.partition(),
+            timestamp: None,
+            key: record.key.as_deref(),
+            value: record.value.as_deref(),
+            headers: &headers,
+        };
+        send(visit, copy).await
+    }
+
+    fn origin(visit: &PageRequest) -> String {
+        paths::topic(visit.segment("name").unwrap_or_default()) + "/messages"
+    }
+}
