@@ -48,7 +48,9 @@ const PROGRAMS: [Program; 3] = [
 ];
 
 pub(crate) fn suite() -> Suite {
-    let settings = BrokerSettings::quick().with_quick_groups();
+    let settings = BrokerSettings::quick()
+        .with_quick_groups()
+        .with("ottla.group.lag.interval.ms", "1000");
     let mut suite = Suite::new(&[]).with_settings(settings).without_kafka();
     for program in PROGRAMS {
         let names = match program.selected() {
@@ -79,6 +81,10 @@ impl Program {
             .arg(registry_url(broker))
             // Some of the clients would send even requests for this machine to a proxy.
             .env("no_proxy", "127.0.0.1")
+            .env(
+                "OTTLA_PROGRAM",
+                ottla_tests::broker::ottla_program().expect("the program can be built"),
+            )
             .within(CASE_MAX)
             .succeed();
     }

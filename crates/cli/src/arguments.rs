@@ -9,8 +9,8 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
     acl, apply, backup, cluster, completions, config, consume, dev, doctor, dump, group, health,
-    man, perf, plan, produce, profile, quota, recover, restore, role, schema, serve, store, token,
-    topic, user,
+    man, partition, perf, plan, produce, profile, quota, recover, restore, role, schema, serve,
+    store, token, topic, transaction, user,
 };
 use crate::sourced::{Sourced, SourcedParser};
 use crate::version::version;
@@ -47,7 +47,11 @@ pub(crate) enum OttlaCommand {
     #[command(subcommand)]
     Topic(topic::TopicCommand),
     #[command(subcommand)]
+    Partition(partition::PartitionCommand),
+    #[command(subcommand)]
     Group(group::GroupCommand),
+    #[command(subcommand)]
+    Transaction(transaction::TransactionCommand),
     #[command(subcommand)]
     Config(config::ConfigCommand),
     #[command(subcommand)]
@@ -75,8 +79,8 @@ pub(crate) enum OttlaCommand {
     Doctor(doctor::DoctorArgs),
     #[command(subcommand)]
     Plan(plan::PlanCommand),
-    Produce(produce::ProduceArgs),
-    Consume(consume::ConsumeArgs),
+    Produce(Box<produce::ProduceArgs>),
+    Consume(Box<consume::ConsumeArgs>),
     #[command(subcommand)]
     Perf(perf::PerfCommand),
     Dump(dump::DumpArgs),

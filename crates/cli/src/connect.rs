@@ -22,6 +22,7 @@ use crate::sourced::{Sourced, SourcedParser};
 const DEFAULT_BROKER: &str = "127.0.0.1:9092";
 const RECONNECT_INTERVAL: Duration = Duration::from_millis(250);
 const SERVERS_SETTING: &str = "bootstrap.servers";
+const REGISTRY_SETTING: &str = "schema.registry.url";
 const SERVERS_VARIABLE: &str = "OTTLA_BOOTSTRAP_SERVERS";
 
 /// Options of every command that connects to a cluster.
@@ -133,13 +134,14 @@ impl ConnectArgs {
         self.config(profiles::in_use()?, &mut |_, _| Ok(false))
     }
 
-    /// The settings, and the name of the option that chooses the cluster, if the command line has one.
-    pub(crate) fn settings_and_cluster_option(
-        &self,
-    ) -> Result<(ClientConfig, Option<String>), CommandError> {
-        let (config, lists) = self.resolve(profiles::in_use()?, &mut |_, _| Ok(false))?;
-        let option = lists.into_iter().find(|it| it.is_flag);
-        Ok((config, option.map(|it| it.source)))
+    /// The name of the option that chooses the cluster, if the command line has one.
+    pub(crate) fn cluster_option(&self) -> Result<Option<String>, CommandError> {
+        let (_, lists) = self.resolve(profiles::in_use()?, &mut |_, _| Ok(true))?;
+        Ok(lists.into_iter().find(|it| it.is_flag).map(|it| it.source))
+    }
+
+    pub(crate) fn is_for_kafka_tool(&self) -> bool {
+        self.is_for_kafka_tool
     }
 
     fn config(
@@ -170,7 +172,13 @@ impl ConnectArgs {
         // Later settings win: a profile's own settings over its file, a file given here over the profile.
         let servers = profile.bootstrap_servers;
         let servers = servers.map(|servers| ClientProperty::new(SERVERS_SETTING, servers));
-        let profile_settings = profile.properties.into_iter().chain(servers);
+        let mut own_settings = profile.properties;
+        if profiles::chosen().is_none() && !lists.is_empty() {
+            // The default profile's registry belongs to the profile's cluster, and another cluster has been named.
+            own_settings.retain(|it| it.name != REGISTRY_SETTING);
+            file_settings.retain(|it| path.is_some() || it.name != REGISTRY_SETTING);
+        }
+        let profile_settings = own_settings.into_iter().chain(servers);
         match path {
             Some(_) => file_settings = profile_settings.chain(file_settings).collect(),
             None => file_settings.extend(profile_settings),
@@ -303,6 +311,21 @@ mod tests {
             config(Some("flag:1"), &setting).bootstrap[0].to_string(),
             "flag:1"
         );
+    }
+
+    #[test]
+    fn the_default_profiles_registry_is_not_used_for_another_cluster() {
+        let profile = ClusterProfile {
+            properties: vec![ClientProperty::new(
+                REGISTRY_SETTING,
+                "http://registry:8081",
+            )],
+            ..ClusterProfile::default()
+        };
+        for (flag, is_used) in [(None, true), (Some("other:1"), false)] {
+            let config = connect(flag, &[]).config(Some(profile.clone()), &mut |_, _| Ok(false));
+            assert_eq!(config.unwrap().registry_url.is_some(), is_used);
+        }
     }
 
     #[test]

@@ -16,3 +16,12 @@ pub(crate) async fn unless_interrupted<T>(
         _ = terminate.recv() => Err(CommandError::failed("terminated")),
     }
 }
+
+/// Treats Ctrl-C and SIGTERM as the normal end of work that goes on for ever.
+pub(crate) async fn until_interrupted(
+    work: impl Future<Output = Result<(), CommandError>>,
+) -> Result<(), CommandError> {
+    unless_interrupted(async { Ok(work.await) })
+        .await
+        .unwrap_or(Ok(()))
+}

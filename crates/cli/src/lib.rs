@@ -11,7 +11,7 @@
 //! - [`confirm`] asks before a destructive command, and [`interruption`] handles Ctrl-C.
 //! - [`output`], [`table`], [`outcomes`], [`findings`], [`progress`], [`countdown`] and [`failure`] write data to
 //!   standard output and messages to standard error, and choose the exit code.
-//! - [`principals`] and [`encoding`] parse and print values.
+//! - [`principals`], [`times`], [`topic_names`], [`selection`] and [`encoding`] parse and print values.
 //! - [`logging`] and `log_writer` write the log, and [`version`] holds the program's version.
 
 mod arguments;
@@ -34,10 +34,13 @@ mod program;
 mod progress;
 mod properties;
 mod scan;
+mod selection;
 mod sourced;
 mod survey;
 mod table;
+mod times;
 mod topic_configs;
+mod topic_names;
 mod version;
 
 use ottla_client::text::{durations, escape, quantities, timestamps};

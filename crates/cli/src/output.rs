@@ -33,6 +33,14 @@ impl Output {
         self.writer.write_all(b"\n")
     }
 
+    /// Prints a table, unless it has no rows.
+    pub(crate) fn table(&mut self, heads: &[&str], rows: &[Vec<String>]) -> io::Result<()> {
+        if rows.is_empty() {
+            return Ok(());
+        }
+        self.lines(&crate::table::lines(heads, rows))
+    }
+
     pub(crate) fn lines(&mut self, lines: &[String]) -> io::Result<()> {
         lines.iter().try_for_each(|line| self.line(line))
     }

@@ -5,10 +5,14 @@ use std::path::Path;
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use ottla_client::config::InvalidSetting;
+use ottla_config::nearest::most_similar;
 use ottla_config::properties;
+use ottla_metadata::config::{TOPIC_KEYS, topic_key};
 use ottla_security::secret::Secret;
 
+use crate::escape::escaped;
 use crate::failure::CommandError;
+use crate::quantities::without_unit;
 
 /// Name and value of a setting.
 pub(crate) type Property = (String, String);
@@ -61,6 +65,25 @@ pub(crate) fn parse_property(text: &str) -> Result<Property, String> {
             Ok((name.trim().to_owned(), value.to_owned()))
         }
         _ => Err(format!("\"{text}\" is not in the format NAME=VALUE")),
+    }
+}
+
+/// Parses `NAME=VALUE` as a config of the cluster. A time or a size may have a unit.
+pub(crate) fn parse_config(text: &str) -> Result<Property, String> {
+    let (name, value) = parse_property(text)?;
+    let value = without_unit(&name, &value)?;
+    Ok((name, value))
+}
+
+/// Prints the known topic config that is most similar to each unknown one, after the broker has rejected a request.
+pub(crate) fn suggest_topic_configs<'a>(names: impl IntoIterator<Item = &'a String>) {
+    for name in names.into_iter().filter(|it| topic_key(it).is_none()) {
+        if let Some(known) = most_similar(name, TOPIC_KEYS.iter().map(|it| it.name)) {
+            eprintln!(
+                "hint: there is no topic config {}; did you mean {known}?",
+                escaped(name)
+            );
+        }
     }
 }
 

@@ -14,6 +14,7 @@ pub(crate) mod group;
 pub(crate) mod health;
 pub(crate) mod kafka_tools;
 pub(crate) mod man;
+pub(crate) mod partition;
 pub(crate) mod perf;
 pub(crate) mod plan;
 pub(crate) mod produce;
@@ -28,6 +29,7 @@ pub(crate) mod serve;
 pub(crate) mod store;
 pub(crate) mod token;
 pub(crate) mod topic;
+pub(crate) mod transaction;
 pub(crate) mod user;
 
 pub(crate) use run::run;

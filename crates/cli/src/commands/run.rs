@@ -22,6 +22,8 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Profile(profile) => profile.run(),
         OttlaCommand::Dev(dev) => as_client(dev.run()),
         OttlaCommand::Topic(topic) => as_client(topic.run()),
+        OttlaCommand::Partition(partition) => as_client(partition.run()),
+        OttlaCommand::Transaction(transaction) => as_client(transaction.run()),
         OttlaCommand::Group(group) => as_client(group.run()),
         OttlaCommand::Cluster(cluster) => as_client(cluster.run()),
         OttlaCommand::Config(config) => as_client(config.run()),
@@ -40,8 +42,8 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Recover(recover) => as_client(recover.run()),
         OttlaCommand::Store(store) => as_client(store.run()),
         OttlaCommand::Perf(perf) => as_client(perf.run()),
-        OttlaCommand::Produce(produce) => as_client(produce.run()),
-        OttlaCommand::Consume(consume) => as_client(consume.run()),
+        OttlaCommand::Produce(produce) => as_client(Box::pin(produce.run())),
+        OttlaCommand::Consume(consume) => as_client(Box::pin(consume.run())),
     }
 }
 

@@ -1,21 +1,24 @@
-//! Topics, ACLs and quotas, as files want them or as a cluster has them.
+//! Topics, ACLs, quotas, group settings and schemas, as files want them or as a cluster has them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::ValueEnum;
-use ottla_client::admin::QuotaEntityParts;
+use ottla_client::admin::{ConfigResource, ConfigSource, QuotaEntityParts};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
 use ottla_protocol::ErrorCode;
 
+use super::schemas::SchemaDefinition;
 use crate::commands::acl::bindings;
-use crate::topic_configs::{ConfigValues, read_topics};
+use crate::topic_configs::{ConfigValues, read_topics, values_from};
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum DefinitionKind {
     Topics,
     Acls,
     Quotas,
+    /// The settings of groups; the groups and their offsets are kept
+    Groups,
 }
 
 pub(super) type QuotaValues = BTreeMap<String, f64>;
@@ -25,6 +28,9 @@ pub(super) struct ClusterDefinitions {
     pub(super) topics: BTreeMap<String, TopicDefinition>,
     pub(super) acls: BTreeSet<AclEntry>,
     pub(super) quotas: BTreeMap<QuotaEntityParts, QuotaValues>,
+    pub(super) groups: BTreeMap<String, ConfigValues>,
+    /// In the order of the files. Those of a cluster are not read.
+    pub(super) schemas: Vec<SchemaDefinition>,
 }
 
 /// A number that is `None` is the broker's default for a new topic, and stays as it is for an old one.
@@ -68,6 +74,37 @@ impl ClusterDefinitions {
                 .quotas
                 .extend(quotas.map(|it| (it.entity, it.values)));
         }
+        present
+            .read_groups(client, wanted, whole.contains(&DefinitionKind::Groups))
+            .await?;
         Ok(present)
+    }
+
+    /// Reads the settings of the wanted groups, or of all groups that have any.
+    pub(super) async fn read_groups(
+        &mut self,
+        client: &Client,
+        wanted: &ClusterDefinitions,
+        is_whole: bool,
+    ) -> Result<(), ClientError> {
+        let mut names = BTreeSet::from_iter(wanted.groups.keys().cloned());
+        if is_whole {
+            let listed = client.admin().list_config_resources().await?.into_iter();
+            names.extend(listed.filter_map(|it| match it {
+                ConfigResource::Group(name) => Some(name),
+                _ => None,
+            }));
+        }
+        for name in names {
+            let entries = client
+                .admin()
+                .describe_configs(&ConfigResource::Group(name.clone()), false)
+                .await?;
+            let configs = values_from(&entries, ConfigSource::Group);
+            if !configs.is_empty() {
+                self.groups.insert(name, configs);
+            }
+        }
+        Ok(())
     }
 }

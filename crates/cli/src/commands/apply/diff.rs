@@ -1,6 +1,6 @@
 //! The changes that turn what a cluster has into what the files want. Pure.
 //!
-//! A topic or a quota in the files is theirs wholly: a config that they do not list is removed. Everything that they
+//! A topic, a quota or a group in the files is theirs wholly: a config that they do not list is removed. Everything that they
 //! do not name stays, unless its kind is pruned.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +23,7 @@ pub(super) enum PlannedChange {
     CreateTopic(String, TopicDefinition),
     AddPartitions { topic: String, old: i32, new: i32 },
     AlterConfigs(String, ValueChanges<String>),
+    AlterGroup(String, ValueChanges<String>),
     AlterQuotas(QuotaEntityParts, ValueChanges<f64>),
     CreateAcl(AclEntry),
     DeleteTopic(String),
@@ -62,7 +63,7 @@ pub(super) fn diff(
         {
             rejections.push(format!(
                 "topic {name} has replication factor {old}, but the file specifies {new}: \
-                 change the topic with kafka-reassign-partitions.sh first, or remove \
+                 change the topic with `ottla topic alter {name} --replication-factor {new}` first, or remove \
                  replication-factor from the file"
             ));
         }
@@ -71,6 +72,11 @@ pub(super) fn diff(
             (!configs.is_empty()).then(|| PlannedChange::AlterConfigs(name.clone(), configs)),
         );
     }
+    changes.extend(group_changes(
+        present,
+        wanted,
+        prune.contains(&DefinitionKind::Groups),
+    ));
     let pruned = present
         .quotas
         .keys()
@@ -122,6 +128,27 @@ pub(super) fn diff(
     } else {
         Err(rejections)
     }
+}
+
+/// They come after the topics, because a group's dead-letter topic may have to exist.
+fn group_changes(
+    present: &ClusterDefinitions,
+    wanted: &ClusterDefinitions,
+    prunes: bool,
+) -> Vec<PlannedChange> {
+    let names = wanted
+        .groups
+        .keys()
+        .chain(present.groups.keys().filter(|_| prunes));
+    let none = BTreeMap::new();
+    let changes = BTreeSet::from_iter(names).into_iter().filter_map(|name| {
+        let configs = changed(
+            present.groups.get(name).unwrap_or(&none),
+            wanted.groups.get(name).unwrap_or(&none),
+        );
+        (!configs.is_empty()).then(|| PlannedChange::AlterGroup(name.clone(), configs))
+    });
+    changes.collect()
 }
 
 fn allows_changing_acls(acl: &&AclEntry) -> bool {
@@ -178,6 +205,9 @@ impl PlannedChange {
             ),
             PlannedChange::AlterConfigs(name, configs) => {
                 ("alter", format!("topic {name}"), configs.clone())
+            }
+            PlannedChange::AlterGroup(name, configs) => {
+                ("alter", format!("group {name}"), configs.clone())
             }
             PlannedChange::AlterQuotas(entity, values) => {
                 let text = |(name, old, new): &(String, Option<f64>, Option<f64>)| {

@@ -93,17 +93,17 @@ async fn send(
             };
             all_succeeded(admin.create_partitions(&[more], validate_only).await?)
         }
-        PlannedChange::AlterConfigs(name, configs) => {
+        PlannedChange::AlterConfigs(name, configs) | PlannedChange::AlterGroup(name, configs) => {
             let changes: Vec<_> = configs
                 .iter()
                 .map(|(name, _, new)| alteration(name, new.as_ref()))
                 .collect();
+            let resource = match change {
+                PlannedChange::AlterGroup(..) => ConfigResource::Group(name.clone()),
+                _ => ConfigResource::Topic(name.clone()),
+            };
             admin
-                .alter_configs(
-                    &ConfigResource::Topic(name.clone()),
-                    &changes,
-                    validate_only,
-                )
+                .alter_configs(&resource, &changes, validate_only)
                 .await
         }
         PlannedChange::AlterQuotas(entity, values) => {

@@ -53,6 +53,17 @@ pub(super) fn to_toml(definitions: &ClusterDefinitions) -> String {
         );
         sections.push(lines);
     }
+    for (name, configs) in &definitions.groups {
+        let configs = configs
+            .iter()
+            .map(|(name, value)| format!("config.{}", line(name, value)));
+        sections.push(
+            ["[[group]]".to_owned(), line("name", name)]
+                .into_iter()
+                .chain(configs)
+                .collect(),
+        );
+    }
     let sections: Vec<String> = sections
         .iter()
         .map(|lines| lines.join("\n") + "\n")

@@ -1,6 +1,6 @@
 //! Reads definitions from TOML files. docs/administration.md describes them.
 //!
-//! An unknown key is an error, and so is a topic or a quota that is defined twice.
+//! An unknown key is an error, and so is a topic, a quota or a group that is defined twice.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -14,12 +14,13 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::definitions::{ClusterDefinitions, QuotaValues, TopicDefinition};
+use super::schemas::SchemaSection;
 use crate::commands::acl::operations::{check_operation, parse_operation};
 use crate::commands::acl::resources::ResourceArgs;
 use crate::commands::acl::text::ANY_HOST;
 use crate::failure::CommandError;
 use crate::principals::parse_principal;
-use crate::quantities::parse_quantity;
+use crate::quantities::{parse_quantity, without_unit};
 use crate::topic_configs::ConfigValues;
 
 const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -33,6 +34,18 @@ struct DefinitionsFile {
     acl: Vec<AclSection>,
     #[serde(default)]
     quota: Vec<BTreeMap<String, Value>>,
+    #[serde(default)]
+    group: Vec<GroupSection>,
+    #[serde(default)]
+    schema: Vec<SchemaSection>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct GroupSection {
+    name: String,
+    #[serde(default)]
+    config: BTreeMap<String, Value>,
 }
 
 #[derive(Deserialize)]
@@ -74,8 +87,11 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<ClusterDefinitions, CommandError
         };
         for file in files_of(path).map_err(|error| in_file(path, error))? {
             let bytes = read_limited(&file, FILE_BYTES_MAX).map_err(|error| error.to_string());
-            let added = bytes.and_then(|bytes| add(&mut definitions, &bytes));
-            added.map_err(|error| in_file(&file, error))?;
+            let directory = file.parent().unwrap_or(Path::new(""));
+            let added = bytes.and_then(|bytes| add_file(&mut definitions, &bytes, directory));
+            if added.map_err(|error| in_file(&file, error))? == 0 {
+                eprintln!("warning: {} defines nothing", file.display());
+            }
         }
     }
     Ok(definitions)
@@ -108,11 +124,31 @@ fn files_of(path: &Path) -> Result<Vec<PathBuf>, String> {
     }
 }
 
+#[cfg(test)]
 pub(super) fn add(definitions: &mut ClusterDefinitions, bytes: &[u8]) -> Result<(), String> {
+    add_file(definitions, bytes, Path::new("")).map(drop)
+}
+
+/// Returns the number of sections. The files of schemas are looked for in `directory`.
+fn add_file(
+    definitions: &mut ClusterDefinitions,
+    bytes: &[u8],
+    directory: &Path,
+) -> Result<usize, String> {
     let decoded = decode(bytes).map_err(|error| error.to_string())?;
     let file: DefinitionsFile =
         toml_edit::de::from_str(&decoded.text).map_err(|error| error.to_string())?;
-    let before = (definitions.acls.len(), definitions.quotas.len());
+    let with_free_names = file.acl.len() + file.quota.len() + file.group.len() + file.schema.len();
+    let count = with_free_names + file.topic.len();
+    for GroupSection { name, config } in file.group {
+        let configs = flattened(config).map_err(|error| format!("group {name:?}: {error}"))?;
+        if definitions.groups.insert(name.clone(), configs).is_some() {
+            return Err(format!("group {name:?} is defined twice"));
+        }
+    }
+    for section in file.schema {
+        section.add_to(&mut definitions.schemas, directory)?;
+    }
     for section in file.topic {
         let name = section.name.clone();
         let topic = topic(section).map_err(|error| format!("topic {name:?}: {error}"))?;
@@ -133,9 +169,8 @@ pub(super) fn add(definitions: &mut ClusterDefinitions, bytes: &[u8]) -> Result<
     }
     // A wrong guess would give rights to another name.
     let is_comment = |line: &str| line.trim_start().starts_with('#');
-    let has_names = before != (definitions.acls.len(), definitions.quotas.len());
     if decoded.is_guessed
-        && has_names
+        && with_free_names > 0
         && decoded
             .text
             .lines()
@@ -146,7 +181,7 @@ pub(super) fn add(definitions: &mut ClusterDefinitions, bytes: &[u8]) -> Result<
                 .to_owned(),
         )
     } else {
-        Ok(())
+        Ok(count)
     }
 }
 
@@ -156,15 +191,19 @@ fn topic(section: TopicSection) -> Result<TopicDefinition, String> {
     {
         return Err("partitions and replication-factor must be at least 1".to_owned());
     }
-    let mut configs = ConfigValues::new();
-    for (name, value) in section.config {
-        flatten(name, value, &mut configs)?;
-    }
     Ok(TopicDefinition {
         partitions: section.partitions,
         replication_factor: section.replication_factor,
-        configs,
+        configs: flattened(section.config)?,
     })
+}
+
+fn flattened(tables: BTreeMap<String, Value>) -> Result<ConfigValues, String> {
+    let mut configs = ConfigValues::new();
+    for (name, value) in tables {
+        flatten(name, value, &mut configs)?;
+    }
+    Ok(configs)
 }
 
 /// To TOML, `retention.ms = 1` without quotes is a table `retention`.
@@ -182,7 +221,7 @@ fn flatten(name: String, value: Value, configs: &mut ConfigValues) -> Result<(),
         Value::Array(items) => items.into_iter().map(text).collect::<Vec<_>>().join(","),
         value => text(value),
     };
-    match configs.insert(name.clone(), value) {
+    match configs.insert(name.clone(), without_unit(&name, &value)?) {
         Some(_) => Err(format!("{name} is set twice")),
         None => Ok(()),
     }

@@ -37,6 +37,11 @@ impl InitialDefinitions {
             CommandError::Usage(text) => invalid(text),
             other => other,
         })?;
+        if !wanted.schemas.is_empty() {
+            return Err(invalid(
+                "[[schema]] is not supported here: register schemas with `ottla apply`".to_owned(),
+            ));
+        }
         for topic in &config.initial.topics {
             let policy = topic.cleanup_policy.clone();
             let definition = TopicDefinition {

@@ -1,4 +1,4 @@
-//! `ottla apply`: topics, ACLs and quotas that are kept as files.
+//! `ottla apply`: topics, ACLs, quotas, group settings and schemas that are kept as files.
 //!
 //! - `run`: the command;
 //! - `definitions`: what the files or the cluster have;
@@ -6,6 +6,7 @@
 //! - `diff`: the changes between the two. Pure;
 //! - `dependents`: the topics that are not pruned;
 //! - `execute`: checking and making the changes;
+//! - `schemas`: the same for schemas, which are in the registry;
 //! - `initial`: what a broker applies when a new cluster starts.
 
 mod definitions;
@@ -16,6 +17,7 @@ mod export;
 mod files;
 mod initial;
 mod run;
+mod schemas;
 
 pub(crate) use initial::InitialDefinitions;
 pub(crate) use run::ApplyArgs;

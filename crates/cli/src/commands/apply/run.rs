@@ -3,12 +3,15 @@
 use std::io;
 use std::path::PathBuf;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
+use ottla_client::Client;
 
 use super::definitions::{ClusterDefinitions, DefinitionKind};
 use super::dependents::dependent_topics;
 use super::diff::{PlannedChange, diff};
+use super::schemas::{self, SchemaChange};
 use super::{execute, export, files};
+use crate::commands::schema::registry::{RegistryConnection, RegistryUrlArg};
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
@@ -16,9 +19,10 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::counted;
 
-/// Apply topic, ACL and quota definitions from TOML files, after showing the changes
+/// Apply definitions of topics, ACLs, quotas, groups and schemas from TOML files, after showing the changes
 ///
-/// The cluster validates the changes before any is applied. If a topic is in the files, any config override
+/// The cluster validates the changes before any is applied. If a topic or a group is in the
+/// files, any config override
 /// that they do not list is removed from it. Topics, ACLs and quotas that are not in the files are kept, unless
 /// you use --prune. Pruning keeps the .handled topic of a dead-letter topic that is in the files, and the
 /// internal topics of a Kafka Streams application whose group exists.
@@ -43,7 +47,16 @@ Example file:
 
   [[quota]]
   user = \"ann\"
-  consumer-byte-rate = \"10M\"")]
+  consumer-byte-rate = \"10M\"
+
+  [[group]]
+  name = \"workers\"
+  config.share.delivery.count.limit = 3
+
+  [[schema]]
+  subject = \"orders-value\"
+  file = \"order.avsc\"
+  compatibility = \"FULL\"")]
 pub(crate) struct ApplyArgs {
     /// Definition files, or directories that contain *.toml files
     #[arg(value_name = "PATH", required_unless_present = "export")]
@@ -61,7 +74,7 @@ pub(crate) struct ApplyArgs {
     #[arg(long, conflicts_with = "yes")]
     check: bool,
 
-    /// Print the cluster's topics, ACLs and quotas as a TOML definition file
+    /// Print the cluster's topics, ACLs, quotas and group settings as a TOML definition file
     #[arg(long, conflicts_with_all = ["paths", "prune", "dry_run", "check", "json", "yes"])]
     export: bool,
 
@@ -74,6 +87,9 @@ pub(crate) struct ApplyArgs {
 
     #[command(flatten)]
     connect: ConnectArgs,
+
+    #[command(flatten)]
+    registry: RegistryUrlArg,
 }
 
 impl ApplyArgs {
@@ -87,12 +103,7 @@ impl ApplyArgs {
         }
         let client = self.connect.client_without_settings().await?;
         if self.export {
-            let present =
-                ClusterDefinitions::of_cluster(&client, &wanted, DefinitionKind::value_variants())
-                    .await?;
-            let mut output = Output::new();
-            output.bytes(export::to_toml(&present).as_bytes())?;
-            return Ok(output.finish()?);
+            return export_all(&client).await;
         }
         let mut present = ClusterDefinitions::of_cluster(&client, &wanted, &self.prune).await?;
         let kept = dependent_topics(&client, &present, &wanted).await?;
@@ -103,22 +114,30 @@ impl ApplyArgs {
         }
         let changes = diff(&present, &wanted, &self.prune)
             .map_err(|reasons| CommandError::rejected(&reasons))?;
-        if changes.is_empty() {
+        let (mut registry, mut schema_changes) = (None, Vec::new());
+        if !wanted.schemas.is_empty() {
+            let opened = Box::pin(self.registry.open(&self.connect, &client)).await?;
+            schema_changes = schemas::plan(registry.insert(opened), &wanted.schemas).await?;
+        }
+        if changes.is_empty() && schema_changes.is_empty() {
             eprintln!("no changes: the cluster already matches the files");
             return Ok(());
         }
         // Not `?`: a closed output would end the command as a success.
-        let printed = self.print(&changes);
+        let printed = self.print(&schema_changes, &changes);
         printed.map_err(|error| {
             CommandError::failed(format!(
                 "failed to print the planned changes, so none were applied: {error}"
             ))
         })?;
-        let rejections = execute::check(&client, &changes).await;
+        let mut rejections = execute::check(&client, &changes).await;
+        for (change, registry) in schema_changes.iter().zip(registry.iter().cycle()) {
+            rejections.extend(change.rejections(registry).await);
+        }
         if !rejections.is_empty() {
             return Err(CommandError::rejected(&rejections));
         }
-        let count = counted(changes.len(), "change");
+        let count = counted(schema_changes.len() + changes.len(), "change");
         if self.check {
             return Err(CommandError::failed(format!(
                 "the cluster differs from the files by {count}"
@@ -135,7 +154,7 @@ impl ApplyArgs {
         }
         self.confirm
             .ask_on_cluster(&client, &format!("make {count}"))?;
-        execute::make(&client, &changes)
+        make_all(&client, registry.as_ref(), &schema_changes, &changes)
             .await
             .map_err(|(made, error)| {
                 CommandError::failed(format!(
@@ -146,15 +165,64 @@ impl ApplyArgs {
         Ok(())
     }
 
-    fn print(&self, changes: &[PlannedChange]) -> io::Result<()> {
+    fn print(
+        &self,
+        schema_changes: &[SchemaChange<'_>],
+        changes: &[PlannedChange],
+    ) -> io::Result<()> {
         let mut output = Output::new();
-        for change in changes {
+        let of_schemas = schema_changes.iter().map(|it| (it.to_json(), it.lines()));
+        for (object, lines) in of_schemas.chain(changes.iter().map(|it| (it.to_json(), it.lines())))
+        {
             if self.json {
-                output.json(&change.to_json())?
+                output.json(&object)?
             } else {
-                output.lines(&change.lines())?
+                output.lines(&lines)?
             }
         }
         output.finish()
     }
+}
+
+/// Schemas come first, so that a topic that validates them can be written to at once. An error comes with the number of
+/// changes that were made.
+async fn make_all(
+    client: &Client,
+    registry: Option<&RegistryConnection>,
+    schema_changes: &[SchemaChange<'_>],
+    changes: &[PlannedChange],
+) -> Result<(), (usize, String)> {
+    for (made, (change, registry)) in schema_changes
+        .iter()
+        .zip(registry.into_iter().cycle())
+        .enumerate()
+    {
+        change.make(registry).await.map_err(|why| (made, why))?;
+    }
+    execute::make(client, changes)
+        .await
+        .map_err(|(made, error)| (schema_changes.len() + made, error.to_string()))
+}
+
+async fn export_all(client: &Client) -> Result<(), CommandError> {
+    let (none, kinds) = (
+        ClusterDefinitions::default(),
+        [
+            DefinitionKind::Topics,
+            DefinitionKind::Acls,
+            DefinitionKind::Quotas,
+        ],
+    );
+    let mut present = ClusterDefinitions::of_cluster(client, &none, &kinds).await?;
+    // Older brokers cannot list them, and the user may have permission only for the rest.
+    if let Err(error) = present.read_groups(client, &none, true).await {
+        present.groups.clear();
+        eprintln!(
+            "warning: the settings of groups are not exported: {}",
+            escaped(&error.to_string())
+        );
+    }
+    let mut output = Output::new();
+    output.bytes(export::to_toml(&present).as_bytes())?;
+    Ok(output.finish()?)
 }

@@ -47,9 +47,14 @@ pub(in crate::commands) async fn find(
         Some(url) => BTreeSet::from([url.to_owned()]),
         None => discover(brokers)?,
     };
-    let attempts = urls
-        .into_iter()
-        .map(|url| Box::pin(open(client, &brokers.cluster_id, url, named.is_some())));
+    let attempts = urls.into_iter().map(|url| {
+        Box::pin(open_verified(
+            client,
+            &brokers.cluster_id,
+            url,
+            named.is_some(),
+        ))
+    });
     let (registry, _) = select_ok(attempts).await?;
     Ok(registry)
 }
@@ -120,7 +125,7 @@ fn urls_of(setting: &str, advertised: &str, is_local: bool) -> Vec<String> {
     urls
 }
 
-async fn open(
+pub(in crate::commands) async fn open_verified(
     client: &Client,
     cluster_id: &str,
     url: String,

@@ -16,12 +16,18 @@ const FULL_BYTES: u64 = 64 * 1024 * 1024;
 
 pub(in crate::commands) fn summary(survey: &ClusterSurvey) -> String {
     let brokers = survey.cluster.brokers.len();
+    let (internal, own): (Vec<_>, Vec<_>) = survey.topics.iter().partition(|it| it.is_internal);
+    let partitions: usize = own.iter().map(|it| it.partitions.len()).sum();
+    let besides = match internal.len() {
+        0 => String::new(),
+        count => format!(", and {}", counted(count, "internal topic")),
+    };
     format!(
-        "{} of {} in service, {}, {}",
+        "{} of {} in service, {}, {}{besides}",
         brokers - survey.down().len(),
         counted(brokers, "broker"),
-        counted(survey.topics.len(), "topic"),
-        counted(survey.partitions().count(), "partition"),
+        counted(own.len(), "topic"),
+        counted(partitions, "partition"),
     )
 }
 

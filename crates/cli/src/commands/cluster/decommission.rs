@@ -183,7 +183,7 @@ async fn move_all(client: &Client, leaving: NodeId, total: usize) -> Result<(), 
             eprintln!(
                 "ottla: broker {node} is out of service, which blocks the reassignments: \
                  start the broker, or cancel the reassignments with \
-                 kafka-reassign-partitions.sh and run this command again"
+                 `ottla partition cancel` and run this command again"
             );
         }
         reported = remaining.fenced;

@@ -3,12 +3,14 @@
 
 mod balance;
 pub(super) mod checks;
+mod connections;
 mod decommission;
 mod describe;
 mod disk_checks;
 mod features;
 mod health;
 mod leaders;
+mod log_dirs;
 mod reassignment_plan;
 mod recovery_checks;
 mod run;

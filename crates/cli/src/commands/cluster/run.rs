@@ -2,7 +2,10 @@
 
 use clap::Subcommand;
 
-use super::{balance, decommission, describe, features, health, leaders, secret, voters};
+use super::{
+    balance, connections, decommission, describe, features, health, leaders, log_dirs, secret,
+    voters,
+};
 use crate::failure::CommandError;
 
 /// Describe, check and balance the cluster, decommission brokers, and manage voters, leaders and features
@@ -10,6 +13,8 @@ use crate::failure::CommandError;
 pub(crate) enum ClusterCommand {
     Describe(describe::DescribeClusterArgs),
     Health(health::ClusterHealthArgs),
+    LogDirs(log_dirs::LogDirsArgs),
+    Connections(connections::ConnectionsArgs),
     Balance(balance::BalanceArgs),
     Decommission(decommission::DecommissionArgs),
     AddVoter(voters::AddVoterArgs),
@@ -25,6 +30,8 @@ impl ClusterCommand {
         match self {
             ClusterCommand::Describe(describe) => describe.run().await,
             ClusterCommand::Health(health) => health.run().await,
+            ClusterCommand::LogDirs(log_dirs) => log_dirs.run().await,
+            ClusterCommand::Connections(connections) => connections.run().await,
             ClusterCommand::Balance(balance) => balance.run().await,
             ClusterCommand::Decommission(decommission) => decommission.run().await,
             ClusterCommand::AddVoter(add) => add.run().await,

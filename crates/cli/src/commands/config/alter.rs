@@ -1,14 +1,14 @@
 //! `ottla config alter`.
 
 use clap::{ArgGroup, Args};
-use ottla_client::admin::{AlterConfigOp, ConfigOperation};
+use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
 use serde_json::json;
 
 use super::resource::ConfigResourceArgs;
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
-use crate::properties::{Property, parse_property};
+use crate::properties::{Property, parse_config, suggest_topic_configs};
 use crate::quantities::counted;
 
 /// Change configs atomically: either all changes are applied, or none
@@ -25,8 +25,8 @@ pub(crate) struct AlterConfigArgs {
     #[command(flatten)]
     resource: ConfigResourceArgs,
 
-    /// Set a config to this value; may be repeated
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_property, group = "changes")]
+    /// Set a config to this value, which may have a unit such as 7d or 1G; may be repeated
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_config, group = "changes")]
     set: Vec<Property>,
 
     /// Remove a config, so that its default applies; may be repeated
@@ -34,11 +34,11 @@ pub(crate) struct AlterConfigArgs {
     unset: Vec<String>,
 
     /// Add a value to a list-type config; may be repeated
-    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_property, group = "changes")]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_config, group = "changes")]
     append: Vec<Property>,
 
     /// Remove a value from a list-type config; may be repeated
-    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_property, group = "changes")]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_config, group = "changes")]
     subtract: Vec<Property>,
 
     /// Validate the changes without applying them
@@ -59,9 +59,11 @@ impl AlterConfigArgs {
         let changes = self.changes();
         let client = self.connect.client_without_settings().await?;
         let admin = client.admin();
-        admin
-            .alter_configs(&resource, &changes, self.dry_run)
-            .await?;
+        let altered = admin.alter_configs(&resource, &changes, self.dry_run).await;
+        if altered.is_err() && matches!(resource, ConfigResource::Topic(_)) {
+            suggest_topic_configs(changes.iter().map(|it| &it.name));
+        }
+        altered?;
         if self.json {
             let mut output = Output::new();
             let names: Vec<&str> = changes.iter().map(|change| change.name.as_str()).collect();

@@ -40,6 +40,11 @@ impl EndOffsets {
         self.remaining.get(partition).copied()
     }
 
+    /// The partitions whose end has not been reached.
+    pub(super) fn remaining(&self) -> impl Iterator<Item = &TopicPartition> {
+        self.remaining.keys()
+    }
+
     pub(super) fn are_reached(&self) -> bool {
         self.remaining.is_empty()
     }

@@ -1,4 +1,4 @@
-//! Formats a record: by a template with kcat's tokens, or as JSON.
+//! Formats a record: by a template with kcat's tokens, as JSON, as CSV, or for people.
 //!
 //! | token | what |
 //! |---|---|
@@ -10,16 +10,19 @@
 //! | `%%` | a percent sign |
 //! | `\n` `\r` `\t` `\0` `\\` | line feed, carriage return, tab, NUL, backslash |
 
-use std::io;
+use std::io::Write;
 
-use bytes::Bytes;
-use ottla_client::TopicPartition;
 use ottla_protocol::records::Record;
-use serde_json::{Map, Value};
+use ottla_records::envelope::{write_decoded, write_raw};
+use ottla_records::json::indented_json;
+use ottla_records::table::write_csv;
+use ottla_records::{Content, DecodedRecord, RecordPart};
 
-use crate::encoding::insert_bytes;
-use crate::output::Output;
+use crate::escape::{escaped, escaped_lines};
+use crate::timestamps::format_timestamp_ms;
 
+/// Of the indented JSON of one key or value.
+const INDENTED_BYTES_MAX: usize = 64 << 20;
 /// The text for a null key or value.
 const NULL: &[u8] = b"null";
 
@@ -27,6 +30,17 @@ const NULL: &[u8] = b"null";
 pub(super) enum RecordFormat {
     Template(Vec<FormatToken>),
     Json,
+    Csv,
+    Pretty,
+}
+
+/// How keys and values are printed by a template and as JSON. The other formats always decode them.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum PartStyle {
+    Raw,
+    Decoded,
+    /// For a terminal.
+    DecodedAndEscaped,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -57,7 +71,7 @@ pub(super) fn parse_template(text: &str) -> Result<RecordFormat, String> {
                 }
             },
             '\\' => {
-                plain.push(escaped(rest.next())?);
+                plain.push(escape_sequence(rest.next())?);
                 continue;
             }
             other => {
@@ -88,6 +102,7 @@ fn token(symbol: Option<char>) -> Result<Option<FormatToken>, String> {
         Some('o') => FormatToken::Offset,
         Some('T') => FormatToken::Timestamp,
         Some('h') => FormatToken::Headers,
+        Some('v') => return Err("unknown format token %v; the value is %s".to_owned()),
         Some('%') => return Ok(None),
         Some(other) => {
             return Err(format!(
@@ -100,7 +115,7 @@ fn token(symbol: Option<char>) -> Result<Option<FormatToken>, String> {
     }))
 }
 
-fn escaped(symbol: Option<char>) -> Result<u8, String> {
+fn escape_sequence(symbol: Option<char>) -> Result<u8, String> {
     match symbol {
         Some('n') => Ok(b'\n'),
         Some('r') => Ok(b'\r'),
@@ -115,44 +130,100 @@ fn escaped(symbol: Option<char>) -> Result<u8, String> {
 }
 
 impl RecordFormat {
-    pub(super) fn write(
-        &self,
-        partition: &TopicPartition,
-        record: &Record,
-        output: &mut Output,
-    ) -> io::Result<()> {
+    /// Appends the record to `out`.
+    pub(super) fn write(&self, decoded: &DecodedRecord<'_>, style: PartStyle, out: &mut Vec<u8>) {
         match self {
-            RecordFormat::Json => output.json(&json(partition, record)),
-            RecordFormat::Template(pieces) => pieces
-                .iter()
-                .try_for_each(|piece| output.bytes(&piece.bytes(partition, record))),
+            RecordFormat::Template(pieces) => {
+                pieces.iter().for_each(|it| it.write(decoded, style, out))
+            }
+            RecordFormat::Json if style == PartStyle::Raw => {
+                write_raw((decoded.topic, decoded.partition), decoded.record, out)
+            }
+            RecordFormat::Json => write_decoded(decoded, out),
+            RecordFormat::Csv => {
+                write_csv(decoded, &format_timestamp_ms(decoded.record.timestamp), out)
+            }
+            RecordFormat::Pretty => out.extend_from_slice(pretty(decoded).as_bytes()),
         }
     }
 }
 
 impl FormatToken {
-    fn bytes<'a>(
-        &'a self,
-        partition: &'a TopicPartition,
-        record: &'a Record,
-    ) -> std::borrow::Cow<'a, [u8]> {
-        use std::borrow::Cow::{Borrowed, Owned};
-        let number = |number: i64| Owned(number.to_string().into_bytes());
-        let size =
-            |field: &Option<Bytes>| number(field.as_ref().map_or(-1, |bytes| bytes.len() as i64));
-        match self {
-            FormatToken::Text(text) => Borrowed(text),
-            FormatToken::Value => Borrowed(record.value.as_deref().unwrap_or(NULL)),
-            FormatToken::ValueSize => size(&record.value),
-            FormatToken::Key => Borrowed(record.key.as_deref().unwrap_or(NULL)),
-            FormatToken::KeySize => size(&record.key),
-            FormatToken::Topic => Borrowed(partition.topic.as_bytes()),
-            FormatToken::Partition => number(partition.partition.into()),
-            FormatToken::Offset => number(record.offset.0),
-            FormatToken::Timestamp => number(record.timestamp),
-            FormatToken::Headers => Owned(headers(record)),
-        }
+    fn write(&self, decoded: &DecodedRecord<'_>, style: PartStyle, out: &mut Vec<u8>) {
+        let record = decoded.record;
+        let size = |field: Option<&[u8]>| field.map_or(-1, |bytes| bytes.len() as i64);
+        let mut write_part = |part, stored: Option<&[u8]>| match style {
+            PartStyle::Raw => out.extend_from_slice(stored.unwrap_or(NULL)),
+            PartStyle::Decoded | PartStyle::DecodedAndEscaped => {
+                match decoded.part(part).content.text() {
+                    Some(text) if style == PartStyle::Decoded => {
+                        out.extend_from_slice(text.as_bytes())
+                    }
+                    Some(text) => out.extend_from_slice(escaped_lines(&text).as_bytes()),
+                    None => out.extend_from_slice(NULL),
+                }
+            }
+        };
+        let number = match self {
+            FormatToken::Value => return write_part(RecordPart::Value, record.value.as_deref()),
+            FormatToken::Key => return write_part(RecordPart::Key, record.key.as_deref()),
+            FormatToken::Text(text) => return out.extend_from_slice(text),
+            FormatToken::Topic => return out.extend_from_slice(decoded.topic.as_bytes()),
+            FormatToken::Headers if style == PartStyle::DecodedAndEscaped => {
+                return out.extend_from_slice(shown(&headers(record)).as_bytes());
+            }
+            FormatToken::Headers => return out.extend(headers(record)),
+            FormatToken::ValueSize => size(record.value.as_deref()),
+            FormatToken::KeySize => size(record.key.as_deref()),
+            FormatToken::Partition => decoded.partition.into(),
+            FormatToken::Offset => record.offset.0,
+            FormatToken::Timestamp => record.timestamp,
+        };
+        write!(out, "{number}").expect("a vector takes all");
     }
+}
+
+fn shown(bytes: &[u8]) -> String {
+    escaped(&Content::of(bytes).text().unwrap_or_default())
+}
+
+/// Several lines, with indented JSON, and an empty line at the end.
+fn pretty(decoded: &DecodedRecord<'_>) -> String {
+    let DecodedRecord {
+        topic,
+        partition,
+        record,
+        ..
+    } = decoded;
+    let mut lines = vec![format!(
+        "{topic}-{partition}, offset {}, {}",
+        record.offset,
+        format_timestamp_ms(record.timestamp)
+    )];
+    let part_line = |part: RecordPart| {
+        let decoded = decoded.part(part);
+        let text = match (decoded.content.text(), decoded.content.json()) {
+            (Some(text), Some(_)) => indented_json(&text, INDENTED_BYTES_MAX),
+            (text, _) => text.map_or("null".to_owned(), String::from),
+        };
+        let note = match (&decoded.schema, &decoded.problem) {
+            (Some(found), _) => format!(" ({} {})", found.schema.schema_type().name(), found.name),
+            (None, Some(problem)) => format!(" (not decoded: {problem})"),
+            (None, None) => String::new(),
+        };
+        escaped_lines(&format!("  {}{note}: {text}", part.name())).replace('\n', "\n  ")
+    };
+    lines.push(part_line(RecordPart::Key));
+    let header_line = |it: &ottla_protocol::records::RecordHeader| {
+        format!(
+            "  header {}: {}",
+            shown(&it.key),
+            shown(it.value.as_deref().unwrap_or(NULL))
+        )
+    };
+    lines.extend(record.headers.iter().map(header_line));
+    lines.push(part_line(RecordPart::Value));
+    lines.join("\n") + "\n\n"
 }
 
 fn headers(record: &Record) -> Vec<u8> {
@@ -168,28 +239,12 @@ fn headers(record: &Record) -> Vec<u8> {
     headers.join(&b',')
 }
 
-fn json(partition: &TopicPartition, record: &Record) -> Value {
-    let mut object = Map::new();
-    object.insert("topic".to_owned(), partition.topic.as_ref().into());
-    object.insert("partition".to_owned(), partition.partition.into());
-    object.insert("offset".to_owned(), record.offset.0.into());
-    object.insert("timestamp".to_owned(), record.timestamp.into());
-    insert_bytes(&mut object, "key", record.key.as_deref());
-    insert_bytes(&mut object, "value", record.value.as_deref());
-    let headers = record.headers.iter().map(|header| {
-        let mut object = Map::new();
-        insert_bytes(&mut object, "name", Some(&header.key));
-        insert_bytes(&mut object, "value", header.value.as_deref());
-        Value::Object(object)
-    });
-    object.insert("headers".to_owned(), headers.collect());
-    Value::Object(object)
-}
-
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use ottla_protocol::Offset;
     use ottla_protocol::records::RecordHeader;
+    use ottla_records::{DecodeError, FoundSchema, RecordFormats, SchemaName, SchemaSource};
 
     use super::*;
 
@@ -207,16 +262,56 @@ mod tests {
         }
     }
 
+    struct NoSchemas;
+
+    impl SchemaSource for NoSchemas {
+        fn find(
+            &self,
+            _: &str,
+            _: RecordPart,
+            name: SchemaName,
+        ) -> Result<FoundSchema, DecodeError> {
+            Err(DecodeError::UnknownSchema(name))
+        }
+    }
+
+    fn written(format: &RecordFormat, style: PartStyle, record: &Record) -> String {
+        let (decoded, mut out) = (
+            DecodedRecord::new(("t", 3), record, RecordFormats::default(), &NoSchemas),
+            Vec::new(),
+        );
+        format.write(&decoded, style, &mut out);
+        String::from_utf8(out).unwrap()
+    }
+
     fn formatted(template: &str) -> String {
-        let RecordFormat::Template(pieces) = parse_template(template).unwrap() else {
-            panic!("a template is a template");
+        written(
+            &parse_template(template).unwrap(),
+            PartStyle::Raw,
+            &record(),
+        )
+    }
+
+    #[test]
+    fn decoded_text_cannot_change_a_terminal() {
+        let record = Record {
+            value: Some("[\"\\u00fc\u{202e}\"]".into()),
+            ..record()
         };
-        let partition = TopicPartition::new("t", 3);
-        let record = record();
-        let text = pieces
-            .iter()
-            .flat_map(|piece| piece.bytes(&partition, &record).into_owned());
-        String::from_utf8(text.collect()).unwrap()
+        assert_eq!(
+            written(
+                &parse_template("%s").unwrap(),
+                PartStyle::DecodedAndEscaped,
+                &record
+            ),
+            "[\"ü\\u{202e}\"]"
+        );
+        let expected = "t-3, offset 42, 1970-01-01T00:00:01.000Z\n  key: null\n  header a: 1\n  header b: null\n  \
+                        value: [\n    \"ü\\u{202e}\"\n  ]\n\n";
+        assert_eq!(
+            written(&RecordFormat::Pretty, PartStyle::Decoded, &record),
+            expected
+        );
     }
 
     #[test]
@@ -235,8 +330,8 @@ mod tests {
 
     #[test]
     fn json_has_all_of_a_record() {
-        let json = json(&TopicPartition::new("t", 3), &record());
+        let json = written(&RecordFormat::Json, PartStyle::Raw, &record());
         let expected = r#"{"headers":[{"name":"a","value":"1"},{"name":"b","value":null}],"key":null,"offset":42,"partition":3,"timestamp":1000,"topic":"t","value":"v"}"#;
-        assert_eq!(json.to_string(), expected);
+        assert_eq!(json.trim_end(), expected);
     }
 }

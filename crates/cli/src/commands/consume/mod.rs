@@ -2,11 +2,17 @@
 //!
 //! - [`run`]: the command;
 //! - [`start`]: where reading starts;
-//! - `format`: formatting of records;
-//! - `end_offsets`: whether all records that existed at the start have been read.
+//! - [`ranges`]: the offsets to read in each partition, and `end_offsets`: whether their ends have been reached;
+//! - [`last`]: the last records of topics;
+//! - [`groups`]: reading as a member of a consumer group or a share group;
+//! - [`printer`]: decoding and filtering, and `format`: formatting.
 
 mod end_offsets;
 mod format;
+mod groups;
+mod last;
+mod printer;
+mod ranges;
 mod run;
 mod start;
 

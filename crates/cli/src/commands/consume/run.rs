@@ -1,65 +1,96 @@
 //! The command.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
-use ottla_client::consumer::{
-    Consumer, ConsumerConfig, ConsumerError, FetchedRecords, OffsetResetPolicy,
-};
+use clap::builder::ArgPredicate::IsPresent;
+use clap::{ArgGroup, Args, ValueEnum};
+use ottla_client::consumer::{AcknowledgeType, ConsumerConfig, OffsetResetPolicy};
 use ottla_client::{Client, IfMissing, IsolationLevel, OffsetSpec, StartFrom, TopicPartition};
-use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::Offset;
 
-use super::end_offsets::EndOffsets;
-use super::format::{RecordFormat, parse_template};
-use super::start::{ConsumeStart, parse_from};
+use super::groups::{backlog, read_in_group, read_in_share_group};
+use super::last::print_last;
+use super::printer::{FilterArgs, PrintArgs, RecordPrinter};
+use super::ranges::{PartitionOffsets, PartitionStarts, RangeReader, ReadLimits, RecordSource};
+use super::start::{ConsumeStart, parse_from, parse_offset};
+use crate::commands::schema::cache::SchemaCache;
+use crate::commands::schema::registry::RegistryUrlArg;
 use crate::connect::ConnectArgs;
 use crate::durations::parse_duration;
 use crate::failure::CommandError;
-use crate::output::Output;
+use crate::quantities::counted;
+use crate::times::{TimeArg, parse_time};
+use crate::topic_names;
 
-/// Print the records of a topic
+/// Print the records of topics
 ///
-/// Reads all partitions, or those given with --partition, without joining a consumer group. The records of each
-/// partition are printed in order.
+/// Reads all partitions, or those given with --partition. The records of each partition are printed in order. The
+/// command joins a group and commits offsets only if you use --group or --share-group.
 #[derive(Args, Debug)]
-#[command(after_help = "\
+#[command(
+    group = ArgGroup::new("start").args(["from", "from_beginning", "offset", "last"]),
+    group = ArgGroup::new("membership").conflicts_with_all(["partition", "offset", "last", "until", "until_offset"]),
+    after_help = "\
 Format tokens: %s value, %S value size, %k key, %K key size, %t topic, %p partition, %o offset,
 %T timestamp in ms, %h headers, %% a percent sign; \\n \\r \\t \\0 \\\\.
+
+Key and value formats: auto, schema, json, text, int16, int32, int64, float, double, uuid, hex, base64.
+
+A filter compares paths such as .items[].price, @key and @headers.source with ==, !=, <, <=, >, >=,
+contains, startswith and endswith, and joins conditions with and, or, not and parentheses.
 
 Examples:
   ottla consume orders                                       print new records as they arrive
   ottla consume orders --from earliest --exit-at-end
-  ottla consume orders --from -2h --format '%T %k=%s\\n'
+  ottla consume orders --from -2h --until -1h --format '%T %k=%s\\n'
   ottla consume orders --partition 0 --offset 1000 --count 1 --json
-  ottla consume orders --partition 0 --offset -10 --exit-at-end    the last ten records")]
+  ottla consume payments --last 10 --pretty                  the last ten records, decoded
+  ottla consume payments -f earliest -e --decode --filter '.amount > 100'
+  ottla consume 'orders*' --group billing
+  ottla consume jobs --share-group workers --count 1 --ack release")]
 pub(crate) struct ConsumeArgs {
-    /// The topic to read
-    #[arg(value_name = "TOPIC")]
-    topic: String,
+    /// The topics to read; * in a name stands for any text
+    #[arg(value_name = "TOPIC", required = true)]
+    topic: Vec<String>,
 
-    /// Where to start reading: earliest, latest, a timestamp (2026-11-23T10:00:00Z, or milliseconds since 1970),
-    /// or a relative time (-2h)
-    #[arg(short, long, value_name = "WHERE", default_value = "latest", value_parser = parse_from, allow_hyphen_values = true)]
+    /// Where to start reading: earliest, latest, a time (2026-11-23T10:00:00Z, or milliseconds since 1970), or a
+    /// relative time (-2h). With --until or --until-offset, the default is earliest
+    #[arg(
+        short,
+        long,
+        value_name = "WHERE",
+        default_value = "latest",
+        default_value_ifs = [("until", IsPresent, "earliest"), ("until_offset", IsPresent, "earliest")],
+        value_parser = parse_from,
+        allow_hyphen_values = true
+    )]
     from: ConsumeStart,
+
+    /// The same as --from earliest
+    #[arg(long, hide = true)]
+    from_beginning: bool,
 
     /// Read only this partition; may be repeated
     #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Vec<i32>,
 
-    /// Start at this offset; -10 means ten offsets before the end. Requires exactly one --partition
-    #[arg(
-        short,
-        long,
-        value_name = "OFFSET",
-        requires = "partition",
-        conflicts_with = "from",
-        allow_hyphen_values = true
-    )]
+    /// Start at this offset in each partition; -10 means ten offsets before the end
+    #[arg(short, long, value_name = "OFFSET", value_parser = parse_offset, allow_hyphen_values = true)]
     offset: Option<i64>,
 
-    /// Stop after this many records
+    /// Print the last records that pass the filters, merged by time from all partitions, and exit
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..), conflicts_with_all = ["count", "timeout"])]
+    last: Option<u32>,
+
+    /// Stop in each partition before its first record at or after this time; implies --exit-at-end
+    #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true)]
+    until: Option<TimeArg>,
+
+    /// Stop in each partition before this offset; implies --exit-at-end
+    #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
+    until_offset: Option<i64>,
+
+    /// Stop after printing this many records
     #[arg(short = 'n', long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
 
@@ -71,20 +102,49 @@ pub(crate) struct ConsumeArgs {
     #[arg(short, long)]
     exit_at_end: bool,
 
-    /// The output template for each record; see the format tokens below [default: %s\n]
-    #[arg(long, value_name = "TEMPLATE", value_parser = parse_template, conflicts_with = "json")]
-    format: Option<RecordFormat>,
+    /// Read as a member of this consumer group and commit offsets; --from applies to partitions without a committed
+    /// offset
+    #[arg(short, long, value_name = "GROUP", group = "membership")]
+    group: Option<String>,
 
-    /// Print one JSON object per record
-    #[arg(long)]
-    json: bool,
+    /// Read as a member of this share group, and acknowledge each record
+    #[arg(long, value_name = "GROUP", group = "membership", conflicts_with_all = ["start", "filters", "exit_at_end", "isolation"])]
+    share_group: Option<String>,
+
+    /// How to acknowledge the records of a share group [default: accept]
+    #[arg(
+        long,
+        value_name = "TYPE",
+        requires = "share_group",
+        conflicts_with = "group"
+    )]
+    ack: Option<AcknowledgeArg>,
 
     /// The isolation level, which determines whether records of open and aborted transactions are read
     #[arg(long, value_name = "LEVEL")]
     isolation: Option<IsolationArg>,
 
     #[command(flatten)]
+    filters: FilterArgs,
+
+    #[command(flatten)]
+    print: PrintArgs,
+
+    #[command(flatten)]
     connect: ConnectArgs,
+
+    #[command(flatten)]
+    registry: RegistryUrlArg,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum AcknowledgeArg {
+    /// The record has been processed
+    Accept,
+    /// The record is delivered again, until it reaches the group's delivery limit
+    Release,
+    /// The record is not delivered again, and goes to the group's dead-letter topic if it has one
+    Reject,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -107,19 +167,96 @@ impl std::convert::From<IsolationArg> for IsolationLevel {
 }
 
 impl ConsumeArgs {
-    pub(crate) async fn run(self) -> Result<(), CommandError> {
-        if self.offset.is_some() && self.partition.len() != 1 {
-            return Err(CommandError::Usage(
-                "--offset needs exactly one --partition".to_owned(),
-            ));
+    pub(crate) async fn run(mut self) -> Result<(), CommandError> {
+        if self.from_beginning {
+            self.from = ConsumeStart::Earliest;
         }
-        // Deleted records are skipped, but a deleted offset that was requested is an error.
-        let mut config = ConsumerConfig {
-            offset_reset: if self.offset.is_some() {
-                OffsetResetPolicy::Fail
+        let filter = self.filters.parse()?;
+        let source = self.connect().await?;
+        let topics = topic_names::expand(&source.client, &self.topic).await?;
+        let partitions = self.partitions(&source.client, &topics).await?;
+        let schemas = SchemaCache::new(&source.client, &self.connect, &self.registry);
+        let mut printer = RecordPrinter::start(&self.print, filter, schemas)?;
+        let mut limits = ReadLimits {
+            count: self.count,
+            printed: 0,
+            timeout: self.timeout,
+        };
+        if let Some(group) = &self.share_group {
+            let answer = match self.ack {
+                Some(AcknowledgeArg::Accept) | None => AcknowledgeType::Accept,
+                Some(AcknowledgeArg::Release) => AcknowledgeType::Release,
+                Some(AcknowledgeArg::Reject) => AcknowledgeType::Reject,
+            };
+            read_in_share_group(
+                &source,
+                (group, topics),
+                answer,
+                (&mut limits, &mut printer),
+            )
+            .await?;
+        } else if let Some(group) = &self.group {
+            let ends = if self.exit_at_end {
+                Some(backlog(&source, group, &partitions).await?)
             } else {
-                OffsetResetPolicy::Earliest
-            },
+                None
+            };
+            read_in_group(&source, (group, topics), ends, (&mut limits, &mut printer)).await?;
+        } else if let Some(count) = self.last {
+            print_last(
+                &source,
+                self.ends(&source, &partitions).await?,
+                count as usize,
+                &mut printer,
+            )
+            .await?;
+        } else {
+            self.range_reader(&source, &partitions)
+                .await?
+                .print_all(&mut limits, &mut printer)
+                .await?;
+        }
+        printer.finish()
+    }
+
+    async fn range_reader<'a>(
+        &self,
+        source: &'a RecordSource,
+        partitions: &[TopicPartition],
+    ) -> Result<RangeReader<'a>, CommandError> {
+        let starts = self.starts(source, partitions).await?;
+        if !self.exit_at_end && self.until.is_none() && self.until_offset.is_none() {
+            return Ok(RangeReader::new(source, starts, None));
+        }
+        let ends = source
+            .ranges(&starts, self.ends(source, partitions).await?)
+            .await?;
+        match (self.offset, &self.from) {
+            (None, ConsumeStart::Latest) => eprintln!(
+                "hint: reading starts at the end, so there is nothing to print; add --from earliest or --last 10"
+            ),
+            (Some(1..), _) | (None, ConsumeStart::Moment(_)) if ends.are_reached() => eprintln!(
+                "hint: there are no records between this start and the end; `ottla topic describe` shows the offsets"
+            ),
+            _ => {}
+        }
+        Ok(RangeReader::new(source, starts, Some(ends)))
+    }
+
+    async fn connect(&self) -> Result<RecordSource, CommandError> {
+        let offset_reset = match (&self.group, &self.from) {
+            (Some(_), ConsumeStart::Moment(_)) => {
+                return Err(CommandError::Usage(
+                    "with --group, --from must be earliest or latest: to move a group to a time, run `ottla group reset-offsets`".to_owned(),
+                ));
+            }
+            (Some(_), ConsumeStart::Latest) => OffsetResetPolicy::Latest,
+            // Deleted records are skipped, but a deleted offset that was requested is an error.
+            _ if self.offset.is_some() => OffsetResetPolicy::Fail,
+            _ => OffsetResetPolicy::Earliest,
+        };
+        let mut config = ConsumerConfig {
+            offset_reset,
             ..ConsumerConfig::default()
         };
         let client = self
@@ -129,186 +266,81 @@ impl ConsumeArgs {
         config.isolation = self
             .isolation
             .map_or(config.isolation, IsolationLevel::from);
-        let partitions = self.partitions(&client).await?;
-        let starts = self.starts(&client, &partitions, config.isolation).await?;
-        let ends = if self.exit_at_end {
-            Some(self.ends(&client, &starts, config.isolation).await?)
-        } else {
-            None
-        };
-        let consumer = Consumer::new(&client, config, starts);
-        self.print(consumer, ends).await
+        Ok(RecordSource { client, config })
     }
 
-    async fn partitions(&self, client: &Client) -> Result<Vec<TopicPartition>, CommandError> {
-        let topic = client.topic(&self.topic, IfMissing::Fail).await?;
-        let all = 0..i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-        if let Some(missing) = self
-            .partition
-            .iter()
-            .find(|partition| !all.contains(partition))
-        {
-            return Err(CommandError::Failed(format!(
-                "topic {} has {} partitions, so partition {missing} does not exist",
-                topic.name, all.end
-            )));
+    async fn partitions(
+        &self,
+        client: &Client,
+        topics: &[String],
+    ) -> Result<Vec<TopicPartition>, CommandError> {
+        let mut partitions = Vec::new();
+        for name in topics {
+            let topic = match client.topic(name, IfMissing::Fail).await {
+                Ok(topic) => topic,
+                Err(error) => return Err(topic_names::explained(client, name, error).await.into()),
+            };
+            let all = 0..i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+            if let Some(missing) = self.partition.iter().find(|it| !all.contains(it)) {
+                let count = counted(all.end, "partition");
+                return Err(CommandError::Failed(format!(
+                    "topic {name} has {count}, so partition {missing} does not exist"
+                )));
+            }
+            let numbers = all.filter(|it| self.partition.is_empty() || self.partition.contains(it));
+            partitions.extend(numbers.map(|it| TopicPartition::new(topic.name.clone(), it)));
         }
-        let numbers = if self.partition.is_empty() {
-            all.collect()
-        } else {
-            self.partition.clone()
-        };
-        Ok(numbers
-            .into_iter()
-            .map(|number| TopicPartition::new(topic.name.clone(), number))
-            .collect())
+        Ok(partitions)
     }
 
     async fn starts(
         &self,
-        client: &Client,
+        source: &RecordSource,
         partitions: &[TopicPartition],
-        isolation: IsolationLevel,
-    ) -> Result<BTreeMap<TopicPartition, StartFrom>, CommandError> {
-        let start = match self.offset {
-            Some(offset @ ..0) => {
-                let found = find(client, partitions, OffsetSpec::Latest, isolation).await?;
-                let first = find(client, partitions, OffsetSpec::Earliest, isolation).await?;
-                let from_end = |partition| {
-                    Some(
-                        found
-                            .get(partition)?
-                            .saturating_add(offset)
-                            .max(*first.get(partition)?),
-                    )
-                };
-                let from = partitions.first().and_then(from_end);
-                StartFrom::Offset(from.unwrap_or(Offset::ZERO))
+    ) -> Result<PartitionStarts, CommandError> {
+        let start = match (self.offset, &self.from) {
+            (Some(offset @ ..0), _) => {
+                let ends = source.offsets(partitions, OffsetSpec::Latest).await?;
+                let firsts = source
+                    .offsets(partitions, OffsetSpec::Earliest)
+                    .await?
+                    .into_values();
+                let starts = ends.into_iter().zip(firsts);
+                return Ok(starts
+                    .map(|((partition, end), first)| {
+                        (
+                            partition,
+                            StartFrom::Offset(end.saturating_add(offset).max(first)),
+                        )
+                    })
+                    .collect());
             }
-            Some(offset) => StartFrom::Offset(Offset(offset)),
-            None => self
-                .from
-                .resolve(SystemClock::default().now_ms())
-                .map_err(CommandError::Usage)?,
+            (Some(offset), _) => StartFrom::Offset(Offset(offset)),
+            (None, ConsumeStart::Earliest) => StartFrom::Earliest,
+            (None, ConsumeStart::Latest) => StartFrom::Latest,
+            (None, ConsumeStart::Moment(time)) => StartFrom::Timestamp(time.announced("--from")),
         };
-        Ok(partitions
-            .iter()
-            .map(|partition| (partition.clone(), start))
-            .collect())
+        Ok(partitions.iter().map(|it| (it.clone(), start)).collect())
     }
 
-    /// The current end offsets. The start offsets are looked up as well, because there may be nothing to read.
+    /// The current end offsets, or the earlier ones that the options ask for.
     async fn ends(
         &self,
-        client: &Client,
-        starts: &BTreeMap<TopicPartition, StartFrom>,
-        isolation: IsolationLevel,
-    ) -> Result<EndOffsets, CommandError> {
-        let partitions: Vec<TopicPartition> = starts.keys().cloned().collect();
-        let ends = find(client, &partitions, OffsetSpec::Latest, isolation).await?;
-        let begin = match starts.values().next() {
-            Some(StartFrom::Offset(offset)) => partitions
-                .iter()
-                .map(|partition| (partition.clone(), *offset))
-                .collect(),
-            Some(StartFrom::Timestamp(timestamp)) => {
-                find(
-                    client,
-                    &partitions,
-                    OffsetSpec::Timestamp(*timestamp),
-                    isolation,
-                )
-                .await?
-            }
-            Some(StartFrom::Earliest) => {
-                find(client, &partitions, OffsetSpec::Earliest, isolation).await?
-            }
-            Some(StartFrom::Latest) | None => ends.clone(),
-        };
-        let all = ends.into_iter().map(|(partition, end)| {
-            // The offset for a timestamp after all records is negative.
-            let start = begin
-                .get(&partition)
-                .copied()
-                .filter(|&start| start >= Offset(0))
-                .unwrap_or(end);
-            (partition, start, end)
-        });
-        Ok(EndOffsets::new(all))
-    }
-
-    async fn print(
-        &self,
-        mut consumer: Consumer,
-        mut ends: Option<EndOffsets>,
-    ) -> Result<(), CommandError> {
-        let format = match (&self.format, self.json) {
-            (_, true) => RecordFormat::Json,
-            (Some(format), false) => format.clone(),
-            (None, false) => parse_template("%s\\n").map_err(CommandError::Usage)?,
-        };
-        let mut output = Output::new();
-        let mut remaining = self.count.unwrap_or(u64::MAX);
-        while remaining > 0 && ends.as_ref().is_none_or(|ends| !ends.are_reached()) {
-            let Some(fetched) = self.next(&mut consumer).await else {
-                output.flush()?;
-                return self.timed_out(remaining);
-            };
-            let fetched = fetched.map_err(CommandError::failed)?;
-            let end = ends
-                .as_ref()
-                .map(|ends| ends.get(&fetched.partition).unwrap_or(Offset::ZERO));
-            for record in fetched.records() {
-                let record = record.map_err(CommandError::failed)?;
-                // Records that were appended after the start are not printed.
-                if remaining == 0 || end.is_some_and(|end| record.offset >= end) {
-                    break;
-                }
-                format.write(&fetched.partition, &record, &mut output)?;
-                remaining -= 1;
-            }
-            if let Some(ends) = &mut ends {
-                ends.advance(&fetched.partition, fetched.next_offset);
-            }
-            output.flush()?;
+        source: &RecordSource,
+        partitions: &[TopicPartition],
+    ) -> Result<PartitionOffsets, CommandError> {
+        let mut ends = source.offsets(partitions, OffsetSpec::Latest).await?;
+        if let Some(time) = &self.until {
+            source
+                .limit_to_time(&mut ends, time.announced("--until"))
+                .await?;
         }
-        Ok(output.finish()?)
-    }
-
-    /// The next records; `None` if none arrive in time.
-    async fn next(&self, consumer: &mut Consumer) -> Option<Result<FetchedRecords, ConsumerError>> {
-        match self.timeout {
-            None => Some(consumer.next().await),
-            Some(timeout) => tokio::time::timeout(timeout, consumer.next()).await.ok(),
+        if let Some(offset) = self.until_offset {
+            ends.values_mut()
+                .for_each(|it| *it = Offset(offset).min(*it));
         }
+        Ok(ends)
     }
-
-    fn timed_out(&self, remaining: u64) -> Result<(), CommandError> {
-        match self.count {
-            Some(count) => Err(CommandError::Failed(format!(
-                "only {} of {count} records arrived before the timeout",
-                count - remaining
-            ))),
-            None => Ok(()),
-        }
-    }
-}
-
-async fn find(
-    client: &Client,
-    partitions: &[TopicPartition],
-    spec: OffsetSpec,
-    isolation: IsolationLevel,
-) -> Result<BTreeMap<TopicPartition, Offset>, CommandError> {
-    let questions = partitions
-        .iter()
-        .map(|partition| (partition.clone(), spec))
-        .collect();
-    let found = client.admin().list_offsets(questions, isolation).await;
-    let found = found
-        .into_iter()
-        .map(|(partition, found)| Ok((partition, found?.offset)));
-    found.collect()
 }
 
 #[cfg(test)]
@@ -331,13 +363,14 @@ mod tests {
     #[test]
     fn start_and_end_options_are_parsed() {
         let consume = parse("t -f -2h -p 0 -p 3 -n 5 --timeout 1m -e").unwrap();
-        assert_eq!(consume.from, ConsumeStart::Moment("-2h".to_owned()));
+        assert!(matches!(consume.from, ConsumeStart::Moment(_)));
         assert_eq!((consume.partition, consume.count), (vec![0, 3], Some(5)));
         assert_eq!(
             (consume.timeout, consume.exit_at_end),
             (Some(Duration::from_secs(60)), true)
         );
         assert_eq!(parse("t").unwrap().from, ConsumeStart::Latest);
+        assert_eq!(parse("t --until -1h").unwrap().from, ConsumeStart::Earliest);
         assert_eq!(parse("t -p 0 -o -10").unwrap().offset, Some(-10));
     }
 
@@ -347,7 +380,11 @@ mod tests {
             "",
             "t --from tomorrow",
             "t -p -1",
-            "t -o 5",
+            "t --last 5 --from earliest",
+            "t --group g -p 0",
+            "t --share-group g --grep x",
+            "t --ack reject",
+            "t --value-format xml",
             "t -p 0 -o 5 --from earliest",
             "t -n 0",
             "t --format %x",
@@ -357,11 +394,5 @@ mod tests {
         ] {
             assert!(parse(line).is_err(), "{line}");
         }
-    }
-
-    #[tokio::test]
-    async fn an_offset_needs_exactly_one_partition() {
-        let consume = parse("t -p 0 -p 1 -o 5").unwrap();
-        assert!(matches!(consume.run().await, Err(CommandError::Usage(_))));
     }
 }

@@ -1,38 +1,40 @@
 //! Where reading starts, as the command line has it.
 
-use ottla_client::StartFrom;
+use crate::times::{TimeArg, parse_time};
 
-use crate::timestamps::parse_timestamp;
-
-/// The value of `--from`. Relative times are resolved once the current time is known.
+/// The value of `--from`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum ConsumeStart {
     Earliest,
     Latest,
-    Moment(String),
+    Moment(TimeArg),
 }
 
 /// Parses the value of `--from`.
 pub(super) fn parse_from(text: &str) -> Result<ConsumeStart, String> {
     match text {
-        "earliest" | "beginning" => Ok(ConsumeStart::Earliest),
+        "earliest" | "beginning" | "start" => Ok(ConsumeStart::Earliest),
         "latest" | "end" => Ok(ConsumeStart::Latest),
-        // Whether the text is valid does not depend on the current time.
-        moment => parse_timestamp(moment, i64::MAX)
-            .map(|_| ConsumeStart::Moment(moment.to_owned()))
+        _ if text.contains('%') => {
+            Err("-f is short for --from; to give an output template, use --format".to_owned())
+        }
+        moment => parse_time(moment)
+            .map(ConsumeStart::Moment)
             .map_err(|error| format!("{error}; earliest and latest are valid too")),
     }
 }
 
-impl ConsumeStart {
-    /// Resolves relative times against `now_ms`.
-    pub(super) fn resolve(&self, now_ms: i64) -> Result<StartFrom, String> {
-        Ok(match self {
-            ConsumeStart::Earliest => StartFrom::Earliest,
-            ConsumeStart::Latest => StartFrom::Latest,
-            ConsumeStart::Moment(moment) => StartFrom::Timestamp(parse_timestamp(moment, now_ms)?),
-        })
-    }
+/// Parses the value of `--offset`. Other tools accept more there.
+pub(super) fn parse_offset(text: &str) -> Result<i64, String> {
+    text.parse().map_err(|_| {
+        let advice = match text {
+            "start" | "beginning" | "earliest" | "oldest" => "use --from earliest",
+            "end" | "latest" | "newest" => "use --from latest",
+            "stored" => "use --group",
+            _ => "for a time use --from, and for an end use --until or --until-offset",
+        };
+        format!("an offset must be a number; {advice}")
+    })
 }
 
 #[cfg(test)]
@@ -41,11 +43,21 @@ mod tests {
 
     #[test]
     fn names_and_times_are_parsed() {
-        let resolve = |text| parse_from(text).unwrap().resolve(10_000).unwrap();
-        assert_eq!(resolve("earliest"), StartFrom::Earliest);
-        assert_eq!(resolve("latest"), StartFrom::Latest);
-        assert_eq!(resolve("-4s"), StartFrom::Timestamp(6_000));
-        assert_eq!(resolve("1970-01-01T00:00:01Z"), StartFrom::Timestamp(1_000));
+        assert_eq!(parse_from("earliest"), Ok(ConsumeStart::Earliest));
+        assert_eq!(parse_from("latest"), Ok(ConsumeStart::Latest));
+        assert!(
+            matches!(parse_from("@1970-01-01T00:00:01Z"), Ok(ConsumeStart::Moment(it)) if it.ms == 1_000)
+        );
         assert!(parse_from("yesterday").is_err());
+    }
+
+    #[test]
+    fn habits_from_other_tools_get_a_hint() {
+        assert!(parse_from("%k %s").unwrap_err().contains("--format"));
+        assert!(
+            parse_offset("start")
+                .unwrap_err()
+                .contains("--from earliest")
+        );
     }
 }

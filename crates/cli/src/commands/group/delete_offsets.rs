@@ -5,12 +5,12 @@ use ottla_client::TopicPartition;
 use serde_json::json;
 
 use super::positions::{committed, is_share};
-use super::selection::{self, TopicSelection, parse_selection};
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::selection::{self, TopicSelection, parse_selection};
 
 /// Delete a group's committed offsets for topics that none of its members subscribes to
 #[derive(Args, Debug)]

@@ -112,8 +112,8 @@ impl GroupDetails {
             },
             "members": members.collect::<Vec<Value>>(),
             "partitions": partitions.collect::<Vec<Value>>(),
-            "lag": positions::total_lag(&self.positions),
         });
+        positions::add_total(&mut object, &self.positions);
         if let Some(epochs) = group.epochs {
             object["group_epoch"] = json!(epochs.group);
             object["target_epoch"] = json!(epochs.target);
@@ -168,7 +168,7 @@ impl GroupDetails {
             let heads: Vec<&str> = positions::HEADS.into_iter().chain(["MEMBER"]).collect();
             let formatted = table::lines(&heads, &rows);
             lines.extend(formatted.into_iter().map(|line| format!("  {line}")));
-            let total = counted(positions::total_lag(&self.positions), "record");
+            let total = positions::total_text(&self.positions);
             lines.push(format!("  total lag: {total}"));
         }
         lines
@@ -258,6 +258,7 @@ mod tests {
         };
         let position = |partition, committed| GroupPosition {
             share_lag: None,
+            log_start: Some(Offset(0)),
             partition,
             committed,
             end: Some(Offset(9)),
@@ -293,7 +294,7 @@ billing (Stable, 1 member, coordinator 1 at localhost:9092)
   TOPIC   PARTITION  COMMITTED  END  LAG  MEMBER
   orders          0          4    9    5  c-1
   orders          1          -    9    -  -
-  total lag: 5 records";
+  total lag: at least 5 records; 1 partition without a committed offset holds 9 records";
         assert_eq!(described().to_lines().join("\n"), expected);
     }
 

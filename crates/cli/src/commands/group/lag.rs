@@ -8,7 +8,7 @@ use ottla_client::{Client, ClientError};
 use ottla_platform::clock::{Clock, SystemClock};
 use serde_json::{Value, json};
 
-use super::positions::{self, GroupPosition};
+use super::positions::{self, GroupPosition, TotalLag};
 use super::record_age;
 use crate::connect::ConnectArgs;
 use crate::durations::parse_duration;
@@ -21,7 +21,8 @@ use crate::table;
 /// Show the lag of groups, once or repeatedly
 ///
 /// Lag is the log end offset minus the committed offset. If the group has not committed an offset for a
-/// partition, the lag is shown as - and excluded from the total. For a share group, COMMITTED is the start
+/// partition, the lag is shown as - and excluded from the total, and a note says how many records such
+/// partitions hold. For a share group, COMMITTED is the start
 /// offset, and the lag is the number of unfinished records.
 ///
 /// SECONDS is the age of the oldest record that the group has not committed, based on the record's timestamp. It
@@ -129,7 +130,18 @@ impl GroupLagArgs {
         for line in to_lines(groups) {
             output.line(&line)?;
         }
-        Ok(output.finish()?)
+        output.finish()?;
+        for group in groups
+            .iter()
+            .filter(|it| TotalLag::of(&it.positions).is_partial())
+        {
+            eprintln!(
+                "the lag of {} is {}",
+                escaped(&group.group),
+                positions::total_text(&group.positions)
+            );
+        }
+        Ok(())
     }
 }
 
@@ -163,9 +175,9 @@ impl GroupLag {
         let mut object = json!({
             "timestamp": now_ms,
             "group": self.group,
-            "lag": positions::total_lag(&self.positions),
             "partitions": partitions.collect::<Vec<Value>>(),
         });
+        positions::add_total(&mut object, &self.positions);
         if let Some(seconds) = &self.seconds {
             object["lag_seconds"] = json!(self.seconds_max());
             for (index, seconds) in seconds.iter().enumerate() {
@@ -204,7 +216,7 @@ fn to_lines(groups: &[GroupLag]) -> Vec<String> {
                 group.seconds.as_ref().and_then(|it| it[index]),
             ));
         }
-        let total = positions::total_lag(&group.positions).to_string();
+        let total = TotalLag::of(&group.positions).records.to_string();
         let cells = ["(all)", "", "", "", total.as_str()];
         rows.push(row(cells.map(str::to_owned).to_vec(), group.seconds_max()));
     }
@@ -222,6 +234,7 @@ mod tests {
     fn each_group_has_its_partitions_and_a_total() {
         let position = |number, committed| GroupPosition {
             share_lag: None,
+            log_start: Some(Offset(0)),
             partition: TopicPartition::new("t", number),
             committed: Some(committed),
             end: Some(Offset(10)),

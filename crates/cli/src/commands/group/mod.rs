@@ -5,8 +5,7 @@
 //! - `record_age`: lag in seconds;
 //! - `reset_offsets`, `offsets_file`: resetting offsets;
 //! - `delete`, `delete_offsets`: deleting;
-//! - `dead_letters`: the records that a share group has given up;
-//! - `selection`: topics and partitions as flags name them.
+//! - `dead_letters`: the records that a share group has given up.
 
 mod dead_letters;
 mod delete;
@@ -19,6 +18,5 @@ mod positions;
 mod record_age;
 mod reset_offsets;
 mod run;
-mod selection;
 
 pub(crate) use run::GroupCommand;

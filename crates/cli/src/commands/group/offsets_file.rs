@@ -1,5 +1,6 @@
 //! Files of offsets as `kafka-consumer-groups --reset-offsets --export` writes them, and as spreadsheets save them:
-//! `topic,partition,offset` a line, or with the group before the topic.
+//! `topic,partition,offset` a line, or with the group before the topic. A line with the names of the columns allows any
+//! order and further columns. Spaces can separate the fields too, as for rpk.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,6 +12,19 @@ use ottla_protocol::Offset;
 
 /// Field separators. A line is split by the first of these that it contains.
 const SEPARATORS: [u8; 3] = [b',', b';', b'\t'];
+/// For each field, the names that its column may have, in lower case.
+const COLUMN_NAMES: [&[&str]; 4] = [
+    &["group"],
+    &["topic"],
+    &["partition"],
+    &[
+        "offset",
+        "new-offset",
+        "new_offset",
+        "current-offset",
+        "committed_offset",
+    ],
+];
 
 /// Reads the offset of each partition that the file lists for this group.
 pub(super) fn read(path: &Path, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, String> {
@@ -23,7 +37,7 @@ pub(super) fn read(path: &Path, group: &str) -> Result<BTreeMap<TopicPartition, 
 /// An error begins with the number of its line.
 fn parse(text: &str, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, String> {
     let mut offsets = BTreeMap::new();
-    let mut others = 0;
+    let (mut others, mut columns) = (0, None);
     // Old spreadsheets end lines with CR alone.
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     for (number, line) in (1..).zip(text.lines()) {
@@ -31,6 +45,22 @@ fn parse(text: &str, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, St
         let line = if line.starts_with("sep=") { "" } else { line };
         let cells = cells(line);
         let mut fields: Vec<&str> = cells.iter().map(strip_quotes).collect();
+        if let [only] = fields[..] {
+            fields = only.split_whitespace().collect();
+        }
+        if let Some(named) = named_columns(&fields) {
+            columns = Some(named);
+            continue;
+        }
+        if let Some(columns) = columns
+            .as_ref()
+            .filter(|_| fields.iter().any(|it| !it.is_empty()))
+        {
+            fields = columns
+                .iter()
+                .map(|it| fields.get(*it).copied().unwrap_or_default())
+                .collect();
+        }
         while fields.len() > 3 && fields.last().is_some_and(|field| field.is_empty()) {
             fields.pop();
         }
@@ -44,11 +74,14 @@ fn parse(text: &str, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, St
                 ));
             }
         };
-        if partition.eq_ignore_ascii_case("partition") && offset.eq_ignore_ascii_case("offset") {
-            continue;
-        }
         let count = |text: &str, what| {
-            let count = text.parse::<i64>().ok().filter(|count| *count >= 0);
+            // Data frames write 12 as 12.0, whereas 1.000 may mean a thousand.
+            let count = text
+                .strip_suffix(".0")
+                .unwrap_or(text)
+                .parse::<i64>()
+                .ok()
+                .filter(|count| *count >= 0);
             count.ok_or_else(|| format!("{number}: \"{text}\" is not {what}"))
         };
         let partition = i32::try_from(count(partition, "a valid partition number")?)
@@ -70,6 +103,22 @@ fn parse(text: &str, group: &str) -> Result<BTreeMap<TopicPartition, Offset>, St
             " the file contains offsets only for other groups, not for {group}"
         )),
     }
+}
+
+/// The positions of the columns for the group (if there is one), the topic, the partition and the offset, if these
+/// fields are their names.
+fn named_columns(fields: &[&str]) -> Option<Vec<usize>> {
+    let position = |name: &&str| fields.iter().position(|it| it.eq_ignore_ascii_case(name));
+    let [group, topic, partition, offset] =
+        COLUMN_NAMES.map(|names| names.iter().find_map(position));
+    // In three columns, the topic's may have any name.
+    let topic = topic.or((partition == Some(1) && fields.len() == 3).then_some(0));
+    Some(
+        group
+            .into_iter()
+            .chain([topic?, partition?, offset?])
+            .collect(),
+    )
 }
 
 /// Splits a line, in which spreadsheets quote what has a separator in it: "1,500".
@@ -113,6 +162,8 @@ mod tests {
             "orders,0,12\rorders,1,7\r",
             "\"orders\";0;12\n;;\n\"orders\";1;7\n",
             "Topic\tPartition\tOffset\norders\t0\t 12 \norders\t1\t7\n\n",
+            "offset,note,Topic,partition\n12,x,orders,0\n\n7.0,,orders,1.0\n",
+            "orders 0 12\norders  1  7\n",
             "sep=,\norders,0,12,\norders,1,7,\n",
             "billing,orders,0,12\nother,orders,0,3\nbilling,orders,1,7\n",
         ] {

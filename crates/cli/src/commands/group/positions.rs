@@ -1,7 +1,7 @@
 //! Prints the positions of groups.
 
 pub(super) use ottla_client::offsets::positions::{
-    GroupPosition, committed, is_share, positions, total_lag,
+    GroupPosition, TotalLag, committed, is_share, positions,
 };
 use serde_json::{Value, json};
 
@@ -13,6 +13,25 @@ pub(super) fn to_json(position: &GroupPosition) -> Value {
         "end_offset": position.end,
         "lag": position.lag(),
     })
+}
+
+/// Adds the total lag to a group's object, with what it leaves out.
+pub(super) fn add_total(object: &mut Value, positions: &[GroupPosition]) {
+    let total = TotalLag::of(positions);
+    object["lag"] = json!(total.records);
+    object["lag_is_partial"] = json!(total.is_partial());
+    object["uncommitted_partitions"] = json!(total.uncommitted_partitions);
+    object["uncommitted_partition_records"] = json!(total.uncommitted_records);
+}
+
+/// For example `6 records`, or `at least 6 records; the lag of 1 partition is unknown`.
+pub(super) fn total_text(positions: &[GroupPosition]) -> String {
+    let total = TotalLag::of(positions);
+    let records = crate::quantities::counted(total.records, "record");
+    total.omissions().map_or_else(
+        || records.clone(),
+        |omissions| format!("at least {records}; {omissions}"),
+    )
 }
 
 /// Topic, partition, committed offset, end and lag, in the columns of [`HEADS`].
@@ -44,6 +63,7 @@ mod tests {
     fn position(committed: Option<i64>, end: Option<i64>) -> GroupPosition {
         GroupPosition {
             share_lag: None,
+            log_start: Some(Offset(0)),
             partition: TopicPartition::new("t", 0),
             committed: committed.map(Offset),
             end: end.map(Offset),
@@ -60,7 +80,7 @@ mod tests {
             position(Some(12), Some(10)),
             position(None, Some(10)),
         ];
-        assert_eq!(total_lag(&all), 7);
+        assert_eq!(TotalLag::of(&all).records, 7);
         assert_eq!(cells(&all[1]), ["t", "0", "12", "10", "-2"]);
     }
 }

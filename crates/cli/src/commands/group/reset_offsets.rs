@@ -7,20 +7,24 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use ottla_client::offsets::reset::{OffsetReset, PlannedOffset, ResetError};
 use ottla_client::offsets::target::{ResetTarget, parse_to};
-use ottla_client::{Client, TopicPartition};
+use ottla_client::{Client, OffsetSpec, TopicPartition};
+use ottla_config::nearest::most_similar;
 use ottla_platform::clock::{Clock, SystemClock};
 use serde_json::json;
 
 use super::offsets_file;
-use super::positions::number_or_dash;
-use super::selection::{self, TopicSelection, parse_selection};
+use super::positions::{committed, is_share, number_or_dash};
 use crate::connect::ConnectArgs;
 use crate::durations::parse_duration;
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
 use crate::quantities::counted;
+use crate::selection::{self, TopicSelection, parse_selection};
 use crate::table;
+use crate::times::announce;
+use crate::timestamps::describe_timestamp;
 
 /// Reset a group's offsets; without --execute, only show the new offsets
 ///
@@ -52,8 +56,9 @@ pub(crate) struct ResetOffsetsArgs {
     #[arg(long, group = "which")]
     all_topics: bool,
 
-    /// The new position: earliest, latest, an offset, or @ and a time (@2026-11-23T10:00:00Z, @2026-11-23, @-2h)
-    #[arg(long, value_name = "WHERE", value_parser = parse_to, group = "where")]
+    /// The new position: earliest, latest, an offset, or a time (2026-11-23T10:00:00Z, -2h, or @ and milliseconds
+    /// since 1970)
+    #[arg(long, value_name = "WHERE", value_parser = parse_to, allow_hyphen_values = true, group = "where")]
     to: Option<ResetTarget>,
 
     /// Shift the committed offset by this many records; a negative number moves it backward
@@ -74,6 +79,10 @@ pub(crate) struct ResetOffsetsArgs {
     #[arg(long, value_name = "FILE", groups = ["which", "where"])]
     from_file: Option<PathBuf>,
 
+    /// Reset to the committed offsets of another group
+    #[arg(long, value_name = "GROUP", groups = ["which", "where"])]
+    from_group: Option<String>,
+
     /// Commit the new offsets instead of only printing them
     #[arg(long)]
     execute: bool,
@@ -88,12 +97,27 @@ pub(crate) struct ResetOffsetsArgs {
 
 impl ResetOffsetsArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
-        let target = self.target()?;
+        let target = self
+            .from_group
+            .is_none()
+            .then(|| self.target())
+            .transpose()?;
         let client = self.connect.client_without_settings().await?;
+        let target = match target {
+            Some(target) => target,
+            None => offsets_of(&client, self.from_group.as_deref().unwrap_or_default()).await?,
+        };
         let reset = OffsetReset::of(&client, &self.group).await?;
         let plan = self.plan(&client, &reset, &target).await?;
         self.print(&plan)?;
         if !self.execute {
+            if reset.is_new && !plan.is_empty() {
+                eprintln!(
+                    "group {} does not exist, so it would be created{}",
+                    escaped(&self.group),
+                    self.suggestion(&client).await
+                );
+            }
             eprintln!("nothing was changed: use --execute to commit the new offsets");
             return Ok(());
         }
@@ -106,8 +130,32 @@ impl ResetOffsetsArgs {
             count += 1;
             Ok(())
         })?;
-        eprintln!("group {}: {} set", self.group, counted(count, "offset"));
+        if reset.is_new {
+            eprintln!(
+                "group {} did not exist, so it was created{}",
+                escaped(&self.group),
+                self.suggestion(&client).await
+            );
+        }
+        eprintln!(
+            "group {}: {} set",
+            escaped(&self.group),
+            counted(count, "offset")
+        );
         Ok(())
+    }
+
+    /// It does not wait long for a broker that is down.
+    async fn suggestion(&self, client: &Client) -> String {
+        let listed =
+            tokio::time::timeout(Duration::from_secs(2), client.admin().list_groups(&[])).await;
+        let groups = listed.ok().and_then(Result::ok).unwrap_or_default();
+        let others = groups
+            .iter()
+            .map(|it| &*it.id)
+            .filter(|it| *it != self.group);
+        most_similar(&self.group, others)
+            .map_or_else(String::new, |it| format!("; did you mean {}?", escaped(it)))
     }
 
     fn target(&self) -> Result<ResetTarget, CommandError> {
@@ -119,7 +167,9 @@ impl ResetOffsetsArgs {
         let aged = self.by_duration.map(ResetTarget::ByDuration);
         let target = self.to.clone().or(shifted).or(aged);
         target.ok_or_else(|| {
-            CommandError::Usage("specify --to, --shift-by, --by-duration or --from-file".to_owned())
+            CommandError::Usage(
+                "specify --to, --shift-by, --by-duration, --from-file or --from-group".to_owned(),
+            )
         })
     }
 
@@ -139,9 +189,18 @@ impl ResetOffsetsArgs {
             _ => selection::partitions(client, &self.topic).await?,
         };
         if partitions.is_empty() {
-            eprintln!("group {} has no committed offsets", self.group);
+            eprintln!(
+                "group {} has no committed offsets",
+                escaped(self.from_group.as_ref().unwrap_or(&self.group))
+            );
         }
         let now_ms = SystemClock::default().now_ms();
+        if let Ok(Some(OffsetSpec::Timestamp(ms))) = target.lookup_timestamp(now_ms) {
+            match target {
+                ResetTarget::Moment(text) => announce("--to", text, ms),
+                _ => eprintln!("--by-duration means {}", describe_timestamp(ms, now_ms)),
+            }
+        }
         let plan = reset.plan(partitions, target, now_ms).await?;
         for step in &plan {
             if let Some(warning) = &step.warning {
@@ -172,6 +231,18 @@ impl ResetOffsetsArgs {
         }
         Ok(output.finish()?)
     }
+}
+
+async fn offsets_of(client: &Client, group: &str) -> Result<ResetTarget, CommandError> {
+    let described = client.admin().describe_group(group).await?;
+    let offsets = committed(client, group, is_share(&described))
+        .await?
+        .into_iter();
+    Ok(ResetTarget::Listed(
+        offsets
+            .filter_map(|(partition, it)| Some((partition, it.start?)))
+            .collect(),
+    ))
 }
 
 fn cells(step: &PlannedOffset) -> Vec<String> {

@@ -114,7 +114,12 @@ impl PlanFailureArgs {
                 metadata.to_owned(),
                 it.leaders.values().max().unwrap_or(&0).to_string(),
                 format_bytes(it.bytes_to_copy as f64),
-                if it.others_have_room { "yes" } else { "no" }.to_owned(),
+                match (it.others_have_room, it.lacks_spare_broker) {
+                    (true, _) => "yes",
+                    (false, true) => "no spare broker",
+                    (false, false) => "no disk space",
+                }
+                .to_owned(),
             ]
         };
         let heads = [

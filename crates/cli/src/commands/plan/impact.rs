@@ -28,6 +28,8 @@ pub(super) struct FailureImpact {
     pub(super) bytes_to_copy: u64,
     /// Whether the other brokers are enough for these replicas, and have that much free space.
     pub(super) others_have_room: bool,
+    /// Whether the other brokers are too few for the replicas of a partition.
+    pub(super) lacks_spare_broker: bool,
 }
 
 pub(super) fn impact(
@@ -40,7 +42,6 @@ pub(super) fn impact(
     let others: Vec<NodeId> = brokers.filter(|node| !away.contains(node)).collect();
     let mut impact = FailureImpact {
         lost: name,
-        others_have_room: true,
         ..FailureImpact::default()
     };
     impact.leaders = others.iter().map(|node| (node.0, 0)).collect();
@@ -58,7 +59,7 @@ pub(super) fn impact(
             .count();
         if lost_replicas > 0 {
             impact.bytes_to_copy += survey.size_bytes(&name) * lost_replicas as u64;
-            impact.others_have_room &= replicas <= others.len();
+            impact.lacks_spare_broker |= replicas > others.len();
             if partition.in_sync.iter().all(|node| lost.contains(node)) {
                 impact.only_copy.push(name.to_string());
             }
@@ -77,7 +78,8 @@ pub(super) fn impact(
         *impact.leaders.entry(leader.0).or_default() += 1;
     }
     let free: Option<u64> = others.iter().map(|&node| survey.free_bytes(node)).sum();
-    impact.others_have_room &= free.is_none_or(|free| free >= impact.bytes_to_copy);
+    impact.others_have_room =
+        !impact.lacks_spare_broker && free.is_none_or(|free| free >= impact.bytes_to_copy);
     impact.metadata_has_majority = survey.quorum.as_ref().ok().map(|quorum| {
         let missing = &survey.missing_voters() | lost;
         let left = quorum

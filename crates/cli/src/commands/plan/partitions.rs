@@ -80,7 +80,8 @@ impl PlanPartitionsArgs {
             return Ok(output.finish()?);
         }
         output.line(&format!(
-            "A load of {rate:.0} records/s needs {}: use {} on {}.",
+            "A load of {} records/s needs {} to keep each at most 70 % busy: use {} on {}.",
+            rate_text(rate),
             counted(consumers, "consumer"),
             counted(needed, "partition"),
             counted(brokers, "broker"),
@@ -96,12 +97,18 @@ impl PlanPartitionsArgs {
                 ),
                 () if busiest > self.per_consumer * BUSY_MAX => format!(
                     "Topic {topic} has enough partitions ({present}), but one receives \
-                     {busiest:.0} records/s, which is too many for one consumer: run `ottla \
-                     topic analyze {topic}` to see the key distribution."
+                     {} records/s, which keeps its consumer more than 70 % busy: run `ottla \
+                     topic analyze {topic}` to see the key distribution.",
+                    rate_text(busiest)
                 ),
                 () => format!("Topic {topic} has enough partitions ({present})."),
             })?;
         }
         Ok(output.finish()?)
     }
+}
+
+/// A small rate keeps one decimal.
+fn rate_text(rate: f64) -> String {
+    format!("{rate:.*}", usize::from(rate < 100.0))
 }

@@ -71,6 +71,11 @@ impl PendingDeliveries {
 
     /// Results are reported in order: all records before this one were delivered.
     fn failed(&self, error: &ProducerError) -> CommandError {
+        if error.to_string().contains("has no schema ID") {
+            eprintln!(
+                "hint: the topic validates schemas; add --encode to encode JSON input with its schema"
+            );
+        }
         CommandError::Failed(format!(
             "record {}: {error}; delivered {} before it",
             self.delivered + 1,

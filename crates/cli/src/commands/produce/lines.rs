@@ -10,11 +10,13 @@ use tokio::sync::mpsc;
 use super::encoding::Utf8Reader;
 
 /// The longest line accepted. Brokers reject much smaller records.
-const LINE_BYTES_MAX: usize = 256 * 1024 * 1024;
+pub(super) const LINE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// Bytes read at a time.
-const READ_BYTES: usize = 256 * 1024;
+pub(super) const READ_BYTES: usize = 256 * 1024;
 /// Batches of lines read ahead.
 const BATCHES_MAX: usize = 4;
+
+pub(super) type InputBatches = mpsc::Receiver<io::Result<LineBatch>>;
 
 /// Several lines in one buffer.
 #[derive(Debug, Default, Eq, PartialEq)]
@@ -22,6 +24,8 @@ pub(super) struct LineBatch {
     bytes: Vec<u8>,
     /// Where each line ends in `bytes`; the next begins there.
     ends: Vec<usize>,
+    /// If these are JSON values, the line of the input on which each begins.
+    pub(super) numbers: Vec<u64>,
 }
 
 impl LineBatch {
@@ -33,18 +37,45 @@ impl LineBatch {
             .map(|(start, &end)| &self.bytes[start..end])
     }
 
-    fn push(&mut self, line: &[u8]) {
+    pub(super) fn push(&mut self, line: &[u8]) {
         self.bytes.extend_from_slice(line);
         self.ends.push(self.bytes.len());
     }
 }
 
 /// Starts reading. If reading fails, the error follows the last batch.
-pub(super) fn read(source: impl Read + Send + 'static) -> mpsc::Receiver<io::Result<LineBatch>> {
+pub(super) fn read(source: impl Read + Send + 'static) -> InputBatches {
+    let mut splitter = Splitter::new(Utf8Reader::new(source));
+    read_with(move || splitter.next_batch())
+}
+
+/// Reads all input as if it were one line.
+pub(super) fn read_whole(source: impl Read + Send + 'static) -> InputBatches {
+    let mut source = Some(source);
+    read_with(move || {
+        let (Some(source), mut batch) = (source.take(), LineBatch::default()) else {
+            return Ok(None);
+        };
+        if source
+            .take(LINE_BYTES_MAX as u64 + 1)
+            .read_to_end(&mut batch.bytes)?
+            > LINE_BYTES_MAX
+        {
+            return Err(io::Error::other(format!(
+                "it is larger than {LINE_BYTES_MAX} bytes"
+            )));
+        }
+        batch.ends.push(batch.bytes.len());
+        Ok(Some(batch))
+    })
+}
+
+pub(super) fn read_with(
+    mut next_batch: impl FnMut() -> io::Result<Option<LineBatch>> + Send + 'static,
+) -> InputBatches {
     let (sender, receiver) = mpsc::channel(BATCHES_MAX);
     std::thread::spawn(move || {
-        let mut splitter = Splitter::new(Utf8Reader::new(source));
-        while let Some(batch) = splitter.next_batch().transpose() {
+        while let Some(batch) = next_batch().transpose() {
             let is_end = batch.is_err();
             // A receiver that was dropped needs no more.
             if sender.blocking_send(batch).is_err() || is_end {

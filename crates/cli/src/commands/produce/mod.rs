@@ -3,11 +3,17 @@
 //! - [`run`]: the command;
 //! - [`encoding`]: conversion of the input to UTF-8;
 //! - [`lines`]: splitting the input into lines, on a thread of its own;
-//! - [`record`]: parsing a line as a record;
+//! - [`json_values`]: splitting it into JSON values instead;
+//! - [`record`]: parsing a line as a key and a value;
+//! - [`builder`]: encoding them, or a record that is given as JSON;
+//! - [`hints`]: what looks like a mistake in the input;
 //! - [`deliveries`]: the results of the records.
 
+mod builder;
 mod deliveries;
 mod encoding;
+mod hints;
+mod json_values;
 mod lines;
 mod record;
 mod run;

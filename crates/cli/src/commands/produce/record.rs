@@ -13,7 +13,9 @@ pub(super) type ParsedLine<'a> = (Option<&'a [u8]>, Option<&'a [u8]>);
 
 /// A line without the key separator.
 #[derive(Debug, Eq, PartialEq, thiserror::Error)]
-#[error("the key separator is missing")]
+#[error(
+    "the key separator is missing (-k is short for --key-separator; to give all records one key, use --key)"
+)]
 pub(super) struct NoKey;
 
 impl LineFormat {
@@ -33,7 +35,7 @@ impl LineFormat {
         ))
     }
 
-    fn unless_null<'a>(&self, field: &'a [u8]) -> Option<&'a [u8]> {
+    pub(super) fn unless_null<'a>(&self, field: &'a [u8]) -> Option<&'a [u8]> {
         match &self.null {
             Some(null) if field == null.as_bytes() => None,
             _ => Some(field),
@@ -45,6 +47,10 @@ impl LineFormat {
 pub(super) fn parse_header(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
+        None if text.contains(':') => Err(format!(
+            "\"{text}\" is not in the format NAME=VALUE: write {}",
+            text.replacen(':', "=", 1)
+        )),
         _ => Err(format!("\"{text}\" is not in the format NAME=VALUE")),
     }
 }

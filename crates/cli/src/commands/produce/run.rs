@@ -1,35 +1,54 @@
 //! The command.
 
 use std::fs::File;
-use std::io::{self, IsTerminal};
+use std::io::{self, Cursor, IsTerminal, Read};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use ottla_client::producer::{Acks, Producer, ProducerConfig, ProducerRecord};
+use ottla_client::Client;
+use ottla_client::producer::{Acks, Delivery, Producer, ProducerConfig, ProducerRecord};
+use ottla_protocol::ErrorCode;
 use ottla_protocol::records::Compression;
+use ottla_records::{DataFormat, RecordPart};
 use tokio::sync::mpsc;
 
+use super::builder::{BuiltRecord, EncodingArgs, RecordBuilder};
 use super::deliveries::PendingDeliveries;
-use super::lines::{self, LineBatch};
+use super::encoding::Utf8Reader;
+use super::hints::InputHints;
+use super::json_values;
+use super::lines::{self, InputBatches, LineBatch};
 use super::record::{LineFormat, parse_header, parse_separator};
+use crate::commands::schema::cache::SchemaCache;
+use crate::commands::schema::registry::RegistryUrlArg;
 use crate::connect::ConnectArgs;
+use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::progress::TransferProgress;
+use crate::quantities::counted;
+use crate::topic_names;
 
-/// Send lines of text as records
+const UNREADABLE: &str = "cannot read the input";
+
+/// Send lines of text, JSON or a file as records
 ///
-/// Each line of the file, or of standard input, becomes one record. Records without a key are spread over the
+/// By default, each line of the file, or of standard input, becomes one record. Records without a key are spread over the
 /// partitions, and records with the same key go to the same partition. The command stops at the first record that
 /// cannot be delivered.
 #[derive(Args, Debug)]
 #[command(after_help = "\
+Key and value formats: text, json, schema, int16, int32, int64, float, double, uuid, hex, base64.
+
 Examples:
   echo 'hello' | ottla produce greetings
   ottla produce orders orders.csv --key-separator , --compression zstd
   printf 'a:1\\nb:NULL\\n' | ottla produce state --key-separator : --null NULL
-  ottla produce audit --header source=cli --property linger.ms=50 < audit.log")]
+  ottla produce audit --header source=cli --property linger.ms=50 < audit.log
+  echo '{\"amount\": 389.25}' | ottla produce payments --encode --key customer-7
+  ottla produce orders orders.json --input json              a JSON array, or any sequence of values
+  ottla consume a -f earliest -e --json | ottla produce b --input records    copy a topic")]
 pub(crate) struct ProduceArgs {
     /// The topic to write to; the broker may create it automatically
     #[arg(value_name = "TOPIC")]
@@ -38,6 +57,35 @@ pub(crate) struct ProduceArgs {
     /// The file to read lines from [default: standard input]
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
+
+    /// What becomes a record
+    #[arg(short, long, value_name = "KIND", default_value = "lines")]
+    input: InputKind,
+
+    /// Send one record with this value, without reading any input
+    #[arg(long, value_name = "TEXT", conflicts_with_all = ["file", "input", "key_separator"], allow_hyphen_values = true)]
+    value: Option<String>,
+
+    /// Give every record this key
+    #[arg(
+        long,
+        value_name = "KEY",
+        conflicts_with = "key_separator",
+        allow_hyphen_values = true
+    )]
+    key: Option<String>,
+
+    /// Leave out empty lines; they are always left out if values are encoded
+    #[arg(long)]
+    skip_empty: bool,
+
+    /// With --input records, send each record to the partition that it names
+    #[arg(long, conflicts_with = "partition")]
+    keep_partitions: bool,
+
+    /// With --input records, use the current time instead of each record's timestamp
+    #[arg(long)]
+    new_timestamps: bool,
 
     /// Split each line into a key and a value at this separator; use \t for a tab
     #[arg(short, long, value_name = "TEXT", value_parser = parse_separator)]
@@ -68,7 +116,38 @@ pub(crate) struct ProduceArgs {
     json: bool,
 
     #[command(flatten)]
+    encoding: EncodingArgs,
+
+    #[command(flatten)]
     connect: ConnectArgs,
+
+    #[command(flatten)]
+    registry: RegistryUrlArg,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+enum InputKind {
+    /// Each line
+    Lines,
+    /// Each JSON value, or each item of a JSON array; a value may span lines
+    Json,
+    /// Each JSON object with a key, a value, headers and a timestamp, as `ottla consume --json` prints it
+    Records,
+    /// The whole input
+    File,
+}
+
+/// The state of the command while it sends.
+struct RecordSender {
+    producer: Producer,
+    builder: RecordBuilder,
+    deliveries: PendingDeliveries,
+    progress: TransferProgress,
+    /// Only for lines that are sent as they are.
+    hints: Option<InputHints>,
+    /// What to say when the broker has created the topic.
+    creation_note: Option<String>,
+    has_sent_json: bool,
 }
 
 /// The codecs by name.
@@ -104,6 +183,14 @@ impl ProduceArgs {
         ProduceArgs {
             topic,
             file: None,
+            input: InputKind::Lines,
+            value: None,
+            key: None,
+            skip_empty: false,
+            keep_partitions: false,
+            new_timestamps: false,
+            encoding: EncodingArgs::default(),
+            registry: RegistryUrlArg::default(),
             key_separator,
             null,
             header: Vec::new(),
@@ -116,33 +203,107 @@ impl ProduceArgs {
     }
 
     pub(crate) async fn run(self) -> Result<(), CommandError> {
+        self.check_options()?;
         let mut config = ProducerConfig::default();
         let client = self
             .connect
             .client(&mut |name, value| config.set(name, value))
             .await?;
         self.apply_flags(&mut config);
-        let (batches, is_interactive) = self.open()?;
-        let producer = Producer::new(&client, config);
-        let mut deliveries = PendingDeliveries::new(self.json.then(Output::new));
-        let mut progress = TransferProgress::start(is_interactive);
-        let sent = self
-            .send_all(batches, &producer, &mut deliveries, &mut progress)
-            .await;
+        let schemas = SchemaCache::new(&client, &self.connect, &self.registry);
+        let value_format = (self.input == InputKind::Json).then_some(DataFormat::Json);
+        let builder = Box::pin(RecordBuilder::new(
+            &self.encoding,
+            &self.topic,
+            value_format,
+            schemas,
+        ))
+        .await?;
+        let (batches, is_interactive) = self.open(builder.is_verbatim())?;
+        let sends_lines =
+            self.input == InputKind::Lines && self.value.is_none() && builder.is_verbatim();
+        let mut sender = RecordSender {
+            producer: Producer::new(&client, config),
+            builder,
+            deliveries: PendingDeliveries::new(self.json.then(Output::new)),
+            progress: TransferProgress::start(is_interactive),
+            hints: (sends_lines && !self.connect.is_for_kafka_tool()).then(InputHints::default),
+            creation_note: self.creation_note(&client).await,
+            has_sent_json: false,
+        };
+        let sent = self.send_all(batches, &mut sender).await;
         // Records that were sent before a failure are still delivered and reported.
         let settled = match &sent {
-            Ok(()) | Err(CommandError::Failed(_)) => deliveries.wait_until(0).await,
+            Ok(()) | Err(CommandError::Failed(_)) => sender.deliveries.wait_until(0).await,
             Err(_) => Ok(()),
         };
-        progress.finish();
+        sender.progress.finish();
         // The reason why a record was not delivered is more useful than the failure to send the next ones.
-        settled.and(sent)?;
-        producer.close().await;
-        tracing::debug!(
-            records = deliveries.delivered(),
-            "All records were delivered"
-        );
+        settled?;
+        let delivered = sender.deliveries.delivered();
+        sent.map_err(|error| match error {
+            CommandError::Failed(text)
+                if text.starts_with("line ") || text.starts_with(UNREADABLE) =>
+            {
+                CommandError::Failed(format!(
+                    "{text}; delivered {} before it",
+                    counted(delivered, "record")
+                ))
+            }
+            other => other,
+        })?;
+        sender.producer.close().await;
+        sender.hints.iter().for_each(InputHints::finish);
+        if sender.has_sent_json
+            && self.input != InputKind::Records
+            && !self.connect.is_for_kafka_tool()
+        {
+            sender.builder.hint_at_encoding().await;
+        }
+        tracing::debug!(records = delivered, "All records were delivered");
         Ok(())
+    }
+
+    fn check_options(&self) -> Result<(), CommandError> {
+        let usage = |text: &str| Err(CommandError::Usage(text.to_owned()));
+        if self.input != InputKind::Lines && self.key_separator.is_some() {
+            return usage("--key-separator can be used only with --input lines");
+        }
+        if self.input != InputKind::Records && (self.keep_partitions || self.new_timestamps) {
+            return usage(
+                "--keep-partitions and --new-timestamps can be used only with --input records",
+            );
+        }
+        if self.input == InputKind::Records && self.null.is_some() {
+            return usage("--null cannot be used with --input records, whose JSON has null");
+        }
+        let looks_like_key = |it: &&String| {
+            it.len() > 1
+                && it.starts_with(char::is_alphanumeric)
+                && !self.connect.is_for_kafka_tool()
+        };
+        if let Some(separator) = self.key_separator.as_ref().filter(looks_like_key) {
+            eprintln!(
+                "hint: -k splits each line at \"{}\"; to give all records this key, use --key",
+                escaped(separator)
+            );
+        }
+        Ok(())
+    }
+
+    async fn creation_note(&self, client: &Client) -> Option<String> {
+        if self.connect.is_for_kafka_tool() {
+            return None;
+        }
+        let error = client.admin().describe_topic(&self.topic).await.err()?;
+        if error.code() != Some(ErrorCode::UnknownTopicOrPartition) {
+            return None;
+        }
+        let suggestion = topic_names::suggestion(client, &self.topic).await;
+        Some(format!(
+            "topic {} did not exist, so the broker has created it{suggestion}",
+            self.topic
+        ))
     }
 
     fn apply_flags(&self, config: &mut ProducerConfig) {
@@ -153,72 +314,140 @@ impl ProduceArgs {
     }
 
     /// Starts reading the input. The second value tells whether it is a terminal.
-    fn open(&self) -> Result<(mpsc::Receiver<io::Result<LineBatch>>, bool), CommandError> {
-        let Some(path) = &self.file else {
-            let is_interactive = io::stdin().is_terminal();
-            return Ok((lines::read(io::stdin()), is_interactive));
+    fn open(&self, is_verbatim: bool) -> Result<(InputBatches, bool), CommandError> {
+        if let Some(value) = &self.value {
+            return Ok((lines::read_whole(Cursor::new(value.clone())), false));
+        }
+        let source: Box<dyn Read + Send> =
+            match &self.file {
+                Some(path) => Box::new(File::open(path).map_err(|error| {
+                    CommandError::Failed(format!("{}: {error}", path.display()))
+                })?),
+                None => Box::new(io::stdin()),
+            };
+        let batches = match self.input {
+            InputKind::Lines => lines::read(source),
+            InputKind::Json | InputKind::Records => json_values::read(source),
+            InputKind::File if is_verbatim => lines::read_whole(source),
+            InputKind::File => lines::read_whole(Utf8Reader::new(source)),
         };
-        let file = File::open(path)
-            .map_err(|error| CommandError::Failed(format!("{}: {error}", path.display())))?;
-        Ok((lines::read(file), false))
+        Ok((batches, self.file.is_none() && io::stdin().is_terminal()))
     }
 
     async fn send_all(
         &self,
-        mut batches: mpsc::Receiver<io::Result<LineBatch>>,
-        producer: &Producer,
-        deliveries: &mut PendingDeliveries,
-        progress: &mut TransferProgress,
+        mut batches: InputBatches,
+        sender: &mut RecordSender,
     ) -> Result<(), CommandError> {
         let format = LineFormat {
             key_separator: self.key_separator.clone(),
             null: self.null.clone(),
         };
-        let headers: Vec<(&str, Option<&[u8]>)> = self
-            .header
-            .iter()
-            .map(|(name, value)| (name.as_str(), Some(value.as_bytes())))
-            .collect();
+        let fixed_key = self.key.as_ref().map(|it| {
+            sender
+                .builder
+                .encode(RecordPart::Key, format.unless_null(it.as_bytes()))
+        });
+        let fixed_key = fixed_key.transpose().map_err(CommandError::Usage)?;
+        let skips_empty = self.input == InputKind::Lines
+            && self.value.is_none()
+            && (self.skip_empty || !sender.builder.is_verbatim());
         let mut number = 0u64;
         loop {
             let batch = match batches.try_recv() {
                 Ok(batch) => batch,
                 Err(mpsc::error::TryRecvError::Disconnected) => return Ok(()),
-                Err(mpsc::error::TryRecvError::Empty) => {
-                    match self.wait_for_batch(&mut batches, deliveries).await? {
-                        Some(batch) => batch,
-                        None => return Ok(()),
-                    }
-                }
+                Err(mpsc::error::TryRecvError::Empty) => match self
+                    .wait_for_batch(&mut batches, &mut sender.deliveries)
+                    .await?
+                {
+                    Some(batch) => batch,
+                    None => return Ok(()),
+                },
             };
-            let batch = batch
-                .map_err(|error| CommandError::Failed(format!("cannot read the input: {error}")))?;
-            for line in batch.lines() {
-                number += 1;
-                let (key, value) = format
-                    .split(line)
-                    .map_err(|error| CommandError::Failed(format!("line {number}: {error}")))?;
-                let record = ProducerRecord {
-                    topic: &self.topic,
-                    partition: self.partition,
-                    timestamp: None,
-                    key,
-                    value,
-                    headers: &headers,
-                };
-                let delivery = producer.send(record).await;
-                let delivery = delivery
-                    .map_err(|error| CommandError::Failed(format!("line {number}: {error}")))?;
-                deliveries.push(delivery).await?;
-                progress.add(line.len());
+            let batch =
+                batch.map_err(|error| CommandError::Failed(format!("{UNREADABLE}: {error}")))?;
+            for (index, line) in batch.lines().enumerate() {
+                number = batch.numbers.get(index).copied().unwrap_or(number + 1);
+                if skips_empty && line.trim_ascii().is_empty() {
+                    continue;
+                }
+                let on_line =
+                    |why: String| CommandError::Failed(format!("line {number}: {}", escaped(&why)));
+                let mut record = self
+                    .build(line, &format, &mut sender.builder)
+                    .await
+                    .map_err(on_line)?;
+                if let Some(key) = &fixed_key {
+                    record.key = key.as_deref().map(Into::into);
+                }
+                let delivery = self
+                    .send(&record, &sender.producer)
+                    .await
+                    .map_err(on_line)?;
+                sender.deliveries.push(delivery).await?;
+                sender.progress.add(line.len());
+                sender.has_sent_json |= record.value.is_some_and(|it| it.starts_with(b"{"));
+                sender.hints.iter_mut().for_each(|it| it.look_at(line));
+                if let Some(note) = sender.creation_note.take() {
+                    eprintln!("{note}");
+                }
             }
         }
+    }
+
+    async fn build<'a>(
+        &self,
+        line: &'a [u8],
+        format: &LineFormat,
+        builder: &mut RecordBuilder,
+    ) -> Result<BuiltRecord<'a>, String> {
+        if self.input == InputKind::Records {
+            return builder.read_envelope(line).await;
+        }
+        let (key, value) = format.split(line).map_err(|it| it.to_string())?;
+        let (key, value) = (
+            builder.encode(RecordPart::Key, key)?,
+            builder.encode(RecordPart::Value, value)?,
+        );
+        Ok(BuiltRecord {
+            key,
+            value,
+            ..BuiltRecord::default()
+        })
+    }
+
+    async fn send(
+        &self,
+        record: &BuiltRecord<'_>,
+        producer: &Producer,
+    ) -> Result<Delivery, String> {
+        let own = record
+            .headers
+            .iter()
+            .map(|(name, value)| (&**name, value.as_deref()));
+        let added = self
+            .header
+            .iter()
+            .map(|(name, value)| (&**name, Some(value.as_bytes())));
+        let headers = Vec::from_iter(own.chain(added));
+        let record = ProducerRecord {
+            topic: &self.topic,
+            partition: self
+                .partition
+                .or(record.partition.filter(|_| self.keep_partitions)),
+            timestamp: record.timestamp.filter(|_| !self.new_timestamps),
+            key: record.key.as_deref(),
+            value: record.value.as_deref(),
+            headers: &headers,
+        };
+        producer.send(record).await.map_err(|it| it.to_string())
     }
 
     /// Waits for more input and reports deliveries meanwhile, because a person who types wants to see failures.
     async fn wait_for_batch(
         &self,
-        batches: &mut mpsc::Receiver<io::Result<LineBatch>>,
+        batches: &mut InputBatches,
         deliveries: &mut PendingDeliveries,
     ) -> Result<Option<io::Result<LineBatch>>, CommandError> {
         /// A shorter pause is not one of a person who types.

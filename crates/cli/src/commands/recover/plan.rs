@@ -23,7 +23,7 @@ pub(super) fn lines(plans: &[PartitionPlan]) -> Vec<String> {
         {
             lines.push(format!(
                 "{} has a transaction that has been open since offset {offset}. If it stays open, find it with \
-                 `kafka-transactions.sh find-hanging`, and abort it.",
+                 `ottla transaction find-hanging`, and abort it.",
                 name(plan)
             ));
         }

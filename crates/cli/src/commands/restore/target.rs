@@ -11,6 +11,7 @@ use crate::commands::backup::manifest::BackupManifest;
 use crate::countdown::Countdown;
 use crate::failure::CommandError;
 use crate::findings::some_of;
+use crate::quantities::counted;
 use crate::scan::{self, OffsetRanges, ScannedBatch};
 use crate::topic_configs::{ConfigValues, read_topics};
 
@@ -95,8 +96,10 @@ pub(super) async fn progress(
         };
         if found.partitions != topic.partitions {
             return Err(foreign(format!(
-                "topic {} has {} partitions, but the backup has {}",
-                topic.name, found.partitions, topic.partitions
+                "topic {} has {}, but the backup has {}",
+                topic.name,
+                counted(found.partitions, "partition"),
+                topic.partitions
             )));
         }
         progress.topics.insert(topic.name.clone(), found.configs);

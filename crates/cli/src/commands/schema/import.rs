@@ -19,13 +19,15 @@ const PART_BYTES: usize = 512 << 10;
 
 /// Import the schemas, IDs and settings of another schema registry
 ///
+/// The file contains the records of the _schemas topic, in which Confluent Schema Registry and Karapace store
+/// their state. Each line has a key and a value, separated by a tab.
+///
 /// If an ID or a version is already used by a different schema, the import fails before it changes anything.
 /// Existing schemas are kept, so it is safe to repeat an import.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
-  kafka-console-consumer.sh --bootstrap-server old:9092 --topic _schemas --from-beginning \\
-      --formatter-property print.key=true --timeout-ms 10000 > schemas.txt
+  ottla consume _schemas -b old:9092 --from earliest --exit-at-end --format '%k\\t%s\\n' > schemas.txt
   ottla schema import schemas.txt --dry-run
   ottla schema import schemas.txt")]
 pub(crate) struct ImportSchemasArgs {

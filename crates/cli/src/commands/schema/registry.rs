@@ -1,11 +1,16 @@
 //! Requests to the registry of a broker.
 
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use clap::Args;
 use clap::builder::StringValueParser;
-use ottla_client::{Address, HttpSecurity};
-use ottla_http_client::{parse_url, transfer};
+use ottla_client::{Address, Client, ClientConfig, HttpSecurity};
+use ottla_http_client::{HeaderValue, Method, StatusCode, parse_url, transfer, transfer_json};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
+use crate::commands::backup::brokers::ClusterBrokers;
+use crate::commands::backup::registry::{find, named_url, open_verified};
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
@@ -14,15 +19,24 @@ use crate::sourced::{Sourced, SourcedParser};
 const DEFAULT_PORT: u16 = 9680;
 /// Of a response that is not the document.
 const REJECTION_BYTES_MAX: usize = 64 << 10;
+const JSON_BYTES_MAX: usize = 64 << 20;
 
+/// The options of a command that needs only the registry.
 #[derive(Args, Debug)]
 pub(super) struct RegistryArgs {
-    /// The URL of any broker's HTTP port [default: port 9680 of the first bootstrap server]
-    #[arg(long, value_name = "URL", env = "OTTLA_REGISTRY_URL", value_parser = SourcedParser(StringValueParser::new()))]
-    registry: Option<Sourced<String>>,
+    #[command(flatten)]
+    url: RegistryUrlArg,
 
     #[command(flatten)]
     connect: ConnectArgs,
+}
+
+#[derive(Args, Clone, Debug, Default)]
+pub(in crate::commands) struct RegistryUrlArg {
+    /// The URL of the schema registry, which is any broker's HTTP port [default: the setting schema.registry.url, or
+    /// else port 9680 of the first bootstrap server]
+    #[arg(long, value_name = "URL", env = "OTTLA_REGISTRY_URL", value_parser = SourcedParser(StringValueParser::new()))]
+    registry: Option<Sourced<String>>,
 }
 
 pub(in crate::commands) struct RegistryConnection {
@@ -31,44 +45,178 @@ pub(in crate::commands) struct RegistryConnection {
     pub(in crate::commands) security: HttpSecurity,
 }
 
+/// A subject as a segment of a path.
+pub(in crate::commands) fn segment(subject: &str) -> String {
+    match subject {
+        // URLs would take dots alone for steps in the path, so they get their context before them.
+        "" | "." | ".." => format!(":.:{subject}"),
+        _ => utf8_percent_encode(subject, NON_ALPHANUMERIC).to_string(),
+    }
+}
+
 impl RegistryArgs {
     pub(super) async fn open(&self) -> Result<RegistryConnection, CommandError> {
-        let (settings, cluster_option) = self.connect.settings_and_cluster_option()?;
-        if let Some(option) = cluster_option
-            && self.registry.as_ref().is_some_and(|it| !it.is_flag)
+        let settings = self.connect.settings()?;
+        let named = self.url.named(&self.connect, &settings)?;
+        RegistryConnection::at(&named.unwrap_or_else(|| default_url(&settings)), &settings).await
+    }
+}
+
+impl RegistryUrlArg {
+    /// Without a URL from the user, it looks for the registry of the client's cluster and checks that it is that one.
+    pub(in crate::commands) async fn open(
+        &self,
+        connect: &ConnectArgs,
+        client: &Client,
+    ) -> Result<RegistryConnection, CommandError> {
+        if let Some(url) = self.named(connect, client.config())? {
+            return RegistryConnection::at(&url, client.config()).await;
+        }
+        let cluster_id = client.view().cluster_id.clone().unwrap_or_default();
+        if let Ok(registry) = Box::pin(open_verified(
+            client,
+            &cluster_id,
+            default_url(client.config()),
+            false,
+        ))
+        .await
+        {
+            return Ok(registry);
+        }
+        let found = find(client, &ClusterBrokers::read(client).await?, None).await;
+        found.map_err(|why| {
+            CommandError::Failed(format!(
+                "cannot find the schema registry: {why}; name it with --registry"
+            ))
+        })
+    }
+
+    pub(super) fn named(
+        &self,
+        connect: &ConnectArgs,
+        settings: &ClientConfig,
+    ) -> Result<Option<String>, CommandError> {
+        if self.registry.as_ref().is_some_and(|it| !it.is_flag)
+            && let Some(option) = connect.cluster_option()?
         {
             return Err(CommandError::Usage(format!(
                 "cannot tell which cluster to use, because both OTTLA_REGISTRY_URL and {option} \
                  specify one: unset the variable, or choose the registry with --registry"
             )));
         }
-        let of_broker = settings
-            .bootstrap
-            .first()
-            .map(|it| Address::new(&it.host, DEFAULT_PORT).to_string());
-        let given = self.registry.as_ref().map(|it| it.value.clone());
-        let url = given.or(of_broker).unwrap_or_default();
-        let url = if url.contains("://") {
-            url.trim_end_matches('/').to_owned()
-        } else {
-            format!("http://{url}")
-        };
-        if url.contains('@') {
-            let why = "the --registry URL must not contain credentials: \
-                       set sasl.username and sasl.password instead";
-            return Err(CommandError::Usage(why.to_owned()));
-        }
-        let parsed =
-            parse_url(&url).map_err(|error| CommandError::Usage(format!("--registry: {error}")))?;
-        let security = HttpSecurity::open(&settings.security, &parsed).await;
-        Ok(RegistryConnection {
-            url,
-            security: security.map_err(CommandError::Usage)?,
-        })
+        let first_of_setting = settings
+            .registry_url
+            .as_deref()
+            .and_then(|it| it.split(',').next());
+        let given = self
+            .registry
+            .as_ref()
+            .map(|it| &*it.value)
+            .or(first_of_setting);
+        Ok(given.map(|it| it.trim().to_owned()))
     }
 }
 
+fn default_url(settings: &ClientConfig) -> String {
+    let address = settings
+        .bootstrap
+        .first()
+        .map(|it| Address::new(&it.host, DEFAULT_PORT).to_string());
+    format!("http://{}", address.unwrap_or_default())
+}
+
 impl RegistryConnection {
+    async fn at(url: &str, settings: &ClientConfig) -> Result<RegistryConnection, CommandError> {
+        let url = named_url(url)?;
+        let parsed = parse_url(&url).map_err(CommandError::failed)?;
+        let mut security = HttpSecurity::open(&settings.security, &parsed)
+            .await
+            .map_err(CommandError::Usage)?;
+        if let Some(user_info) = &settings.registry_user_info {
+            let header = HeaderValue::try_from(format!(
+                "Basic {}",
+                BASE64_STANDARD.encode(user_info.expose())
+            ));
+            security
+                .authorization
+                .insert(header.expect("base64 is valid in a header"))
+                .set_sensitive(true);
+        }
+        Ok(RegistryConnection { url, security })
+    }
+
+    /// Sends a request of the registry's API, and returns the response.
+    pub(in crate::commands) async fn call(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Value, CommandError> {
+        self.exchange(method, path, body)
+            .await?
+            .map_err(CommandError::Failed)
+    }
+
+    /// The same, but returns `None` if the subject, the version or the schema does not exist.
+    pub(in crate::commands) async fn find(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Option<Value>, CommandError> {
+        Ok(self.exchange(method, path, body).await?.ok())
+    }
+
+    pub(super) async fn has_subject(&self, subject: &str) -> Result<bool, CommandError> {
+        let path = format!("/subjects/{}/versions", segment(subject));
+        Ok(self.find(Method::GET, &path, None).await?.is_some())
+    }
+
+    /// The inner error is the registry's message for something that does not exist.
+    async fn exchange(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Result<Value, String>, CommandError> {
+        let failed = |why: String| CommandError::Failed(format!("{}: {why}", self.url));
+        let url =
+            parse_url(&format!("{}{path}", self.url)).map_err(|error| failed(error.to_string()))?;
+        let (HttpSecurity { tls, authorization }, mut bytes) = (&self.security, Vec::new());
+        let sent = transfer_json(
+            (method, &url),
+            authorization.as_ref(),
+            body.map(Value::to_string),
+            tls.as_ref(),
+            |_, piece| {
+                bytes.extend_from_slice(piece);
+                bytes.len() < JSON_BYTES_MAX
+            },
+        );
+        let status = sent.await.map_err(|error| failed(error.to_string()))?;
+        let response: Option<Value> = serde_json::from_slice(&bytes).ok();
+        let message = response
+            .as_ref()
+            .and_then(|it| it["message"].as_str())
+            .map(escaped);
+        // The registry's own codes have five digits.
+        let is_specific = response
+            .as_ref()
+            .is_some_and(|it| it["error_code"].as_u64() > Some(999));
+        match (response, message) {
+            (Some(response), _) if status.is_success() => Ok(Ok(response)),
+            (_, Some(message)) if status == StatusCode::NOT_FOUND && is_specific => {
+                Ok(Err(message))
+            }
+            (_, Some(message)) if status != StatusCode::NOT_FOUND => {
+                Err(CommandError::Failed(message))
+            }
+            _ => Err(failed(format!(
+                "the server returned {status} without the expected JSON: is this a schema registry?"
+            ))),
+        }
+    }
+
     /// Gets the path, or posts a text there. `take` gets the response in pieces, and says whether it wants more.
     pub(in crate::commands) async fn request(
         &self,

@@ -2,24 +2,37 @@
 
 use clap::Subcommand;
 
-use super::export::ExportSchemasArgs;
-use super::import::ImportSchemasArgs;
+use super::{delete, export, import, register, settings, show};
 use crate::failure::CommandError;
 
-/// Import or export a whole schema registry, preserving schema IDs
+/// Register, show, compare and delete schemas, or import and export a whole registry
 ///
-/// The files contain the records of the _schemas topic, in which Confluent Schema Registry and Karapace store
-/// their state. Each line has a key and a value, separated by a tab. To manage individual schemas, use any schema
-/// registry client.
+/// These commands use the API of the Confluent Schema Registry, which every broker serves on its HTTP port.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SchemaCommand {
-    Import(ImportSchemasArgs),
-    Export(ExportSchemasArgs),
+    List(show::ListSchemasArgs),
+    Get(show::GetSchemaArgs),
+    Register(register::RegisterSchemaArgs),
+    Check(register::CheckSchemaArgs),
+    Diff(show::DiffSchemasArgs),
+    Delete(delete::DeleteSchemaArgs),
+    Compatibility(settings::CompatibilityArgs),
+    Mode(settings::ModeArgs),
+    Import(import::ImportSchemasArgs),
+    Export(export::ExportSchemasArgs),
 }
 
 impl SchemaCommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
         match self {
+            SchemaCommand::List(list) => list.run().await,
+            SchemaCommand::Get(get) => get.run().await,
+            SchemaCommand::Register(register) => register.run().await,
+            SchemaCommand::Check(check) => check.run().await,
+            SchemaCommand::Diff(diff) => diff.run().await,
+            SchemaCommand::Delete(delete) => delete.run().await,
+            SchemaCommand::Compatibility(level) => level.run().await,
+            SchemaCommand::Mode(mode) => mode.run().await,
             SchemaCommand::Import(import) => import.run().await,
             SchemaCommand::Export(export) => export.run().await,
         }

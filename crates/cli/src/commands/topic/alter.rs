@@ -1,37 +1,57 @@
-//! `ottla topic alter`: adds partitions.
+//! `ottla topic alter`: adds partitions, or changes the replication factor.
 
-use clap::Args;
+use clap::{ArgGroup, Args};
+use ottla_client::Client;
 use ottla_client::admin::NewPartitions;
 use serde_json::json;
 
+use crate::commands::partition::moves::MoveOptions;
+use crate::commands::partition::replica_plan::with_replication_factor;
+use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
+use crate::quantities::counted;
+use crate::topic_names::explained;
 
-/// Add partitions to topics
+/// Add partitions to topics, or change their replication factor
 ///
 /// After you add partitions, new records may go to a different partition than earlier records with the same key.
+///
+/// New replicas go to the racks and brokers that have the fewest. When replicas are removed, those that are not in
+/// sync go first, and the command asks for confirmation.
 #[derive(Args, Debug)]
-#[command(after_help = "\
+#[command(group = ArgGroup::new("change").required(true), after_help = "\
 Examples:
-  ottla topic alter orders --partitions 12")]
+  ottla topic alter orders --partitions 12
+  ottla topic alter orders --replication-factor 3 --throttle 50M")]
 pub(crate) struct AlterTopicArgs {
     /// The topic names
     #[arg(required = true, value_name = "TOPIC")]
     names: Vec<String>,
 
     /// The new total number of partitions; the number cannot be reduced
-    #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..))]
-    partitions: i32,
+    #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..), group = "change", conflicts_with_all = ["throttle", "no_wait"])]
+    partitions: Option<i32>,
 
-    /// Validate the request without adding partitions
-    #[arg(long)]
+    /// The new number of replicas of each partition
+    #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..), group = "change")]
+    replication_factor: Option<u16>,
+
+    /// Validate the request, or show the new replicas, without changing anything
+    #[arg(long, alias = "dry-run")]
     validate_only: bool,
 
     /// Print one JSON object per topic
     #[arg(long)]
     json: bool,
+
+    #[command(flatten)]
+    options: MoveOptions,
+
+    #[command(flatten)]
+    confirm: ConfirmArgs,
 
     #[command(flatten)]
     connect: ConnectArgs,
@@ -40,9 +60,67 @@ pub(crate) struct AlterTopicArgs {
 impl AlterTopicArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let client = self.connect.client_without_settings().await?;
+        match self.partitions {
+            Some(total) => self.add_partitions(&client, total).await,
+            None => {
+                self.change_factor(&client, self.replication_factor.unwrap_or(1).into())
+                    .await
+            }
+        }
+    }
+
+    async fn change_factor(&self, client: &Client, factor: usize) -> Result<(), CommandError> {
+        let admin = client.admin();
+        for name in &self.names {
+            if let Err(error) = admin.describe_topic(name).await {
+                return Err(explained(client, name, error).await.into());
+            }
+        }
+        if let Some(moving) = admin
+            .list_reassignments()
+            .await?
+            .iter()
+            .find(|it| self.names.contains(&it.topic))
+        {
+            return Err(CommandError::Failed(format!(
+                "a partition of {} is being moved: run `ottla partition wait` or `ottla partition cancel` first",
+                moving.topic
+            )));
+        }
+        let (topics, cluster) = (admin.list_topics().await?, admin.describe_cluster().await?);
+        let moves = with_replication_factor(&topics, &self.names, &cluster.brokers, factor)
+            .map_err(CommandError::Failed)?;
+        if moves.is_empty() {
+            eprintln!("every partition already has {}", counted(factor, "replica"));
+            return Ok(());
+        }
+        MoveOptions::print(&moves, self.json)?;
+        if self.validate_only {
+            return Ok(());
+        }
+        let chosen = topics
+            .iter()
+            .filter(|it| self.names.iter().any(|name| *name == *it.name));
+        if chosen
+            .flat_map(|it| &it.partitions)
+            .any(|it| it.replicas.len() > factor)
+        {
+            eprintln!(
+                "producers with acks=all fail if min.insync.replicas cannot be met with {}",
+                counted(factor, "replica")
+            );
+            self.confirm.ask_on_cluster(
+                client,
+                &format!("delete replicas of {}", self.names.join(", ")),
+            )?;
+        }
+        self.options.execute(client, &moves).await
+    }
+
+    async fn add_partitions(&self, client: &Client, total: i32) -> Result<(), CommandError> {
         let wanted = self.names.iter().map(|name| NewPartitions {
             topic: name.clone(),
-            total: self.partitions,
+            total,
             assignments: Vec::new(),
         });
         let wanted: Vec<NewPartitions> = wanted.collect();
@@ -58,12 +136,13 @@ impl AlterTopicArgs {
             .map(|(name, outcome)| outcome.map(|()| name));
         report_each(outcomes, |name| {
             if self.json {
-                let object = json!({"name": name, "partitions": self.partitions, "validate_only": self.validate_only});
+                let object =
+                    json!({"name": name, "partitions": total, "validate_only": self.validate_only});
                 output.json(&object)?;
             } else if self.validate_only {
-                eprintln!("topic {name} would have {} partitions", self.partitions);
+                eprintln!("topic {name} would have {}", counted(total, "partition"));
             } else {
-                eprintln!("topic {name} now has {} partitions", self.partitions);
+                eprintln!("topic {name} now has {}", counted(total, "partition"));
             }
             Ok(())
         })?;

@@ -4,18 +4,17 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use ottla_client::admin::{ConfigResource, NewTopic};
-use ottla_client::text::timestamps::parse_timestamp;
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_metadata::operations::CLONE_CONFIG;
-use ottla_platform::clock;
 use serde_json::json;
 
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::output::Output;
-use crate::properties::{Property, parse_property};
+use crate::properties::{Property, parse_config};
 use crate::quantities::counted;
 use crate::table;
+use crate::times::{TimeArg, parse_time};
 
 /// Create a topic that starts with the records of an existing topic, without copying the data
 ///
@@ -39,11 +38,11 @@ pub(crate) struct CloneTopicArgs {
     offset: Vec<i64>,
 
     /// Clone each partition up to, but not including, its first record at or after this time
-    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = |text: &str| parse_timestamp(text, clock::system().now_ms()))]
-    time: Option<i64>,
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
+    time: Option<TimeArg>,
 
     /// Override a config of the source topic; may be repeated
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_property)]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_config)]
     config: Vec<Property>,
 
     /// Validate the request without creating the clone, and print the highest end offsets that the clone could
@@ -119,7 +118,10 @@ impl CloneTopicArgs {
             .partitions
             .len();
         let stable = offsets(client, source, count, OffsetSpec::Latest).await?;
-        let wanted = match (self.time, &self.offset[..]) {
+        let wanted = match (
+            self.time.as_ref().map(|it| it.announced("--time")),
+            &self.offset[..],
+        ) {
             (None, []) => return Ok(stable),
             (Some(time), _) => {
                 offsets(client, source, count, OffsetSpec::Timestamp(time.max(0))).await?

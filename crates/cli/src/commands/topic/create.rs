@@ -10,7 +10,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
-use crate::properties::{Property, parse_property};
+use crate::properties::{Property, parse_config, suggest_topic_configs};
 
 /// Create topics
 #[derive(Args, Debug)]
@@ -38,8 +38,8 @@ pub(crate) struct CreateTopicArgs {
     #[arg(long, value_name = "ID:ID,…", value_parser = parse_assignment, conflicts_with_all = ["partitions", "replication_factor"])]
     replica_assignment: Option<ReplicaAssignmentArg>,
 
-    /// A topic config that overrides the broker's default; may be repeated
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_property)]
+    /// A topic config that overrides the broker's default, such as retention.ms=7d; may be repeated
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_config)]
     config: Vec<Property>,
 
     /// Skip topics that already exist
@@ -106,7 +106,8 @@ impl CreateTopicArgs {
                 _ => {}
             }
             self.print(&created, &mut output)
-        })?;
+        })
+        .inspect_err(|_| suggest_topic_configs(self.config.iter().map(|it| &it.0)))?;
         Ok(output.finish()?)
     }
 

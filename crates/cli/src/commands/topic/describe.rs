@@ -10,13 +10,15 @@ use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartiti
 use ottla_protocol::{NodeId, Offset};
 use serde_json::{Value, json};
 
+use super::sizes::LedPartitions;
 use super::two_replicas;
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
-use crate::quantities::counted;
+use crate::quantities::{counted, format_bytes};
 use crate::table;
+use crate::topic_names::{expand, explained};
 
 /// Describe topics: partitions, leaders, replicas, offsets, and configs that differ from the default
 #[derive(Args, Debug)]
@@ -26,13 +28,18 @@ Examples:
   ottla topic describe                                  all topics except internal ones
   ottla topic describe orders --json | jq '.partitions[].leader'")]
 pub(crate) struct DescribeTopicArgs {
-    /// The topic names; if omitted, all topics are described
+    /// The topic names, in which * stands for any text; if omitted, all topics are described
     #[arg(value_name = "TOPIC")]
     names: Vec<String>,
 
     /// Include internal topics when no topic names are given
     #[arg(short, long)]
     internal: bool,
+
+    /// Also show the size of each leader's replica, and the first offset on its disk, which is above the start offset
+    /// if earlier records are only in tiered storage
+    #[arg(short, long)]
+    details: bool,
 
     /// Print one JSON object per topic
     #[arg(long)]
@@ -52,6 +59,8 @@ struct DescribedPartition {
     partition: PartitionMetadata,
     /// The first offset and the end offset, if the leader returned them.
     offsets: Option<(Offset, Offset)>,
+    /// With `--details`: the size and the local start offset, if the leader returned them.
+    details: Option<(Option<u64>, Option<i64>)>,
 }
 
 impl DescribeTopicArgs {
@@ -65,11 +74,14 @@ impl DescribeTopicArgs {
                 outcomes.push(describe(&client, topic).await);
             }
         }
-        for name in &self.names {
+        for name in &expand(&client, &self.names).await? {
             outcomes.push(match client.admin().describe_topic(name).await {
                 Ok(topic) => describe(&client, topic).await,
-                Err(error) => Err(error),
+                Err(error) => Err(explained(&client, name, error).await),
             });
+        }
+        if self.details {
+            add_details(&client, outcomes.iter_mut().flatten().collect()).await;
         }
         let has_two = |it: &PartitionMetadata| it.replicas.len() == 2;
         let placement = if outcomes
@@ -88,7 +100,7 @@ impl DescribeTopicArgs {
             if placement.as_ref().is_some_and(|known| {
                 with_two.any(|(number, _)| known.witness(&topic.name, number).is_none())
             }) {
-                two_replicas::warn(&topic.name);
+                two_replicas::warn_without_witness(&topic.name, client.view().brokers.len());
             }
             if self.json {
                 output.json(&described.to_json())?;
@@ -127,6 +139,7 @@ async fn describe(client: &Client, topic: Arc<TopicMetadata>) -> Result<TopicDet
         DescribedPartition {
             partition: partition.clone(),
             offsets: offset(&starts).zip(offset(&ends)),
+            details: None,
         }
     });
     Ok(TopicDetails {
@@ -134,6 +147,20 @@ async fn describe(client: &Client, topic: Arc<TopicMetadata>) -> Result<TopicDet
         configs: configs?.into_iter().filter(differs_from_default).collect(),
         topic,
     })
+}
+
+async fn add_details(client: &Client, topics: Vec<&mut TopicDetails>) {
+    let led = LedPartitions::of(topics.iter().map(|it| &*it.topic));
+    let (sizes, starts) = tokio::join!(
+        led.sizes_bytes(client),
+        led.offsets(client, OffsetSpec::EarliestLocal)
+    );
+    for described in topics {
+        for (number, it) in (0..).zip(&mut described.partitions) {
+            let name = TopicPartition::new(described.topic.name.clone(), number);
+            it.details = Some((sizes.get(&name).copied(), starts.get(&name).copied()));
+        }
+    }
 }
 
 fn differs_from_default(config: &ConfigEntry) -> bool {
@@ -163,7 +190,7 @@ impl TopicDetails {
             .enumerate()
             .map(|(number, described)| {
                 let partition = &described.partition;
-                json!({
+                let mut object = json!({
                     "partition": number,
                     "leader": partition.leader.map(|leader| leader.0),
                     "leader_epoch": partition.leader_epoch,
@@ -172,7 +199,12 @@ impl TopicDetails {
                     "offline": ids(&partition.offline),
                     "start_offset": described.offsets.map(|(start, _)| start.0),
                     "end_offset": described.offsets.map(|(_, end)| end.0),
-                })
+                });
+                if let Some((size_bytes, local_start)) = described.details {
+                    (object["size_bytes"], object["local_start_offset"]) =
+                        (json!(size_bytes), json!(local_start));
+                }
+                object
             });
         let configs = self.configs.iter().map(|config| {
             json!({
@@ -206,7 +238,7 @@ impl TopicDetails {
                 source_name(config.source)
             ));
         }
-        let heads = [
+        let mut heads = vec![
             ">PARTITION",
             ">LEADER",
             "REPLICAS",
@@ -215,6 +247,9 @@ impl TopicDetails {
             ">END",
             ">RECORDS AT MOST",
         ];
+        if self.partitions.iter().any(|it| it.details.is_some()) {
+            heads.extend([">SIZE", ">LOCAL START"]);
+        }
         let rows: Vec<Vec<String>> = self
             .partitions
             .iter()
@@ -238,7 +273,7 @@ fn row(number: usize, described: &DescribedPartition) -> Vec<String> {
     };
     let number_or =
         |number: Option<i64>| number.map_or("?".to_owned(), |number| number.to_string());
-    vec![
+    let mut cells = vec![
         number.to_string(),
         partition
             .leader
@@ -252,7 +287,14 @@ fn row(number: usize, described: &DescribedPartition) -> Vec<String> {
                 .offsets
                 .map(|(start, end)| end.saturating_sub(start)),
         ),
-    ]
+    ];
+    if let Some((size_bytes, local_start)) = described.details {
+        cells.extend([
+            size_bytes.map_or("?".to_owned(), |it| format_bytes(it as f64)),
+            number_or(local_start),
+        ]);
+    }
+    cells
 }
 
 #[cfg(test)]
@@ -288,7 +330,11 @@ mod tests {
         let partitions = topic.partitions.iter().cloned().zip(offsets);
         TopicDetails {
             partitions: partitions
-                .map(|(partition, offsets)| DescribedPartition { partition, offsets })
+                .map(|(partition, offsets)| DescribedPartition {
+                    details: None,
+                    partition,
+                    offsets,
+                })
                 .collect(),
             configs: vec![config],
             topic: Arc::new(topic),

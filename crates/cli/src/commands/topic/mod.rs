@@ -9,7 +9,9 @@ mod delete;
 mod describe;
 mod list;
 mod run;
+mod sizes;
 mod statistics;
+mod trim;
 mod two_replicas;
 
 pub(crate) use create::{ReplicaAssignmentArg, parse_assignment};

@@ -2,10 +2,11 @@
 
 use clap::Subcommand;
 
-use super::{alter, analyze, clone, create, delete, describe, list};
+use super::{alter, analyze, clone, create, delete, describe, list, trim};
+use crate::commands::{consume, produce};
 use crate::failure::CommandError;
 
-/// Create, clone, list, describe, analyze, alter and delete topics
+/// Create, clone, list, describe, analyze, alter, trim and delete topics
 #[derive(Debug, Subcommand)]
 pub(crate) enum TopicCommand {
     Create(create::CreateTopicArgs),
@@ -14,7 +15,13 @@ pub(crate) enum TopicCommand {
     Describe(describe::DescribeTopicArgs),
     Analyze(analyze::AnalyzeTopicArgs),
     Alter(alter::AlterTopicArgs),
+    Trim(trim::TrimTopicArgs),
     Delete(delete::DeleteTopicArgs),
+    // Users of rpk look for these two here.
+    #[command(hide = true)]
+    Produce(Box<produce::ProduceArgs>),
+    #[command(hide = true)]
+    Consume(Box<consume::ConsumeArgs>),
 }
 
 impl TopicCommand {
@@ -26,6 +33,9 @@ impl TopicCommand {
             TopicCommand::Describe(describe) => describe.run().await,
             TopicCommand::Analyze(analyze) => analyze.run().await,
             TopicCommand::Alter(alter) => alter.run().await,
+            TopicCommand::Trim(trim) => trim.run().await,
+            TopicCommand::Produce(produce) => Box::pin(produce.run()).await,
+            TopicCommand::Consume(consume) => Box::pin(consume.run()).await,
             TopicCommand::Delete(delete) => delete.run().await,
         }
     }

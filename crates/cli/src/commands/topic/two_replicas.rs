@@ -1,5 +1,16 @@
 //! What users must know about topics with two replicas, on standard error.
 
+/// The controller assigns witnesses a moment after it has changed the replicas.
+pub(super) fn warn_without_witness(topic: &str, brokers: usize) {
+    if brokers <= 2 {
+        return warn(topic);
+    }
+    eprintln!(
+        "warning: {topic} has two replicas and no witness (a third broker that votes in leader elections) yet. \
+         Until it has one, it is unavailable while either replica is down"
+    );
+}
+
 /// With two voters a majority needs both.
 pub(super) fn warn(topic: &str) {
     eprintln!(

@@ -9,13 +9,12 @@ use ottla_dead_letters::{
     CAUSES, DeadLetterLimits, DeadLetterQueue, LetterError, LetterNotice, LetterPlace,
     LetterSelection, parse_place,
 };
-use ottla_platform::clock::{Clock, SystemClock};
 use parking_lot::Mutex;
 
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
-use crate::timestamps::parse_timestamp;
+use crate::times::{TimeArg, parse_time};
 
 const LIMITS: DeadLetterLimits = DeadLetterLimits {
     decompressed_bytes_max: DECOMPRESSED_BYTES_MAX,
@@ -38,11 +37,11 @@ pub(super) struct SelectionArgs {
 
     /// Select only dead letters written at or after this time, such as 2026-11-23T10:00:00Z, 2026-11-23 or -2h
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
-    since: Option<i64>,
+    since: Option<TimeArg>,
 
     /// Select only dead letters written before this time
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
-    until: Option<i64>,
+    until: Option<TimeArg>,
 
     /// Select only dead letters whose record has this key
     #[arg(long, value_name = "KEY")]
@@ -57,17 +56,13 @@ pub(super) struct SelectionArgs {
     limit: Option<u64>,
 }
 
-fn parse_time(text: &str) -> Result<i64, String> {
-    parse_timestamp(text, SystemClock::default().now_ms())
-}
-
 impl SelectionArgs {
     pub(super) fn selection(&self) -> LetterSelection {
         LetterSelection {
             cause: self.cause.clone(),
             reason: self.reason.clone(),
-            since: self.since,
-            until: self.until,
+            since: self.since.as_ref().map(|it| it.announced("--since")),
+            until: self.until.as_ref().map(|it| it.announced("--until")),
             key: self.key.clone(),
             letter: self.letter.clone(),
             limit: self.limit,

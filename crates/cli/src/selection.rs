@@ -5,17 +5,19 @@ use std::collections::BTreeSet;
 use ottla_client::{Client, TopicPartition};
 
 use crate::failure::CommandError;
+use crate::quantities::counted;
+use crate::topic_names::explained;
 
 /// A topic, or some partitions of it.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct TopicSelection {
+pub(crate) struct TopicSelection {
     topic: String,
     /// `None` means all.
     partitions: Option<Vec<i32>>,
 }
 
 impl TopicSelection {
-    pub(super) fn is_whole(&self) -> bool {
+    pub(crate) fn is_whole(&self) -> bool {
         self.partitions.is_none()
     }
 }
@@ -30,7 +32,7 @@ impl From<&TopicPartition> for TopicSelection {
 }
 
 /// Parses a selection. The name of a topic never has a colon.
-pub(super) fn parse_selection(text: &str) -> Result<TopicSelection, String> {
+pub(crate) fn parse_selection(text: &str) -> Result<TopicSelection, String> {
     let (topic, numbers) = match text.split_once(':') {
         Some((topic, numbers)) => (topic, Some(numbers)),
         None => (text, None),
@@ -54,13 +56,16 @@ pub(super) fn parse_selection(text: &str) -> Result<TopicSelection, String> {
 }
 
 /// The partitions that the selections name. All of them exist.
-pub(super) async fn partitions(
+pub(crate) async fn partitions(
     client: &Client,
     selections: &[TopicSelection],
 ) -> Result<BTreeSet<TopicPartition>, CommandError> {
     let mut all = BTreeSet::new();
     for selection in selections {
-        let topic = client.admin().describe_topic(&selection.topic).await?;
+        let topic = match client.admin().describe_topic(&selection.topic).await {
+            Ok(topic) => topic,
+            Err(error) => return Err(explained(client, &selection.topic, error).await.into()),
+        };
         let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
         let numbers = match &selection.partitions {
             Some(numbers) => numbers.clone(),
@@ -68,8 +73,9 @@ pub(super) async fn partitions(
         };
         if let Some(missing) = numbers.iter().find(|&&number| number >= count) {
             return Err(CommandError::Failed(format!(
-                "topic {} has {count} partitions, so partition {missing} does not exist",
-                topic.name
+                "topic {} has {}, so partition {missing} does not exist",
+                topic.name,
+                counted(count, "partition")
             )));
         }
         let named = |number| TopicPartition::new(topic.name.clone(), number);

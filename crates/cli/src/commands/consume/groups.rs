@@ -1,0 +1,130 @@
+//! Reads as a member of a consumer group or of a share group. A record counts as processed once it has been written to
+//! the output.
+
+use ottla_client::consumer::{AcknowledgeType, GroupConsumer, OffsetResetPolicy, ShareConsumer};
+use ottla_client::membership::GroupSubscription;
+use ottla_client::{OffsetSpec, StartFrom, TopicPartition};
+use ottla_protocol::Offset;
+
+use super::end_offsets::EndOffsets;
+use super::printer::RecordPrinter;
+use super::ranges::{ReadLimits, RecordSource};
+use crate::failure::CommandError;
+use crate::interruption::until_interrupted;
+
+/// What the group has not read of these partitions yet.
+pub(super) async fn backlog(
+    source: &RecordSource,
+    group: &str,
+    partitions: &[TopicPartition],
+) -> Result<EndOffsets, CommandError> {
+    let committed = source.client.admin().group_offsets(group).await?;
+    if source.config.offset_reset == OffsetResetPolicy::Latest
+        && partitions.iter().any(|it| !committed.contains_key(it))
+    {
+        eprintln!(
+            "hint: partitions without a committed offset start at the end; to read their records, add --from earliest"
+        );
+    }
+    let firsts = source.offsets(partitions, OffsetSpec::Earliest).await?;
+    let starts = firsts.into_iter().map(|(partition, first)| {
+        let start = match (committed.get(&partition), source.config.offset_reset) {
+            (Some(Ok(it)), _) if it.offset >= first => StartFrom::Offset(it.offset),
+            (_, OffsetResetPolicy::Latest) => StartFrom::Latest,
+            (_, OffsetResetPolicy::Earliest | OffsetResetPolicy::Fail) => StartFrom::Offset(first),
+        };
+        (partition, start)
+    });
+    source
+        .ranges(
+            &starts.collect(),
+            source.offsets(partitions, OffsetSpec::Latest).await?,
+        )
+        .await
+}
+
+pub(super) async fn read_in_group(
+    source: &RecordSource,
+    (group, topics): (&str, Vec<String>),
+    mut ends: Option<EndOffsets>,
+    (limits, printer): (&mut ReadLimits, &mut RecordPrinter),
+) -> Result<(), CommandError> {
+    if ends.as_ref().is_some_and(EndOffsets::are_reached) {
+        return Ok(());
+    }
+    printer.commits = true;
+    let subscription = GroupSubscription::Topics(topics.into_iter().collect());
+    let mut consumer = GroupConsumer::new(
+        &source.client,
+        source.config.clone(),
+        (group, subscription),
+        true,
+    );
+    let reading = async {
+        while limits.remaining() > 0 && ends.as_ref().is_none_or(|it| !it.are_reached()) {
+            let Some(fetched) = limits.wait_for(consumer.next()).await? else {
+                break;
+            };
+            let fetched = fetched.map_err(CommandError::failed)?;
+            // A partition that has reached its end keeps its offset.
+            if let Some(end) = ends
+                .as_ref()
+                .map_or(Some(Offset(i64::MAX)), |it| it.get(&fetched.partition))
+            {
+                let next_offset = limits.print(&fetched, end, printer).await?;
+                consumer.mark_processed(&fetched.partition, next_offset);
+                ends.iter_mut()
+                    .for_each(|it| it.advance(&fetched.partition, next_offset));
+            }
+        }
+        Ok(())
+    };
+    let read = Box::pin(until_interrupted(reading)).await;
+    read.and(consumer.close().await.map_err(CommandError::from))
+}
+
+pub(super) async fn read_in_share_group(
+    source: &RecordSource,
+    (group, topics): (&str, Vec<String>),
+    answer: AcknowledgeType,
+    (limits, printer): (&mut ReadLimits, &mut RecordPrinter),
+) -> Result<(), CommandError> {
+    let mut consumer = ShareConsumer::new(&source.client, group, topics);
+    let reading = async {
+        while limits.remaining() > 0 {
+            let Some(acquired) = limits
+                .wait_for(consumer.next(limits.remaining()))
+                .await?
+                .transpose()?
+            else {
+                break;
+            };
+            let mut count = 0;
+            for (partition, record) in acquired
+                .records()
+                .take(limits.remaining().try_into().unwrap_or(usize::MAX))
+            {
+                printer.print(partition, record).await?;
+                count += 1;
+            }
+            printer.output.flush()?;
+            limits.printed += count as u64;
+            consumer
+                .acknowledge(&acquired, answer, count)
+                .await
+                .map_err(|error| {
+                    CommandError::Failed(format!(
+                        "{error}; the last records that were printed may be delivered again"
+                    ))
+                })?;
+        }
+        Ok(())
+    };
+    let read = Box::pin(until_interrupted(reading)).await;
+    if limits.printed == 0 {
+        eprintln!(
+            "hint: a new share group skips existing records, unless its config share.auto.offset.reset is earliest"
+        );
+    }
+    read.and(consumer.close().await.map_err(CommandError::from))
+}

@@ -1,0 +1,180 @@
+//! Starts reassignments and waits for them.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use clap::Args;
+use ottla_client::Client;
+use ottla_client::admin::{OngoingReassignment, PartitionReassignment};
+use ottla_protocol::NodeId;
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::throttle::Throttle;
+use crate::countdown::Countdown;
+use crate::failure::CommandError;
+use crate::interruption::unless_interrupted;
+use crate::outcomes::report_each;
+use crate::output::Output;
+use crate::quantities::{counted, parse_quantity};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How long the brokers may take to show the new replicas.
+const METADATA_POLLS_MAX: usize = 20;
+
+#[derive(Args, Debug)]
+pub(in crate::commands) struct MoveOptions {
+    /// Limit each broker's traffic for the new replicas to this many bytes per second, such as 50M, until the moves
+    /// are complete
+    #[arg(long, value_name = "BYTES", value_parser = parse_quantity, conflicts_with = "no_wait")]
+    throttle: Option<f64>,
+
+    /// Start the moves and exit, without waiting for them
+    #[arg(long)]
+    no_wait: bool,
+}
+
+impl MoveOptions {
+    pub(in crate::commands) fn print(
+        moves: &[PartitionReassignment],
+        is_json: bool,
+    ) -> Result<(), CommandError> {
+        let print = || {
+            let (mut output, mut rows) = (Output::new(), Vec::new());
+            for PartitionReassignment {
+                topic,
+                partition,
+                replicas,
+            } in moves
+            {
+                if is_json {
+                    output.json(
+                        &json!({"topic": topic, "partition": partition, "replicas": replicas}),
+                    )?;
+                } else {
+                    rows.push(vec![
+                        topic.clone(),
+                        partition.to_string(),
+                        node_list(replicas),
+                    ]);
+                }
+            }
+            output.table(&["TOPIC", ">PARTITION", "NEW REPLICAS"], &rows)?;
+            output.finish()
+        };
+        // A closed output must not end the command as a success.
+        print().map_err(|why| {
+            CommandError::Failed(format!(
+                "cannot print the moves, so none was started: {why}"
+            ))
+        })
+    }
+
+    pub(in crate::commands) async fn execute(
+        &self,
+        client: &Client,
+        moves: &[PartitionReassignment],
+    ) -> Result<(), CommandError> {
+        let count = counted(moves.len(), "partition");
+        if self.no_wait {
+            reassign(client, moves).await?;
+            eprintln!("started to move {count}; `ottla partition moves` shows what is left");
+            return Ok(());
+        }
+        let throttle = self.throttle.map(|_| Throttle::of(&client.view(), moves));
+        let wanted = BTreeSet::from_iter(moves.iter().map(|it| (&*it.topic, it.partition)));
+        let moving = async {
+            if let Some((throttle, rate)) = throttle.as_ref().zip(self.throttle) {
+                throttle.set(client, (rate as u64).max(1)).await?;
+            }
+            // If some moves are rejected, the others still run.
+            let started = reassign(client, moves).await;
+            wait_for_moves(client, |it| wanted.contains(&(&*it.topic, it.partition))).await?;
+            if let Some(throttle) = &throttle {
+                throttle.remove(client).await?;
+            }
+            Ok(started)
+        };
+        let started = Box::pin(unless_interrupted(moving)).await.inspect_err(|_| {
+            let option = if throttle.is_some() { " --remove-throttles" } else { "" };
+            eprintln!("moves that have started go on: run `ottla partition wait{option}`, after `ottla partition cancel` if you want to stop them");
+        })?;
+        started?;
+        check_replicas(client, moves).await?;
+        eprintln!("moved {count}");
+        Ok(())
+    }
+}
+
+pub(super) async fn reassign(
+    client: &Client,
+    moves: &[PartitionReassignment],
+) -> Result<(), CommandError> {
+    if moves.is_empty() {
+        return Ok(());
+    }
+    report_each(client.admin().reassign(moves).await?, |()| Ok(()))
+}
+
+pub(super) async fn wait_for_moves(
+    client: &Client,
+    is_awaited: impl Fn(&OngoingReassignment) -> bool,
+) -> Result<(), CommandError> {
+    let mut progress: Option<(usize, Countdown)> = None;
+    loop {
+        let left = client
+            .admin()
+            .list_reassignments()
+            .await?
+            .iter()
+            .filter(|it| is_awaited(it))
+            .count();
+        if left == 0 {
+            return Ok(());
+        }
+        let (total, countdown) = progress
+            .get_or_insert_with(|| (left, Countdown::start("moving partitions", left as u64)));
+        countdown.set(total.saturating_sub(left) as u64);
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// A move also ends when somebody cancels it.
+async fn check_replicas(
+    client: &Client,
+    moves: &[PartitionReassignment],
+) -> Result<(), CommandError> {
+    let mut polls = 0;
+    loop {
+        let topics = client.admin().list_topics().await?;
+        let replicas_of = |it: &PartitionReassignment| {
+            let topic = &topics[topics
+                .binary_search_by(|topic| (*topic.name).cmp(&it.topic))
+                .ok()?];
+            Some(
+                &topic
+                    .partitions
+                    .get(usize::try_from(it.partition).ok()?)?
+                    .replicas,
+            )
+        };
+        match moves
+            .iter()
+            .find(|it| replicas_of(it) != Some(&it.replicas))
+        {
+            None => return Ok(()),
+            Some(it) if polls == METADATA_POLLS_MAX => {
+                return Err(CommandError::Failed(format!(
+                    "the move of {}-{} was canceled or replaced by another one",
+                    it.topic, it.partition
+                )));
+            }
+            Some(_) => polls += 1,
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+pub(super) fn node_list(nodes: &[NodeId]) -> String {
+    Vec::from_iter(nodes.iter().map(NodeId::to_string)).join(",")
+}
