@@ -29,6 +29,7 @@ fn rules() -> CheckRules {
         compacted: false,
         recompress: None,
         zstd_allowed: true,
+        commands: Default::default(),
     }
 }
 

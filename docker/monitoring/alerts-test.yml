@@ -224,6 +224,25 @@ tests:
               runbook: docs/alerts.md#ottlagrouplagging
   - interval: 1m
     input_series:
+      - { series: 'ottla_job_partitions{job_name="a", state="waiting"}', values: 1+0x30 }
+      - { series: 'ottla_job_partitions{job_name="c", state="running"}', values: 1+0x30 }
+      - { series: 'ottla_job_late_seconds{job_name="b"}', values: 0+60x30 }
+      - { series: 'ottla_job_late_seconds{job_name="c"}', values: 1+0x30 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: OttlaJobStalled }
+      - eval_time: 25m
+        alertname: OttlaJobStalled
+        exp_alerts:
+          - exp_labels: { severity: warning, job_name: a }
+            exp_annotations:
+              summary: "Job a is not delivering its records."
+              runbook: docs/alerts.md#ottlajobstalled
+          - exp_labels: { severity: warning, job_name: b }
+            exp_annotations:
+              summary: "Job b is not delivering its records."
+              runbook: docs/alerts.md#ottlajobstalled
+  - interval: 1m
+    input_series:
       - { series: 'ottla_tls_certificate_expiry_timestamp_seconds{instance="b1", listener="SSL"}', values: 86400+0x30 }
       - { series: 'ottla_tls_certificate_expiry_timestamp_seconds{instance="b2", listener="SSL"}', values: 8640000+0x30 }
     alert_rule_test:

@@ -112,6 +112,13 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} is more than ten minutes behind on topic {{ $labels.topic }}."
           runbook: docs/alerts.md#ottlagrouplagging
+      - alert: OttlaJobStalled
+        expr: max by (job, job_name) (ottla_job_partitions{state="waiting"}) > 0 or max by (job, job_name) (ottla_job_late_seconds) > 60
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Job {{ $labels.job_name }} is not delivering its records."
+          runbook: docs/alerts.md#ottlajobstalled
       - alert: OttlaCertificateExpiring
         expr: ottla_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }

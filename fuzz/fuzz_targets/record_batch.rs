@@ -33,6 +33,7 @@ fn rules(choice: u8) -> CheckRules {
         compacted: choice & 4 != 0,
         recompress: recompress[usize::from(choice >> 3) % recompress.len()],
         zstd_allowed: choice & 32 == 0,
+        commands: Default::default(),
     }
 }
 

@@ -19,6 +19,9 @@ mod dump;
 mod files;
 mod groups;
 mod health;
+mod job_backups;
+mod job_broker;
+mod jobs;
 mod kafka_quorum;
 mod kafka_tool_names;
 mod log_dirs;
@@ -30,6 +33,7 @@ mod records;
 mod recovery;
 mod recovery_with_store;
 mod redrive;
+mod retries;
 pub(crate) mod run;
 mod schemas;
 mod secured;
@@ -91,5 +95,8 @@ pub(crate) fn suite() -> Suite {
     tiered_ownership::add(&mut suite);
     tiered_topic_restore::add(&mut suite);
     clones::add(&mut suite);
+    jobs::add(&mut suite);
+    retries::add(&mut suite);
+    job_backups::add(&mut suite);
     suite
 }

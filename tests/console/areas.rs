@@ -69,6 +69,10 @@ pub(crate) fn dead_letters() {
     browse("dead_letters", &[&broker]);
 }
 
+pub(crate) fn jobs() {
+    browse("jobs", &[&start(secured())]);
+}
+
 pub(crate) fn charts() {
     let settings = secured()
         .with("ottla.group.lag.interval.ms", "1000")

@@ -32,6 +32,7 @@ impl<'a> RouteRule<'a> {
             ("{subject}", "payroll-value"),
             ("{topic}", "payroll"),
             ("{group}", "accounting"),
+            ("{job}", "forward.later"),
             ("{instance}", "reader"),
             ("{user}", "admin"),
             ("{context}", "other"),
@@ -141,6 +142,10 @@ fn every_route_of_the_http_port_obeys_its_permission_rule() {
     administer(
         &broker,
         "group reset-offsets accounting --topic payroll --to latest --execute",
+    );
+    administer(
+        &broker,
+        "topic create later --config ottla.forward.to=payroll",
     );
     admin.succeed("POST /consumers/accounting", &json!({"name": "reader"}));
     let schema = admin.get("/schemas/ids/3");

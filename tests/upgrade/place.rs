@@ -38,6 +38,8 @@ pub(crate) const STOPPED: &str = "stopped.tar.gz";
 pub(crate) const KILLED: &str = "killed.tar.gz";
 /// The archive of a backup and of the exported schemas.
 pub(crate) const BACKUP: &str = "backup.tar.gz";
+/// The archive of a killed broker with jobs, and of its backup.
+pub(crate) const JOBS: &str = "jobs.tar.gz";
 
 /// The log directories in an archive that has several.
 pub(crate) const DIRECTORIES: [&str; 2] = ["first", "second"];

@@ -3,7 +3,8 @@
 
 use std::path::Path;
 
-use crate::upgrade::features::{accounts, backup, broker, groups, queue, store};
+use crate::upgrade::features::commands::ottla;
+use crate::upgrade::features::{accounts, backup, broker, groups, jobs, queue, store};
 use crate::upgrade::{contents, place, tiered};
 use ottla_tests::{Suite, standalone_cases};
 
@@ -13,6 +14,7 @@ pub(super) fn add(suite: &mut Suite) {
         the_data_of_a_released_broker_that_was_killed_is_complete,
         a_cluster_is_restored_from_the_object_store_of_a_release,
         a_cluster_is_restored_from_the_backup_of_a_release,
+        the_jobs_of_a_release_continue_from_its_data_and_from_its_backup,
     );
 }
 
@@ -55,11 +57,24 @@ fn a_cluster_is_restored_from_the_backup_of_a_release() {
     });
 }
 
+fn the_jobs_of_a_release_continue_from_its_data_and_from_its_backup() {
+    for_each_release(place::JOBS, |directory| {
+        jobs::check(&broker::start(place::settings(&directory.join(jobs::DATA))));
+        let restored = broker::start(place::settings(&directory.join("restored")));
+        ottla(&restored, "restore")
+            .arg(directory.join(jobs::BACKUP))
+            .succeed();
+        jobs::check(&restored);
+    });
+}
+
 /// Calls `check` with a directory into which this archive of a release is unpacked.
 fn for_each_release(archive: &str, check: impl Fn(&Path)) {
-    for release in place::releases() {
+    let archives = place::releases().into_iter().map(|it| it.join(archive));
+    let archives = Vec::from_iter(archives.filter(|it| it.exists()));
+    assert!(!archives.is_empty());
+    for archive in archives {
         let directory = tempfile::tempdir().expect("a temporary directory can be created");
-        let archive = release.join(archive);
         eprintln!("{}", archive.display());
         place::unpack(&archive, directory.path());
         check(directory.path());

@@ -30,6 +30,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &["ottla-statemachine", "ottla-protocol"],
     ),
     ("ottla-share", &["ottla-statemachine", "ottla-protocol"]),
+    ("ottla-jobs", &["ottla-share", "ottla-protocol"]),
     ("ottla-storage", &["ottla-platform", "ottla-protocol"]),
     (
         "ottla-replication",
@@ -63,6 +64,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "ottla-dead-letters",
         &[
             "ottla-client",
+            "ottla-jobs",
             "ottla-share",
             "ottla-protocol",
             "ottla-platform",
@@ -113,6 +115,21 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "ottla-job-runner",
+        &[
+            "ottla-service",
+            "ottla-broker-state",
+            "ottla-network",
+            "ottla-metadata",
+            "ottla-jobs",
+            "ottla-client",
+            "ottla-replication",
+            "ottla-storage",
+            "ottla-platform",
+            "ottla-protocol",
+        ],
+    ),
+    (
         "ottla-http",
         &[
             "ottla-service",
@@ -136,6 +153,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-network",
             "ottla-schema",
             "ottla-tiering",
+            "ottla-jobs",
             "ottla-config",
             "ottla-security",
             "ottla-replication",
@@ -155,6 +173,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     // Services are above the broker, so that the simulator does not compile them.
     ("ottla-http", &["ottla-cli"]),
+    ("ottla-job-runner", &["ottla-cli", "ottla-sim"]),
     ("openraft", &["ottla-replication"]),
     ("openraft-rt", &["ottla-replication"]),
     ("openraft-rt-tokio", &["ottla-replication"]),
@@ -175,6 +194,7 @@ const PURE: &[&str] = &[
     "ottla-coordinator",
     "ottla-transactions",
     "ottla-share",
+    "ottla-jobs",
     "ottla-schema",
 ];
 

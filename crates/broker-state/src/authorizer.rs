@@ -189,6 +189,7 @@ mod tests {
             principal: Principal::anonymous(),
             groups: Default::default(),
             may_delegate: false,
+            is_job: false,
             software: Default::default(),
         }
     }

@@ -25,6 +25,7 @@ use crate::dynamic_config::DynamicConfig;
 use crate::fetch_session::FetchSessionCache;
 use crate::groups::TopologyDescriptions;
 use crate::groups::{GroupShards, LagMeter, PatternResolver};
+use crate::jobs::{JobBoard, reserved_verdict};
 use crate::loggers::Loggers;
 use crate::metadata_cache::MetadataCache;
 use crate::metadata_runner::MetadataHandle;
@@ -70,6 +71,8 @@ pub struct BrokerContext {
     pub topology_descriptions: TopologyDescriptions,
     /// The share coordinators on this broker.
     pub share_coordinators: Arc<ShareShards>,
+    /// The cluster's time, and the status of the jobs on this broker.
+    pub jobs: JobBoard,
     /// The sessions and locks of share groups.
     pub share: ShareManager,
     /// The transaction coordinators on this broker.
@@ -168,7 +171,8 @@ impl RequestContext<'_> {
 
     /// Whether the client may perform the operation on the resource. A rejection is audited.
     pub fn is_authorized(&self, operation: Operation, resource: AclResource<'_>) -> bool {
-        self.is_authorized_by_any(&[(operation, resource)])
+        reserved_verdict(self, operation, resource)
+            .unwrap_or_else(|| self.is_authorized_by_any(&[(operation, resource)]))
     }
 
     /// Whether the client may do one of these, any of which is enough. A rejection is audited, with the last one.

@@ -82,6 +82,7 @@ pub fn append_error(error: &AppendError) -> ErrorCode {
             Rejection::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
             Rejection::TransactionOpen { .. } => ErrorCode::InvalidTxnState,
             Rejection::StaleCoordinatorEpoch { .. } => ErrorCode::TransactionCoordinatorFenced,
+            Rejection::UnexpectedOffset { .. } => ErrorCode::InvalidUpdateVersion,
             // The log end offset moved before a conditional append: clients should retry.
             Rejection::ConditionFailed => ErrorCode::NotLeaderOrFollower,
         },

@@ -40,6 +40,7 @@ pub mod errors;
 pub mod fetch_session;
 pub mod groups;
 pub mod internal_topics;
+pub mod jobs;
 pub mod leader;
 pub mod limits;
 pub mod loggers;

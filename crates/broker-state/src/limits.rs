@@ -130,11 +130,11 @@ pub const SHARE_PARTITION_IDLE_MS: i64 = 300_000;
 pub const SHARE_RETRY_BACKOFF: Duration = Duration::from_millis(20);
 
 /// How long the initialization, deletion or description of share partitions is tried. With one more write it has to
-/// end before the group coordinator hands a job out again.
-pub const SHARE_JOB_TIMEOUT: Duration = Duration::from_secs(9);
+/// end before the group coordinator hands a task out again.
+pub const SHARE_TASK_TIMEOUT: Duration = Duration::from_secs(9);
 
 /// Share partitions that one of those works on concurrently.
-pub const SHARE_JOB_OPERATIONS_AT_ONCE_MAX: usize = 64;
+pub const SHARE_TASK_OPERATIONS_AT_ONCE_MAX: usize = 64;
 
 /// Requests about share groups that wait for other brokers: fewer than a connection takes, so that votes get through.
 pub const SHARE_PEER_REQUESTS_MAX: usize = 256;

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_jobs::retry::RetryPolicy;
 use ottla_metadata::config::{
-    ThrottledReplicas, TopicCompression as Stored, TopicConfig, TopicFlushMode,
+    Forwarding, ThrottledReplicas, TopicCompression as Stored, TopicConfig, TopicFlushMode,
     TopicTimestampType as Stamped,
 };
 use ottla_protocol::NodeId;
+use ottla_protocol::records::commands::CommandKinds;
 use ottla_protocol::records::{CheckRules, Compression, TimestampType};
 use ottla_replication::{PartitionThrottle, ReplicaSelection};
 use ottla_storage::{FlushPolicy, LogConfig, Retention, TieringConfig};
@@ -24,7 +26,14 @@ pub struct TopicSettings {
 
 impl TopicSettings {
     /// Combines the topic's configuration with settings that only the broker has.
-    pub fn new(config: TopicConfig, producer_expiration: Duration) -> Self {
+    pub fn new(mut config: TopicConfig, producer_expiration: Duration) -> Self {
+        if let Some(forwarding) = &config.forwarding {
+            // The timestamps are due times, whatever the broker's defaults have become.
+            config.message_timestamp_type = Stamped::CreateTime;
+            config.message_timestamp_after_max_ms = forwarding.delay_max_ms;
+            (config.min_compaction_lag_ms, config.max_compaction_lag_ms) = (0, i64::MAX);
+            config.cleanup.compact = false;
+        }
         let log_config = log_config(&config, producer_expiration);
         let recompress = recompress(config.compression);
         TopicSettings {
@@ -74,7 +83,31 @@ impl TopicSettings {
             compacted: config.cleanup.compact,
             recompress: self.recompress,
             zstd_allowed,
+            commands: CommandKinds {
+                delay: config.forwarding.is_some(),
+                expected_offsets: config.expected_offsets,
+            },
         }
+    }
+
+    /// `None` if the topic is not a waiting topic.
+    pub fn forwarding(&self) -> Option<&Forwarding> {
+        self.config.forwarding.as_ref()
+    }
+
+    /// `None` if the topic is not a retry topic.
+    pub fn retry_policy(&self) -> Option<RetryPolicy> {
+        let forwarding = self.forwarding().filter(|it| it.attempts > 0)?;
+        Some(RetryPolicy {
+            attempts: forwarding.attempts,
+            backoff_ms: forwarding.backoff_ms,
+            backoff_max_ms: forwarding.backoff_max_ms,
+        })
+    }
+
+    /// Whether the topic accepts command headers.
+    pub fn has_commands(&self) -> bool {
+        self.config.expected_offsets || self.config.forwarding.is_some()
     }
 
     /// The replicas of a partition whose replication is throttled while they are not in sync (KIP-73).
@@ -127,7 +160,8 @@ fn log_config(config: &TopicConfig, producer_expiration: Duration) -> LogConfig 
         retention_bytes: u64::try_from(config.retention_bytes)
             .ok()
             .filter(|_| retained),
-        compact: config.cleanup.compact,
+        compact: config.cleanup.compact
+            || config.forwarding.as_ref().is_some_and(|it| it.is_by_key),
         min_cleanable_dirty_ratio: config.min_cleanable_dirty_ratio,
         min_compaction_lag_ms: config.min_compaction_lag_ms,
         max_compaction_lag_ms: config.max_compaction_lag_ms,
@@ -144,6 +178,8 @@ fn log_config(config: &TopicConfig, producer_expiration: Duration) -> LogConfig 
         producer_id_expiration_ms: i64::try_from(producer_expiration.as_millis())
             .unwrap_or(i64::MAX),
         may_use_reserve: false,
+        is_waiting: config.forwarding.is_some(),
+        has_key_index: config.has_key_index(),
         tiering: config.remote_storage_enable.then(|| tiering_config(config)),
     }
 }

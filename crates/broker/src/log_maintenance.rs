@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::groups::LagMeter;
+use ottla_broker_state::jobs::maintain_runs;
 use ottla_broker_state::limits::{LOG_DIR_MAINTENANCE_INTERVAL, RETENTION_CONCURRENCY_MAX};
 use ottla_broker_state::partitions::ReplicaManager;
 use ottla_config::{Config, LagLimits};
@@ -45,6 +46,10 @@ impl LogMaintenance {
         let mut tasks = vec![
             tokio::spawn(settings),
             tokio::spawn(retention),
+            tokio::spawn(maintain_runs(
+                Arc::clone(&broker.metadata_cache),
+                Arc::clone(&broker.partitions),
+            )),
             tokio::spawn(compact(cleaner, Arc::clone(&broker.partitions))),
         ];
         for directory in broker.directories.iter() {

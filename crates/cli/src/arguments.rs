@@ -9,8 +9,8 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
     acl, apply, backup, cluster, completions, config, consume, dev, doctor, dump, group, health,
-    man, partition, perf, plan, produce, profile, quota, recover, restore, role, schema, serve,
-    store, token, topic, transaction, user,
+    job, man, partition, perf, plan, produce, profile, quota, recover, restore, role, schema,
+    serve, store, token, topic, transaction, user,
 };
 use crate::sourced::{Sourced, SourcedParser};
 use crate::version::version;
@@ -52,6 +52,10 @@ pub(crate) enum OttlaCommand {
     Group(group::GroupCommand),
     #[command(subcommand)]
     Transaction(transaction::TransactionCommand),
+    #[command(subcommand)]
+    Job(job::JobCommand),
+    #[command(subcommand)]
+    Retry(job::RetryCommand),
     #[command(subcommand)]
     Config(config::ConfigCommand),
     #[command(subcommand)]

@@ -78,7 +78,13 @@ pub(crate) fn parse_config(text: &str) -> Result<Property, String> {
 /// Prints the known topic config that is most similar to each unknown one, after the broker has rejected a request.
 pub(crate) fn suggest_topic_configs<'a>(names: impl IntoIterator<Item = &'a String>) {
     for name in names.into_iter().filter(|it| topic_key(it).is_none()) {
-        if let Some(known) = most_similar(name, TOPIC_KEYS.iter().map(|it| it.name)) {
+        if let Some(known) = most_similar(
+            name,
+            TOPIC_KEYS
+                .iter()
+                .map(|it| it.name)
+                .filter(|it| *it != ottla_metadata::config::JOB_PRINCIPAL),
+        ) {
             eprintln!(
                 "hint: there is no topic config {}; did you mean {known}?",
                 escaped(name)

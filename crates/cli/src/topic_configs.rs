@@ -1,11 +1,12 @@
 //! The topics of users as they would be created again: partitions, replicas, and the configs that they override.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::admin::{
     AlterConfigOp, ConfigEntry, ConfigOperation, ConfigResource, ConfigSource,
 };
 use ottla_client::{Client, ClientError};
+use ottla_metadata::config::forwarding_targets;
 use ottla_protocol::ErrorCode;
 
 /// Reassignments set and remove these. They name brokers, and are no part of a topic's definition.
@@ -64,6 +65,25 @@ pub(crate) fn values_from(entries: &[ConfigEntry], source: ConfigSource) -> Conf
     let own = entries.iter().filter(|entry| entry.source == source);
     own.filter_map(|entry| Some((entry.name.clone(), entry.value.clone()?)))
         .collect()
+}
+
+/// How often a record of this topic is forwarded at most. Sorted by this, targets come before their sources.
+pub(crate) fn forwarding_steps<'a>(
+    topic: &'a str,
+    configs_of: impl Fn(&str) -> Option<&'a ConfigValues>,
+) -> usize {
+    let (mut reached, mut seen, mut steps) = (BTreeSet::from([topic]), BTreeSet::new(), 0);
+    // The second condition ends a cycle.
+    while !reached.is_empty() && steps <= seen.len() {
+        seen.extend(reached.iter().copied());
+        reached = reached
+            .into_iter()
+            .filter_map(&configs_of)
+            .flat_map(forwarding_targets)
+            .collect();
+        steps += 1;
+    }
+    steps - 1
 }
 
 /// Sets a config, or without a value unsets it.

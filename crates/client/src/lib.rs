@@ -1,7 +1,7 @@
 //! A small Kafka client for the command line, the console, tests and benchmarks.
 //!
 //! The client works with Ottla and with Apache Kafka. It is not intended for applications: it joins groups only
-//! with the consumer and share protocols, and does not support transactions. The modules, in reading order:
+//! with the consumer and share protocols, and its transactions are only those that jobs need. The modules, in reading order:
 //!
 //! - [`address`], [`config`], [`error`] and [`limits`] define shared types, settings and limits.
 //! - [`security`] sets up TLS and SASL.
@@ -13,6 +13,7 @@
 //! - [`offsets`] computes the lag of groups and resets their offsets.
 //! - [`text`] converts times, sizes and names to and from readable text.
 //! - [`producer`] sends records.
+//! - [`transaction`] writes batches and an offset atomically.
 //! - [`consumer`] reads records.
 //! - [`membership`] joins a consumer group and maintains the membership.
 //!
@@ -60,6 +61,7 @@ pub mod partition;
 pub mod producer;
 pub mod security;
 pub mod text;
+pub mod transaction;
 mod wire;
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use ottla_client::TopicPartition;
+use ottla_jobs::retry::{ATTEMPT, RETURN_TO};
 use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
 use ottla_share::dead_letter as header;
@@ -44,6 +45,8 @@ pub struct Letter {
     pub cause: String,
     pub reason: String,
     pub deliveries: Option<u32>,
+    /// In the letter of a job, the topic that the record was on its way to.
+    pub return_to: Option<String>,
     /// The letter itself, without the headers that the broker has added.
     pub record: Record,
 }
@@ -65,6 +68,13 @@ impl Letter {
             Some(header::REJECTED_MESSAGE) => "rejected",
             _ => "unknown",
         });
+        let return_to = text(RETURN_TO).filter(is_name).map(str::to_owned);
+        // A record that is redriven has all its attempts again.
+        let of_job: &[&str] = if return_to.is_some() {
+            &[RETURN_TO, ATTEMPT]
+        } else {
+            &[]
+        };
         Some(Letter {
             place: LetterPlace(partition, record.offset),
             partition: TopicPartition::new(
@@ -85,10 +95,14 @@ impl Letter {
                 .unwrap_or_default()
                 .to_owned(),
             deliveries: text(header::DELIVERY_COUNT).and_then(|it| it.parse().ok()),
+            return_to,
             record: {
-                record
-                    .headers
-                    .retain(|it| !header::HEADERS.iter().any(|own| it.key == own.as_bytes()));
+                record.headers.retain(|it| {
+                    !header::HEADERS
+                        .iter()
+                        .chain(of_job)
+                        .any(|own| it.key == own.as_bytes())
+                });
                 record
             },
         })

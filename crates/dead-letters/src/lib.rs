@@ -1,4 +1,4 @@
-//! Lists, redrives and discards dead letters, which are the records that a share group could not process.
+//! Lists, redrives and discards dead letters, which are the records that a group could not process or a job could not deliver.
 //!
 //! The command line and the console use this crate. It does all its work through ordinary client requests.
 //!

@@ -7,6 +7,7 @@ use ottla_client::admin::ConfigResource;
 use ottla_client::cluster::TopicMetadata;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_protocol::Offset;
+use ottla_protocol::jobs::{FORWARD_DEAD_TO, FORWARD_PREFIX, ID_PREFIX, forwarded_topic};
 use ottla_protocol::records::Record;
 
 use crate::account::{LetterState, RecordSet, name_of};
@@ -101,20 +102,7 @@ impl DeadLetterQueue {
         limits: DeadLetterLimits,
         notify: impl Fn(LetterNotice) + Send + Sync + 'static,
     ) -> Result<DeadLetterQueue, LetterError> {
-        let configs = client
-            .admin()
-            .describe_configs(&ConfigResource::Group(group.to_owned()), false)
-            .await?;
-        let topic = configs
-            .into_iter()
-            .find(|it| it.name == TOPIC_CONFIG)
-            .and_then(|it| it.value);
-        let topic = topic.filter(|it| !it.is_empty()).ok_or_else(|| {
-            let command = format!("ottla config alter group {group} --set {TOPIC_CONFIG}=dlq.NAME");
-            LetterError::Failed(format!(
-                "group {group} has no dead-letter topic: set one with `{command}`"
-            ))
-        })?;
+        let topic = topic_of(&client, group).await?;
         let mut ends = Vec::new();
         let described = client.admin().describe_topic(&topic).await?;
         for number in (0..).take(described.partitions.len()) {
@@ -241,6 +229,35 @@ impl DeadLetterQueue {
         self.readers.truncate(self.limits.readers_max);
         record
     }
+}
+
+/// The dead-letter topic of a group.
+async fn topic_of(client: &Client, group: &str) -> Result<String, LetterError> {
+    let (topic, command) = if let Some(source) = forwarded_topic(group) {
+        let found = client.admin().waiting_topic(source).await?;
+        (
+            found.and_then(|it| it.dead_letter_topic().map(str::to_owned)),
+            format!("topic {source} --set {FORWARD_DEAD_TO}"),
+        )
+    } else {
+        let configs = client
+            .admin()
+            .describe_configs(&ConfigResource::Group(group.to_owned()), false)
+            .await?;
+        (
+            configs
+                .into_iter()
+                .find(|it| it.name == TOPIC_CONFIG)
+                .and_then(|it| it.value),
+            format!("group {group} --set {TOPIC_CONFIG}"),
+        )
+    };
+    topic.filter(|it| !it.is_empty()).ok_or_else(|| {
+        if group.starts_with(FORWARD_PREFIX) {
+            return LetterError::Failed(format!("group {group} has no dead-letter topic: for the job with this name, use the group {ID_PREFIX}{group}"));
+        }
+        LetterError::Failed(format!("group {group} has no dead-letter topic: set one with `ottla config alter {command}=dlq.NAME`"))
+    })
 }
 
 impl LetterScan<'_> {

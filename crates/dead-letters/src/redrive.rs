@@ -57,6 +57,7 @@ pub struct Redrive<'a> {
     /// Whoever may write to the dead-letter topic can name any topic in a letter. So only these topics are read or
     /// written on the strength of a letter.
     trusted: BTreeSet<String>,
+    has_looked_for_jobs: bool,
     /// As planned: the number of letters by the topic that their records come from.
     pub sources: BTreeMap<String, usize>,
     producer: Option<ProducerStamp>,
@@ -74,6 +75,7 @@ impl<'a> Redrive<'a> {
             queue,
             targets: BTreeMap::new(),
             trusted: options.trusted_topics.iter().cloned().collect(),
+            has_looked_for_jobs: false,
             sources: BTreeMap::new(),
             producer: None,
             sequences: BTreeMap::new(),
@@ -104,6 +106,7 @@ impl<'a> Redrive<'a> {
             Ok(offsets) => self
                 .trusted
                 .extend(offsets.into_keys().map(|it| it.topic.to_string())),
+            Err(_) if self.trust_jobs().await => {}
             Err(error) => self.queue.notify(LetterNotice::Warning(format!(
                 "cannot check which topics the group has consumed: {error}"
             ))),
@@ -111,6 +114,9 @@ impl<'a> Redrive<'a> {
         let mut counts = BTreeMap::new();
         for claim in self.queue.ledger.account.pending() {
             *counts.entry(claim.topic.clone()).or_default() += claim.letters.len();
+        }
+        if !counts.is_empty() {
+            self.trust_jobs().await;
         }
         let mut scan = self
             .queue
@@ -137,13 +143,50 @@ impl<'a> Redrive<'a> {
         Ok(counts)
     }
 
+    /// Trusts the sources and targets of the jobs that write to this dead-letter topic, because whoever configured such
+    /// a job had permission for both. Returns whether it has found any; it looks only once.
+    async fn trust_jobs(&mut self) -> bool {
+        if std::mem::replace(&mut self.has_looked_for_jobs, true) {
+            return false;
+        }
+        let mut sources = self
+            .queue
+            .client
+            .admin()
+            .waiting_topics()
+            .await
+            .unwrap_or_default();
+        sources.retain(|it| it.dead_letter_topic() == Some(&self.queue.topic));
+        self.trusted.extend(
+            sources
+                .iter()
+                .flat_map(|it| [it.name.to_string(), it.target().to_owned()]),
+        );
+        !sources.is_empty()
+    }
+
     /// The record of a letter and where it goes, or why it cannot be redriven.
     async fn route(
         &mut self,
         letter: &Letter,
     ) -> Result<Result<(TopicPartition, Record), String>, LetterError> {
-        if !self.trusted.contains(&*letter.partition.topic) {
-            return Ok(Err(claims::untrusted(&letter.partition.topic)));
+        if letter.return_to.is_some() {
+            self.trust_jobs().await;
+        }
+        let home = letter
+            .return_to
+            .as_deref()
+            .unwrap_or(&letter.partition.topic);
+        let named = [
+            Some(&*letter.partition.topic),
+            self.options.to.is_none().then_some(home),
+        ];
+        if let Some(topic) = named
+            .into_iter()
+            .flatten()
+            .find(|it| !self.trusted.contains(*it))
+        {
+            return Ok(Err(claims::untrusted(topic)));
         }
         let Some(record) = self.queue.record_of(letter).await? else {
             return Ok(Err(
@@ -151,11 +194,7 @@ impl<'a> Redrive<'a> {
                     .to_owned(),
             ));
         };
-        let name = self
-            .options
-            .to
-            .as_deref()
-            .unwrap_or(&letter.partition.topic);
+        let name = self.options.to.as_deref().unwrap_or(home);
         if self.queue.is_own_topic(name) {
             return Ok(Err(
                 "the target topic stores the group's dead letters or their status; choose \

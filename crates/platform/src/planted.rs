@@ -58,6 +58,20 @@ pub enum PlantedBug {
     ReplayRestoresTruncated,
     /// Corruption in the middle of the write-ahead log is taken for its end.
     WalDamageIgnored,
+    /// A job commits its position after the transaction with its output.
+    PositionAfterTransaction,
+    /// Consumers with `read_uncommitted` see the aborted output of jobs.
+    JobOutputVisible,
+    /// Retention deletes records that a job has seen but not delivered.
+    PendingRecordsExpire,
+    /// A job looks for cancellations without confirming that its broker is the leader.
+    CancelWithoutLeadership,
+    /// Expected offsets are checked before duplicates are recognized.
+    ExpectedBeforeDuplicate,
+    /// The newest record of a key is looked for only in memory.
+    KeyRunsIgnored,
+    /// Runs cover uncommitted records, and stay when these are truncated.
+    RunsSurviveTruncation,
 }
 
 impl PlantedBug {
@@ -80,7 +94,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 26] = [
+        pub const ALL: [PlantedBug; 33] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -107,6 +121,13 @@ mod sim {
             PlantedBug::WalReusedEarly,
             PlantedBug::ReplayRestoresTruncated,
             PlantedBug::WalDamageIgnored,
+            PlantedBug::PositionAfterTransaction,
+            PlantedBug::JobOutputVisible,
+            PlantedBug::PendingRecordsExpire,
+            PlantedBug::CancelWithoutLeadership,
+            PlantedBug::ExpectedBeforeDuplicate,
+            PlantedBug::KeyRunsIgnored,
+            PlantedBug::RunsSurviveTruncation,
         ];
 
         /// Whether it is active.
@@ -148,6 +169,13 @@ mod sim {
                 PlantedBug::WalReusedEarly => "wal-reused-early",
                 PlantedBug::ReplayRestoresTruncated => "replay-restores-truncated",
                 PlantedBug::WalDamageIgnored => "wal-damage-ignored",
+                PlantedBug::PositionAfterTransaction => "position-after-transaction",
+                PlantedBug::JobOutputVisible => "job-output-visible",
+                PlantedBug::PendingRecordsExpire => "pending-records-expire",
+                PlantedBug::CancelWithoutLeadership => "cancel-without-leadership",
+                PlantedBug::ExpectedBeforeDuplicate => "expected-before-duplicate",
+                PlantedBug::KeyRunsIgnored => "key-runs-ignored",
+                PlantedBug::RunsSurviveTruncation => "runs-survive-truncation",
             }
         }
     }

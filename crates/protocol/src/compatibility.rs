@@ -39,7 +39,10 @@ operators, see [Moving from Kafka](moving-from-kafka.md).
   Ottla returns a specific error code where Kafka returns UNKNOWN_SERVER_ERROR.
 - **The client telemetry APIs are always advertised.** Kafka advertises them only if a plug-in receives the metrics. As
   a result, librdkafka clients log a harmless message about their telemetry instance id.
-- **Dead letters have three additional headers:** `ottla-cause`, `ottla-reason` and `ottla-source`.
+- **Dead letters have additional headers:** `ottla-cause`, `ottla-reason`, `ottla-source`, and in those of jobs `ottla-return-to`.
+- **Some headers and IDs are reserved** for [delayed records](delayed-records.md) and [expected offsets](expected-offsets.md):
+  `ottla-delay-ms`, `ottla-expected-offset`, `ottla-expected-key-offset`, and group IDs and transactional IDs that begin
+  with `ottla.job.`. Even with `read_uncommitted`, consumers see only the committed records of jobs.
 - **Admin clients cannot connect to controllers,** because the controller listener serves no clients. Use `bootstrap.servers`
   instead of `bootstrap.controllers`.
 - **Dynamic changes to settings that Ottla does not have are rejected.** Examples are the broker setting

@@ -135,7 +135,7 @@ impl Cleaner {
         let mut dirtiest: Option<(Partition, CompactionNeed)> = None;
         let mut most: f64 = 0.0;
         for partition in partitions {
-            if !partition.log().is_compacted() || self.is_busy(&partition) {
+            if !partition.log().is_cleaned() || self.is_busy(&partition) {
                 continue;
             }
             let of = partition.clone();

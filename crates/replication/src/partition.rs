@@ -39,8 +39,10 @@ pub struct Partition {
 /// Which records a consumer may read (KIP-98).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FetchIsolation {
-    /// All committed records.
+    /// All committed records. Only the broker's own readers use it.
     ReadUncommitted,
+    /// What `read_uncommitted` means for clients: the same without the open and aborted transactions of jobs.
+    Visible,
     /// Records below the last stable offset, with a list of the aborted transactions.
     ReadCommitted,
 }
@@ -52,6 +54,8 @@ pub struct Watermarks {
     pub log_start_offset: Offset,
     /// Records below belong to no open transaction.
     pub last_stable_offset: Offset,
+    /// Records below belong to no open transaction of a job.
+    pub visible_end: Offset,
     /// Records below are committed.
     pub high_watermark: Offset,
     /// Offset of the next record.
@@ -170,14 +174,12 @@ impl Partition {
             log_end_offset,
             ..
         } = self.state.log.state();
+        let (last_stable_offset, visible_end) = self.state.log.stable_offsets(high_watermark);
         Watermarks {
             log_start_offset,
             // A transaction may have begun with records that have been deleted.
-            last_stable_offset: self
-                .state
-                .log
-                .last_stable_offset(high_watermark)
-                .max(log_start_offset),
+            last_stable_offset: last_stable_offset.max(log_start_offset),
+            visible_end: visible_end.max(log_start_offset),
             high_watermark: high_watermark.max(log_start_offset),
             log_end_offset,
         }
@@ -239,7 +241,7 @@ impl Partition {
         min_one: bool,
         isolation: FetchIsolation,
     ) -> Result<ReadData, ReadError> {
-        self.read_visible(isolation, |log, below| {
+        self.read_visible(isolation, true, |log, below| {
             log.read(offset, max_bytes, min_one, below)
         })
     }
@@ -255,7 +257,7 @@ impl Partition {
         min_one: bool,
         isolation: FetchIsolation,
     ) -> Result<ReadData, ReadError> {
-        self.read_visible(isolation, |log, below| {
+        self.read_visible(isolation, false, |log, below| {
             log.read_cached(offset, max_bytes, min_one, below)
         })
     }
@@ -264,18 +266,24 @@ impl Partition {
     fn read_visible(
         &self,
         isolation: FetchIsolation,
+        may_block: bool,
         read: impl Fn(&Log, Offset) -> Result<ReadSlices, ReadError>,
     ) -> Result<ReadData, ReadError> {
         let watermarks = self.watermarks();
         let below = watermarks.readable_end(isolation);
         let log = &self.state.log;
         let read = || {
-            let records = read(log, below)?;
+            let mut records = read(log, below)?;
+            if isolation == FetchIsolation::Visible {
+                records = log.hide_job_aborts(records, may_block)?;
+            }
             let aborted = match isolation {
                 FetchIsolation::ReadCommitted if !records.slices.is_empty() => {
                     log.aborted_transactions(records.first_offset, records.next_offset)?
                 }
-                FetchIsolation::ReadCommitted | FetchIsolation::ReadUncommitted => Vec::new(),
+                FetchIsolation::ReadCommitted
+                | FetchIsolation::ReadUncommitted
+                | FetchIsolation::Visible => Vec::new(),
             };
             Ok((records, aborted))
         };
@@ -476,6 +484,7 @@ impl Watermarks {
     pub fn readable_end(&self, isolation: FetchIsolation) -> Offset {
         match isolation {
             FetchIsolation::ReadUncommitted => self.high_watermark,
+            FetchIsolation::Visible => self.visible_end,
             FetchIsolation::ReadCommitted => self.last_stable_offset,
         }
     }

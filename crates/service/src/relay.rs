@@ -50,13 +50,24 @@ impl Relay {
     /// Returns a client that acts as `user`, with that user's principal, groups and address. The caller must have
     /// authenticated the user. `client_id` appears in quotas, metrics and logs.
     pub fn client_for(&self, user: &ClientPeer, client_id: &str) -> Client {
+        self.configured_client_for(user, |config| ClientConfig {
+            client_id: client_id.to_owned(),
+            ..config
+        })
+    }
+
+    /// Like [`client_for`](Self::client_for), with changes to the usual settings.
+    pub fn configured_client_for(
+        &self,
+        user: &ClientPeer,
+        change: impl FnOnce(ClientConfig) -> ClientConfig,
+    ) -> Client {
         let view = known_brokers(&self.broker);
         let me = view.brokers.get(&self.broker.node_id);
-        let config = ClientConfig {
-            client_id: client_id.to_owned(),
+        let config = change(ClientConfig {
             call_timeout: CALL_TIMEOUT,
             ..ClientConfig::new(me.map(|me| me.address.clone()).into_iter().collect())
-        };
+        });
         let dialer = UserDialer {
             relay: self.clone(),
             user: user.clone(),

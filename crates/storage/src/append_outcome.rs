@@ -2,7 +2,7 @@
 
 use ottla_protocol::{LeaderEpoch, Offset, ProducerEpoch};
 
-use crate::LogIndex;
+use crate::{ExpectedOffsets, LogIndex};
 
 /// Where a batch was appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,13 +70,20 @@ pub enum Rejection {
          partition first"
     )]
     ConditionFailed,
+    /// A record's [expected offset](crate::ExpectedOffsets) is outdated, or beyond the end of the log.
+    #[error("the expected offset is {expected}, but {}", found.map_or("the partition has no such offset yet".to_owned(), |it| format!("there is a newer record at offset {it}")))]
+    UnexpectedOffset {
+        batch_index: i32,
+        expected: Offset,
+        found: Option<Offset>,
+    },
 }
 
 /// What must hold when a proposal is appended; otherwise it fails with
 /// [`Rejection::ConditionFailed`]. If a client pipelines proposals with the offsets that it
 /// expects, all proposals after the first failed one fail too, because they expect offsets that are
 /// never reached.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AppendCondition {
     pub term: Option<LeaderEpoch>,
     /// Base offset that the batch must get. A caller that sets it has the complete state of the log
@@ -85,6 +92,8 @@ pub struct AppendCondition {
     /// The batch's producer uses a new epoch for each transaction (KIP-890): its first sequence is
     /// 0, and a marker's epoch is newer than the epoch of the transaction that it ends.
     pub epoch_per_transaction: bool,
+    /// Checked after the producer's sequence, and fails with [`Rejection::UnexpectedOffset`].
+    pub expected: Option<Box<ExpectedOffsets>>,
 }
 
 /// Why a frame from the leader is not appended. Nothing was changed.

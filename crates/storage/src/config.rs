@@ -58,6 +58,11 @@ pub struct LogConfig {
     /// On a full disk, accept records until half of the reserved space is used. For the cluster metadata: deleting
     /// topics and lowering their retention frees space.
     pub may_use_reserve: bool,
+    /// Records wait until their timestamps (`ottla.forward.to`). Only [delivered](crate::DeliveredRecords) ones are deleted,
+    /// and the log has runs by due time.
+    pub is_waiting: bool,
+    /// The log has runs by key, for expected offsets and for canceling waiting records.
+    pub has_key_index: bool,
     /// `None` without `remote.storage.enable`.
     pub tiering: Option<TieringConfig>,
 }
@@ -103,6 +108,8 @@ impl Default for LogConfig {
             preallocate: false,
             producer_id_expiration_ms: 24 * 3_600_000,
             may_use_reserve: false,
+            is_waiting: false,
+            has_key_index: false,
             tiering: None,
         }
     }

@@ -16,10 +16,12 @@ mod epochs;
 mod frame;
 mod ids;
 pub mod inspect;
+mod key_heads;
 mod log;
 mod producer_states;
 mod recent_writes;
 mod remote_list;
+mod runs;
 mod segment;
 mod segment_snapshot;
 mod small_file;
@@ -44,15 +46,17 @@ pub use entry::{EntryKind, EntryMeta};
 pub use epochs::{EpochEnd, EpochStart};
 pub use frame::{CheckedFrame, Frame, RaftOnly, RaftOnlyError};
 pub use ids::{LogId, LogIndex, PartitionIdentity};
+pub use key_heads::{Expectation, ExpectedOffsets, KeyHash};
 pub use log::{
     CheckProgress, CleaningOptions, CleaningPass, CleaningStats, CompletionCallback, Corruption,
-    Log, LogCopy, LogFoundation, LogOpenError, LogState, OnCorruption, ReadError, ReadSlices,
-    RecoveryReport, SegmentCheck, SegmentRepair, TimestampOffset, is_corruption,
+    DeliveredRecords, Log, LogCopy, LogFoundation, LogOpenError, LogState, OnCorruption, ReadError,
+    ReadSlices, RecoveryReport, SegmentCheck, SegmentRepair, TimestampOffset, is_corruption,
 };
 pub use producer_states::{BATCHES_KEPT, BatchMetadata, ProducerStateEntry};
 pub use remote_list::{
     ObjectId, REMOTE_SEGMENTS_MAX, RemoteChange, RemoteEdit, RemoteList, RemoteSegment,
 };
+pub use runs::DueCursor;
 pub use segment_snapshot::{InvalidSegmentSnapshot, SegmentSnapshot};
 pub use transactions::CompletedTransaction;
 pub use wal::{WalOptions, WalStats};

@@ -15,6 +15,8 @@
 use std::collections::BTreeMap;
 
 use ottla_protocol::Offset;
+use ottla_protocol::jobs::is_job_producer;
+use ottla_protocol::records::BatchHeader;
 
 use crate::producer_states::ProducerStateEntry;
 
@@ -24,6 +26,14 @@ pub struct CompletedTransaction {
     pub producer_id: i64,
     pub first_offset: Offset,
     pub marker_offset: Offset,
+}
+
+impl CompletedTransaction {
+    /// Whether a batch is one of its batches of records.
+    pub fn contains(&self, header: &BatchHeader) -> bool {
+        header.producer_id == self.producer_id
+            && (self.first_offset..self.marker_offset).contains(&header.base_offset)
+    }
 }
 
 /// Bytes of one entry of the transaction index.
@@ -116,6 +126,23 @@ impl UnstableTransactions {
             transaction,
             last_stable_offset: next_open.unwrap_or(transaction.marker_offset.next()),
         }
+    }
+
+    /// Where the first unstable transaction of a job begins, or else the high watermark. Call
+    /// [`last_stable_offset`](Self::last_stable_offset) first.
+    pub(crate) fn visible_end(&self, high_watermark: Offset) -> Offset {
+        let open = self
+            .open
+            .iter()
+            .map(|(first, producer_id)| (*first, *producer_id));
+        let unstable = open.chain(
+            self.completed
+                .iter()
+                .map(|it| (it.first_offset, it.producer_id)),
+        );
+        unstable
+            .filter(|it| is_job_producer(it.1))
+            .fold(high_watermark, |end, it| end.min(it.0))
     }
 
     /// The last stable offset if everything below `high_watermark` is committed.

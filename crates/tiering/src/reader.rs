@@ -145,6 +145,16 @@ impl RemoteReader {
                             first_offset: it.first_offset,
                         })
                         .collect();
+                    let records = match isolation {
+                        FetchIsolation::Visible => {
+                            let offsets = records.first_offset..records.next_offset;
+                            let all = index.value.aborted.iter();
+                            records.without_job_aborts(all.filter(|it| {
+                                it.marker_offset >= offsets.start && it.first_offset < offsets.end
+                            }))
+                        }
+                        FetchIsolation::ReadCommitted | FetchIsolation::ReadUncommitted => records,
+                    };
                     return Ok(partition.read_data(records, aborted, marks));
                 }
             }

@@ -9,5 +9,6 @@ pub(crate) mod broker;
 pub(crate) mod commands;
 pub(crate) mod configs;
 pub(crate) mod groups;
+pub(crate) mod jobs;
 pub(crate) mod queue;
 pub(crate) mod store;

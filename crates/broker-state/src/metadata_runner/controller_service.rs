@@ -34,6 +34,8 @@ pub(crate) enum ControllerRequest {
     DescribeHistory(HistoryQuery),
     /// A group coordinator asks the leader of partitions, for the lag metrics.
     ProbeLogs(Vec<LogProbe>),
+    /// A broker with jobs asks for the wall clock of another.
+    ReadClock,
     /// The broker that leads a recovery asks another.
     Recovery(SurvivorRequest),
 }
@@ -79,6 +81,13 @@ impl PeerRequestHandler for ControllerService {
                 let points = serde_json::to_vec(&self.metrics.history.lock().query(&query));
                 let answer = points.map(Bytes::from).map_err(|_| PeerError::Malformed);
                 return std::future::ready(answer).boxed();
+            }
+            Ok(ControllerRequest::ReadClock) => {
+                let now_ms = self
+                    .load_reporter
+                    .broker()
+                    .map(|it| it.clock.now_ms().to_string().into());
+                return std::future::ready(now_ms.ok_or(PeerError::Unavailable)).boxed();
             }
             Ok(ControllerRequest::ProbeLogs(probes)) => {
                 let broker = self.load_reporter.broker();

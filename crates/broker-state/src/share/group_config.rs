@@ -57,7 +57,7 @@ impl ShareGroupConfig {
             },
             isolation: match &*text("share.isolation.level") {
                 "read_committed" => FetchIsolation::ReadCommitted,
-                _ => FetchIsolation::ReadUncommitted,
+                _ => FetchIsolation::Visible,
             },
             offset_reset: offset_reset.unwrap_or(ShareOffsetReset::Latest),
             dead_letter_topic,

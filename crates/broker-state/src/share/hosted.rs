@@ -70,7 +70,7 @@ impl HostedSharePartition {
         let time = SteadyTime::new(clock);
         let state = HostedState {
             partition: None,
-            isolation: FetchIsolation::ReadUncommitted,
+            isolation: FetchIsolation::Visible,
             is_stalled: false,
             deadline: None,
             used_at: time.now(),

@@ -4,7 +4,7 @@
 //!
 //! - `shards`: the state machines of the partitions of `__share_group_state` that are open here;
 //! - `coordinator`, `rpc`: requests to them and to the leaders of partitions, on whichever broker;
-//! - `jobs`: what the group coordinator has done there.
+//! - `tasks`: what the group coordinator has done there.
 //!
 //! As leader of partitions:
 //!
@@ -21,7 +21,6 @@ mod coordinator;
 mod dead_letters;
 mod group_config;
 mod hosted;
-mod jobs;
 mod manager;
 mod metrics;
 mod reading;
@@ -29,11 +28,11 @@ mod rpc;
 mod sessions;
 mod shards;
 mod task;
+mod tasks;
 
 pub use coordinator::{ShareFailure, StateResult, end_offset, operate_here, operate_patiently};
 pub use group_config::{SHARE_VERSION, lock_duration_ms};
 pub use hosted::{HostedSharePartition, ShareWaiterRegistration};
-pub use jobs::{forget_topics, initialize_in_background, set_start_offsets};
 pub use manager::{ShareManager, ShareTasks};
 pub use reading::{FetchBudget, FetchedRecords, ReadInterruption};
 pub use rpc::ShareService;
@@ -43,3 +42,4 @@ pub use sessions::{
 };
 pub(crate) use shards::summaries;
 pub use shards::{ShareShards, start};
+pub use tasks::{forget_topics, initialize_in_background, set_start_offsets};

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use ottla_config::ConcurrentTransactionRetries;
 use ottla_metadata::topic_name::TRANSACTION_STATE;
+use ottla_protocol::jobs::{ID_PREFIX, job_producer_id};
 use ottla_protocol::{ErrorCode, NodeId, ProducerEpoch};
 use ottla_transactions::machine::{TransactionInput, TransactionReply};
 use ottla_transactions::operations::{
@@ -175,6 +176,7 @@ where
     F: Fn(Option<i64>) -> TransactionInput + Send + Sync + 'static,
 {
     let broker = Arc::clone(broker);
+    let is_job = transactional_id.starts_with(ID_PREFIX);
     let ask_with = move |broker: &BrokerContext, fresh_producer_id| {
         let input = input(fresh_producer_id);
         submit(broker, &transactional_id, input, |reply| match reply {
@@ -195,7 +197,7 @@ where
                 Some(id) => id,
                 None => broker.producer_ids.take(&broker.metadata).await?,
             };
-            answer = ask_with(&broker, Some(id)).boxed();
+            answer = ask_with(&broker, Some(if is_job { job_producer_id(id) } else { id })).boxed();
         }
     }
 }

@@ -99,6 +99,7 @@ fn propose_marker(
         term: Some(term),
         base_offset: None,
         epoch_per_transaction: marker.version >= EPOCH_PER_TRANSACTION,
+        expected: None,
     };
     let batch = CheckedBatch::trusted(batch);
     let ticket = replica.partition.propose(batch, Some(condition));

@@ -130,6 +130,7 @@ fn broker_context(
         lag_meter: Arc::new(lags),
         pattern_resolver: Arc::default(),
         share_coordinators,
+        jobs: Default::default(),
         share: ShareManager::default(),
         topology_descriptions: Default::default(),
         telemetry: Default::default(),

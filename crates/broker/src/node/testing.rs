@@ -252,7 +252,10 @@ impl Setup {
         let built = Config::build(sources).unwrap();
         NodeOptions {
             authorizer,
-            services: vec![Box::new(HttpService)],
+            services: vec![
+                Box::new(HttpService),
+                Box::new(ottla_job_runner::JobService),
+            ],
             ..NodeOptions::system(Arc::new(built.config), Loggers::new("info", |_| Ok(())))
         }
     }

@@ -200,9 +200,12 @@ fn brokers(keys: impl IntoIterator<Item = &'static SettingDefinition>) -> String
 }
 
 fn topics() -> String {
-    let public = TOPIC_KEYS
-        .iter()
-        .filter(|key| key.visibility != ConfigVisibility::Internal);
+    let public = TOPIC_KEYS.iter().filter(|key| {
+        !matches!(
+            key.visibility,
+            ConfigVisibility::Internal | ConfigVisibility::Hidden
+        )
+    });
     let rows = public.map(|key| {
         let broker_setting = key.synonyms.first().map_or("", |setting| setting.name);
         [

@@ -12,6 +12,7 @@ pub(crate) mod doctor;
 pub(crate) mod dump;
 pub(crate) mod group;
 pub(crate) mod health;
+pub(crate) mod job;
 pub(crate) mod kafka_tools;
 pub(crate) mod man;
 pub(crate) mod partition;

@@ -24,6 +24,8 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Topic(topic) => as_client(topic.run()),
         OttlaCommand::Partition(partition) => as_client(partition.run()),
         OttlaCommand::Transaction(transaction) => as_client(transaction.run()),
+        OttlaCommand::Job(job) => as_client(job.run()),
+        OttlaCommand::Retry(retry) => as_client(retry.run()),
         OttlaCommand::Group(group) => as_client(group.run()),
         OttlaCommand::Cluster(cluster) => as_client(cluster.run()),
         OttlaCommand::Config(config) => as_client(config.run()),

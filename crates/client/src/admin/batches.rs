@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::{BrokerId, FetchRequest, ProduceRequest, TopicName};
-use ottla_protocol::records::{Batch, BatchError, Batches, ProducerStamp};
+use ottla_protocol::records::{Batch, BatchError, Batches, ProducerStamp, RecordError};
 use ottla_protocol::{ErrorCode, NodeId, Offset};
 use parking_lot::Mutex;
 
@@ -49,6 +49,8 @@ pub struct AppendFailure {
     pub may_be_written: bool,
     /// The message of the leader's last response, if it has one.
     pub detail: Option<String>,
+    /// The records that this response has named as invalid.
+    pub records: Vec<RecordError>,
 }
 
 impl Admin<'_> {
@@ -165,6 +167,15 @@ impl Admin<'_> {
         partition: &TopicPartition,
         batch: &Batch,
     ) -> Result<Offset, AppendFailure> {
+        self.append_as(None, partition, batch).await
+    }
+
+    pub(crate) async fn append_as(
+        &self,
+        transactional_id: Option<&str>,
+        partition: &TopicPartition,
+        batch: &Batch,
+    ) -> Result<Offset, AppendFailure> {
         let data = PartitionProduceData::default()
             .with_index(partition.partition)
             .with_records(Some(batch.to_bytes()));
@@ -172,11 +183,12 @@ impl Admin<'_> {
             .with_name(TopicName(str_bytes(&partition.topic)))
             .with_partition_data(vec![data]);
         let request = &ProduceRequest::default()
-            .with_transactional_id(None)
+            .with_transactional_id(transactional_id.map(|it| str_bytes(it).into()))
             .with_acks(-1)
             .with_timeout_ms(self.broker_timeout_ms())
             .with_topic_data(vec![topic]);
         let (attempts, detail) = (&AtomicU32::new(0), &Mutex::new(None));
+        let records = &Mutex::new(Vec::new());
         let appended = self.on_leader(partition, |leader| async move {
             attempts.fetch_add(1, Ordering::Relaxed);
             let response = self.send_with_names(leader, request).await?;
@@ -186,6 +198,15 @@ impl Admin<'_> {
                 .flat_map(|it| &it.partition_responses);
             let results = found.map(|it| {
                 *detail.lock() = it.error_message.as_ref().map(ToString::to_string);
+                let rejected = it.record_errors.iter().map(|it| RecordError {
+                    batch_index: it.batch_index,
+                    message: it
+                        .batch_index_error_message
+                        .as_deref()
+                        .unwrap_or_default()
+                        .to_owned(),
+                });
+                *records.lock() = rejected.collect();
                 (
                     partition.clone(),
                     as_result(it.error_code).map(|()| Offset(it.base_offset)),
@@ -193,10 +214,18 @@ impl Admin<'_> {
             });
             Ok(results.collect())
         });
-        appended.await.map_err(|error| AppendFailure {
-            may_be_written: attempts.load(Ordering::Relaxed) > u32::from(is_rejection(&error)),
-            detail: detail.lock().take(),
-            error,
+        appended.await.map_err(|mut error| {
+            let detail = detail.lock().take();
+            if let ClientError::Rejected { detail: own, .. } = &mut error {
+                *own = own.take().or_else(|| detail.clone());
+            }
+            let may_be_written = attempts.load(Ordering::Relaxed) > u32::from(is_rejection(&error));
+            AppendFailure {
+                error,
+                may_be_written,
+                detail,
+                records: std::mem::take(&mut records.lock()),
+            }
         })
     }
 

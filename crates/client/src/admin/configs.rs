@@ -167,6 +167,16 @@ impl Admin<'_> {
         resource: &ConfigResource,
         synonyms: bool,
     ) -> Result<Vec<ConfigEntry>, ClientError> {
+        self.describe_configs_on(resource.broker(), resource, synonyms)
+            .await
+    }
+
+    pub(super) async fn describe_configs_on(
+        &self,
+        broker: Option<NodeId>,
+        resource: &ConfigResource,
+        synonyms: bool,
+    ) -> Result<Vec<ConfigEntry>, ClientError> {
         let (kind, name) = resource.kind_and_name();
         let asked = DescribeConfigsResource::default()
             .with_resource_type(kind)
@@ -178,7 +188,7 @@ impl Admin<'_> {
                 .with_include_synonyms(synonyms)
         };
         let attempt = |_| async {
-            let response = match resource.broker() {
+            let response = match broker {
                 Some(id) => self.client.send_to_node(id, build).await?,
                 None => self.client.send_to_any_node(build).await?,
             };
@@ -194,6 +204,47 @@ impl Admin<'_> {
             entries(&resource.to_string(), result)
         };
         self.client.retry_on_topic(attempt).await
+    }
+
+    /// Describes some configs of several topics in one request. It leaves out topics that are deleted or not permitted.
+    pub(super) async fn describe_topic_configs(
+        &self,
+        topics: &[&str],
+        keys: &[&str],
+    ) -> Result<Vec<(String, Vec<ConfigEntry>)>, ClientError> {
+        let asked = |name: &&str| {
+            let (kind, name) = ConfigResource::Topic((*name).to_owned()).kind_and_name();
+            DescribeConfigsResource::default()
+                .with_resource_type(kind)
+                .with_resource_name(str_bytes(&name))
+                .with_configuration_keys(Some(keys.iter().map(|it| str_bytes(it)).collect()))
+        };
+        let request =
+            &DescribeConfigsRequest::default().with_resources(topics.iter().map(asked).collect());
+        let attempt = |_| async move {
+            let mut described = Vec::new();
+            for result in self
+                .client
+                .send_to_any_node(|_| request.clone())
+                .await?
+                .results
+            {
+                let name = result.resource_name.to_string();
+                match entries(&format!("topic {name}"), result) {
+                    Err(error)
+                        if matches!(
+                            error.code(),
+                            Some(
+                                ErrorCode::TopicAuthorizationFailed
+                                    | ErrorCode::UnknownTopicOrPartition
+                            )
+                        ) => {}
+                    entries => described.push((name, entries?)),
+                }
+            }
+            Ok(described)
+        };
+        self.client.retry(attempt).await
     }
 
     /// Describes the configs of many resources, and passes each result to `visit` in the order of `resources`.

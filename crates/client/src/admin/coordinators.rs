@@ -28,7 +28,7 @@ impl Admin<'_> {
     }
 
     /// Asks once.
-    pub(super) async fn find_transaction_coordinator(
+    pub(crate) async fn find_transaction_coordinator(
         &self,
         id: &str,
     ) -> Result<BrokerNode, ClientError> {
@@ -120,7 +120,10 @@ pub(super) fn subject(group: &str) -> String {
 
 /// An error code that was returned for a group.
 pub(super) fn rejected(group: &str, code: ErrorCode, detail: Option<&str>) -> ClientError {
-    ClientError::rejected(subject(group), code, detail)
+    let is_of_job = code == ErrorCode::GroupAuthorizationFailed
+        && group.starts_with(ottla_protocol::jobs::ID_PREFIX);
+    let advice = is_of_job.then_some("permission denied, or the group's job is running: to change its offsets, run `ottla job pause` first");
+    ClientError::rejected(subject(group), code, detail.or(advice))
 }
 
 /// Returns an error unless the error code is 0.

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_protocol::jobs::ID_PREFIX;
 use ottla_protocol::messages::offset_commit_request::{
     self, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -92,6 +93,48 @@ impl Admin<'_> {
         })
     }
 
+    /// A group's offset in one partition, once no open transaction is about to change it (Kafka 3.0 and later).
+    pub async fn stable_offset(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+    ) -> Result<Option<CommittedOffset>, ClientError> {
+        let build = |_| {
+            let topic = offset_fetch_request::OffsetFetchRequestTopics::default()
+                .with_name(TopicName(str_bytes(&partition.topic)))
+                .with_partition_indexes(vec![partition.partition]);
+            let asked = OffsetFetchRequestGroup::default()
+                .with_group_id(GroupId(str_bytes(group)))
+                .with_member_epoch(NO_GENERATION)
+                .with_topics(Some(vec![topic]));
+            let request = offset_fetch_request::OffsetFetchRequest::default();
+            OffsetFetchRequest::from(request.with_groups(vec![asked]).with_require_stable(true))
+        };
+        let code = |response: &OffsetFetchResponse| {
+            let partitions = response
+                .groups
+                .iter()
+                .flat_map(|it| &it.topics)
+                .flat_map(|it| &it.partitions);
+            let codes = response
+                .groups
+                .iter()
+                .map(|it| it.error_code)
+                .chain(partitions.map(|it| it.error_code));
+            codes.into_iter().find(|it| *it != 0).unwrap_or(0)
+        };
+        let (_, response) = self
+            .send_to_coordinator(group, LAST_WITH_NAMES, build, code)
+            .await?;
+        check(group, code(&response), None)?;
+        let found = response.groups.into_iter().next();
+        let found = found.ok_or_else(|| ClientError::Incomplete {
+            api: "OffsetFetch",
+            subject: format!("group {group}"),
+        })?;
+        from_group(found).remove(partition).transpose()
+    }
+
     /// The committed offsets of groups that one broker coordinates, with one request (Kafka 3.0 and later). It is
     /// asked once: groups that it does not answer for are left out.
     pub async fn offsets_of_groups(
@@ -155,18 +198,24 @@ impl Admin<'_> {
                 .with_topics(topics.clone());
             OffsetCommitRequest::from(request)
         };
+        let is_reserved = |code| {
+            code == ErrorCode::GroupAuthorizationFailed.code() && group.starts_with(ID_PREFIX)
+        };
         // Coordinator errors are repeated for every partition.
         let code = |response: &OffsetCommitResponse| {
             let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
             let codes = partitions.map(|partition| partition.error_code);
             codes
                 .into_iter()
-                .find(|&code| is_of_coordinator(code))
+                .find(|&code| is_of_coordinator(code) || is_reserved(code))
                 .unwrap_or(0)
         };
         let (_, response) = self
             .send_to_coordinator(group, LAST_WITH_NAMES, build, code)
             .await?;
+        if is_reserved(code(&response)) {
+            check(group, code(&response), None)?;
+        }
         let results = response.topics.iter().flat_map(|topic| {
             let outcome =
                 |partition: &messages::offset_commit_response::OffsetCommitResponsePartition| {

@@ -21,6 +21,7 @@
 //! - `group_offsets`: read, commit and delete offsets of a group;
 //! - `readers`: find the groups that read a topic;
 //! - `transactions`: list, describe and abort transactions;
+//! - `jobs`: describe, pause and resume Ottla's jobs;
 //! - `users`, `acls`, `delegation_tokens`, `quotas`: security;
 //! - `authorization`: the errors of these four;
 //! - `permissions`: the operations that this client is allowed.
@@ -38,6 +39,7 @@ mod features;
 mod group_offsets;
 mod groups;
 mod handle;
+mod jobs;
 mod log_dirs;
 mod modern_groups;
 mod object_store;
@@ -69,6 +71,7 @@ pub use features::ClusterFeature;
 pub use group_offsets::CommittedOffset;
 pub use groups::{GroupDescription, GroupListing, GroupMember};
 pub use handle::Admin;
+pub use jobs::{JobDescription, JobPartition, WaitingTopic};
 pub use log_dirs::LogDirDescription;
 pub use modern_groups::{GroupEpochs, MemberProgress};
 pub use offsets::ListedOffset;

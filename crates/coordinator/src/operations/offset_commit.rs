@@ -3,6 +3,7 @@
 //! (KIP-447).
 
 use ottla_protocol::fields::OLD_STRING_BYTES_MAX;
+use ottla_protocol::jobs::ID_PREFIX;
 use ottla_protocol::types::TopicId;
 use ottla_protocol::{ErrorCode, LeaderEpoch, Offset};
 use ottla_statemachine::{Outbox, Timestamp};
@@ -14,6 +15,9 @@ use crate::record::{
 };
 use crate::state::{GroupCoordinatorState, LoggedGroup, ModernGroupView};
 use crate::volatile::{ClassicGroup, GroupPhase, GroupVolatileState};
+
+/// A job keeps its position in the metadata, whatever `offset.metadata.max.bytes` is.
+const JOB_METADATA_BYTES_MAX: usize = 4096;
 
 /// From these versions on an unknown group and a stale member epoch have their own error codes.
 const MEMBER_EPOCH_VERSION_MIN: i16 = 9;
@@ -204,7 +208,10 @@ impl OffsetCommit {
     ) -> Result<(Vec<GroupRecord>, Vec<OffsetCommitTopicResult>), ErrorCode> {
         let expire_timestamp_ms = (self.retention_time_ms != DEFAULT_RETENTION_TIME)
             .then(|| now.plus_ms(self.retention_time_ms).0.max(0));
-        let metadata_units_max = state.config().offset_metadata_max_bytes;
+        let mut metadata_units_max = state.config().offset_metadata_max_bytes;
+        if self.group_id.starts_with(ID_PREFIX) {
+            metadata_units_max = metadata_units_max.max(JOB_METADATA_BYTES_MAX);
+        }
         let mut records = Vec::new();
         let mut topics = Vec::new();
         for topic in self.topics {

@@ -11,6 +11,7 @@
 //! An offset with an expire timestamp of its own expires then, in all cases but the last. A group
 //! that is empty and has no offsets is removed. Share groups stay until they are deleted.
 
+use ottla_protocol::jobs::ID_PREFIX;
 use ottla_statemachine::{Outbox, Timestamp};
 
 use super::limits::RETENTION_CONTINUES_AFTER_MS;
@@ -44,6 +45,8 @@ pub(crate) fn expire_offsets(
     };
     let complete = state
         .groups()
+        // A job would deliver all its records again.
+        .filter(|(group_id, _)| !group_id.starts_with(ID_PREFIX))
         .all(|(group_id, logged)| pass.visit(group_id, logged, volatile.group(group_id), out));
     let after_ms = if complete {
         config.offsets_retention_check_interval_ms.max(1)

@@ -6,6 +6,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 pub(super) const CLUSTER: &str = "/ui/";
 pub(super) const TOPICS: &str = "/ui/topics";
 pub(super) const GROUPS: &str = "/ui/groups";
+pub(super) const JOBS: &str = "/ui/jobs";
 pub(super) const DEAD_LETTERS: &str = "/ui/dead-letters";
 pub(super) const CHARTS: &str = "/ui/charts";
 pub(super) const SCHEMAS: &str = "/ui/schemas";
@@ -37,6 +38,10 @@ pub(super) fn record(topic: &str, partition: i32, offset: Offset) -> String {
 
 pub(super) fn group(id: &str) -> String {
     below(GROUPS, id)
+}
+
+pub(super) fn job(name: &str) -> String {
+    below(JOBS, name)
 }
 
 pub(super) fn dead_letters(group: &str) -> String {

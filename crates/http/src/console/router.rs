@@ -18,7 +18,7 @@ use tower_service::Service;
 use super::dead_letters::{handling, letters};
 use super::error::{PageError, PageResult};
 use super::pages::{
-    acls, cluster, group, groups, schema_versions, schemas, settings, topic, topics, users,
+    acls, cluster, group, groups, jobs, schema_versions, schemas, settings, topic, topics, users,
 };
 use super::visit::PageRequest;
 use super::{actions, assets, charts, messages, paths, session};
@@ -57,6 +57,8 @@ const PATHS: &[(MethodFilter, &str, PageHandler)] = &[
     (GET, "/ui/groups/{group}/members", page!(group::members)),
     (GET, "/ui/groups/{group}/settings", page!(settings::of_group)),
     (GET, "/ui/groups/{group}/charts", page!(charts::page::of_group)),
+    (GET, "/ui/jobs", page!(jobs::list)),
+    (GET, "/ui/jobs/{job}", page!(jobs::partitions)),
     (GET, "/ui/dead-letters", page!(letters::of_all_groups)),
     (GET, "/ui/dead-letters/{group}", page!(letters::of_group)),
     (GET.or(POST), "/ui/dead-letters/{group}/redrive", page!(handling::redrive)),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use futures::StreamExt;
 use ottla_client::admin::AppendFailure;
-use ottla_client::{Client, ClientError, TopicPartition};
+use ottla_client::{Client, TopicPartition};
 use ottla_protocol::Offset;
 use ottla_protocol::records::{BatchBuilder, Compression};
 
@@ -115,13 +115,10 @@ async fn append_batch(
     let appended = client.admin().append_batch(partition, &batch).await;
     appended.map_err(|failure| {
         let AppendFailure {
-            mut error,
+            error,
             may_be_written,
-            detail,
+            ..
         } = failure;
-        if let ClientError::Rejected { detail: own, .. } = &mut error {
-            *own = own.take().or(detail);
-        }
         let mut error = GatewayError::from(error);
         if may_be_written {
             error.message += "; the record may have been written";

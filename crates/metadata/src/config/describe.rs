@@ -185,6 +185,7 @@ impl TopicConfigDefaults {
 
 fn is_shown(key: &TopicConfigKey, overrides: &BTreeMap<String, String>) -> bool {
     match key.visibility {
+        ConfigVisibility::Hidden => false,
         ConfigVisibility::Public | ConfigVisibility::Ottla => true,
         ConfigVisibility::Internal | ConfigVisibility::WhereSet => overrides.contains_key(key.name),
     }

@@ -5,7 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use ottla_protocol::jobs::parse_partition_offset;
+
 use super::group_table::{GROUP_KEYS, GroupKey, GroupValueRule};
+use super::job_table::JOB_KEYS;
 use super::share_table::SHARE_KEYS;
 use super::{
     ConfigType, ConfigValidator, ConfigValue, ConfigValueSource, DescribedConfig, DescribedSynonym,
@@ -247,6 +250,12 @@ impl GroupConfigDefaults {
         match ConfigValue::parse(key.kind, text).map_err(|error| error.to_string())? {
             ConfigValue::Boolean(_) => Ok(()),
             ConfigValue::String(text) => check_text(&key.rule, &text),
+            ConfigValue::List(items) if matches!(key.rule, GroupValueRule::PartitionOffsets) => {
+                let is_valid = items.iter().all(|it| parse_partition_offset(it).is_some());
+                is_valid
+                    .then_some(())
+                    .ok_or_else(|| "the value must be a list of partition:offset pairs".to_owned())
+            }
             ConfigValue::List(items) => {
                 let mut seen = BTreeSet::new();
                 if items
@@ -298,7 +307,7 @@ fn check_text(rule: &GroupValueRule, text: &str) -> Result<(), String> {
 }
 
 fn all_keys() -> impl Iterator<Item = &'static GroupKey> {
-    GROUP_KEYS.iter().chain(SHARE_KEYS)
+    GROUP_KEYS.iter().chain(SHARE_KEYS).chain(JOB_KEYS)
 }
 
 /// Whether items can be added to a key.

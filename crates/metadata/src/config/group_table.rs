@@ -26,6 +26,8 @@ pub(super) enum GroupValueRule {
     OneOf(&'static [&'static str]),
     OffsetReset,
     DeadLetterTopic,
+    /// A list of `partition:offset`.
+    PartitionOffsets,
 }
 
 /// Of consumer and streams groups, ordered by name.

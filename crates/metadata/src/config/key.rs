@@ -68,6 +68,8 @@ pub enum ConfigVisibility {
     Ottla,
     /// A key that Kafka does not have and few topics need: shown only where it is set.
     WhereSet,
+    /// A key that only brokers use: never shown.
+    Hidden,
 }
 
 /// A broker setting that serves as the default of a topic config.

@@ -1,8 +1,9 @@
 //! The effective configuration of a topic: every key resolved to a typed value.
 
+use ottla_protocol::jobs::EXPECTED_OFFSETS;
 use ottla_protocol::types::NodeId;
 
-use super::{ConfigValue, SchemaRule, TOPIC_KEYS, TopicConfigKey};
+use super::{ConfigValue, Forwarding, SchemaRule, TOPIC_KEYS, TopicConfigKey};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct TopicConfig {
@@ -14,6 +15,10 @@ pub struct TopicConfig {
     pub delete_retention_ms: i64,
     /// `errors.deadletterqueue.group.enable`.
     pub dead_letter_queue_enabled: bool,
+    /// `ottla.expected.offsets`.
+    pub expected_offsets: bool,
+    /// `ottla.forward.to` and what goes with it.
+    pub forwarding: Option<Forwarding>,
     /// `file.delete.delay.ms`.
     pub file_delete_delay_ms: i64,
     /// `ottla.flush`.
@@ -159,6 +164,8 @@ impl ConfigValues {
             compression: self.compression(),
             delete_retention_ms: self.long("delete.retention.ms"),
             dead_letter_queue_enabled: self.boolean("errors.deadletterqueue.group.enable"),
+            expected_offsets: self.boolean(EXPECTED_OFFSETS),
+            forwarding: self.forwarding(),
             file_delete_delay_ms: self.long("file.delete.delay.ms"),
             flush: self.flush(),
             flush_messages: self.long("flush.messages"),
@@ -263,7 +270,7 @@ impl ConfigValues {
         }
     }
 
-    fn long(&self, name: &str) -> i64 {
+    pub(super) fn long(&self, name: &str) -> i64 {
         match self.value(name) {
             ConfigValue::Long(value) => *value,
             other => mistyped(name, other),

@@ -1,7 +1,8 @@
 //! The topic configuration keys: Kafka 4.4's 37 public ones, its internal one, and ours.
 
 use super::{
-    ConfigType, ConfigValidator, ConfigVisibility, Synonym, TopicConfigKey, Unit, schema_rules,
+    ConfigType, ConfigValidator, ConfigVisibility, Synonym, TopicConfigKey, Unit, forwarding,
+    schema_rules,
 };
 
 const LONG_MAX: &str = "9223372036854775807";
@@ -273,6 +274,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
          third broker that only votes in leader elections). With a witness and the value 1, the leader alone \
          stores records while its follower is unavailable.",
     ),
+    forwarding::EXPECTED,
     TopicConfigKey {
         name: "ottla.flush",
         kind: ConfigType::String,
@@ -284,7 +286,16 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
             survives a power failure. With async, it only has to be in the page cache, so it survives a crash of the \
             broker process but not a power failure.",
     },
+    forwarding::BY_KEY,
+    forwarding::DEAD_TO,
+    forwarding::DELAY_MAX,
+    forwarding::TO,
+    forwarding::PRINCIPAL,
     schema_rules::KEY_VALIDATION,
+    forwarding::ATTEMPTS,
+    forwarding::BACKOFF_MAX,
+    forwarding::BACKOFF,
+    forwarding::GROUP,
     schema_rules::VALUE_VALIDATION,
     public(
         (
@@ -519,7 +530,12 @@ mod tests {
             let synonyms: Vec<&str> = key.synonyms.iter().map(|one| one.name).collect();
             assert_eq!(synonyms, settings, "{name}");
         }
-        ours.retain(|_, key| key.visibility != ConfigVisibility::WhereSet);
+        ours.retain(|_, key| {
+            !matches!(
+                key.visibility,
+                ConfigVisibility::WhereSet | ConfigVisibility::Hidden
+            )
+        });
         let rest: Vec<_> = ours.keys().copied().collect();
         assert_eq!(rest, ["ottla.flush"]);
         assert!(

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::forwarding::check_forwarding;
 use super::resolved::ConfigValues;
 use super::{ConfigValue, TopicConfig, TopicConfigDefaults, TopicConfigKey, topic_key};
 
@@ -25,6 +26,9 @@ pub enum InvalidConfig {
     /// The settings of tiered storage contradict each other.
     #[error("{0}")]
     Tiering(String),
+    /// The settings for delayed delivery, retries or expected offsets cannot be used.
+    #[error("{0}")]
+    Forwarding(String),
     /// The key would have no effect; rejected instead of silently ignored.
     #[error("{key}=true cannot be set: {reason}")]
     Unsupported {
@@ -50,6 +54,7 @@ impl TopicConfigDefaults {
         let config = values.to_config();
         check_tiering(&config, self.has_store)?;
         check_lags(&config)?;
+        check_forwarding(&config, overrides)?;
         Ok(config)
     }
 

@@ -9,6 +9,7 @@ use super::image::DELETED_TOPICS_MAX;
 use super::{
     BrokerRegistration, ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage,
 };
+use crate::config::needs_jobs_level;
 use crate::record::{
     BrokerRegistrationChangeRecord, ClusterRecord, ConfigRecord, FeatureLevelRecord,
     MetadataRecord, PartitionRecord, RegisterBrokerRecord, RemoveTopicRecord,
@@ -204,6 +205,11 @@ impl MetadataImage {
             let id = self.names.get(record.resource_name.as_str());
             if let Some(topic) = id.and_then(|id| self.topics.get_mut(id)) {
                 set(Arc::make_mut(&mut Arc::make_mut(topic).configs), record);
+                if needs_jobs_level(&topic.configs) {
+                    self.job_topics.insert(topic.id);
+                } else {
+                    self.job_topics.remove(&topic.id);
+                }
             }
             return;
         }
@@ -232,6 +238,7 @@ impl MetadataImage {
             return;
         };
         self.names.remove(&topic.name);
+        self.job_topics.remove(&topic.id);
         for (partition, number) in topic.partitions.iter().zip(0..) {
             if partition.is_changing_members() {
                 self.changing_replicas.remove(&(topic.id, number));

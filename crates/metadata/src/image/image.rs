@@ -21,7 +21,7 @@ use super::{
 use crate::acl::AclEntry;
 use crate::quota::QuotaTable;
 use crate::record::{
-    ClusterSecret, RECOVERY_LEVEL, REGISTRY_LEVEL, RecoveryRecord, SECURITY_LEVEL,
+    ClusterSecret, JOBS_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL, RecoveryRecord, SECURITY_LEVEL,
     StoreOwnershipRecord, StoreState, TIERING_LEVEL,
 };
 use crate::registry::RegistryState;
@@ -57,6 +57,8 @@ pub struct MetadataImage {
     /// Partitions whose replicas differ from their target: a reassignment is in progress, or a
     /// replica is being rebuilt.
     pub(super) changing_replicas: OrdSet<(TopicId, i32)>,
+    /// The topics with a job or with expected offsets.
+    pub(super) job_topics: OrdSet<TopicId>,
     pub(super) next_group_id: u64,
     pub(super) next_producer_id: i64,
     pub(super) cluster_secret: Option<ClusterSecret>,
@@ -129,6 +131,7 @@ impl Default for MetadataImage {
             collisions: OrdSet::new(),
             configs: OrdMap::new(),
             partition_count: 0,
+            job_topics: OrdSet::new(),
             changing_replicas: OrdSet::new(),
             next_group_id: METADATA_GROUP_ID + 1,
             next_producer_id: 0,
@@ -327,12 +330,18 @@ impl MetadataImage {
     /// The newest level of the records in the metadata log.
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
+            _ if !self.job_topics.is_empty() => JOBS_LEVEL,
             _ if self.recovery.is_some() || self.store_ownership.is_some() => RECOVERY_LEVEL,
             _ if self.store_state.is_some() => TIERING_LEVEL,
             _ if self.registry.is_used() => REGISTRY_LEVEL,
             Some(_) => SECURITY_LEVEL,
             None => 0,
         }
+    }
+
+    /// The topics with a job or with expected offsets.
+    pub fn job_topics(&self) -> impl Iterator<Item = &Arc<TopicImage>> {
+        self.job_topics.iter().filter_map(|id| self.topics.get(id))
     }
 
     /// A registered broker that cannot read records of this level, unless it can never return.

@@ -7,9 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_protocol::error::ErrorCode;
+use ottla_protocol::jobs::ID_PREFIX;
 use ottla_protocol::types::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::forwarding::ForwardingPlan;
 use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::partition_plan::too_large;
 use super::tiering::check_tiering;
@@ -73,10 +75,14 @@ impl AlterConfigs {
     ) -> (Vec<MetadataRecord>, Vec<Result<(), MetadataError>>) {
         let mut records = Vec::new();
         let mut outcomes = Vec::new();
+        let mut forwarding = ForwardingPlan::new(image);
         for ResourceChange { resource, change } in &self.resources {
-            outcomes.push(self.decide_one(image, resource, change).map(|written| {
-                records.extend(written);
-            }));
+            outcomes.push(
+                self.decide_one(image, resource, change, &mut forwarding)
+                    .map(|written| {
+                        records.extend(written);
+                    }),
+            );
         }
         if records.len() > self.defaults.limits.records_per_request_max || !fits(&records) {
             let rejected = || {
@@ -97,11 +103,15 @@ impl AlterConfigs {
         image: &MetadataImage,
         resource: &ConfigResourceId,
         change: &ConfigAlteration,
+        forwarding: &mut ForwardingPlan<'_>,
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
         let current = image.config(resource).cloned().unwrap_or_default();
         let next = change.applied_to(&current, resource.kind)?;
         match resource.kind {
-            ResourceType::Topic => self.check_topic(image, &resource.name, &next)?,
+            ResourceType::Topic => {
+                self.check_topic(image, &resource.name, &next)?;
+                forwarding.add(&resource.name, &next)?;
+            }
             ResourceType::Broker => self.check_broker(image, &resource.name, &current, &next)?,
             ResourceType::Group => check_group(&self.defaults.groups, &resource.name, &next)?,
             ResourceType::ClientMetrics => check_subscription(image, resource, &next)?,
@@ -201,6 +211,15 @@ fn check_group(
         return Err(invalid(
             "a group ID is required, because group configs have no cluster-wide default",
         ));
+    }
+    if let Some(key) = next
+        .keys()
+        .find(|it| it.starts_with(ID_PREFIX) && !name.starts_with(ID_PREFIX))
+    {
+        let text = format!(
+            "{key} can be set only for the group of a job, whose ID begins with {ID_PREFIX}"
+        );
+        return Err(MetadataError::new(ErrorCode::InvalidConfig, text));
     }
     defaults
         .validate(next)

@@ -7,6 +7,7 @@ use ottla_protocol::types::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::duplicates::{self, Occurrence, Occurrences};
+use super::forwarding::check_may_grow;
 use super::partition_plan::{PartitionPlan, too_large};
 use super::{CreationDefaults, MetadataError};
 use crate::image::{MetadataImage, TopicImage};
@@ -98,6 +99,7 @@ fn grow(
         .topic(&request.name)
         .ok_or_else(|| MetadataError::from_code(ErrorCode::UnknownTopicOrPartition))?;
     let additional = additional(topic, request.count)?;
+    check_may_grow(topic)?;
     let first = i32::try_from(topic.partitions.len()).expect("partitions are counted in i32");
     let factor = topic.replication_factor();
     let assignments = match &request.assignments {

@@ -78,6 +78,9 @@ impl CreateTopics {
         fits: impl Fn(&[MetadataRecord]) -> bool,
     ) -> (Vec<MetadataRecord>, Vec<CreateTopicOutcome>) {
         let mut plan = TopicPlan::new(image, &self.defaults);
+        self.topics
+            .iter()
+            .for_each(|it| plan.forwarding.expect(&it.name));
         let partitions_max = self.defaults.limits.partitions_per_request_max;
         let too_many = self.requested_partitions() > partitions_max;
         let mut repeated = Occurrences::of(self.topics.iter().map(|topic| topic.name.as_str()));

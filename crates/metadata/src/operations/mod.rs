@@ -14,6 +14,7 @@ mod delegation_tokens;
 mod delete_topics;
 mod duplicates;
 mod error;
+mod forwarding;
 mod limits;
 mod mutation_quota;
 mod partition_plan;
@@ -42,6 +43,7 @@ pub use create_topics::{
 pub use delegation_tokens::{CreateDelegationToken, DeleteExpiredTokens, ExpireDelegationToken};
 pub use delete_topics::{DeleteTopicOutcome, DeleteTopics, TopicReference};
 pub use error::MetadataError;
+pub use forwarding::check_brokers_run_jobs;
 pub use limits::{AUTO_REPLICATION_FACTOR_MAX, CreationDefaults, TopicLimits};
 pub use mutation_quota::{MutationBuckets, MutationGrant, TakeMutations};
 pub use producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_protocol::error::ErrorCode;
 use ottla_protocol::types::TopicId;
 
+use super::forwarding::ForwardingPlan;
 use super::partition_plan::PartitionPlan;
 use super::tiering::check_tiering;
 use super::{CreatedTopicDescription, CreationDefaults, MetadataError, TopicSpec};
@@ -21,6 +22,7 @@ pub(super) struct TopicPlan<'a> {
     defaults: &'a CreationDefaults,
     partitions: PartitionPlan<'a>,
     ids: BTreeSet<TopicId>,
+    pub(super) forwarding: ForwardingPlan<'a>,
 }
 
 impl<'a> TopicPlan<'a> {
@@ -31,6 +33,7 @@ impl<'a> TopicPlan<'a> {
             defaults,
             partitions,
             ids: BTreeSet::new(),
+            forwarding: ForwardingPlan::new(image),
         }
     }
 
@@ -52,6 +55,7 @@ impl<'a> TopicPlan<'a> {
         let assignments = self.assign(topic)?;
         self.check_id(topic.id)?;
         self.partitions.check_total(assignments.len())?;
+        self.forwarding.add(&topic.name, &configs)?;
         let created = CreatedTopicDescription {
             id: topic.id,
             num_partitions: i32::try_from(assignments.len()).expect("partitions are bounded"),

@@ -12,9 +12,13 @@
 //! | 3 | those of the schema registry |
 //! | 4 | those of the object store and of clones, whose logs have new kinds of frames too |
 //! | 5 | those of disaster recovery, which an older program would skip or not act on |
+//! | 6 | the topic configs of jobs and of expected offsets: an older program would ignore them, and delete waiting records |
 
 /// The newest record level that this program reads.
-pub const RECORD_LEVEL: i16 = RECOVERY_LEVEL;
+pub const RECORD_LEVEL: i16 = JOBS_LEVEL;
+
+/// The level of delayed delivery, retries and expected offsets.
+pub const JOBS_LEVEL: i16 = 6;
 
 /// The level of forced reconfigurations, of new cluster IDs, and of the object store's proof of ownership.
 pub const RECOVERY_LEVEL: i16 = 5;

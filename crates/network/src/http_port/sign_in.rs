@@ -194,6 +194,7 @@ pub fn http_peer(address: SocketAddr, principal: Principal) -> ClientPeer {
         principal,
         groups: ClientGroups::default(),
         may_delegate: false,
+        is_job: false,
         software: Default::default(),
     }
 }

@@ -3,6 +3,7 @@
 //! /metrics has no others, and docs/metrics.md is generated from them.
 
 mod disk;
+mod jobs;
 
 use super::page::MetricType;
 
@@ -24,7 +25,7 @@ pub(super) fn definition(name: &str) -> &'static MetricDefinition {
 }
 
 /// The metrics by subject.
-pub const SECTIONS: [(&str, &[MetricDefinition]); 13] = [
+pub const SECTIONS: [(&str, &[MetricDefinition]); 14] = [
     ("Requests and connections", REQUESTS),
     ("Fetches", FETCHES),
     ("Cluster and partitions", PARTITIONS),
@@ -32,6 +33,7 @@ pub const SECTIONS: [(&str, &[MetricDefinition]); 13] = [
     ("Topics", TOPICS),
     ("Groups and transactions", COORDINATORS),
     ("Share groups", SHARE_GROUPS),
+    ("Jobs and expected offsets", jobs::JOBS),
     ("Client metrics", CLIENTS),
     ("HTTP port and schema registry", HTTP),
     ("Disk", disk::DISK),

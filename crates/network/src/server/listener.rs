@@ -188,6 +188,7 @@ async fn accept(
             principal: Principal::anonymous(),
             groups: ClientGroups::default(),
             may_delegate: false,
+            is_job: false,
             software: Default::default(),
         };
         let place = security.place(&network.unauthenticated).await;

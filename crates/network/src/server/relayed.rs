@@ -34,6 +34,8 @@ struct Introduction {
     kind: String,
     name: String,
     groups: Vec<String>,
+    #[serde(default)]
+    is_job: bool,
 }
 
 /// Tells the broker at the other end whose requests follow.
@@ -49,6 +51,7 @@ pub async fn introduce(
         kind: user.principal.kind.clone(),
         name: user.principal.name.clone(),
         groups: user.groups.current().to_vec(),
+        is_job: user.is_job,
     })?;
     let length = u32::try_from(body.len()).map_err(io::Error::other)?;
     stream
@@ -71,8 +74,12 @@ async fn read_introduction(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<
         kind,
         name,
         groups,
+        is_job,
     } = serde_json::from_slice(&body)?;
-    let peer = http_peer(address, Principal { kind, name });
+    let peer = ClientPeer {
+        is_job,
+        ..http_peer(address, Principal { kind, name })
+    };
     peer.groups.set(groups);
     Ok(peer)
 }

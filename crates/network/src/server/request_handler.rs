@@ -111,6 +111,8 @@ pub struct ClientPeer {
     pub groups: ClientGroups,
     /// Whether it may ask for delegation tokens: it has proven who it is, and not with such a token.
     pub may_delegate: bool,
+    /// Whether it is a job inside a broker, which may use the group IDs and transactional IDs of jobs.
+    pub is_job: bool,
     pub software: super::ClientSoftware,
 }
 

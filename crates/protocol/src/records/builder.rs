@@ -78,6 +78,17 @@ impl BatchBuilder {
         value: Option<&[u8]>,
         headers: &[(&str, Option<&[u8]>)],
     ) {
+        self.push_with(timestamp, key, value, headers);
+    }
+
+    /// Like [`push`](Self::push), for header keys that need not be valid UTF-8.
+    pub fn push_with(
+        &mut self,
+        timestamp: i64,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: &[(impl AsRef<[u8]>, Option<&[u8]>)],
+    ) {
         if self.count == 0 {
             self.base_timestamp = timestamp;
         }
@@ -87,7 +98,7 @@ impl BatchBuilder {
             |bytes: Option<&[u8]>| bytes.map_or(1, |b| varlong_len(b.len() as i64) + b.len());
         let headers_len: usize = headers
             .iter()
-            .map(|(name, value)| field(Some(name.as_bytes())) + field(*value))
+            .map(|(name, value)| field(Some(name.as_ref())) + field(*value))
             .sum();
         let length = 1
             + varlong_len(timestamp_delta)
@@ -104,7 +115,7 @@ impl BatchBuilder {
         write_bytes(&mut self.uncompressed, value);
         write_varlong(&mut self.uncompressed, headers.len() as i64);
         for (name, value) in headers {
-            write_bytes(&mut self.uncompressed, Some(name.as_bytes()));
+            write_bytes(&mut self.uncompressed, Some(name.as_ref()));
             write_bytes(&mut self.uncompressed, *value);
         }
         self.count += 1;

@@ -12,6 +12,7 @@ use std::io::{BufRead, Read};
 
 use bytes::Bytes;
 
+use super::commands::CommandKinds;
 use super::compression::CompressionError;
 use super::record::{codec_of, scan_record};
 use super::rewrite::BatchRewriter;
@@ -40,6 +41,8 @@ pub struct CheckRules {
     pub recompress: Option<(Compression, Option<i32>)>,
     /// Zstd is allowed (Produce from version 7 on).
     pub zstd_allowed: bool,
+    /// The command headers that the topic accepts.
+    pub commands: CommandKinds,
 }
 
 /// A batch that passed [`check`]: structure, CRC and records are valid. The log stores it as it is, except
@@ -85,18 +88,26 @@ pub enum CheckError {
     #[error("{0}")]
     CorruptRecords(String),
     /// Some records were rejected, at least one of them for its timestamp.
-    #[error("one or more records have been rejected due to invalid timestamp")]
+    #[error("one or more records have been rejected due to invalid timestamp{}", first_reason(.0))]
     InvalidTimestamps(Vec<RecordError>),
     /// Some records were rejected for other reasons.
-    #[error("{} of the batch's records have been rejected", .0.len())]
+    #[error("{} of the batch's records have been rejected{}", .0.len(), first_reason(.0))]
     InvalidRecords(Vec<RecordError>),
+}
+
+/// Most clients show only the message of the whole batch.
+fn first_reason(errors: &[RecordError]) -> String {
+    errors
+        .first()
+        .map(|it| format!(": {}", it.message))
+        .unwrap_or_default()
 }
 
 /// The maximum decompressed size of a batch, which is more than a client can handle. A small batch that
 /// decompresses for minutes is malicious or corrupt.
 const DECOMPRESSED_BYTES_MAX: u64 = 1 << 31;
 /// The maximum number of rejected records in a response.
-const RECORD_ERRORS_MAX: usize = 100;
+pub const RECORD_ERRORS_MAX: usize = 100;
 
 impl CheckedBatch {
     /// Wraps a batch that this broker built itself.
@@ -253,6 +264,10 @@ fn scan(
             add_error(&mut rejected, index, || {
                 "a compacted topic cannot accept a record without a key".to_owned()
             });
+            continue;
+        }
+        if let Some(why) = rules.commands.rejection(record.commands) {
+            add_error(&mut rejected, index, || why.to_owned());
             continue;
         }
         if let Some(why) = timestamp_error(timestamp, index, batch, rules) {

@@ -7,6 +7,7 @@ use std::io::BufRead;
 
 use bytes::Bytes;
 
+use super::commands::{CommandKinds, EXPECTED_KEY_OFFSET};
 use super::compression::decompress;
 use super::varint::{invalid, read_u8, read_varint, read_varlong};
 use super::{Attributes, Batch, BatchHeader, Compression, CompressionError, TimestampType};
@@ -130,7 +131,7 @@ impl Batch {
     }
 }
 
-fn timestamp_of(header: &BatchHeader, timestamp_delta: i64) -> i64 {
+pub(super) fn timestamp_of(header: &BatchHeader, timestamp_delta: i64) -> i64 {
     match header.attributes.timestamp_type() {
         TimestampType::LogAppendTime => header.max_timestamp,
         TimestampType::CreateTime => header.base_timestamp.saturating_add(timestamp_delta),
@@ -192,6 +193,7 @@ pub(super) struct ScannedRecord {
     pub(super) timestamp_delta: i64,
     pub(super) offset_delta: i32,
     pub(super) has_key: bool,
+    pub(super) commands: CommandKinds,
 }
 
 /// Skips one record of a stream, after its length field, and validates its structure.
@@ -229,17 +231,31 @@ fn scan_fields(body: &mut impl BufRead) -> std::io::Result<ScannedRecord> {
     if headers < 0 {
         return Err(invalid("negative header count"));
     }
+    let mut commands = CommandKinds::default();
     for _ in 0..headers {
-        if !scan_bytes(body)? {
-            return Err(invalid("null header key"));
-        }
+        scan_header_key(body, &mut commands)?;
         scan_bytes(body)?;
     }
     Ok(ScannedRecord {
         timestamp_delta,
         offset_delta,
         has_key,
+        commands,
     })
+}
+
+fn scan_header_key(from: &mut impl BufRead, commands: &mut CommandKinds) -> std::io::Result<()> {
+    let length = match read_varint(from)? {
+        -1 => return Err(invalid("null header key")),
+        length => usize::try_from(length).map_err(|_| invalid("negative field length"))?,
+    };
+    if !CommandKinds::is_length_of_command(length) {
+        return super::varint::skip(from, length);
+    }
+    let key = &mut [0; EXPECTED_KEY_OFFSET.len()][..length];
+    from.read_exact(key)?;
+    commands.note(key);
+    Ok(())
 }
 
 /// Skips a nullable field. Returns whether it is not null.

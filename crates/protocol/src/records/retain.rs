@@ -126,7 +126,7 @@ impl RawRecords {
         Ok(Batch { header, payload }.with_length_and_crc())
     }
 
-    fn timestamp_of(&self, record: &RawRecord<'_>) -> i64 {
+    pub fn timestamp_of(&self, record: &RawRecord<'_>) -> i64 {
         match self.header.attributes.timestamp_type() {
             TimestampType::LogAppendTime => self.header.max_timestamp,
             TimestampType::CreateTime => {

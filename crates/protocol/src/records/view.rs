@@ -3,13 +3,17 @@
 use std::io::{self, BufRead, Read};
 use std::ops::ControlFlow;
 
-use super::record::codec_of;
+use super::record::{codec_of, timestamp_of};
 use super::varint::{invalid, read_u8, read_varint, read_varlong};
-use super::{Batch, Compression, CompressionError};
+use super::{Batch, BatchHeader, Compression, CompressionError};
+use crate::Offset;
 
 /// A record, borrowed from its batch or from a buffer.
 #[derive(Clone, Copy, Debug)]
 pub struct RecordView<'a> {
+    pub offset: Offset,
+    /// With log append time, that of the batch.
+    pub timestamp: i64,
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
     /// Their count, then the headers.
@@ -18,15 +22,28 @@ pub struct RecordView<'a> {
 
 impl<'a> RecordView<'a> {
     #[inline]
-    fn read(mut body: &'a [u8]) -> io::Result<RecordView<'a>> {
+    fn read(batch: &BatchHeader, mut body: &'a [u8]) -> io::Result<RecordView<'a>> {
         read_u8(&mut body)?;
-        read_varlong(&mut body)?;
-        read_varlong(&mut body)?;
         Ok(RecordView {
+            timestamp: timestamp_of(batch, read_varlong(&mut body)?),
+            offset: batch.base_offset.saturating_add(read_varlong(&mut body)?),
             key: read_slice(&mut body)?,
             value: read_slice(&mut body)?,
             headers: body,
         })
+    }
+
+    /// The key and the value of each header, in order.
+    pub fn headers(&self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + use<'a> {
+        let mut rest = self.headers;
+        let count = read_varint(&mut rest).unwrap_or(0);
+        (0..count)
+            .map_while(move |_| Some((read_slice(&mut rest).ok()??, read_slice(&mut rest).ok()?)))
+    }
+
+    /// The size of the key, the value and the headers.
+    pub fn size_bytes(&self) -> usize {
+        self.key.map_or(0, <[u8]>::len) + self.value.map_or(0, <[u8]>::len) + self.headers.len()
     }
 
     /// The value of the last header with this key.
@@ -54,15 +71,15 @@ impl Batch {
         record_bytes_max: usize,
         visit: impl FnMut(i32, RecordView<'_>) -> ControlFlow<B>,
     ) -> Result<ControlFlow<B>, CompressionError> {
-        let count = self.header.record_count;
+        let header = &self.header;
         match codec_of(self.header.attributes)? {
             codec @ Compression::None => {
-                visit_stream(&mut &self.payload[..], codec, count, usize::MAX, visit)
+                visit_stream(&mut &self.payload[..], codec, header, usize::MAX, visit)
             }
             codec => {
                 let stream = codec.reader(&self.payload);
                 let mut stream = stream.map_err(|source| codec.corrupt(source))?;
-                visit_stream(&mut stream, codec, count, record_bytes_max, visit)
+                visit_stream(&mut stream, codec, header, record_bytes_max, visit)
             }
         }
     }
@@ -71,13 +88,13 @@ impl Batch {
 fn visit_stream<B>(
     from: &mut impl BufRead,
     codec: Compression,
-    count: i32,
+    header: &BatchHeader,
     limit_bytes: usize,
     mut visit: impl FnMut(i32, RecordView<'_>) -> ControlFlow<B>,
 ) -> Result<ControlFlow<B>, CompressionError> {
     let broken = |source| codec.corrupt(source);
     let mut buffer = Vec::new();
-    for index in 0..count {
+    for index in 0..header.record_count {
         let length = usize::try_from(read_varint(from).map_err(broken)?);
         let length = length.map_err(|_| broken(invalid("negative record length")))?;
         if length > limit_bytes {
@@ -85,7 +102,7 @@ fn visit_stream<B>(
         }
         let flow = match from.fill_buf().map_err(broken)?.get(..length) {
             Some(body) => {
-                let flow = visit(index, RecordView::read(body).map_err(broken)?);
+                let flow = visit(index, RecordView::read(header, body).map_err(broken)?);
                 from.consume(length);
                 flow
             }
@@ -93,7 +110,7 @@ fn visit_stream<B>(
                 buffer.clear();
                 let mut body = Read::take(&mut *from, length as u64);
                 body.read_to_end(&mut buffer).map_err(broken)?;
-                visit(index, RecordView::read(&buffer).map_err(broken)?)
+                visit(index, RecordView::read(header, &buffer).map_err(broken)?)
             }
         };
         if flow.is_break() {

@@ -30,6 +30,7 @@ fn rules() -> CheckRules {
         compacted: false,
         recompress: None,
         zstd_allowed: true,
+        commands: Default::default(),
     }
 }
 

@@ -8,6 +8,7 @@ use ottla_protocol::{Offset, ProducerEpoch};
 
 use super::transactions::MarkerStatus;
 use super::{CleanedTransactions, OffsetMap};
+use crate::DeliveredRecords;
 use crate::producer_states::ProducerStateEntry;
 use crate::transactions::AbortedTxn;
 
@@ -37,6 +38,12 @@ pub(crate) struct CompactionFilter {
     /// Tombstones and markers at or above this offset are retained: a replica may still have the
     /// records that they delete.
     pub(crate) deletable_below: Offset,
+    /// Whether a record replaces the earlier ones with its key.
+    pub(crate) is_by_key: bool,
+    /// A waiting topic keeps records without a key.
+    pub(crate) is_waiting: bool,
+    /// The records that are removed because a job has delivered them.
+    pub(crate) delivered: Option<DeliveredRecords>,
     pub(crate) transactions: CleanedTransactions,
     /// The newest batch of each producer.
     last_batches: HashMap<i64, LastBatch>,
@@ -68,6 +75,9 @@ impl CompactionFilter {
             now_ms: 0,
             delete_retention_ms: 0,
             deletable_below: Offset::ZERO,
+            is_by_key: true,
+            is_waiting: false,
+            delivered: None,
             transactions: CleanedTransactions::default(),
             last_batches: HashMap::default(),
         }
@@ -178,8 +188,12 @@ impl CompactionFilter {
         let (mut kept, mut has_tombstones) = (Vec::new(), false);
         for record in records.iter() {
             let record = record?;
-            if self.is_retained(&record, records.offset_of(&record), tombstones_stay) {
-                has_tombstones |= !record.has_value;
+            let offset = records.offset_of(&record);
+            let is_delivered = self
+                .delivered
+                .is_some_and(|it| it.contains(offset, records.timestamp_of(&record)));
+            if !is_delivered && self.is_retained(&record, offset, tombstones_stay) {
+                has_tombstones |= self.is_by_key && !record.has_value;
                 kept.push(record);
             }
         }
@@ -198,11 +212,11 @@ impl CompactionFilter {
 
     /// Records without a key are removed: they were written before the topic was compacted.
     fn is_retained(&self, record: &RawRecord<'_>, offset: Offset, tombstones_stay: bool) -> bool {
-        if offset >= self.end {
+        if offset >= self.end || !self.is_by_key {
             return true;
         }
         let Some(key) = record.key else {
-            return false;
+            return self.is_waiting;
         };
         let is_newest = !self.offset_map.is_superseded(key, offset);
         is_newest && (record.has_value || tombstones_stay || offset >= self.deletable_below)

@@ -19,6 +19,8 @@ pub struct CompactionNeed {
     pub(crate) first_dirty: Offset,
     /// End offset: later segments are not committed, too young, or active.
     pub(crate) end: Offset,
+    /// False if the pass removes only records that a job has delivered.
+    pub(crate) is_by_key: bool,
 }
 
 /// A closed segment whose records are all committed.
@@ -71,6 +73,7 @@ impl CompactionNeed {
             is_due: dirty_ratio > limits.dirty_ratio || exceeds_lag,
             first_dirty,
             end,
+            is_by_key: true,
         })
     }
 }

@@ -26,6 +26,7 @@
 //! | 5 | remote lists and clones. Only a broker's first directory has it, and always with a roster |
 //! | 6 | records of level 5 in the metadata log: disaster recovery. Like 5, it comes with a roster |
 //! | 7 | a [write-ahead log](crate::wal). It lasts only while that exists: `ottla.format.without.wal` has the format to return to |
+//! | 8 | topics with a job or with expected offsets, whose configs older programs would ignore. Like 5, it comes with a roster |
 
 use std::io;
 use std::path::Path;
@@ -41,7 +42,7 @@ const CRC_KEY: &str = "ottla.crc32c=";
 const STARTS_KEY: &str = "ottla.starts";
 const BOOTSTRAP_KEY: &str = "ottla.founding";
 /// Newest format that this program supports.
-const FORMAT: u32 = 7;
+const FORMAT: u32 = 8;
 /// Format of a directory while it has a write-ahead log.
 const WITH_WAL: u32 = 7;
 const FORMAT_WITHOUT_WAL_KEY: &str = "ottla.format.without.wal";
@@ -75,6 +76,8 @@ impl DirectoryMeta {
     pub const WITH_TIERING: u32 = 5;
     /// Format of the first directory of a broker whose cluster has recorded a disaster recovery.
     pub const WITH_RECOVERY: u32 = 6;
+    /// Format of the first directory of a broker whose cluster has had a topic with a job or with expected offsets.
+    pub const WITH_JOBS: u32 = 8;
 
     /// Reads the directory's identity; `None` if it has none yet.
     ///
@@ -142,7 +145,10 @@ impl DirectoryMeta {
             .map(|text| format!("{BOOTSTRAP_KEY}={text}\n"));
         let founding: String = founding.collect();
         let format = if has_wal {
-            format!("{WITH_WAL}\n{FORMAT_WITHOUT_WAL_KEY}={format}")
+            format!(
+                "{}\n{FORMAT_WITHOUT_WAL_KEY}={format}",
+                WITH_WAL.max(*format)
+            )
         } else {
             format.to_string()
         };

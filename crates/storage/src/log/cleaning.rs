@@ -9,7 +9,6 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use bytes::{Buf, BufMut, BytesMut};
 use ottla_protocol::Offset;
 use ottla_protocol::records::{Batch, BatchHeader};
 
@@ -18,7 +17,6 @@ use super::rewrite_segment::RewriteLock;
 use super::scan::SegmentReader;
 use super::segment_rewriter::SegmentRewriter;
 use super::shared::{LogInner, LogShared};
-use crate::codec::{MalformedData, decode_envelope, encode_envelope};
 use crate::compaction::{
     CleanableSegment, CleanedTransactions, CompactionFilter, CompactionLimits, CompactionNeed,
     FilteredBatch, OffsetMap, SLOT_BYTES, group_segments, raw_records,
@@ -26,12 +24,7 @@ use crate::compaction::{
 use crate::frame::{Frame, RaftOnly};
 use crate::segment::Segment;
 use crate::write_path::{Stage, log_closed_error};
-use crate::{LogId, LogIndex, small_file};
-
-/// File with the offset below which the log is compacted.
-pub(super) const FILE: &str = "compacted";
-const MAGIC: [u8; 4] = *b"OTCP";
-const VERSION: u16 = 1;
+use crate::{LogId, LogIndex};
 
 /// Options of a compaction pass.
 #[derive(Debug, Clone, Copy)]
@@ -112,6 +105,11 @@ impl Log {
         now_ms: i64,
         stable_end: Offset,
     ) -> io::Result<Option<CompactionNeed>> {
+        if self.shared.inner.lock().config.is_waiting
+            && let Some(need) = self.need_of_delivered(now_ms, stable_end)?
+        {
+            return Ok(Some(need));
+        }
         let compacted_to = self.compacted_to()?;
         let (segments, limits, first_dirty) = {
             let inner = self.shared.inner.lock();
@@ -225,57 +223,6 @@ fn candidate(
         oldest_ms,
         newest_ms,
     })
-}
-
-impl LogShared {
-    fn read_compacted_to(&self) -> io::Result<Offset> {
-        let bytes = small_file::read(&*self.dir.disk, &self.directory.join(FILE))?;
-        Ok(bytes
-            .and_then(|bytes| decode(&bytes).ok())
-            .unwrap_or(Offset::ZERO))
-    }
-
-    /// Not durable: after a power failure some of the log may be compacted again.
-    fn save_compacted_to(&self, offset: Offset) -> io::Result<()> {
-        self.write_compacted_to(offset)?;
-        self.inner.lock().compacted_to = Some(offset);
-        Ok(())
-    }
-
-    /// Lowers the offset before records from `offset` on are replaced. Durable once the directory is
-    /// synced.
-    pub(super) fn lower_compacted_to(
-        &self,
-        inner: &mut LogInner,
-        offset: Offset,
-    ) -> io::Result<()> {
-        let saved = match inner.compacted_to {
-            Some(known) => known,
-            None => self.read_compacted_to()?,
-        };
-        if saved > offset {
-            self.write_compacted_to(offset)?;
-        }
-        inner.compacted_to = Some(saved.min(offset));
-        Ok(())
-    }
-
-    fn write_compacted_to(&self, offset: Offset) -> io::Result<()> {
-        let mut body = BytesMut::new();
-        body.put_i64(offset.0);
-        let path = self.directory.join(FILE);
-        small_file::replace(
-            &*self.dir.disk,
-            &path,
-            &encode_envelope(MAGIC, VERSION, &body),
-        )
-    }
-}
-
-fn decode(bytes: &[u8]) -> Result<Offset, MalformedData> {
-    Ok(Offset(
-        decode_envelope(MAGIC, VERSION, bytes)?.try_get_i64()?,
-    ))
 }
 
 impl LogInner {
@@ -406,6 +353,10 @@ impl CleaningPass {
         filter.delete_retention_ms = retention_ms;
         filter.deletable_below = self.options.deletable_below;
         filter.pass_end = self.need.end;
+        self.log
+            .inner
+            .lock()
+            .set_up_for_waiting(&mut filter, self.need.is_by_key);
         self.stage = CleaningStage::SegmentRewrites(Box::new(SegmentRewrites {
             filter,
             groups: group_segments(&candidates, segment_bytes).into(),
@@ -459,8 +410,12 @@ impl CleaningPass {
             return Ok(false);
         };
         let Some(segments) = writing.groups.pop_front() else {
+            let (is_by_key, delivered) = (writing.filter.is_by_key, writing.filter.delivered);
             self.stage = CleaningStage::Done;
-            self.log.save_compacted_to(self.stats.cleaned_to)?;
+            if is_by_key {
+                self.log.save_compacted_to(self.stats.cleaned_to)?;
+            }
+            delivered.map_or(Ok(()), |it| self.log.remove_from_runs(it))?;
             return Ok(false);
         };
         let (producers, interval_bytes) = {

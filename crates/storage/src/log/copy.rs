@@ -145,6 +145,7 @@ impl LogCopy {
         let is_special = |name: &str| name == close::FILE || name == partition_file::FILE;
         names.retain(|name| {
             !is_special(name)
+                && !crate::runs::is_run_file(name)
                 && !FutureDirectory::is_mark(name)
                 && !name.ends_with(crate::dir::DELETED_FILE)
         });

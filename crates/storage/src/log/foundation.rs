@@ -19,7 +19,7 @@ use super::recovery::state_at_segment;
 use super::rewrite_segment::RewriteLock;
 use super::saved_copy::link_or_copy;
 use super::truncate::cut_last;
-use super::{catch_up, cleaning, partition_file, remote};
+use super::{catch_up, compacted_file, partition_file, remote};
 use crate::derived_state::DerivedState;
 use crate::dir::{FutureDirectory, JournaledState, LogDir};
 use crate::segment::{Segment, SegmentFileKind, SegmentFiles, SegmentHeader};
@@ -246,8 +246,8 @@ impl LogFoundation {
             }
         }
         self.link_file(
-            &source.directory.join(cleaning::FILE),
-            &self.future.path().join(cleaning::FILE),
+            &source.directory.join(compacted_file::FILE),
+            &self.future.path().join(compacted_file::FILE),
         )?;
         let following = &taken.following;
         let known = if cut == following.header.first_index {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use ottla_platform::planted::PlantedBug;
 use ottla_protocol::records::{
     Batch, BatchHeader, CheckedBatch, EndTransactionMarker, TimestampType,
 };
@@ -125,6 +126,7 @@ impl Log {
             header.attributes = header.attributes.with_timestamp_type(kind);
             header.max_timestamp = now_ms;
         }
+        inner.add_to_key_heads(header, &batch);
         let frame = UnwrittenFrame {
             frame: Frame {
                 header,
@@ -202,6 +204,7 @@ impl Log {
         now_ms: i64,
     ) -> Result<(), FollowerAppendError> {
         inner.check_follows(id, &frame)?;
+        inner.key_heads = None;
         let frame = UnwrittenFrame {
             frame,
             crc_pending: false,
@@ -326,6 +329,15 @@ impl Log {
             .last_stable_offset(high_watermark)
     }
 
+    /// The last stable offset, and the same if only the transactions of jobs count.
+    pub fn stable_offsets(&self, high_watermark: Offset) -> (Offset, Offset) {
+        let transactions = &mut self.shared.inner.lock().derived.transactions;
+        (
+            transactions.last_stable_offset(high_watermark),
+            transactions.visible_end(high_watermark),
+        )
+    }
+
     /// Raises the log start offset; it is never lowered. Called when a committed
     /// [`RaftOnly::LogStart`] is applied. Rolls the active segment if all its records are deleted by
     /// this.
@@ -360,6 +372,12 @@ impl Log {
     /// Whether the log is compacted.
     pub fn is_compacted(&self) -> bool {
         self.shared.inner.lock().config.compact
+    }
+
+    /// Whether the log cleaner removes records from the log: by key, or those that a job has delivered.
+    pub fn is_cleaned(&self) -> bool {
+        let config = &self.shared.inner.lock().config;
+        config.compact || config.is_waiting
     }
 
     /// Total size of all segments.
@@ -426,6 +444,14 @@ impl LogInner {
             SequenceCheck::Duplicate(original) => SequenceCheck::Duplicate(original),
             _ if condition.is_some_and(|condition| !self.condition_holds(condition, id)) => {
                 SequenceCheck::Rejected(Rejection::ConditionFailed)
+            }
+            checked
+                if let Some(expected) = condition.and_then(|it| it.expected.as_ref())
+                    && (matches!(checked, SequenceCheck::Valid)
+                        || PlantedBug::ExpectedBeforeDuplicate.is_active()) =>
+            {
+                self.check_expected(expected, &batch.header)
+                    .map_or_else(SequenceCheck::Rejected, |()| checked)
             }
             checked => checked,
         }

@@ -5,17 +5,23 @@
 //! timestamp; segment snapshots and retention; truncation, purge and reset; compaction, and how a
 //! rewritten segment replaces the old ones; opening and crash recovery; how corrupt frames and
 //! indexes are detected and repaired; whether a learner has caught up; closing and deletion;
-//! moving to another directory; the remote list; the first files of a clone or a restored log.
+//! moving to another directory; the remote list; the first files of a clone or a restored log; reading
+//! committed records inside the broker, deleting those that a job has delivered, and expected offsets.
 
 mod catch_up;
 mod cleaning;
 mod close;
+mod committed;
+mod compacted_file;
 mod copy;
+mod delivered;
 mod entries;
 mod expected_frame;
+mod expected_offsets;
 mod foundation;
 mod handle;
 mod index_check;
+mod job_aborts;
 mod locate;
 mod open;
 pub(crate) mod partition_file;
@@ -40,6 +46,7 @@ mod types;
 pub(crate) use catch_up::mark_lost_in_wal;
 pub use cleaning::{CleaningOptions, CleaningPass, CleaningStats};
 pub use copy::LogCopy;
+pub use delivered::DeliveredRecords;
 pub use foundation::LogFoundation;
 pub use handle::Log;
 pub use rewrite_segment::SegmentRepair;

@@ -121,6 +121,9 @@ impl Log {
             rewrite_lock: Mutex::new(()),
             remote_file_lock: Mutex::new(()),
             rewrite_in_progress: AtomicBool::new(false),
+            run_sets: Default::default(),
+            key_heads_lock: Mutex::new(()),
+            job_aborts: Default::default(),
         });
         slot.fill(&log);
         let log = Log {
@@ -179,6 +182,8 @@ impl LogInner {
             compacted_to: None,
             truncating_to: None,
             writes,
+            delivered: None,
+            key_heads: None,
             closed: false,
         }
     }

@@ -177,7 +177,7 @@ impl LogShared {
 impl DirShared {
     /// Runs a read of files, and retries it a few times if a file was deleted after the log's state
     /// was read, or could not be opened because too many files are open.
-    pub(super) fn retry_reads<T>(&self, mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    pub(crate) fn retry_reads<T>(&self, mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {
         for _ in 0..TRIES_MAX {
             match read() {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}

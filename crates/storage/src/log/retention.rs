@@ -32,7 +32,7 @@ impl Log {
         now_ms: i64,
         high_watermark: Offset,
     ) -> io::Result<Option<Offset>> {
-        let (segments, list, limits, log_start) = {
+        let (segments, list, limits, log_start, delivered) = {
             let inner = self.shared.inner.lock();
             let limits = Retention {
                 ms: inner.config.retention_ms,
@@ -43,7 +43,16 @@ impl Log {
                 inner.remote.list.clone(),
                 limits,
                 inner.log_start_offset,
+                inner
+                    .config
+                    .is_waiting
+                    .then(|| inner.delivered.as_ref().map(|it| it.0)),
             )
+        };
+        let deletable_end = match delivered {
+            None => high_watermark,
+            Some(None) => return Ok(None),
+            Some(Some(delivered)) => delivered.end_of_segments(&segments)?.min(high_watermark),
         };
         let remote = list.segments.iter().map(|it| Extent {
             next_offset: it.next_offset,
@@ -56,7 +65,7 @@ impl Log {
             &remote.chain(local).collect::<Vec<_>>(),
             limits,
             now_ms,
-            high_watermark,
+            deletable_end,
         )?;
         Ok(target.filter(|target| *target > log_start))
     }

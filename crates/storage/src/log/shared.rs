@@ -11,18 +11,23 @@ use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use ottla_platform::seed::mix;
+use ottla_protocol::jobs::is_job_producer;
 use ottla_protocol::records::BatchHeader;
 use ottla_protocol::{LeaderEpoch, Offset};
 use parking_lot::{Condvar, Mutex};
 
+use super::delivered::DeliveredRecords;
+use super::job_aborts::JobAborts;
 use super::remote::RemoteState;
 use crate::config::LogConfig;
 use crate::derived_state::DerivedState;
 use crate::dir::{DirShared, JournalUpdate, JournaledState};
 use crate::entry::{EntryKind, EntryMeta};
 use crate::frame::RaftOnlyError;
+use crate::key_heads::KeyHeads;
 use crate::producer_states::PRODUCERS_WARNING;
 use crate::recent_writes::RecentWrites;
+use crate::runs::RunSets;
 use crate::segment::{Segment, SegmentFiles, SegmentHeader};
 use crate::tail::{RecentEntry, Tail, UnwrittenFrame};
 use crate::write_path::{SegmentRoll, WriteProgress};
@@ -45,6 +50,11 @@ pub(crate) struct LogShared {
     pub(crate) remote_file_lock: Mutex<()>,
     /// Set as long as somebody is rewriting segments of this log.
     pub(crate) rewrite_in_progress: AtomicBool,
+    pub(crate) run_sets: RunSets,
+    /// Held while the key heads are loaded. Taken before the locks of the runs.
+    pub(crate) key_heads_lock: Mutex<()>,
+    /// Whether the log may have aborted transactions of jobs.
+    pub(super) job_aborts: JobAborts,
 }
 
 pub(crate) struct LogInner {
@@ -66,6 +76,10 @@ pub(crate) struct LogInner {
     /// Set while a truncation to this index is incomplete.
     pub(crate) truncating_to: Option<LogIndex>,
     pub(crate) writes: WriteProgress,
+    /// Of a waiting topic, with whether the log cleaner has yet to look at it.
+    pub(super) delivered: Option<Box<(DeliveredRecords, bool)>>,
+    /// Only on a leader that has looked up keys.
+    pub(crate) key_heads: Option<Box<KeyHeads>>,
     /// Closed or deleted: the log accepts nothing any more.
     pub(crate) closed: bool,
 }
@@ -110,7 +124,11 @@ impl LogShared {
         let now = self.dir.clock.monotonic();
         inner.recent_writes.append(inner.derived.next_offset, now);
         let producers = inner.derived.producers.len();
+        let producer_id = unwritten.frame.header.producer_id;
         let pushed = inner.push(unwritten);
+        if is_job_producer(producer_id) && inner.active().has_aborted() {
+            self.job_aborts.note();
+        }
         if let Ok(meta) = &pushed
             && meta.kind == EntryKind::Batch
             && !self.identity.is_metadata()
@@ -259,7 +277,10 @@ impl LogInner {
         let age_max = config.segment_ms.saturating_sub_unsigned(jitter);
         let first = segment.timestamps.and_then(|times| times.first);
         let age = match first {
-            Some(first) if first >= 0 => header.max_timestamp.saturating_sub(first),
+            // The timestamps of waiting records say nothing about their age.
+            Some(first) if first >= 0 && !config.is_waiting => {
+                header.max_timestamp.saturating_sub(first)
+            }
             _ => now_ms.saturating_sub(segment.header.created_ms),
         };
         // a gap counts with all offsets that its frames may have had

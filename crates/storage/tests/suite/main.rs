@@ -20,4 +20,5 @@ mod support;
 mod threads;
 mod transactions;
 mod unreadable;
+mod waiting;
 mod wal;

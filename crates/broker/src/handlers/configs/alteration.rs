@@ -18,8 +18,8 @@ use ottla_metadata::operations::{AlterConfigs, ConfigAlteration, KeyChange, Reso
 use ottla_protocol::ErrorCode;
 use tokio::time::timeout;
 
-use super::key_stores;
 use super::resource::{ConfigFailure, ConfigurableResource, check_broker};
+use super::{jobs, key_stores};
 
 /// A resource with the requested change.
 pub(super) struct ResourceAlteration<T> {
@@ -107,13 +107,16 @@ pub(super) fn apply_changes(
         let kind = ResourceType::from_code(one.kind);
         let name = one.name;
         outcomes.push(one.change.and_then(|change| {
-            let (Some(change), Some(kind)) = (change, kind) else {
+            let (Some(mut change), Some(kind)) = (change, kind) else {
                 return Ok(());
             };
             let mut key_stores = None;
             if kind == ResourceType::Broker {
                 check_cordon(call, &name, &change)?;
                 key_stores = key_stores::changed_config(call, &name, &change)?.map(Box::new);
+            }
+            if kind == ResourceType::Topic {
+                change = jobs::with_principal(call, &name, change)?;
             }
             let resource = ConfigResourceId { kind, name };
             changes.push(PendingChange {

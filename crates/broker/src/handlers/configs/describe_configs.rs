@@ -144,10 +144,9 @@ fn describe(
             }
             let configs = of_resource(call, ResourceType::Group, name);
             let defaults = call.broker.dynamic_config.topic_defaults();
-            Ok(entries::of_resource(
-                defaults.groups.describe(&configs),
-                shown,
-            ))
+            let mut all = entries::of_resource(defaults.groups.describe(&configs), shown);
+            all.extend(super::jobs::status_entries(call, name));
+            Ok(all)
         }
     }
 }

@@ -10,6 +10,7 @@ mod alteration;
 pub mod describe_configs;
 mod entries;
 pub mod incremental_alter_configs;
+mod jobs;
 mod key_stores;
 pub mod list_config_resources;
 mod resource;

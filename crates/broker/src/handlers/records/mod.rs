@@ -1,5 +1,6 @@
 //! Handlers of the APIs that read and write partitions.
 
+mod commands;
 pub mod delete_records;
 pub mod describe_producers;
 pub mod fetch;

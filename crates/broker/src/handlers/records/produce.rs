@@ -8,11 +8,12 @@
 //! acks=all wait for the same commit. acks=all also waits until `min.insync.replicas` replicas have the batch.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::errors::{PartitionProduceError, append_error};
 use ottla_broker_state::leader::LeaderAddresses;
 use ottla_broker_state::limits::LEADER_LOOKUP_TIMEOUT;
@@ -21,22 +22,23 @@ use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::is_internal;
 use ottla_network::server::ResponseAction;
 use ottla_platform::seed::HashSet;
+use ottla_protocol::jobs::is_job_producer;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
 use ottla_protocol::messages::{ProduceRequest, ProduceResponse, StrBytes};
-use ottla_protocol::records::{CheckError, check};
+use ottla_protocol::records::{CheckError, RecordError, check};
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_replication::{AppendError, AppendedBatch};
-use ottla_storage::submit_together;
+use ottla_storage::{Rejection, submit_together};
 use smallvec::SmallVec;
 use tokio::time::{Instant, timeout_at};
 
-use super::hints;
 use super::replica_lookup::{check_leader, replica};
 use super::transactional::{self, AppendTarget, PendingAppend};
 use super::validation::validate_and_propose;
+use super::{commands, hints};
 
 /// First version with topic ids.
 const FIRST_WITH_TOPIC_IDS: i16 = 13;
@@ -161,6 +163,8 @@ struct ProposedBatch {
     more_replicas: Option<ReplicationWait>,
     /// Returned with a rejection.
     log_start_offset: Offset,
+    /// For a batch with expected offsets: the broker that counts its rejection.
+    conditional: Option<Arc<BrokerContext>>,
 }
 
 impl PendingProduce {
@@ -215,6 +219,7 @@ impl PendingProduce {
                 sent,
                 more_replicas,
                 log_start_offset,
+                conditional,
             } = waiting.proposed;
             match timeout_at(deadline, sent.appended()).await {
                 Ok(Err(error)) => {
@@ -234,6 +239,21 @@ impl PendingProduce {
                         Ok(()) => accept(answer, appended),
                         Err(code) => answer.error_code = code.code(),
                     }
+                }
+                Ok(Ok(Err(AppendError::Rejected(
+                    rejection @ Rejection::UnexpectedOffset { batch_index, .. },
+                )))) => {
+                    conditional.inspect(|it| it.jobs.unexpected_offsets.increment());
+                    let error = PartitionProduceError {
+                        code: append_error(&rejection.into()),
+                        message: Some(rejection.to_string()),
+                        records: vec![RecordError {
+                            batch_index,
+                            message: rejection.to_string(),
+                        }],
+                        log_start_offset,
+                    };
+                    reject(answer, error, self.version);
                 }
                 Ok(Ok(Err(error))) => {
                     answer.error_code = append_error(&error).code();
@@ -328,32 +348,37 @@ fn propose(
         call.version() >= FIRST_WITH_ZSTD,
     );
     let log_start_offset = replica.partition.watermarks().log_start_offset;
-    let batch = check(records.clone(), &rules).map_err(|error| {
+    let mut target = AppendTarget {
+        call,
+        topic,
+        number: data.index,
+        partition: &replica.partition,
+        transactional_id: request_rules.transactional_id.as_deref(),
+        expected: None,
+    };
+    let mut checked = check(records.clone(), &rules);
+    if replica.settings.has_commands() {
+        let carried_out =
+            checked.and_then(|it| commands::carry_out(&target, &replica.settings, it));
+        checked = carried_out.map(|(batch, expected)| {
+            target.expected = expected;
+            batch
+        });
+    }
+    let batch = checked.map_err(|error| {
         // A corrupt batch has no trustworthy fields.
-        if let Some(id) = &request_rules.transactional_id
-            && !matches!(error, CheckError::Corrupt(_))
-        {
-            transactional::record_rejected(
-                call,
-                topic,
-                data.index,
-                &replica.partition,
-                id,
-                &records,
-            );
+        if !matches!(error, CheckError::Corrupt(_)) {
+            target.record_rejected(&records);
         }
         PartitionProduceError::from_check_error(error, log_start_offset)
     })?;
     if batch.batch().size_bytes() > replica.settings.segment_bytes() {
         return Err(ErrorCode::RecordListTooLarge.into());
     }
-    let target = AppendTarget {
-        call,
-        topic,
-        number: data.index,
-        partition: &replica.partition,
-        transactional_id: request_rules.transactional_id.as_deref(),
-    };
+    if is_job_producer(batch.batch().header.producer_id) && !call.peer.is_job {
+        return Err(ErrorCode::InvalidProducerIdMapping.into());
+    }
+    let conditional = target.expected.is_some().then(|| Arc::clone(call.broker));
     let sent = match replica.settings.schema_validation(&topic.name) {
         None => target.propose(batch)?,
         Some(validation) => validate_and_propose(target, validation, batch)?,
@@ -362,6 +387,7 @@ fn propose(
         sent,
         more_replicas,
         log_start_offset,
+        conditional,
     })
 }
 

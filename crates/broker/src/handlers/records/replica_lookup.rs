@@ -78,7 +78,7 @@ pub(super) fn known_epoch(epoch: i32) -> Option<LeaderEpoch> {
 /// An isolation level from a request.
 pub(super) fn isolation(level: i8) -> Result<FetchIsolation, ErrorCode> {
     match level {
-        0 => Ok(FetchIsolation::ReadUncommitted),
+        0 => Ok(FetchIsolation::Visible),
         1 => Ok(FetchIsolation::ReadCommitted),
         _ => Err(ErrorCode::InvalidRequest),
     }

@@ -1,19 +1,25 @@
 //! Appends batches of transactions to partitions.
 
+use std::sync::Arc;
+
 use futures::future::BoxFuture;
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::errors::PartitionProduceError;
 use ottla_broker_state::transactions::{
     SupportedErrors, TransactionVerifier, TransactionalWrite, produce_error,
 };
-use ottla_metadata::image::TopicImage;
+use ottla_metadata::image::{MetadataImage, TopicImage};
+use ottla_network::server::ClientPeer;
 use ottla_protocol::messages::ProduceRequest;
 use ottla_protocol::records::{BatchHeader, CheckedBatch};
-use ottla_protocol::{ErrorCode, LeaderEpoch};
+use ottla_protocol::request::RequestHeader;
+use ottla_protocol::{ErrorCode, LeaderEpoch, TopicId};
 use ottla_replication::{AppendError, AppendTicket, AppendedBatch, Partition};
-use ottla_storage::AppendCondition;
+use ottla_storage::{AppendCondition, ExpectedOffsets};
 use tokio::sync::oneshot;
+
+use super::commands::look_up_and_propose;
 
 /// First version whose clients know TRANSACTION_ABORTABLE; from the next one on, each transaction has its own epoch.
 const FIRST_WITH_ABORTABLE: i16 = 11;
@@ -24,12 +30,11 @@ pub(super) enum PendingAppend {
     Proposed(AppendTicket),
     /// The transaction is being verified by its coordinator.
     Verifying(oneshot::Receiver<Result<AppendTicket, ErrorCode>>),
-    /// The future checks its schemas, and then proposes it.
+    /// The future checks its schemas or looks up its keys, and then proposes it.
     Validating(BoxFuture<'static, Result<PendingAppend, PartitionProduceError>>),
 }
 
 /// Where a batch goes.
-#[derive(Clone, Copy)]
 pub(super) struct AppendTarget<'a> {
     pub(super) call: RequestContext<'a>,
     pub(super) topic: &'a TopicImage,
@@ -37,23 +42,98 @@ pub(super) struct AppendTarget<'a> {
     pub(super) partition: &'a Partition,
     /// Of the request's transactional batches.
     pub(super) transactional_id: Option<&'a str>,
+    pub(super) expected: Option<Box<ExpectedOffsets>>,
+}
+
+/// An [`AppendTarget`] for a batch that has to wait.
+pub(super) struct OwnedAppendTarget {
+    pub(super) broker: Arc<BrokerContext>,
+    peer: Arc<ClientPeer>,
+    header: RequestHeader,
+    topic_id: TopicId,
+    number: i32,
+    pub(super) partition: Partition,
+    transactional_id: Option<String>,
 }
 
 impl AppendTarget<'_> {
     /// # Errors
     /// This broker does not lead the partition.
-    pub(super) fn propose(self, batch: CheckedBatch) -> Result<PendingAppend, ErrorCode> {
-        match self.transactional_id {
-            Some(id) if batch.batch().header.attributes.is_transactional() => verify_and_propose(
-                self.call,
-                self.topic,
-                self.number,
-                self.partition,
-                id,
-                batch,
-            ),
-            _ => Ok(PendingAppend::Proposed(self.partition.propose(batch, None))),
+    pub(super) fn propose(mut self, batch: CheckedBatch) -> Result<PendingAppend, ErrorCode> {
+        let log = self.partition.log();
+        match self.expected.take_if(|it| !log.look_up_in_memory(it)) {
+            Some(expected) => Ok(look_up_and_propose(self.to_owned(), expected, batch)),
+            None => self.propose_now(batch),
         }
+    }
+
+    /// The expected offsets have been looked up.
+    pub(super) fn propose_now(self, batch: CheckedBatch) -> Result<PendingAppend, ErrorCode> {
+        match self.transactional_id {
+            Some(id) if batch.batch().header.attributes.is_transactional() => {
+                verify_and_propose(self, id, batch)
+            }
+            _ => {
+                let condition = self.expected.map(|it| AppendCondition {
+                    expected: Some(it),
+                    ..AppendCondition::default()
+                });
+                Ok(PendingAppend::Proposed(
+                    self.partition.propose(batch, condition),
+                ))
+            }
+        }
+    }
+
+    /// Records that a transactional batch was not proposed: later ones must not be accepted as the first.
+    pub(super) fn record_rejected(&self, records: &[u8]) {
+        let header =
+            BatchHeader::parse(records).filter(|header| header.attributes.is_transactional());
+        if let (Some(id), Some(header), Some(leader_epoch)) = (
+            self.transactional_id,
+            header,
+            self.partition.leading_epoch(),
+        ) {
+            let write = write(self.topic, self.number, leader_epoch, id, &header);
+            self.call.broker.transaction_verifier.record_rejected(write);
+        }
+    }
+
+    /// Without the expected offsets.
+    pub(super) fn to_owned(&self) -> OwnedAppendTarget {
+        OwnedAppendTarget {
+            broker: Arc::clone(self.call.broker),
+            peer: Arc::clone(self.call.peer),
+            header: self.call.header.clone(),
+            topic_id: self.topic.id,
+            number: self.number,
+            partition: self.partition.clone(),
+            transactional_id: self.transactional_id.map(str::to_owned),
+        }
+    }
+}
+
+impl OwnedAppendTarget {
+    /// # Errors
+    /// The topic has been deleted.
+    pub(super) fn borrow<'a>(
+        &'a self,
+        image: &'a MetadataImage,
+    ) -> Result<AppendTarget<'a>, ErrorCode> {
+        Ok(AppendTarget {
+            call: RequestContext {
+                broker: &self.broker,
+                peer: &self.peer,
+                header: &self.header,
+            },
+            topic: image
+                .topic_by_id(self.topic_id)
+                .ok_or(ErrorCode::UnknownTopicOrPartition)?,
+            number: self.number,
+            partition: &self.partition,
+            transactional_id: self.transactional_id.as_deref(),
+            expected: None,
+        })
     }
 }
 
@@ -111,13 +191,18 @@ pub(super) fn transactional_id(
 /// # Errors
 /// This broker does not lead the partition.
 fn verify_and_propose(
-    call: RequestContext<'_>,
-    topic: &TopicImage,
-    number: i32,
-    partition: &Partition,
+    target: AppendTarget<'_>,
     transactional_id: &str,
     batch: CheckedBatch,
 ) -> Result<PendingAppend, ErrorCode> {
+    let AppendTarget {
+        call,
+        topic,
+        number,
+        partition,
+        expected,
+        ..
+    } = target;
     let leader_epoch = partition.leading_epoch();
     let leader_epoch = leader_epoch.ok_or(ErrorCode::NotLeaderOrFollower)?;
     let header = &batch.batch().header;
@@ -132,6 +217,7 @@ fn verify_and_propose(
         term: Some(leader_epoch),
         base_offset: None,
         epoch_per_transaction,
+        expected,
     };
     let partition = partition.clone();
     let (sender, receiver) = oneshot::channel();
@@ -142,23 +228,6 @@ fn verify_and_propose(
     };
     TransactionVerifier::verify(call.broker, write, Box::new(then));
     Ok(PendingAppend::Verifying(receiver))
-}
-
-/// Records that a transactional batch was invalid: later ones must not be accepted as the first.
-pub(super) fn record_rejected(
-    call: RequestContext<'_>,
-    topic: &TopicImage,
-    number: i32,
-    partition: &Partition,
-    transactional_id: &str,
-    records: &[u8],
-) {
-    let header = BatchHeader::parse(records);
-    let header = header.filter(|header| header.attributes.is_transactional());
-    if let (Some(header), Some(leader_epoch)) = (header, partition.leading_epoch()) {
-        let write = write(topic, number, leader_epoch, transactional_id, &header);
-        call.broker.transaction_verifier.record_rejected(write);
-    }
 }
 
 fn write(

@@ -1,15 +1,11 @@
 //! Appends batches to topics that validate schemas.
 
-use std::sync::Arc;
-
 use futures::FutureExt;
-use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::errors::PartitionProduceError;
 use ottla_broker_state::schemas::{BatchValidation, ValidationOutcome};
-use ottla_protocol::ErrorCode;
 use ottla_protocol::records::CheckedBatch;
 
-use super::transactional::{AppendTarget, PendingAppend, record_rejected};
+use super::transactional::{AppendTarget, PendingAppend};
 
 /// Proposes the batch if it is valid: now, or by [`PendingAppend::Validating`].
 ///
@@ -20,35 +16,23 @@ pub(super) fn validate_and_propose(
     validation: BatchValidation,
     batch: CheckedBatch,
 ) -> Result<PendingAppend, PartitionProduceError> {
-    let AppendTarget { call, number, .. } = target;
-    match validation.validate_now(call.broker, batch.batch()) {
+    match validation.validate_now(target.call.broker, batch.batch()) {
         ValidationOutcome::Valid => return finish(target, batch, Ok(())),
         ValidationOutcome::Invalid(error) => return finish(target, batch, Err(error)),
         ValidationOutcome::Later => {}
     }
-    let (broker, peer, header) = (
-        Arc::clone(call.broker),
-        Arc::clone(call.peer),
-        call.header.clone(),
-    );
-    let (topic_id, partition) = (target.topic.id, target.partition.clone());
-    let transactional_id = target.transactional_id.map(str::to_owned);
+    let (owned, expected) = (target.to_owned(), target.expected);
     let validating = async move {
-        let validated = validation.validate(&broker, batch.batch()).await;
-        let image = broker.metadata_cache.current();
-        let topic = image.topic_by_id(topic_id);
-        let target = AppendTarget {
-            call: RequestContext {
-                broker: &broker,
-                peer: &peer,
-                header: &header,
+        let validated = validation.validate(&owned.broker, batch.batch()).await;
+        let image = owned.broker.metadata_cache.current();
+        finish(
+            AppendTarget {
+                expected,
+                ..owned.borrow(&image)?
             },
-            topic: topic.ok_or(ErrorCode::UnknownTopicOrPartition)?,
-            number,
-            partition: &partition,
-            transactional_id: transactional_id.as_deref(),
-        };
-        finish(target, batch, validated)
+            batch,
+            validated,
+        )
     };
     Ok(PendingAppend::Validating(validating.boxed()))
 }
@@ -61,16 +45,6 @@ fn finish(
     let Err(error) = validated else {
         return Ok(target.propose(batch)?);
     };
-    if let Some(id) = target.transactional_id {
-        let records = batch.batch().to_bytes();
-        record_rejected(
-            target.call,
-            target.topic,
-            target.number,
-            target.partition,
-            id,
-            &records,
-        );
-    }
+    target.record_rejected(&batch.batch().to_bytes());
     Err(error)
 }

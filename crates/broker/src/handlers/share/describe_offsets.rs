@@ -7,7 +7,7 @@ use futures::future::join_all;
 use ottla_broker_state::access::{Reply, VisibleResources};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::{BrokerContext, RequestContext};
-use ottla_broker_state::limits::{SHARE_JOB_OPERATIONS_AT_ONCE_MAX, SHARE_JOB_TIMEOUT};
+use ottla_broker_state::limits::{SHARE_TASK_OPERATIONS_AT_ONCE_MAX, SHARE_TASK_TIMEOUT};
 use ottla_broker_state::share::{ShareFailure, end_offset, operate_patiently};
 use ottla_coordinator::operations::GroupRejection;
 use ottla_coordinator::state::ShareGroup;
@@ -62,7 +62,7 @@ fn describe(
         .collect();
     let group = (admitted.is_ok() && topics.is_none()).then(|| find_group(call, &group_id, false));
     let (broker, (_, visible)) = (Arc::clone(call.broker), call.visible(Operation::Describe));
-    let deadline = Instant::now() + SHARE_JOB_TIMEOUT;
+    let deadline = Instant::now() + SHARE_TASK_TIMEOUT;
     async move {
         let mut response = ShareOffsetsGroup::default();
         let asked = match group {
@@ -164,7 +164,7 @@ async fn describe_topic(
         topic_name: asked.topic_name,
         topic_id: topic.as_ref().map(|it| it.id).unwrap_or_default(),
         partitions: partitions
-            .buffered(SHARE_JOB_OPERATIONS_AT_ONCE_MAX)
+            .buffered(SHARE_TASK_OPERATIONS_AT_ONCE_MAX)
             .collect()
             .await,
         ..ShareOffsetsTopic::default()

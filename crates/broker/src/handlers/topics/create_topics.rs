@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::{BrokerContext, RequestContext};
-use ottla_metadata::config::DescribedConfig;
+use ottla_metadata::config::{DescribedConfig, JOB_PRINCIPAL};
 use ottla_metadata::operations::{
     CLONE_CONFIG, CloneSource, CreateTopicOutcome, CreateTopics, CreatedTopicDescription,
     CreationDefaults, ManualAssignment, MetadataError, TopicSpec, check_brokers_read_tiering,
@@ -45,12 +45,13 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateTopicsRequest) -> 
         } else {
             Err(unauthorized())
         };
-        match source {
-            Ok(source) => {
-                names.push(topic.name.clone());
-                topics.push(new_topic(call, topic, source));
+        let name = topic.name.clone();
+        match source.and_then(|it| with_job_principal(call, new_topic(call, topic, it))) {
+            Ok(topic) => {
+                names.push(name);
+                topics.push(topic);
             }
-            Err(error) => rejected.push(failed(topic.name, error)),
+            Err(error) => rejected.push(failed(name, error)),
         }
     }
     let wait_max = match wait_max {
@@ -175,6 +176,22 @@ fn clone_source(
     // An older controller would create an empty topic.
     check_brokers_read_tiering(&call.metadata_image())?;
     Ok(Some(source))
+}
+
+fn with_job_principal(
+    call: RequestContext<'_>,
+    mut topic: TopicSpec,
+) -> Result<TopicSpec, MetadataError> {
+    call.check_config_names(topic.configs.iter().map(|it| &it.0))?;
+    let configs = topic
+        .configs
+        .iter()
+        .filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
+    let claimed = call.claim_job(&topic.name, &configs.collect(), true)?;
+    topic
+        .configs
+        .extend(claimed.map(|it| (JOB_PRINCIPAL.to_owned(), Some(it))));
+    Ok(topic)
 }
 
 fn new_topic(

@@ -13,6 +13,7 @@ use super::definitions::{ClusterDefinitions, DefinitionKind, QuotaValues, TopicD
 use crate::commands::acl::text::sentence;
 use crate::escape::escaped;
 use crate::quantities::format_quantity;
+use crate::topic_configs::forwarding_steps;
 
 /// Names with their old and their new value.
 pub(super) type ValueChanges<T> = Vec<(String, Option<T>, Option<T>)>;
@@ -37,7 +38,11 @@ pub(super) fn diff(
     prune: &[DefinitionKind],
 ) -> Result<Vec<PlannedChange>, Vec<String>> {
     let (mut changes, mut rejections) = (Vec::new(), Vec::new());
-    for (name, new) in &wanted.topics {
+    let mut topics = Vec::from_iter(&wanted.topics);
+    topics.sort_by_cached_key(|it| {
+        forwarding_steps(it.0, |name| Some(&wanted.topics.get(name)?.configs))
+    });
+    for (name, new) in topics {
         let Some(old) = present.topics.get(name) else {
             changes.push(PlannedChange::CreateTopic(name.clone(), new.clone()));
             continue;

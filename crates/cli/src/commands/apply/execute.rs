@@ -1,8 +1,11 @@
 //! Lets the cluster check changes, and makes them.
 
+use std::collections::BTreeSet;
+
 use ottla_client::admin::{ConfigResource, NewPartitions, NewTopic, QuotaChange};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
+use ottla_protocol::jobs::{FORWARD_DEAD_TO, FORWARD_TO, is_job_config};
 
 use super::diff::PlannedChange;
 use crate::commands::acl::change as acl_change;
@@ -13,9 +16,13 @@ use crate::topic_configs::alteration;
 pub(super) async fn check(client: &Client, changes: &[PlannedChange]) -> Vec<String> {
     let mut rejections = Vec::new();
     let mut countdown = Countdown::start("checking", changes.len() as u64);
+    let mut created = BTreeSet::new();
     for change in changes {
+        if let PlannedChange::CreateTopic(name, _) = change {
+            created.insert(name.as_str());
+        }
         rejections.extend(
-            send(client, change, true)
+            send(client, &checkable(change, &created), true)
                 .await
                 .err()
                 .map(|error| error.to_string()),
@@ -23,6 +30,30 @@ pub(super) async fn check(client: &Client, changes: &[PlannedChange]) -> Vec<Str
         countdown.add(1);
     }
     rejections
+}
+
+/// The cluster cannot check the configs of a job whose target is still to be created, so they are left out.
+fn checkable(change: &PlannedChange, created: &BTreeSet<&str>) -> PlannedChange {
+    let is_new_target = |name: &str, value: &str| {
+        [FORWARD_TO, FORWARD_DEAD_TO].contains(&name) && created.contains(value.trim())
+    };
+    let mut change = change.clone();
+    match &mut change {
+        PlannedChange::CreateTopic(_, topic)
+            if topic.configs.iter().any(|it| is_new_target(it.0, it.1)) =>
+        {
+            topic.configs.retain(|name, _| !is_job_config(name));
+        }
+        PlannedChange::AlterConfigs(_, configs)
+            if configs
+                .iter()
+                .any(|it| it.2.as_ref().is_some_and(|new| is_new_target(&it.0, new))) =>
+        {
+            configs.retain(|it| !is_job_config(&it.0));
+        }
+        _ => {}
+    }
+    change
 }
 
 /// Stops at the first error, and returns with it how many changes were made for certain.

@@ -131,7 +131,10 @@ impl BackupManifest {
 
     pub(in crate::commands) fn remove(&mut self, part: BackupPart) {
         match part {
-            BackupPart::Groups => self.groups.clear(),
+            // Without its position, a job would deliver all records again.
+            BackupPart::Groups => self
+                .groups
+                .retain(|it| ottla_protocol::jobs::forwarded_topic(&it.id).is_some()),
             BackupPart::Acls => self.acls.clear(),
             BackupPart::Users => self.users.clear(),
             BackupPart::Quotas => self.quotas.clear(),

@@ -3,6 +3,7 @@
 //! - `run`: the command;
 //! - [`manifest`]: everything but records;
 //! - [`collect`]: reading that from a cluster;
+//! - `jobs`: the positions of jobs, and the records that match them;
 //! - `ranges`: the offsets that are saved;
 //! - [`brokers`] and [`registry`]: finding the cluster's schema registry;
 //! - [`permissions`]: checking permissions in advance;
@@ -11,6 +12,7 @@
 pub(super) mod brokers;
 pub(super) mod collect;
 pub(super) mod file;
+mod jobs;
 pub(super) mod manifest;
 pub(super) mod permissions;
 mod ranges;

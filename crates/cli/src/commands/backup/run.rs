@@ -8,14 +8,16 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use ottla_client::Client;
 use ottla_metadata::acl::Operation;
+use ottla_protocol::jobs::forwarded_topic;
 use serde_json::json;
 
 use super::brokers::ClusterBrokers;
 use super::collect::collect;
 use super::file::BackupWriter;
+use super::jobs::{self, LastTransactions};
 use super::manifest::{BackupManifest, BackupPart, OMITTED_RECORDS};
 use super::permissions::{NeededResource, denied};
-use super::{ranges, registry};
+use super::registry;
 use crate::connect::ConnectArgs;
 use crate::countdown::Countdown;
 use crate::failure::CommandError;
@@ -23,7 +25,7 @@ use crate::findings::some_of;
 use crate::interruption::unless_interrupted;
 use crate::output::Output;
 use crate::quantities::format_bytes;
-use crate::scan::{self, OffsetRanges};
+use crate::scan::{self, OffsetRanges, ScannedBatch};
 
 /// Back up topics, configs, schemas, group offsets, ACLs, users and quotas to a file; --data includes the records
 ///
@@ -95,10 +97,13 @@ impl BackupArgs {
             ..collect(&client, &self.topic, &skipped).await?
         };
         // After the groups' offsets, so that none of them is beyond the records.
-        let ranges = if self.data {
-            ranges::choose(&client, &mut manifest.topics).await?
+        let (ranges, last) = if self.data {
+            Box::pin(jobs::choose_ranges(&client, &mut manifest)).await?
         } else {
-            OffsetRanges::new()
+            manifest
+                .groups
+                .retain(|it| forwarded_topic(&it.id).is_none());
+            Default::default()
         };
         require_readable(&client, &ranges).await?;
         // After the end offsets, so that no record has a newer schema.
@@ -112,7 +117,10 @@ impl BackupArgs {
             tried.map_err(|error| self.file_error(&error))?;
             None
         } else {
-            Some(self.write_or_remove(&client, &manifest, ranges).await?)
+            Some(
+                self.write_or_remove(&client, &manifest, (ranges, last))
+                    .await?,
+            )
         };
         if !manifest.secret_configs.is_empty() {
             eprintln!(
@@ -153,10 +161,10 @@ impl BackupArgs {
         &self,
         client: &Client,
         manifest: &BackupManifest,
-        ranges: OffsetRanges,
+        records: (OffsetRanges, LastTransactions),
     ) -> Result<u64, CommandError> {
         let partial = self.partial_path();
-        match unless_interrupted(self.write(client, manifest, ranges, &partial)).await {
+        match unless_interrupted(self.write(client, manifest, records, &partial)).await {
             Err(CommandError::Failed(reason)) => {
                 let _ = fs::remove_file(&partial);
                 Err(CommandError::failed(format!(
@@ -171,7 +179,7 @@ impl BackupArgs {
         &self,
         client: &Client,
         manifest: &BackupManifest,
-        ranges: OffsetRanges,
+        (ranges, last): (OffsetRanges, LastTransactions),
         partial: &Path,
     ) -> Result<u64, CommandError> {
         let in_file = |error: io::Error| self.file_error(&error);
@@ -186,7 +194,13 @@ impl BackupArgs {
         let mut countdown = Countdown::start("backing up", ranges.values().map(scan::span).sum());
         let ranges = Vec::from_iter(ranges);
         for of_topic in ranges.chunk_by(|(one, _), (next, _)| one.topic == next.topic) {
-            let visit = |batch| writer.write(&batch).map_err(in_file);
+            let visit = |it: ScannedBatch| {
+                if last.includes(&it.batch.header) {
+                    writer.write(&it).map_err(in_file)
+                } else {
+                    Ok(())
+                }
+            };
             scan::scan(
                 client,
                 of_topic.iter().cloned().collect(),

@@ -31,7 +31,20 @@ pub(crate) struct ClusterHealthArgs {
 impl ClusterHealthArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let (summary, found) = match self.survey.take().await {
-            Ok((_, survey)) => (checks::summary(&survey), checks::check(&survey)),
+            Ok((client, survey)) => {
+                let mut found = checks::check(&survey);
+                // A broker that does not respond would delay the result again.
+                if survey.log_dirs.values().all(Result::is_ok) {
+                    found.extend(
+                        self.survey
+                            .ask(crate::commands::job::stopped_jobs(&client))
+                            .await
+                            .ok()
+                            .flatten(),
+                    );
+                }
+                (checks::summary(&survey), found)
+            }
             Err(CommandError::Failed(reason)) => (
                 "failed to query the cluster".to_owned(),
                 vec![checks::unreachable(reason)],

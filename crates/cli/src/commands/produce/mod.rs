@@ -6,6 +6,7 @@
 //! - [`json_values`]: splitting it into JSON values instead;
 //! - [`record`]: parsing a line as a key and a value;
 //! - [`builder`]: encoding them, or a record that is given as JSON;
+//! - [`schedule`]: the options that delay records;
 //! - [`hints`]: what looks like a mistake in the input;
 //! - [`deliveries`]: the results of the records.
 
@@ -17,5 +18,6 @@ mod json_values;
 mod lines;
 mod record;
 mod run;
+mod schedule;
 
 pub(crate) use run::{CompressionArg, ProduceArgs};

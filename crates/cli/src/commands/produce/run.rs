@@ -20,6 +20,7 @@ use super::hints::InputHints;
 use super::json_values;
 use super::lines::{self, InputBatches, LineBatch};
 use super::record::{LineFormat, parse_header, parse_separator};
+use super::schedule::ScheduleArgs;
 use crate::commands::schema::cache::SchemaCache;
 use crate::commands::schema::registry::RegistryUrlArg;
 use crate::connect::ConnectArgs;
@@ -47,6 +48,7 @@ Examples:
   printf 'a:1\\nb:NULL\\n' | ottla produce state --key-separator : --null NULL
   ottla produce audit --header source=cli --property linger.ms=50 < audit.log
   echo '{\"amount\": 389.25}' | ottla produce payments --encode --key customer-7
+  ottla produce orders.later --value 'remind 7' --delay 15m
   ottla produce orders orders.json --input json              a JSON array, or any sequence of values
   ottla consume a -f earliest -e --json | ottla produce b --input records    copy a topic")]
 pub(crate) struct ProduceArgs {
@@ -114,6 +116,9 @@ pub(crate) struct ProduceArgs {
     /// Print one JSON object per record, with its partition and offset
     #[arg(long)]
     json: bool,
+
+    #[command(flatten)]
+    schedule: ScheduleArgs,
 
     #[command(flatten)]
     encoding: EncodingArgs,
@@ -189,6 +194,7 @@ impl ProduceArgs {
             skip_empty: false,
             keep_partitions: false,
             new_timestamps: false,
+            schedule: ScheduleArgs::default(),
             encoding: EncodingArgs::default(),
             registry: RegistryUrlArg::default(),
             key_separator,
@@ -202,7 +208,7 @@ impl ProduceArgs {
         }
     }
 
-    pub(crate) async fn run(self) -> Result<(), CommandError> {
+    pub(crate) async fn run(mut self) -> Result<(), CommandError> {
         self.check_options()?;
         let mut config = ProducerConfig::default();
         let client = self
@@ -210,6 +216,8 @@ impl ProduceArgs {
             .client(&mut |name, value| config.set(name, value))
             .await?;
         self.apply_flags(&mut config);
+        self.schedule.check(&client, &self.topic).await?;
+        self.header.extend(self.schedule.header());
         let schemas = SchemaCache::new(&client, &self.connect, &self.registry);
         let value_format = (self.input == InputKind::Json).then_some(DataFormat::Json);
         let builder = Box::pin(RecordBuilder::new(
@@ -436,7 +444,10 @@ impl ProduceArgs {
             partition: self
                 .partition
                 .or(record.partition.filter(|_| self.keep_partitions)),
-            timestamp: record.timestamp.filter(|_| !self.new_timestamps),
+            timestamp: self
+                .schedule
+                .timestamp()
+                .or(record.timestamp.filter(|_| !self.new_timestamps)),
             key: record.key.as_deref(),
             value: record.value.as_deref(),
             headers: &headers,

@@ -8,8 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_client::TopicPartition;
+use ottla_protocol::Offset;
 use ottla_protocol::records::{Compression, Record};
 
+use super::jobs;
 use crate::commands::backup::manifest::BackupManifest;
 
 /// Binary keys and values can look as if they had a schema ID, so there can be any number of them.
@@ -52,14 +54,19 @@ pub(super) struct PartitionContents {
 impl BackupContents {
     pub(super) fn new(manifest: &BackupManifest) -> Self {
         let mut contents = BackupContents::default();
-        for committed in manifest.groups.iter().flat_map(|group| &group.offsets) {
-            let partition = TopicPartition::new(committed.topic.as_str(), committed.partition);
-            contents
-                .partitions
-                .entry(partition)
-                .or_default()
-                .ahead
-                .push(committed.offset);
+        for group in &manifest.groups {
+            for committed in &group.offsets {
+                let partition = TopicPartition::new(committed.topic.as_str(), committed.partition);
+                let ahead = &mut contents.partitions.entry(partition).or_default().ahead;
+                ahead.push(committed.offset);
+                // A job's position has further offsets.
+                if let Some(position) = jobs::position_in(&group.id, committed) {
+                    position.translated(|offset| {
+                        ahead.push(offset.0);
+                        offset
+                    });
+                }
+            }
         }
         for partition in contents.partitions.values_mut() {
             partition.ahead.sort_by(|one, other| other.cmp(one));
@@ -127,17 +134,25 @@ impl BackupContents {
 
     /// Translates the offsets of the manifest that this was made from.
     pub(super) fn translate(&self, manifest: &mut BackupManifest) {
-        for committed in manifest
-            .groups
-            .iter_mut()
-            .flat_map(|group| &mut group.offsets)
-        {
-            let partition = &self.partitions
-                [&TopicPartition::new(committed.topic.as_str(), committed.partition)];
-            committed.offset = *partition
-                .translated
-                .get(&committed.offset)
-                .unwrap_or(&partition.records);
+        for group in &mut manifest.groups {
+            for committed in &mut group.offsets {
+                let partition = &self.partitions
+                    [&TopicPartition::new(committed.topic.as_str(), committed.partition)];
+                let next_at = |offset| {
+                    *partition
+                        .translated
+                        .get(&offset)
+                        .unwrap_or(&partition.records)
+                };
+                if let Some(position) = jobs::position_in(&group.id, committed) {
+                    // The topic gets its ID later.
+                    committed.metadata = jobs::metadata_of(
+                        position.translated(|it| Offset(next_at(it.0))),
+                        "-".to_owned(),
+                    );
+                }
+                committed.offset = next_at(committed.offset);
+            }
         }
     }
 }
@@ -154,8 +169,6 @@ fn size_bytes(record: &Record) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use ottla_protocol::Offset;
-
     use super::*;
     use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset};
 

@@ -9,10 +9,12 @@
 //! - `settings`: the configs of a topic during and after the restore. Pure;
 //! - `topics`: creating topics;
 //! - `records`: producing their records;
+//! - `jobs`: the jobs of waiting topics, and their positions;
 //! - `rest`: groups' offsets, configs, users, quotas and ACLs;
 //! - `report`: the warnings and the result.
 
 mod contents;
+mod jobs;
 mod plan;
 mod records;
 mod report;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::Client;
 use ottla_metadata::acl::Operation;
+use ottla_metadata::config::forwarding_targets;
 use ottla_protocol::ErrorCode;
 use ottla_security::secret::Secret;
 
@@ -17,7 +18,7 @@ use super::settings::{SettingRules, dynamic_defaults};
 use super::source::RestoreSource;
 use super::target::RestoreProgress;
 use super::topics::PlannedTopic;
-use super::{records, rest, topics};
+use super::{jobs, records, rest, topics};
 use crate::commands::backup::manifest::BackupManifest;
 use crate::commands::backup::permissions::{NeededResource, denied};
 use crate::failure::CommandError;
@@ -45,6 +46,7 @@ impl RestorePlan {
         rejections.extend(cluster.err().map(|error| error.to_string()));
         rejections.extend(rest::configs_and_quotas(client, manifest, true).await);
         rejections.extend(rest::check_groups(client, manifest, self.rules.is_resumed).await?);
+        rejections.extend(jobs::check(client, manifest).await);
         let acls = client.admin().describe_acls().await.err();
         if acls.as_ref().and_then(|it| it.code()) != Some(ErrorCode::SecurityDisabled) {
             let missing = denied(client, self.permissions()).await;
@@ -69,6 +71,13 @@ impl RestorePlan {
             needed.extend([(Operation::Write, topic), (Operation::AlterConfigs, topic)]);
         }
         let mut consumed = BTreeSet::new();
+        for source in jobs::sources(&self.manifest) {
+            consumed.insert(source.name.as_str());
+            needed.extend(
+                forwarding_targets(&source.configs)
+                    .map(|it| (Operation::Write, NeededResource::Topic(it))),
+            );
+        }
         for group in &self.manifest.groups {
             needed.push((Operation::Read, NeededResource::Group(&group.id)));
             consumed.extend(group.offsets.iter().map(|it| it.topic.as_str()));
@@ -89,10 +98,16 @@ impl RestorePlan {
         if let Some(schemas) = &self.schemas {
             schemas.run().await?;
         }
+        jobs::pause_all(client, manifest).await?;
         topics::create(client, &self.topics).await?;
         records::produce(client, source, &self.contents, &self.progress).await?;
         for group in &manifest.groups {
-            rest::group(client, group, self.rules.is_resumed).await?;
+            rest::group(
+                client,
+                &jobs::with_topic_id(client, group).await?,
+                self.rules.is_resumed,
+            )
+            .await?;
         }
         rest::users(client, manifest, &self.passwords).await?;
         topics::finish(client, &self.topics).await?;

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use ottla_protocol::jobs::FORWARD_PREFIX;
 use serde_json::json;
 
+use super::jobs;
 use super::plan::RestorePlan;
 use super::settings::TopicSettings;
 use crate::commands::backup::manifest::OMITTED_RECORDS;
@@ -38,6 +40,10 @@ pub(super) fn warnings(plan: &RestorePlan) {
             "the backup has committed offsets but no records, so these groups may skip new records until you run \
              `ottla group reset-offsets`",
             &ahead,
+        ),
+        (
+            "these jobs are restored paused, with your permissions; start each with `ottla job resume`",
+            &paused_jobs(plan),
         ),
         (OMITTED_RECORDS, &manifest.omitted_partitions()),
         (
@@ -121,10 +127,17 @@ pub(super) fn result(
     object["preserved_defaults"] = json!(by_topic(plan, |it| &it.preserved));
     object["exceeded_retention"] = json!(by_topic(plan, |it| &it.exceeded));
     object["disabled_retention"] = json!(by_topic(plan, |it| &it.lifted));
+    object["paused_jobs"] = json!(paused_jobs(plan));
     object["dry_run"] = json!(is_dry_run);
     let mut output = Output::new();
     output.json(&object)?;
     Ok(output.finish()?)
+}
+
+fn paused_jobs(plan: &RestorePlan) -> Vec<String> {
+    jobs::sources(&plan.manifest)
+        .map(|it| format!("{FORWARD_PREFIX}{}", it.name))
+        .collect()
 }
 
 fn renumbered(plan: &RestorePlan) -> Vec<String> {

@@ -7,6 +7,7 @@ use clap::Args;
 use ottla_client::Client;
 use ottla_metadata::topic_name::{TopicName, is_internal};
 use ottla_platform::clock::{Clock, SystemClock};
+use ottla_protocol::jobs::{forwarded_topic, is_job_config};
 use ottla_security::secret::Secret;
 
 use super::plan::RestorePlan;
@@ -277,7 +278,22 @@ impl RestoreArgs {
             topic.name.clone_from(name);
             // The groups consume the original topic, and are probably running.
             manifest.groups.clear();
+            // Both topics would deliver the same records.
+            if topic
+                .configs
+                .extract_if(.., |name, _| is_job_config(name))
+                .count()
+                > 0
+            {
+                eprintln!(
+                    "ottla: topic {name} is restored without its job, so it does not forward its records"
+                );
+            }
         }
+        // Jobs are paused anyway, and the offsets that they were to skip may change.
+        manifest
+            .group_configs
+            .retain(|id, _| forwarded_topic(id).is_none());
         for part in BackupPart::skipped(&self.skip, &self.topic) {
             manifest.remove(part);
         }

@@ -9,6 +9,7 @@ use ottla_client::admin::{ConfigEntry, ConfigSource};
 use ottla_metadata::config::{TopicConfigDefaults, dynamic_topic_default_setting};
 
 use super::contents::TopicContents;
+use super::jobs::acts_on_records;
 use super::records::request_bytes_max;
 use crate::topic_configs::{ConfigValues, values_from};
 
@@ -97,6 +98,7 @@ impl SettingRules {
             preserved,
             ..TopicSettings::default()
         };
+        settings.loading.retain(|name, _| !acts_on_records(name));
         if let Some(contents) = contents {
             settings
                 .loading

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use ottla_client::admin::{ConfigResource, NewTopic};
 use ottla_client::{Client, ClientError};
+use ottla_protocol::jobs::is_job_config;
 
 use super::contents::BackupContents;
 use super::settings::{SettingRules, TopicSettings};
@@ -60,6 +61,8 @@ pub(super) async fn check(
     let with_defaults = |configs: &ConfigValues| {
         let mut all = defaults.clone();
         all.extend(configs.clone());
+        // The target of a job may not exist yet.
+        all.retain(|name, _| !is_job_config(name));
         all
     };
     let mut errors = establish(client, topics, |it| with_defaults(&it.finished), true).await?;

@@ -9,6 +9,7 @@ use ottla_broker::node::{Node, NodeOptions};
 use ottla_broker_state::loggers::Loggers;
 use ottla_config::{BuiltConfig, template};
 use ottla_http::HttpService;
+use ottla_job_runner::JobService;
 use ottla_platform::disk;
 use tokio::runtime::Builder;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
@@ -152,6 +153,7 @@ async fn serve(built: BuiltConfig, loggers: Loggers, serving: ServeOptions) -> R
     // A controller has no listeners, whose security the console, the registry and the gateway would follow.
     if is_broker {
         options.services.push(Box::new(HttpService));
+        options.services.push(Box::new(JobService));
     }
     let node = tokio::select! {
         node = Node::start(options) => node.map_err(text)?,

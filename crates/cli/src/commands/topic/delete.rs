@@ -6,6 +6,7 @@ use ottla_metadata::topic_name::internal_topic_contents;
 use ottla_protocol::ErrorCode;
 use serde_json::json;
 
+use crate::commands::job::warn_of_pending_records;
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
 use crate::failure::CommandError;
@@ -53,6 +54,7 @@ impl DeleteTopicArgs {
         let client = self.connect.client_without_settings().await?;
         let names: Vec<&str> = self.names.iter().map(String::as_str).collect();
         self.confirm.warn_of_readers(&client, &names).await;
+        warn_of_pending_records(&client, &names).await;
         if !self.dry_run {
             let what = format!(
                 "delete {} and all associated records",

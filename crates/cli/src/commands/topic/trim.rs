@@ -184,6 +184,12 @@ async fn check_trimmable(client: &Client, topic: &str) -> Result<(), CommandErro
         .admin()
         .describe_configs(&ConfigResource::Topic(topic.to_owned()), false)
         .await;
+    if configs.iter().flatten().any(|it| {
+        it.name == ottla_protocol::jobs::FORWARD_TO
+            && it.value.as_ref().is_some_and(|it| !it.is_empty())
+    }) {
+        eprintln!("{topic} is a waiting topic: pending records that you delete are not forwarded");
+    }
     let is_only_compacted =
         |it: &ConfigEntry| it.name == "cleanup.policy" && it.value.as_deref() == Some("compact");
     if configs.is_ok_and(|it| it.iter().any(is_only_compacted)) {

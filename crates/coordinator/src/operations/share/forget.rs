@@ -16,7 +16,7 @@ pub struct ForgetShareTopics {
     pub topics: Option<BTreeSet<TopicId>>,
 }
 
-/// A job for the broker.
+/// A task for the broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareDeletion {
     pub group_id: String,
@@ -26,7 +26,7 @@ pub struct ShareDeletion {
     pub topics: BTreeMap<TopicId, i32>,
 }
 
-/// The result of a job.
+/// The result of a task.
 #[derive(Clone, Debug)]
 pub struct ShareTopicsDeleted {
     pub group_id: String,

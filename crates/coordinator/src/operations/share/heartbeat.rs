@@ -93,7 +93,7 @@ impl ShareHeartbeat {
         let local = context.local_mut();
         local.checked_topics = Some(version);
         if is_overdue || initialization.is_some() {
-            local.initialization = initialization.as_ref().map(|job| (job.state_epoch, now));
+            local.initialization = initialization.as_ref().map(|task| (task.state_epoch, now));
         }
         let assigned = &reconciled.after.assigned;
         let is_waiting =

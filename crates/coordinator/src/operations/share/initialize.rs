@@ -1,6 +1,6 @@
 //! Initialization: partitions get a state before they are assigned, or a new one by AlterShareGroupOffsets.
 //!
-//! Only the result of the latest job counts. An earlier one may have succeeded too, but the latest one could
+//! Only the result of the latest task counts. An earlier one may have succeeded too, but the latest one could
 //! still replace that state, and with it what members have acknowledged by then.
 
 use std::collections::BTreeMap;
@@ -15,12 +15,12 @@ use crate::operations::GroupRejection;
 use crate::operations::modern::GroupStep;
 use crate::record::{ModernRecord, NamedPartitions, StatePartitions};
 
-/// When a job is handed out again that has no result. The broker gives up before that.
-const JOB_TIMEOUT_MS: i64 = 15_000;
+/// When a task is handed out again that has no result. The broker gives up before that.
+const TASK_TIMEOUT_MS: i64 = 15_000;
 /// The same for one that has failed.
 const RETRY_MS: i64 = 1_000;
 
-/// A job for the broker.
+/// A task for the broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareInitialization {
     pub group_id: String,
@@ -37,7 +37,7 @@ pub struct AlterShareOffsets {
     pub start_offsets: BTreeMap<TopicIdPartition, Offset>,
 }
 
-/// The result of a job.
+/// The result of a task.
 #[derive(Clone, Debug)]
 pub struct ShareInitialized {
     pub group_id: String,
@@ -89,7 +89,7 @@ impl ShareInitialized {
         context.set_states(states);
         context.finish()?;
         if context.local().is_some() {
-            let as_if_at = context.step.now.plus_ms(RETRY_MS - JOB_TIMEOUT_MS);
+            let as_if_at = context.step.now.plus_ms(RETRY_MS - TASK_TIMEOUT_MS);
             let local = context.local_mut();
             local.initialization = has_failed.then_some((self.state_epoch, as_if_at));
             local.checked_topics = None;
@@ -112,11 +112,11 @@ impl ShareContext<'_> {
     }
 
     pub(super) fn is_initialization_overdue(&self) -> bool {
-        let job = self.local().and_then(|it| it.initialization);
-        job.is_some_and(|(_, at)| self.step.now.since_ms(at) >= JOB_TIMEOUT_MS)
+        let task = self.local().and_then(|it| it.initialization);
+        task.is_some_and(|(_, at)| self.step.now.since_ms(at) >= TASK_TIMEOUT_MS)
     }
 
-    /// Begins to initialize the subscribed partitions that have no state, unless a job is under way.
+    /// Begins to initialize the subscribed partitions that have no state, unless a task is under way.
     /// Partitions that were added to a topic start at 0: their first records must not be skipped.
     pub(super) fn begin_missing(&mut self) -> BTreeMap<TopicIdPartition, Offset> {
         let mut missing = BTreeMap::new();

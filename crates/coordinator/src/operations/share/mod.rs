@@ -6,7 +6,7 @@
 //! - `describe`.
 //!
 //! The state is stored by the share coordinators. This coordinator writes down what it is about to have done
-//! there, hands that out as a job with its reply, and is told the result. Each job has a group epoch of
+//! there, hands that out as a task with its reply, and is told the result. Each task has a group epoch of
 //! its own, which becomes the state epoch: so one that comes late changes nothing.
 
 mod describe;

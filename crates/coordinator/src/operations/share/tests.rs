@@ -1,4 +1,4 @@
-//! Share groups, with a broker that carries out their jobs when a test says so.
+//! Share groups, with a broker that carries out their tasks when a test says so.
 
 use std::collections::BTreeMap;
 
@@ -34,8 +34,8 @@ impl ModernHarness {
     /// "a" has all of "t" at epoch 3.
     fn with_sharer() -> Self {
         let mut harness = Self::new();
-        let job = harness.share("a", 0).initialization.unwrap();
-        harness.complete(&job).unwrap();
+        let task = harness.share("a", 0).initialization.unwrap();
+        harness.complete(&task).unwrap();
         let reply = harness.share("a", 2);
         assert_eq!(
             (reply.member_epoch, numbers(&reply)),
@@ -56,11 +56,11 @@ impl ModernHarness {
         self.try_share(heartbeat(member_id, epoch)).unwrap()
     }
 
-    fn complete(&mut self, job: &ShareInitialization) -> Result<(), GroupRejection> {
+    fn complete(&mut self, task: &ShareInitialization) -> Result<(), GroupRejection> {
         let result = ShareInitialized {
             group_id: GROUP.into(),
-            state_epoch: job.state_epoch,
-            succeeded: job.start_offsets.keys().copied().collect(),
+            state_epoch: task.state_epoch,
+            succeeded: task.start_offsets.keys().copied().collect(),
         };
         match self.execute(GroupInput::ShareInitialized(result)) {
             GroupReply::ShareInitialized(reply) => reply,
@@ -111,13 +111,13 @@ fn ten_joiners_cause_one_initialization_and_ask_again_soon() {
             .iter()
             .all(|it| numbers(it) == Some(vec![]) && it.heartbeat_interval_ms == 200)
     );
-    let jobs: Vec<_> = replies
+    let tasks: Vec<_> = replies
         .iter()
         .filter_map(|it| it.initialization.as_ref())
         .collect();
-    assert_eq!(jobs.len(), 1);
-    assert!(jobs[0].start_offsets.values().eq(&[Offset::NONE; 4]));
-    harness.complete(jobs[0]).unwrap();
+    assert_eq!(tasks.len(), 1);
+    assert!(tasks[0].start_offsets.values().eq(&[Offset::NONE; 4]));
+    harness.complete(tasks[0]).unwrap();
     let reply = harness.share("0", 2);
     assert!(!numbers(&reply).unwrap().is_empty() && reply.heartbeat_interval_ms == 5_000);
 }
@@ -147,7 +147,7 @@ fn an_unchanged_heartbeat_writes_nothing_also_after_a_failover() {
 }
 
 #[test]
-fn a_job_without_a_result_is_repeated_and_only_the_latest_counts() {
+fn a_task_without_a_result_is_repeated_and_only_the_latest_counts() {
     let mut harness = ModernHarness::new();
     let first = harness.share("a", 0).initialization.unwrap();
     harness.advance_ms(15_000);
@@ -170,8 +170,8 @@ fn a_job_without_a_result_is_repeated_and_only_the_latest_counts() {
 fn partitions_that_are_added_start_at_zero() {
     let mut harness = ModernHarness::with_sharer();
     harness.put_topic("t", 1, 5);
-    let job = harness.share("a", 3).initialization.unwrap();
-    assert_eq!(job.start_offsets, [((T, 4), Offset::ZERO)].into());
+    let task = harness.share("a", 3).initialization.unwrap();
+    assert_eq!(task.start_offsets, [((T, 4), Offset::ZERO)].into());
 }
 
 #[test]
@@ -223,8 +223,8 @@ fn a_share_group_never_becomes_another_type_and_has_no_offsets() {
 #[test]
 fn start_offsets_are_set_only_while_nobody_joins() {
     let mut harness = ModernHarness::new();
-    let job = harness.alter_start().unwrap();
-    harness.complete(&job).unwrap();
+    let task = harness.alter_start().unwrap();
+    harness.complete(&task).unwrap();
     let overtaken = harness.alter_start().unwrap();
     let rest = harness.share("a", 0).initialization.unwrap();
     assert!(!rest.start_offsets.contains_key(&(T, 1)) && rest.start_offsets.len() == 3);
@@ -242,11 +242,11 @@ fn a_group_is_deleted_after_its_state() {
         harness.delete_share_group(),
         ErrorCode::CoordinatorNotAvailable
     );
-    let job = harness.forget_all().unwrap();
-    assert_eq!(job.topics, [(T, 4)].into());
+    let task = harness.forget_all().unwrap();
+    assert_eq!(task.topics, [(T, 4)].into());
     harness.execute(GroupInput::ShareTopicsDeleted(ShareTopicsDeleted {
         group_id: GROUP.into(),
-        state_epoch: job.state_epoch,
+        state_epoch: task.state_epoch,
         succeeded: vec![T],
     }));
     assert_eq!(harness.delete_share_group(), ErrorCode::None);

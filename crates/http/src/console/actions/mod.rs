@@ -2,6 +2,7 @@
 
 pub(super) mod acls;
 mod groups;
+mod jobs;
 mod resend;
 pub(super) mod schemas;
 mod settings;

@@ -3,7 +3,7 @@
 use futures::future::BoxFuture;
 
 use super::steps::step;
-use super::{acls, groups, resend, schemas, settings, topics, users};
+use super::{acls, groups, jobs, resend, schemas, settings, topics, users};
 use crate::console::error::{PageError, PageResult};
 use crate::console::visit::PageRequest;
 
@@ -19,6 +19,8 @@ const ACTIONS: &[(&str, &str, ActionHandler)] = &[
     ("change-setting", "The setting was changed.", step::<settings::ChangeSettingAction>),
     ("reset-offsets", "The offsets were reset.", step::<groups::ResetOffsetsAction>),
     ("delete-group", "The group was deleted.", step::<groups::DeleteGroupAction>),
+    ("pause-job", "The job is being paused.", step::<jobs::PauseJobAction<true>>),
+    ("resume-job", "The job was resumed.", step::<jobs::PauseJobAction<false>>),
     ("create-user", "The user was created.", step::<users::CreateUserAction>),
     ("delete-user", "The user was deleted.", step::<users::DeleteUserAction>),
     ("add-acl", "The ACL was added.", step::<acls::AddAclAction>),

@@ -10,6 +10,7 @@ use ottla_dead_letters::LetterState::{
 };
 use ottla_dead_letters::{CAUSES, DeadLetterQueue, Letter, LetterSelection, TOPIC_CONFIG};
 use ottla_metadata::image::ResourceType;
+use ottla_protocol::jobs::RETRY_GROUP;
 use ottla_protocol::records::Record;
 use ottla_records::{DecodedRecord, RecordFormats};
 use tokio::time::Instant;
@@ -19,6 +20,7 @@ use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::listing::{ListColumn, Listing};
 use crate::console::messages::record::{SHOWN_BYTES_MAX, ShownRecord};
+use crate::console::pages::jobs::visible_sources;
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::stream::{PageStream, WORK_TIME_MAX, streamed};
@@ -51,6 +53,11 @@ pub(in crate::console) async fn of_all_groups(visit: &PageRequest) -> PageResult
     let rows = rows.filter(|(group, topic)| {
         !topic.is_empty() && visit.may(Operation::DescribeConfigs, AclResource::Group(group))
     });
+    let jobs = visible_sources(visit).filter(|it| !it.configs.contains_key(RETRY_GROUP));
+    let jobs = Vec::from_iter(
+        jobs.filter_map(|it| Some((it.group(), it.dead_letter_topic()?.to_owned()))),
+    );
+    let rows = rows.chain(jobs.iter().map(|it| (it.0.as_str(), &it.1)));
     let columns: Vec<ListColumn<(&str, &String)>> = vec![
         ListColumn::text("Group").sorted(|a, b| a.0.cmp(b.0)),
         ListColumn::text("Topic").sorted(|a, b| a.1.cmp(b.1)),
@@ -67,6 +74,8 @@ pub(in crate::console) async fn of_all_groups(visit: &PageRequest) -> PageResult
         p.footnote { "To keep the records that a share group fails to process, configure a \
              dead-letter topic:" }
         (command(&example))
+        p.footnote { "For a consumer group, set up retries:" }
+        (command(&ShellCommand::new("ottla retry create").name("GROUP").option("--topic", "TOPIC")))
     };
     Ok(ConsolePage::new(ConsoleSection::DeadLetters, "Dead letters", body).respond(visit))
 }

@@ -4,6 +4,7 @@ pub(super) mod acls;
 pub(super) mod cluster;
 pub(super) mod group;
 pub(super) mod groups;
+pub(super) mod jobs;
 mod object_store;
 pub(super) mod schema_versions;
 pub(super) mod schemas;

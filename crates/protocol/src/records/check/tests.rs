@@ -15,6 +15,7 @@ fn rules() -> CheckRules {
         compacted: false,
         recompress: None,
         zstd_allowed: true,
+        commands: Default::default(),
     }
 }
 

@@ -81,7 +81,8 @@ pub(super) async fn open_queue(
         LetterNotice::Failure(text) => eprintln!("ottla: {}", escaped(&text)),
         LetterNotice::Progress { redriven, total } => {
             let mut next = next_progress.lock();
-            if Instant::now() >= *next {
+            // The command prints the last line itself.
+            if Instant::now() >= *next && redriven < total {
                 *next = Instant::now() + PROGRESS_INTERVAL;
                 print_progress(redriven, total, false);
             }

@@ -1,4 +1,4 @@
-//! The jobs of the group coordinator: it has share partitions initialized or deleted, and is told the result.
+//! The tasks of the group coordinator: it has share partitions initialized or deleted, and is told the result.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,30 +17,30 @@ use tokio::time::{Instant, timeout_at};
 use super::coordinator::{ShareFailure, operate_patiently};
 use crate::context::BrokerContext;
 use crate::internal_topics::{create_topic, internal_topic};
-use crate::limits::{SHARE_JOB_OPERATIONS_AT_ONCE_MAX, SHARE_JOB_TIMEOUT};
+use crate::limits::{SHARE_TASK_OPERATIONS_AT_ONCE_MAX, SHARE_TASK_TIMEOUT};
 use crate::partitions::PartitionId;
 
 /// The logger of this file, by which users set its level.
 const LOGGER: &str = "ottla_broker::share::jobs";
 
-/// The partitions of a job that did not succeed.
-type JobFailures = BTreeMap<PartitionId, ShareFailure>;
+/// The partitions of a task that did not succeed.
+type TaskFailures = BTreeMap<PartitionId, ShareFailure>;
 
 /// For a heartbeat. What fails is handed out again by a later one.
-pub fn initialize_in_background(broker: &Arc<BrokerContext>, job: ShareInitialization) {
+pub fn initialize_in_background(broker: &Arc<BrokerContext>, task: ShareInitialization) {
     let own = Arc::clone(broker);
     broker.share.spawn(async move {
-        let mut failures = initialize(&own, &job).await;
+        let mut failures = initialize(&own, &task).await;
         // It has a state, which is all that members need.
         failures.retain(|_, it| *it != ShareFailure::Rejected(ShareStateError::FencedStateEpoch));
         if let Some(failure) = failures.values().next() {
             tracing::warn!(
-                target: LOGGER, group = ?job.group_id, partitions = failures.len(), error = %failure.message(),
+                target: LOGGER, group = ?task.group_id, partitions = failures.len(), error = %failure.message(),
                 "Could not initialize share partitions in __share_group_state; they will not be assigned to \
                  consumers until a retry succeeds"
             );
         }
-        let _ = report_initialized(&own, job, &failures).await;
+        let _ = report_initialized(&own, task, &failures).await;
     });
 }
 
@@ -50,39 +50,39 @@ pub fn initialize_in_background(broker: &Arc<BrokerContext>, job: ShareInitializ
 /// The group coordinator does not take the result.
 pub async fn set_start_offsets(
     broker: &Arc<BrokerContext>,
-    job: ShareInitialization,
-) -> Result<JobFailures, GroupRejection> {
-    let failures = initialize(broker, &job).await;
-    report_initialized(broker, job, &failures).await?;
+    task: ShareInitialization,
+) -> Result<TaskFailures, GroupRejection> {
+    let failures = initialize(broker, &task).await;
+    report_initialized(broker, task, &failures).await?;
     Ok(failures)
 }
 
-async fn initialize(broker: &Arc<BrokerContext>, job: &ShareInitialization) -> JobFailures {
-    let operations = job.start_offsets.iter().map(|(id, start_offset)| {
+async fn initialize(broker: &Arc<BrokerContext>, task: &ShareInitialization) -> TaskFailures {
+    let operations = task.start_offsets.iter().map(|(id, start_offset)| {
         let operation = ShareStateOperation::Initialize {
-            state_epoch: job.state_epoch,
+            state_epoch: task.state_epoch,
             start_offset: *start_offset,
             is_idempotent: true,
         };
         (*id, operation)
     });
-    carry_out(broker, &job.group_id, operations.collect()).await
+    carry_out(broker, &task.group_id, operations.collect()).await
 }
 
 async fn report_initialized(
     broker: &BrokerContext,
-    job: ShareInitialization,
-    failures: &JobFailures,
+    task: ShareInitialization,
+    failures: &TaskFailures,
 ) -> Result<(), GroupRejection> {
-    let partitions = job.start_offsets.into_keys();
+    let partitions = task.start_offsets.into_keys();
     let input = GroupInput::ShareInitialized(ShareInitialized {
-        group_id: job.group_id.clone(),
-        state_epoch: job.state_epoch,
+        group_id: task.group_id.clone(),
+        state_epoch: task.state_epoch,
         succeeded: partitions.filter(|id| !failures.contains_key(id)).collect(),
     });
     let reply = broker
         .groups
-        .submit(&job.group_id, input, |reply| match reply {
+        .submit(&task.group_id, input, |reply| match reply {
             GroupReply::ShareInitialized(result) => Some(result),
             _ => None,
         });
@@ -103,23 +103,23 @@ pub async fn forget_topics(
         group_id: group_id.to_owned(),
         topics,
     });
-    let job = broker.groups.submit(group_id, input, |reply| match reply {
+    let task = broker.groups.submit(group_id, input, |reply| match reply {
         GroupReply::ForgetShareTopics(result) => Some(result),
         _ => None,
     });
-    let job = job.await??;
-    let state_epoch = job.state_epoch;
+    let task = task.await??;
+    let state_epoch = task.state_epoch;
     let mut operations = Vec::new();
-    for (id, count) in &job.topics {
+    for (id, count) in &task.topics {
         let delete = |number| ((*id, number), ShareStateOperation::Delete { state_epoch });
         operations.extend((0..*count).map(delete));
     }
-    let mut results: BTreeMap<_, _> = job.topics.keys().map(|id| (*id, Ok(()))).collect();
+    let mut results: BTreeMap<_, _> = task.topics.keys().map(|id| (*id, Ok(()))).collect();
     let failures = carry_out(broker, group_id, operations).await.into_iter();
     results.extend(failures.map(|((id, _), failure)| (id, Err(failure))));
     let succeeded = results.iter().filter(|(_, result)| result.is_ok());
     let input = GroupInput::ShareTopicsDeleted(ShareTopicsDeleted {
-        group_id: job.group_id,
+        group_id: task.group_id,
         state_epoch,
         succeeded: succeeded.map(|(id, _)| *id).collect(),
     });
@@ -134,8 +134,8 @@ async fn carry_out(
     broker: &Arc<BrokerContext>,
     group_id: &str,
     operations: Vec<(PartitionId, ShareStateOperation)>,
-) -> JobFailures {
-    let deadline = Instant::now() + SHARE_JOB_TIMEOUT;
+) -> TaskFailures {
+    let deadline = Instant::now() + SHARE_TASK_TIMEOUT;
     if !operations.is_empty()
         && broker
             .metadata_cache
@@ -156,6 +156,6 @@ async fn carry_out(
         let result = operate_patiently(broker, &key, operation, deadline).await;
         result.err().map(|failure| (id, failure))
     });
-    let results = results.buffer_unordered(SHARE_JOB_OPERATIONS_AT_ONCE_MAX);
+    let results = results.buffer_unordered(SHARE_TASK_OPERATIONS_AT_ONCE_MAX);
     results.filter_map(std::future::ready).collect().await
 }

@@ -1,0 +1,14 @@
+//! What the broker itself knows of jobs. The crate `ottla-job-runner` runs them.
+//!
+//! - [`board`] has the cluster's time and the status of each job, for the request handlers.
+//! - [`principal`] records whose permissions a job has, and keeps clients from using the IDs of jobs.
+//! - [`runs`] keeps the index files of waiting topics and of topics with expected offsets up to date.
+
+mod board;
+mod principal;
+mod runs;
+
+pub use board::JobBoard;
+pub(crate) use principal::reserved_verdict;
+pub use principal::{JobPrincipal, is_paused, job_configs};
+pub use runs::maintain_runs;

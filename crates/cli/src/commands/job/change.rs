@@ -1,0 +1,216 @@
+//! `ottla job pause`, `resume`, `skip` and `delete`.
+
+use std::time::Duration;
+
+use clap::Args;
+use ottla_client::Client;
+use ottla_client::admin::{ConfigResource, JobDescription, JobPartition};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::Offset;
+use ottla_protocol::jobs::{JobState, PAUSED, SKIP, parse_partition_offset};
+use tokio::time::{Instant, sleep};
+
+use super::run::JobArgs;
+use super::show::pending;
+use crate::confirm::ConfirmArgs;
+use crate::escape::escaped;
+use crate::failure::CommandError;
+use crate::topic_configs::alteration;
+
+/// Longer than a transaction of a job can stay open.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Drop a record that the job's target rejects, so that the job can continue
+///
+/// To keep rejected records instead, set ottla.forward.dead.to on the job's topic.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla job skip forward.orders.later          drop each record at which the job is waiting
+  ottla job skip forward.orders.later 2:1700   drop it only if it is this record")]
+pub(crate) struct SkipRecordArgs {
+    #[command(flatten)]
+    job: JobArgs,
+
+    /// The records to drop [default: all records at which the job is waiting]
+    #[arg(value_name = "PARTITION:OFFSET", value_parser = parse_record)]
+    records: Vec<(i32, Offset)>,
+
+    #[command(flatten)]
+    confirm: ConfirmArgs,
+}
+
+/// Delete a job with its position; its topic becomes an ordinary topic
+///
+/// Pending records are not forwarded, and the topic's retention applies to them. If you set ottla.forward.to again,
+/// the new job forwards all records that the topic still has. To stop a job for a while, use `ottla job pause`.
+#[derive(Args, Debug)]
+pub(crate) struct DeleteJobArgs {
+    #[command(flatten)]
+    job: JobArgs,
+
+    #[command(flatten)]
+    confirm: ConfirmArgs,
+}
+
+fn parse_record(text: &str) -> Result<(i32, Offset), String> {
+    parse_partition_offset(text)
+        .ok_or_else(|| "expected PARTITION:OFFSET, such as 2:1700".to_owned())
+}
+
+pub(super) async fn pause(job: JobArgs) -> Result<(), CommandError> {
+    let (client, job) = job.find().await?;
+    let job = stop(&client, job).await?;
+    eprintln!(
+        "paused job {} with {}",
+        job.source.job_name(),
+        pending(job.pending_records())
+    );
+    Ok(())
+}
+
+pub(super) async fn resume(job: JobArgs) -> Result<(), CommandError> {
+    let (client, job) = job.find().await?;
+    client
+        .admin()
+        .set_job_paused(&job.source.name, false, false)
+        .await?;
+    let job = wait_for(&client, job, "resumed", |_, it| {
+        it.status.state != JobState::Paused
+    })
+    .await?;
+    eprintln!("resumed job {}", job.source.job_name());
+    job.reason()
+        .iter()
+        .for_each(|it| eprintln!("it is waiting: {}", escaped(it)));
+    Ok(())
+}
+
+/// Returns when no transaction of the job is open.
+async fn stop(client: &Client, job: JobDescription) -> Result<JobDescription, CommandError> {
+    client
+        .admin()
+        .set_job_paused(&job.source.name, true, false)
+        .await?;
+    wait_for(client, job, "paused", |_, it| {
+        it.status.state == JobState::Paused
+    })
+    .await
+}
+
+/// Waits until the leader of each partition has carried out a change.
+async fn wait_for(
+    client: &Client,
+    mut job: JobDescription,
+    done: &str,
+    is_done: impl Fn(i32, &JobPartition) -> bool,
+) -> Result<JobDescription, CommandError> {
+    let deadline = Instant::now() + WAIT_MAX;
+    loop {
+        job = client.admin().describe_job(job.source).await?;
+        let Some((number, late)) = (0..)
+            .zip(&job.partitions)
+            .find(|(number, it)| !is_done(*number, it))
+        else {
+            return Ok(job);
+        };
+        if Instant::now() >= deadline {
+            let reason = escaped(
+                late.status
+                    .reason
+                    .as_deref()
+                    .unwrap_or("check `ottla cluster health`"),
+            );
+            return Err(CommandError::Failed(format!(
+                "the change is stored, but the job has not yet {done} in partition {number}: {reason}"
+            )));
+        }
+        sleep(CHECK_INTERVAL).await;
+    }
+}
+
+impl SkipRecordArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let (client, job) = self.job.find().await?;
+        let rejected = (0..)
+            .zip(&job.partitions)
+            .filter_map(|(number, it)| Some((number, it.status.rejected_offset?)));
+        let (mut chosen, name) = (Vec::from_iter(rejected), job.source.job_name());
+        if let Some((partition, offset)) = self.records.iter().find(|it| !chosen.contains(it)) {
+            return Err(CommandError::Failed(format!(
+                "job {name} is not waiting at {partition}:{offset}: see `ottla job describe {name}`"
+            )));
+        }
+        chosen.retain(|it| self.records.is_empty() || self.records.contains(it));
+        if chosen.is_empty() {
+            return Err(CommandError::Failed(format!(
+                "job {name} is not waiting at a rejected record, so there is nothing to skip"
+            )));
+        }
+        let list = Vec::from_iter(
+            chosen
+                .iter()
+                .map(|(partition, offset)| format!("{partition}:{offset}")),
+        )
+        .join(",");
+        let what = format!(
+            "the {} at {list} of {}",
+            if chosen.len() == 1 {
+                "record"
+            } else {
+                "records"
+            },
+            job.source.name
+        );
+        self.confirm
+            .ask_on_cluster(&client, &format!("drop {what} without forwarding"))?;
+        let group = ConfigResource::Group(job.source.group());
+        client
+            .admin()
+            .alter_configs(&group, &[alteration(SKIP, Some(&list))], false)
+            .await?;
+        let has_passed = |number, it: &JobPartition| {
+            it.status
+                .rejected_offset
+                .is_none_or(|offset| !chosen.contains(&(number, offset)))
+        };
+        wait_for(&client, job, "skipped the record", has_passed).await?;
+        eprintln!("skipped {what}");
+        Ok(())
+    }
+}
+
+impl DeleteJobArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let (client, job) = self.job.find().await?;
+        let (admin, name, group) = (client.admin(), job.source.job_name(), job.source.group());
+        let topic = ConfigResource::Topic(job.source.name.to_string());
+        let removals = Vec::from_iter(job.source.configs.keys().map(|it| alteration(it, None)));
+        admin.alter_configs(&topic, &removals, true).await?;
+        self.confirm.ask_on_cluster(
+            &client,
+            &format!("delete job {name} with {}", pending(job.pending_records())),
+        )?;
+        // A last transaction could otherwise commit a position after the group is deleted.
+        stop(&client, job).await?;
+        admin.alter_configs(&topic, &removals, false).await?;
+        match admin.delete_group(&group).await {
+            Err(error) if error.code() != Some(ErrorCode::GroupIdNotFound) => {
+                return Err(CommandError::Failed(format!(
+                    "the job has stopped, but its position is not deleted: {error}"
+                )));
+            }
+            _ => {}
+        }
+        admin
+            .alter_configs(
+                &ConfigResource::Group(group),
+                &[PAUSED, SKIP].map(|it| alteration(it, None)),
+                false,
+            )
+            .await?;
+        eprintln!("deleted job {name}");
+        Ok(())
+    }
+}

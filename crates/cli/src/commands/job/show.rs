@@ -1,0 +1,213 @@
+//! `ottla job list` and `ottla job describe`.
+
+use clap::Args;
+use futures::StreamExt;
+use ottla_client::admin::JobDescription;
+use ottla_client::{Client, ClientError};
+use ottla_platform::clock;
+use ottla_protocol::jobs::JobState;
+use serde_json::{Value, json};
+
+use super::run::JobArgs;
+use crate::connect::ConnectArgs;
+use crate::escape::escaped;
+use crate::failure::CommandError;
+use crate::findings::{CheckFinding, FindingSeverity, some_of};
+use crate::outcomes::report_each;
+use crate::output::Output;
+use crate::quantities::counted;
+use crate::timestamps::describe_timestamp;
+
+const JOBS_IN_FLIGHT_MAX: usize = 16;
+
+/// List the jobs with their states and pending records
+#[derive(Args, Debug)]
+pub(crate) struct ListJobsArgs {
+    /// Print one JSON object per job
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+/// Show what a job is doing in each partition, and why it waits
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla job describe forward.orders.later")]
+pub(crate) struct DescribeJobArgs {
+    /// Print a JSON object
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    job: JobArgs,
+}
+
+impl ListJobsArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let client = self.connect.client_without_settings().await?;
+        let jobs = describe_all(&client).await?;
+        let (mut output, mut rows, mut reasons) = (Output::new(), Vec::new(), Vec::new());
+        let result = report_each(jobs, |job| {
+            if self.json {
+                return Ok(output.json(&to_json(&job))?);
+            }
+            let (name, state, target) = (
+                job.source.job_name(),
+                job.state().name(),
+                job.source.target(),
+            );
+            reasons.extend(
+                job.reason()
+                    .map(|it| format!("{name} is waiting: {}", escaped(it))),
+            );
+            rows.push(vec![
+                name,
+                state.to_owned(),
+                escaped(target),
+                or_dash(job.pending_records()),
+                due(job.next_due_ms()),
+            ]);
+            Ok(())
+        });
+        output.table(&["JOB", "STATE", "TARGET", ">PENDING", "NEXT DUE"], &rows)?;
+        output.finish()?;
+        reasons.iter().for_each(|it| eprintln!("{it}"));
+        result
+    }
+}
+
+impl DescribeJobArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let ((_, job), mut output) = (self.job.find().await?, Output::new());
+        if self.json {
+            output.json(&to_json(&job))?;
+            return Ok(output.finish()?);
+        }
+        let facts = [
+            ("job", job.source.job_name()),
+            ("state", job.state().name().to_owned()),
+            ("source", job.source.name.to_string()),
+            ("group", job.source.group()),
+            ("principal", or_dash(job.principal())),
+        ];
+        let configs = job
+            .source
+            .configs
+            .iter()
+            .map(|(name, value)| ("config", format!("{name}={value}")));
+        for (label, value) in facts.into_iter().chain(configs) {
+            output.line(&format!("{label:10} {}", escaped(&value)))?;
+        }
+        output.line("")?;
+        let rows = job.partitions.iter().enumerate().map(|(number, it)| {
+            let (status, leader) = (&it.status, or_dash(it.leader));
+            vec![
+                number.to_string(),
+                leader,
+                status.state.name().to_owned(),
+                or_dash(status.pending_records),
+                due(status.next_due_ms),
+            ]
+        });
+        output.table(
+            &[">PARTITION", ">LEADER", "STATE", ">PENDING", "NEXT DUE"],
+            &Vec::from_iter(rows),
+        )?;
+        let mut reasons = Vec::from_iter(
+            job.partitions
+                .iter()
+                .filter_map(|it| it.status.reason.as_deref()),
+        );
+        reasons.dedup();
+        for reason in reasons {
+            output.line(&format!("waiting: {}", escaped(reason)))?;
+        }
+        Ok(output.finish()?)
+    }
+}
+
+/// Says which jobs lose records or stop if these topics are deleted. Errors are left to the deletion that follows.
+pub(crate) async fn warn_of_pending_records(client: &Client, topics: &[&str]) {
+    for source in client.admin().waiting_topics().await.unwrap_or_default() {
+        let (topic, target) = (source.name.clone(), escaped(source.target()));
+        if topics.contains(&&*topic) {
+            let count = client
+                .admin()
+                .describe_job(source)
+                .await
+                .ok()
+                .and_then(|it| it.pending_records());
+            if count != Some(0) {
+                eprintln!(
+                    "{topic} has {} that will not be forwarded to {target}",
+                    pending(count)
+                );
+            }
+        } else if let Some(needed) = [source.target()]
+            .into_iter()
+            .chain(source.dead_letter_topic())
+            .find(|it| topics.contains(it))
+        {
+            eprintln!(
+                "job {} writes to {}, and will wait until that topic exists again",
+                source.job_name(),
+                escaped(needed)
+            );
+        }
+    }
+}
+
+/// The jobs that are waiting or paused, as a note for `ottla cluster health`.
+pub(crate) async fn stopped_jobs(client: &Client) -> Result<Option<CheckFinding>, ClientError> {
+    let jobs = describe_all(client).await?.into_iter().flatten();
+    let stopped = jobs.filter(|it| matches!(it.state(), JobState::Waiting | JobState::Paused));
+    let names = Vec::from_iter(stopped.map(|it| it.source.job_name()));
+    let reason = format!(
+        "these jobs are not delivering their records: {}",
+        some_of(&names)
+    );
+    Ok(FindingSeverity::Note
+        .finding("jobs", reason, "run `ottla job list` to see why")
+        .about(names))
+}
+
+async fn describe_all(
+    client: &Client,
+) -> Result<Vec<Result<JobDescription, ClientError>>, ClientError> {
+    let admin = client.admin();
+    let jobs =
+        futures::stream::iter(admin.waiting_topics().await?).map(|it| admin.describe_job(it));
+    Ok(jobs.buffered(JOBS_IN_FLIGHT_MAX).collect().await)
+}
+
+pub(super) fn pending(count: Option<u64>) -> String {
+    count.map_or("an unknown number of pending records".to_owned(), |it| {
+        counted(it, "pending record")
+    })
+}
+
+fn or_dash(value: Option<impl ToString>) -> String {
+    value.map_or("-".to_owned(), |it| it.to_string())
+}
+
+fn due(ms: Option<i64>) -> String {
+    or_dash(ms.map(|it| describe_timestamp(it, clock::system().now_ms())))
+}
+
+fn to_json(job: &JobDescription) -> Value {
+    let partitions = job.partitions.iter().enumerate().map(|(number, it)| {
+        let status = &it.status;
+        json!({
+            "partition": number, "leader": it.leader.map(|it| it.0), "state": status.state, "reason": status.reason,
+            "rejected_offset": status.rejected_offset, "pending_records": status.pending_records, "next_due_ms": status.next_due_ms,
+        })
+    });
+    json!({
+        "name": job.source.job_name(), "state": job.state(), "source": &*job.source.name, "target": job.source.target(),
+        "group": job.source.group(), "principal": job.principal(), "configs": job.source.configs,
+        "pending_records": job.pending_records(), "next_due_ms": job.next_due_ms(), "partitions": Vec::from_iter(partitions),
+    })
+}

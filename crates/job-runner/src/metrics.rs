@@ -1,0 +1,103 @@
+//! The metrics of jobs, and those of the key index, which jobs share with expected offsets.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use ottla_network::metrics::{Counter, MetricsPage};
+use ottla_protocol::jobs::{ID_PREFIX, JobState};
+
+use crate::service::{JobRunner, TRANSACTIONS_MAX};
+
+/// Further jobs have no series of their own. Those that are waiting are listed first.
+const LISTED_JOBS_MAX: usize = 1000;
+
+#[derive(Default)]
+pub(crate) struct JobMetrics {
+    pub(crate) forwarded: Counter,
+    pub(crate) dead_letters: Counter,
+    pub(crate) canceled: Counter,
+    pub(crate) skipped: Counter,
+    pub(crate) commits: Counter,
+    pub(crate) failures: Counter,
+    pub(crate) timers: AtomicUsize,
+}
+
+#[derive(Default)]
+struct JobSummary {
+    /// In the order of [`JobState::ALL`].
+    partitions: [usize; 4],
+    pending_records: u64,
+    late_ms: i64,
+}
+
+impl JobRunner {
+    pub(crate) fn write_metrics(&self, page: &mut MetricsPage) {
+        let (jobs, all) = (self.summaries(), &self.metrics);
+        let mut family = page.family("ottla_job_partitions");
+        for (name, job) in &jobs {
+            for state in JobState::ALL {
+                family.sample(
+                    &[("job_name", name), ("state", state.name())],
+                    job.partitions[state as usize],
+                );
+            }
+        }
+        let mut family = page.family("ottla_job_pending_records");
+        jobs.iter()
+            .for_each(|(name, job)| _ = family.sample(&[("job_name", name)], job.pending_records));
+        let mut family = page.family("ottla_job_late_seconds");
+        jobs.iter().for_each(|(name, job)| {
+            _ = family.sample(&[("job_name", name)], job.late_ms as f64 / 1000.0)
+        });
+        page.family("ottla_job_records_total")
+            .sample(&[("outcome", "forwarded")], all.forwarded.get())
+            .sample(&[("outcome", "dead_letter")], all.dead_letters.get())
+            .sample(&[("outcome", "canceled")], all.canceled.get())
+            .sample(&[("outcome", "skipped")], all.skipped.get());
+        page.family("ottla_job_transactions_total")
+            .sample(&[("outcome", "committed")], all.commits.get())
+            .sample(&[("outcome", "failed")], all.failures.get());
+        page.sample(
+            "ottla_job_transactions",
+            TRANSACTIONS_MAX - self.transactions.available_permits(),
+        );
+        page.sample("ottla_job_timers", all.timers.load(Ordering::Relaxed));
+        let image = self.broker.metadata_cache.current();
+        let partitions = image
+            .job_topics()
+            .flat_map(|topic| (0..).take(topic.partitions.len()).map(|it| (topic.id, it)));
+        let replicas =
+            partitions.filter_map(|(topic_id, it)| self.broker.partitions.find(topic_id, it).ok());
+        page.sample(
+            "ottla_key_index_keys",
+            replicas
+                .map(|it| it.partition.log().key_heads_count())
+                .sum::<usize>(),
+        );
+        page.sample(
+            "ottla_unexpected_offsets_total",
+            self.broker.jobs.unexpected_offsets.get(),
+        );
+    }
+
+    fn summaries(&self) -> Vec<(String, JobSummary)> {
+        let (now_ms, mut jobs) = (
+            self.broker.cluster_time_ms(),
+            BTreeMap::<String, JobSummary>::new(),
+        );
+        for ((group, _), status) in self.broker.jobs.statuses.lock().iter() {
+            let job = jobs
+                .entry(group.strip_prefix(ID_PREFIX).unwrap_or(group).to_owned())
+                .or_default();
+            job.partitions[status.state as usize] += 1;
+            job.pending_records += status.pending_records.unwrap_or(0);
+            job.late_ms = job
+                .late_ms
+                .max(status.next_due_ms.map_or(0, |it| now_ms.saturating_sub(it)));
+        }
+        let mut jobs = Vec::from_iter(jobs);
+        jobs.sort_by_key(|it| it.1.partitions[JobState::Waiting as usize] == 0);
+        jobs.truncate(LISTED_JOBS_MAX);
+        jobs
+    }
+}

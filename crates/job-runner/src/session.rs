@@ -1,0 +1,194 @@
+//! A job's producer and its position in one partition, from its start until an error.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use ottla_broker_state::jobs::JobPrincipal;
+use ottla_client::ClientError;
+use ottla_client::admin::CommittedOffset;
+use ottla_client::transaction::TransactionalProducer;
+use ottla_jobs::position::Position;
+use ottla_jobs::saved::{SavedPosition, position_in};
+use ottla_platform::work::blocking;
+use ottla_protocol::{LeaderEpoch, Offset, TopicId};
+use ottla_replication::{Partition, PartitionWaiter};
+use ottla_storage::Log;
+use tokio::time::{Instant, timeout};
+
+use crate::instance::Instance;
+use crate::mover::Mover;
+use crate::service::JobRunner;
+
+/// If the job's partition has lost its majority, its open transaction holds back the target's consumers for this long.
+const TRANSACTION_TIMEOUT_MS: i32 = 20_000;
+const COMMIT_WAIT_MAX: Duration = Duration::from_secs(5);
+
+pub(crate) struct Session {
+    runner: Arc<JobRunner>,
+    pub(crate) producer: TransactionalProducer,
+    pub(crate) is_paused: bool,
+    /// It is away while it works on a blocking thread.
+    mover: Option<Mover>,
+    /// What the metrics know of it.
+    timers: usize,
+    saved_seen: Offset,
+    pub(crate) saved_at: Instant,
+    /// Records have been canceled since the position was committed.
+    pub(crate) has_canceled: bool,
+}
+
+/// The position that a committed offset stands for. Returns `None` if its metadata is not understood.
+pub(crate) fn position_of(
+    log: &Log,
+    topic_id: TopicId,
+    committed: Option<&CommittedOffset>,
+) -> Option<Position> {
+    let Some(committed) = committed else {
+        return Some(Position::starting_at(Offset::ZERO));
+    };
+    let mut position = position_in(&topic_id.to_string(), committed.offset, &committed.metadata)?;
+    // After a disaster recovery, other records can have the offsets of those that the job has seen.
+    let of_epoch = (committed.leader_epoch >= LeaderEpoch(0))
+        .then(|| log.epoch_end(committed.leader_epoch).end_offset);
+    position.truncate(
+        of_epoch
+            .filter(|it| *it >= Offset::ZERO)
+            .unwrap_or(Offset::MAX)
+            .min(log.state().log_end_offset),
+    );
+    Some(position)
+}
+
+impl Session {
+    pub(crate) async fn open(job: &Instance, is_paused: bool) -> Result<Session, String> {
+        let Instance {
+            runner,
+            group,
+            name,
+            ..
+        } = job;
+        let _turn = runner.transactions.acquire().await;
+        // A former leader must not fence its successor again and again.
+        job.confirm_leadership().await?;
+        let timeout_ms = TRANSACTION_TIMEOUT_MS
+            .min(runner.broker.config.transactions.coordinator.max_timeout_ms);
+        let id = format!("{group}.{}", name.partition);
+        let principal = JobPrincipal::administrator();
+        let opening = runner.clients.with(&principal, async |client| {
+            let producer = TransactionalProducer::init(client, &id, group, timeout_ms).await?;
+            Ok::<_, ClientError>((producer, client.admin().stable_offset(group, name).await?))
+        });
+        let (producer, committed) = opening.await.map_err(|it| it.to_string())?;
+        // Only then does this log have all records that the position refers to.
+        job.confirm_leadership().await?;
+        let position = position_of(job.partition.log(), job.topic_id, committed.as_ref());
+        let position = position.ok_or_else(|| {
+            format!("the offset of group {group} has unknown metadata: pause the job, and reset or delete its offsets")
+        })?;
+        Ok(Session {
+            runner: Arc::clone(runner),
+            producer,
+            is_paused,
+            timers: 0,
+            saved_seen: committed.map_or(Offset::ZERO, |it| it.offset),
+            saved_at: Instant::now(),
+            has_canceled: false,
+            mover: Some(Mover::new(position)),
+        })
+    }
+
+    pub(crate) async fn with_mover<T: Send + 'static>(
+        &mut self,
+        job: &Instance,
+        work: impl FnOnce(&mut Mover, &Partition) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, String> {
+        let (mut mover, partition) = (
+            self.mover
+                .take()
+                .expect("a session ends with its first error"),
+            job.partition.clone(),
+        );
+        let worked = blocking(move || work(&mut mover, &partition).map(|it| (it, mover))).await;
+        let (result, mover) = worked
+            .and_then(|it| it)
+            .map_err(|error| format!("{} cannot be read: {error}", job.name))?;
+        self.count_timers(mover.timers_in_memory());
+        self.mover = Some(mover);
+        Ok(result)
+    }
+
+    pub(crate) async fn wait_until_committed(
+        &mut self,
+        job: &Instance,
+        end: Offset,
+    ) -> Result<(), String> {
+        let waiter = PartitionWaiter::new();
+        let _registration = job.partition.register_waiter(&waiter);
+        // The epoch is read last: in a later one, the high watermark could cover other records.
+        while job.partition.watermarks().high_watermark < end
+            && job.partition.leading_epoch() == Some(job.epoch)
+        {
+            let progress = timeout(COMMIT_WAIT_MAX, waiter.wait_for_progress()).await;
+            progress.map_err(|_| {
+                format!("the newest records of {} are not being committed", job.name)
+            })?;
+        }
+        let leads = job.partition.leading_epoch() == Some(job.epoch);
+        leads
+            .then_some(())
+            .ok_or_else(|| format!("the leader of {} has changed", job.name))
+    }
+
+    pub(crate) fn has_unsaved_progress(&self) -> bool {
+        self.has_canceled || self.position().seen() != self.saved_seen
+    }
+
+    /// The position, for the next transaction to commit.
+    pub(crate) fn offset_to_commit(&self, job: &Instance) -> CommittedOffset {
+        let (stamp, position) = (self.producer.stamp(), self.position().clone());
+        let offset = position.seen();
+        let saved = SavedPosition {
+            topic_id: job.topic_id.to_string(),
+            transaction: (stamp.producer_id, stamp.producer_epoch),
+            position,
+        };
+        CommittedOffset {
+            offset,
+            leader_epoch: job
+                .partition
+                .log()
+                .epoch_for_offset(offset.saturating_add(-1)),
+            metadata: saved.encode(),
+        }
+    }
+
+    pub(crate) fn note_saved(&mut self) {
+        (self.saved_seen, self.saved_at, self.has_canceled) =
+            (self.position().seen(), Instant::now(), false);
+    }
+
+    fn position(&self) -> &Position {
+        &self
+            .mover
+            .as_ref()
+            .expect("a session ends with its first error")
+            .position
+    }
+
+    fn count_timers(&mut self, timers: usize) {
+        let all = &self.runner.metrics.timers;
+        all.fetch_add(timers, Ordering::Relaxed);
+        all.fetch_sub(
+            std::mem::replace(&mut self.timers, timers),
+            Ordering::Relaxed,
+        );
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.count_timers(0);
+    }
+}

@@ -1,0 +1,17 @@
+//! The rules of delayed delivery and retries. This crate is pure; `ottla-job-runner` carries its decisions out.
+//!
+//! A *waiting topic* holds records until they are due, which is at their timestamp. A job then copies each to the topic's
+//! target, in a transaction that also commits the job's position. The modules, in reading order:
+//!
+//! - [`intake`] carries out the command headers of a batch before it is appended.
+//! - [`retry`] computes the backoff of a failed record.
+//! - [`position`] tells which records have been delivered, and [`saved`] stores that with a committed offset.
+//! - [`output`] builds the batches of one transaction.
+//! - [`clock`] derives the cluster's time from the clocks of the brokers.
+
+pub mod clock;
+pub mod intake;
+pub mod output;
+pub mod position;
+pub mod retry;
+pub mod saved;

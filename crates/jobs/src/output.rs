@@ -1,0 +1,273 @@
+//! The batches of one transaction: the copies of due records for the target, and the dead letters.
+
+use std::collections::BTreeMap;
+
+use ottla_protocol::Offset;
+use ottla_protocol::partitioner::partition_for_key;
+use ottla_protocol::records::{BatchBuilder, Compression, RecordView};
+use ottla_share::dead_letter as letter;
+
+use crate::intake::RECORD_OVERHEAD_BYTES;
+use crate::retry::{ATTEMPT, RETURN_TO, RetryPolicy};
+
+/// Where the records of one partition go.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Routes {
+    pub source: RoutedTopic,
+    /// As text.
+    pub source_id: String,
+    pub partition: usize,
+    pub target: RoutedTopic,
+    pub dead: Option<RoutedTopic>,
+    /// The group that the dead letters belong to.
+    pub group: String,
+    pub retry: Option<RetryPolicy>,
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct RoutedTopic {
+    pub name: String,
+    pub partitions: usize,
+}
+
+/// A record that is due.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct DueRecord {
+    pub offset: Offset,
+    pub timestamp: i64,
+    pub key: Option<Vec<u8>>,
+    pub value: Option<Vec<u8>>,
+    pub headers: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+}
+
+/// The records for one partition.
+#[derive(Debug)]
+pub struct OutputBatch {
+    pub builder: BatchBuilder,
+    /// The offset of each record in the source.
+    pub offsets: Vec<Offset>,
+    pub has_dead_letters: bool,
+}
+
+#[derive(Debug)]
+pub struct Output {
+    compression: Compression,
+    /// By topic and partition.
+    pub batches: BTreeMap<(String, usize), OutputBatch>,
+}
+
+impl DueRecord {
+    pub fn copy_of(record: &RecordView<'_>) -> DueRecord {
+        let headers = record
+            .headers()
+            .map(|(name, value)| (name.to_vec(), value.map(<[u8]>::to_vec)));
+        DueRecord {
+            offset: record.offset,
+            timestamp: record.timestamp,
+            key: record.key.map(<[u8]>::to_vec),
+            value: record.value.map(<[u8]>::to_vec),
+            headers: headers.collect(),
+        }
+    }
+
+    /// At least the size of its copy in a batch.
+    pub fn size_of(record: &RecordView<'_>) -> usize {
+        record.size_bytes() + RECORD_OVERHEAD_BYTES
+    }
+
+    fn header(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.headers.iter().rfind(|it| it.0 == name.as_bytes())?;
+        str::from_utf8(value.as_ref()?).ok()
+    }
+
+    fn failures(&self) -> i64 {
+        self.header(ATTEMPT)
+            .and_then(|it| it.parse().ok())
+            .unwrap_or(0)
+    }
+}
+
+impl Routes {
+    /// With the same number of partitions, a record stays where its producer has put it.
+    fn partition_in(&self, topic: &RoutedTopic, key: Option<&[u8]>) -> usize {
+        match key {
+            Some(key) if topic.partitions != self.source.partitions => {
+                partition_for_key(key, topic.partitions)
+            }
+            _ => self.partition % topic.partitions.max(1),
+        }
+    }
+
+    /// Whether the record goes to the dead-letter topic without an attempt to forward it.
+    pub fn is_exhausted(&self, record: &DueRecord) -> bool {
+        self.retry
+            .is_some_and(|it| it.is_exhausted(record.failures()))
+    }
+}
+
+impl Output {
+    pub fn new(compression: Compression) -> Output {
+        Output {
+            compression,
+            batches: BTreeMap::new(),
+        }
+    }
+
+    pub fn add_copy(&mut self, routes: &Routes, record: &DueRecord) {
+        let headers = Vec::from_iter(record.headers.iter().map(|it| (&it.0[..], it.1.as_deref())));
+        self.add(routes, &routes.target, record, record.timestamp, &headers);
+    }
+
+    /// `rejection` is the target's error. Without one, the record has used up its attempts.
+    pub fn add_dead_letter(
+        &mut self,
+        routes: &Routes,
+        dead: &RoutedTopic,
+        record: &DueRecord,
+        rejection: Option<&str>,
+        now_ms: i64,
+    ) {
+        let (cause, message, reason) = match rejection {
+            Some(error) => ("rejected", letter::REJECTED_MESSAGE, Some(error)),
+            None => (
+                "released",
+                letter::DELIVERY_LIMIT_MESSAGE,
+                record.header(letter::REASON),
+            ),
+        };
+        let added = [
+            (letter::TOPIC, routes.source.name.clone()),
+            (letter::PARTITION, routes.partition.to_string()),
+            (letter::OFFSET, record.offset.to_string()),
+            (letter::GROUP, routes.group.clone()),
+            (letter::DELIVERY_COUNT, record.failures().max(1).to_string()),
+            (letter::MESSAGE, message.to_owned()),
+            (letter::CAUSE, cause.to_owned()),
+            (letter::REASON, reason.unwrap_or(message).to_owned()),
+            (letter::SOURCE, format!("{}:0", routes.source_id)),
+            (RETURN_TO, routes.target.name.clone()),
+        ];
+        let kept = record
+            .headers
+            .iter()
+            .filter(|it| !added.iter().any(|(name, _)| it.0 == name.as_bytes()));
+        let kept = kept.map(|it| (&it.0[..], it.1.as_deref()));
+        let headers = Vec::from_iter(
+            kept.chain(
+                added
+                    .iter()
+                    .map(|it| (it.0.as_bytes(), Some(it.1.as_bytes()))),
+            ),
+        );
+        self.add(routes, dead, record, now_ms, &headers)
+            .has_dead_letters = true;
+    }
+
+    fn add(
+        &mut self,
+        routes: &Routes,
+        topic: &RoutedTopic,
+        record: &DueRecord,
+        timestamp: i64,
+        headers: &[(&[u8], Option<&[u8]>)],
+    ) -> &mut OutputBatch {
+        let partition = routes.partition_in(topic, record.key.as_deref());
+        let batch = self
+            .batches
+            .entry((topic.name.clone(), partition))
+            .or_insert_with(|| OutputBatch {
+                builder: BatchBuilder::new(self.compression),
+                offsets: Vec::new(),
+                has_dead_letters: false,
+            });
+        batch.builder.push_with(
+            timestamp,
+            record.key.as_deref(),
+            record.value.as_deref(),
+            headers,
+        );
+        batch.offsets.push(record.offset);
+        batch
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn topic(name: &str, partitions: usize) -> RoutedTopic {
+        RoutedTopic {
+            name: name.to_owned(),
+            partitions,
+        }
+    }
+
+    fn routes(partitions: usize) -> Routes {
+        Routes {
+            source: topic("retry", 6),
+            source_id: "id".to_owned(),
+            partition: 5,
+            target: topic("again", partitions),
+            dead: Some(topic("dead", 1)),
+            group: "billing".to_owned(),
+            retry: Some(RetryPolicy {
+                attempts: 2,
+                backoff_ms: 0,
+                backoff_max_ms: 0,
+            }),
+        }
+    }
+
+    #[test]
+    fn a_record_keeps_its_partition_unless_the_target_has_another_number_of_them() {
+        let partition = |count, key| routes(count).partition_in(&topic("again", count), key);
+        assert_eq!(partition(6, Some(b"k")), 5);
+        assert_eq!(partition(4, None), 1);
+        assert_eq!(partition(40, Some(b"k")), partition_for_key(b"k", 40));
+    }
+
+    #[test]
+    fn a_dead_letter_has_each_header_once_and_keeps_the_consumers_reason() {
+        let headers = [
+            (ATTEMPT, "2"),
+            (letter::REASON, "timeout"),
+            (letter::GROUP, "other"),
+        ];
+        let headers = headers
+            .map(|(name, value)| (name.into(), Some(value.into())))
+            .into();
+        let (record, routes) = (
+            DueRecord {
+                offset: Offset(9),
+                timestamp: 1,
+                key: None,
+                value: None,
+                headers,
+            },
+            routes(6),
+        );
+        assert!(routes.is_exhausted(&record));
+        let mut output = Output::new(Compression::None);
+        output.add_dead_letter(&routes, &topic("dead", 1), &record, None, 77);
+        let batch = output
+            .batches
+            .remove(&("dead".to_owned(), 0))
+            .unwrap()
+            .builder
+            .build()
+            .unwrap();
+        let written = batch.records(1 << 20).unwrap().next().unwrap().unwrap();
+        let values = |name: &str| {
+            Vec::from_iter(
+                written
+                    .headers
+                    .iter()
+                    .filter(|it| it.key == name.as_bytes())
+                    .flat_map(|it| it.value.clone()),
+            )
+        };
+        assert_eq!(values(letter::REASON), ["timeout"]);
+        assert_eq!(values(letter::GROUP), ["billing"]);
+        assert_eq!(values(RETURN_TO), ["again"]);
+    }
+}

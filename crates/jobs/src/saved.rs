@@ -1,0 +1,120 @@
+//! A position as the committed offset of the job's group. The offset is the position's `seen`, and the metadata is text:
+//!
+//! ```text
+//! 1 TOPIC_ID PRODUCER_ID:EPOCH FROM:DUE:OFFSET…
+//! ```
+//!
+//! The first word is the version. There is one triple for each stretch. The producer and its epoch name the transaction
+//! that has committed the position, so that a backup can leave out the output of later ones.
+
+use std::fmt::Write;
+
+use ottla_protocol::{Offset, ProducerEpoch};
+
+use crate::position::{Position, STRETCHES_MAX, Stretch, Timer};
+
+const VERSION: &str = "1";
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct SavedPosition {
+    /// As text. A topic that was deleted and created again starts from its beginning.
+    pub topic_id: String,
+    pub transaction: (i64, ProducerEpoch),
+    pub position: Position,
+}
+
+impl SavedPosition {
+    /// The metadata of the committed offset.
+    pub fn encode(&self) -> String {
+        let (producer_id, epoch) = self.transaction;
+        let mut text = format!("{VERSION} {} {producer_id}:{}", self.topic_id, epoch.0);
+        for Stretch { from, mark } in &self.position.stretches {
+            write!(text, " {from}:{}:{}", mark.due_ms, mark.offset)
+                .expect("a string takes any text");
+        }
+        text
+    }
+
+    /// Returns `None` if the metadata is not a position.
+    pub fn decode(offset: Offset, metadata: &str) -> Option<SavedPosition> {
+        let mut words = metadata.split(' ');
+        words.next().filter(|it| *it == VERSION)?;
+        let topic_id = words.next()?.to_owned();
+        let (producer_id, epoch) = words.next()?.split_once(':')?;
+        let stretch = |word: &str| {
+            let mut numbers = word.splitn(3, ':').map(str::parse::<i64>);
+            let mut next = || numbers.next()?.ok();
+            Some(Stretch {
+                from: Offset(next()?),
+                mark: Timer {
+                    due_ms: next()?,
+                    offset: Offset(next()?),
+                },
+            })
+        };
+        let stretches: Vec<Stretch> = words.map(stretch).collect::<Option<_>>()?;
+        let is_valid = stretches.len() <= STRETCHES_MAX
+            && stretches.is_sorted_by(|one, next| one.from <= next.from && one.mark >= next.mark)
+            && stretches.last()?.from <= offset;
+        is_valid.then_some(SavedPosition {
+            topic_id,
+            transaction: (
+                producer_id.parse().ok()?,
+                ProducerEpoch(epoch.parse().ok()?),
+            ),
+            position: Position {
+                seen: offset,
+                stretches,
+            },
+        })
+    }
+}
+
+/// The position that a committed offset stands for in the topic with this ID. An offset without metadata comes from a
+/// tool that has reset it. Returns `None` for metadata that this program does not understand.
+pub fn position_in(topic_id: &str, offset: Offset, metadata: &str) -> Option<Position> {
+    if metadata.is_empty() {
+        return Some(Position::starting_at(offset));
+    }
+    let saved = SavedPosition::decode(offset, metadata)?;
+    Some(if saved.topic_id == topic_id {
+        saved.position
+    } else {
+        Position::starting_at(Offset::ZERO)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEXT: &str = "1 abc 7:3 0:9000:5 8:100:9223372036854775807";
+
+    #[test]
+    fn a_position_is_read_as_it_was_written() {
+        let saved = SavedPosition::decode(Offset(10), TEXT).unwrap();
+        assert_eq!(saved.encode(), TEXT);
+        assert_eq!(position_in("abc", Offset(10), TEXT), Some(saved.position));
+    }
+
+    #[test]
+    fn a_reset_and_a_new_topic_start_again_and_other_text_is_rejected() {
+        assert_eq!(
+            position_in("abc", Offset(4), ""),
+            Some(Position::starting_at(Offset(4)))
+        );
+        assert_eq!(
+            position_in("new", Offset(10), TEXT),
+            Some(Position::starting_at(Offset(0)))
+        );
+        for text in [
+            "2 abc 7:3 0:1:2",
+            "1 abc 7:3",
+            "1 abc 7:3 11:1:2",
+            "1 abc 7:3 0:1:2 1:5:2",
+            "note",
+        ] {
+            assert_eq!(position_in("abc", Offset(10), text), None, "{text}");
+        }
+    }
+}

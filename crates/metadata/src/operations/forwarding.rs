@@ -1,0 +1,121 @@
+//! The checks of a topic's forwarding that concern other topics and the brokers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ottla_protocol::ErrorCode;
+use ottla_protocol::jobs::{EXPECTED_OFFSETS, FORWARD_BY_KEY};
+
+use super::MetadataError;
+use crate::config::{forwarding_targets, needs_jobs_level};
+use crate::image::{Configs, MetadataImage, TopicImage};
+use crate::record::JOBS_LEVEL;
+use crate::topic_name::is_internal;
+
+/// The topics that forward to each other, as they will be after a request.
+pub(super) struct ForwardingPlan<'a> {
+    image: &'a MetadataImage,
+    /// The targets of the topics that the request creates or changes.
+    planned: BTreeMap<String, Vec<String>>,
+}
+
+/// An error if these configs need brokers that are newer than a registered one.
+pub fn check_brokers_run_jobs(
+    image: &MetadataImage,
+    configs: &Configs,
+) -> Result<(), MetadataError> {
+    match image
+        .broker_below(JOBS_LEVEL)
+        .filter(|_| needs_jobs_level(configs))
+    {
+        None => Ok(()),
+        Some(broker) => Err(MetadataError::new(
+            ErrorCode::UnsupportedVersion,
+            format!(
+                "broker {} is too old for delayed delivery, retries and expected offsets: upgrade it to a newer Ottla \
+                 version. If that broker no longer exists, unregister it",
+                broker.id
+            ),
+        )),
+    }
+}
+
+/// A key would move to a partition that knows nothing of its earlier records.
+pub(super) fn check_may_grow(topic: &TopicImage) -> Result<(), MetadataError> {
+    let is_set = |key: &&str| {
+        topic
+            .configs
+            .get(*key)
+            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+    };
+    [EXPECTED_OFFSETS, FORWARD_BY_KEY].into_iter().find(is_set).map_or(Ok(()), |key| {
+        let text = format!("partitions cannot be added to a topic with {key}=true, because its keys would change their partitions");
+        Err(MetadataError::new(ErrorCode::InvalidPartitions, text))
+    })
+}
+
+impl<'a> ForwardingPlan<'a> {
+    pub(super) fn new(image: &'a MetadataImage) -> ForwardingPlan<'a> {
+        ForwardingPlan {
+            image,
+            planned: BTreeMap::new(),
+        }
+    }
+
+    /// The request creates this topic, so others may name it as a target.
+    pub(super) fn expect(&mut self, topic: &str) {
+        if self.image.topic(topic).is_none() {
+            self.planned.entry(topic.to_owned()).or_default();
+        }
+    }
+
+    /// Adds a topic's next configs to the plan; on an error the plan is unchanged.
+    pub(super) fn add(&mut self, topic: &str, next: &Configs) -> Result<(), MetadataError> {
+        check_brokers_run_jobs(self.image, next)?;
+        let invalid = |text: String| Err(MetadataError::new(ErrorCode::InvalidConfig, text));
+        if needs_jobs_level(next) && is_internal(topic) {
+            return invalid(
+                "an internal topic cannot forward its records or have expected offsets".to_owned(),
+            );
+        }
+        // A target that was deleted does not prevent other changes.
+        let before = self.targets_of(topic);
+        for target in forwarding_targets(next).filter(|it| !before.contains(it)) {
+            if is_internal(target) {
+                return invalid(format!(
+                    "records cannot be forwarded to the internal topic {target}"
+                ));
+            } else if self.leads_to(target, topic) {
+                return invalid(format!(
+                    "records cannot be forwarded to {target}, because they would come back to {topic}"
+                ));
+            } else if self.image.topic(target).is_none() && !self.planned.contains_key(target) {
+                return invalid(format!(
+                    "records cannot be forwarded to {target}, because that topic does not exist: create it first"
+                ));
+            }
+        }
+        self.planned.insert(
+            topic.to_owned(),
+            forwarding_targets(next).map(str::to_owned).collect(),
+        );
+        Ok(())
+    }
+
+    fn targets_of(&self, topic: &str) -> Vec<&str> {
+        match (self.planned.get(topic), self.image.topic(topic)) {
+            (Some(targets), _) => targets.iter().map(String::as_str).collect(),
+            (None, Some(topic)) => forwarding_targets(&topic.configs).collect(),
+            (None, None) => Vec::new(),
+        }
+    }
+
+    fn leads_to(&self, from: &str, to: &str) -> bool {
+        let (mut pending, mut seen) = (vec![from], BTreeSet::new());
+        while let Some(topic) = pending.pop() {
+            if seen.insert(topic) {
+                pending.extend(self.targets_of(topic));
+            }
+        }
+        seen.contains(to)
+    }
+}

@@ -1,0 +1,35 @@
+//! The metrics of jobs and of expected offsets.
+
+use super::{MetricDefinition, counter, gauge};
+
+pub(super) const JOBS: &[MetricDefinition] = &[
+    gauge(
+        "ottla_job_partitions",
+        "Partitions in which this broker runs a job, by state: running, starting, paused or waiting. The command ottla job \
+         describe shows why a job is waiting.",
+    )
+    .by(&["job_name", "state"]),
+    gauge(
+        "ottla_job_pending_records",
+        "Records that a job has yet to forward in the partitions that this broker leads. Canceled records count until they \
+         are due.",
+    )
+    .by(&["job_name"]),
+    gauge("ottla_job_late_seconds", "How long the oldest due record of a job has been waiting on this broker.").by(&["job_name"]),
+    counter(
+        "ottla_job_records_total",
+        "Due records, by outcome: forwarded, dead_letter, canceled (by a newer record with the same key) or skipped.",
+    )
+    .by(&["outcome"]),
+    counter("ottla_job_transactions_total", "Transactions of jobs, by outcome: committed or failed.").by(&["outcome"]),
+    gauge("ottla_job_transactions", "Transactions that jobs are preparing or running (limit 64)."),
+    gauge(
+        "ottla_job_timers",
+        "Pending records that jobs keep in memory until they are in an index file (limit 65,536 for each partition).",
+    ),
+    gauge(
+        "ottla_key_index_keys",
+        "Keys that leaders keep in memory until they are in an index file (limit 1,048,576 for each partition).",
+    ),
+    counter("ottla_unexpected_offsets_total", "Batches rejected because an expected offset was outdated."),
+];

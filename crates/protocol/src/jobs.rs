@@ -1,0 +1,125 @@
+//! What brokers and tools agree on about jobs: their names, configs, producer IDs and status.
+//!
+//! A job is work that the brokers do as a consumer group. The job `forward.orders.later` forwards the records of the
+//! topic `orders.later`, and its group is `ottla.job.forward.orders.later`.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Offset;
+
+/// The prefix of the group IDs and transactional IDs of jobs. Clients cannot use these IDs.
+pub const ID_PREFIX: &str = "ottla.job.";
+/// The prefix of the name of a job that forwards a topic.
+pub const FORWARD_PREFIX: &str = "forward.";
+
+/// Topic configs.
+pub const FORWARD_TO: &str = "ottla.forward.to";
+pub const FORWARD_DEAD_TO: &str = "ottla.forward.dead.to";
+pub const FORWARD_BY_KEY: &str = "ottla.forward.by.key";
+pub const FORWARD_DELAY_MAX: &str = "ottla.forward.delay.max.ms";
+pub const RETRY_ATTEMPTS: &str = "ottla.retry.attempts";
+pub const RETRY_BACKOFF: &str = "ottla.retry.backoff.ms";
+pub const RETRY_BACKOFF_MAX: &str = "ottla.retry.backoff.max.ms";
+pub const RETRY_GROUP: &str = "ottla.retry.group";
+pub const EXPECTED_OFFSETS: &str = "ottla.expected.offsets";
+/// Those that define a job.
+pub const JOB_CONFIGS: [&str; 8] = [
+    FORWARD_TO,
+    FORWARD_DEAD_TO,
+    FORWARD_BY_KEY,
+    FORWARD_DELAY_MAX,
+    RETRY_ATTEMPTS,
+    RETRY_BACKOFF,
+    RETRY_BACKOFF_MAX,
+    RETRY_GROUP,
+];
+
+/// Group configs.
+pub const PAUSED: &str = "ottla.job.paused";
+/// A list of `partition:offset`.
+pub const SKIP: &str = "ottla.job.skip";
+/// With a partition's number, a read-only config whose value is a [`JobStatus`] as JSON. Each broker describes the
+/// partitions that it leads.
+pub const STATUS_PREFIX: &str = "ottla.job.status.";
+
+/// The upper 16 bits of the producer IDs of jobs. The controller hands out IDs from 0 upward, and never reaches them.
+const PRODUCER_MARK: i64 = 0x4a4f;
+
+/// What a job is doing in one partition.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+pub struct JobStatus {
+    pub state: JobState,
+    /// Why it is waiting.
+    pub reason: Option<String>,
+    /// The record that the target rejects, if that is the reason.
+    pub rejected_offset: Option<Offset>,
+    /// Whose permissions it has.
+    pub principal: String,
+    /// About this many records are still to be forwarded. Canceled records count until they are due.
+    pub pending_records: Option<u64>,
+    /// When the first of them is due, in milliseconds since 1970.
+    pub next_due_ms: Option<i64>,
+}
+
+/// Ordered by how much attention each needs.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum JobState {
+    Paused,
+    Running,
+    #[default]
+    Starting,
+    Waiting,
+}
+
+impl JobState {
+    pub const ALL: [JobState; 4] = [
+        JobState::Paused,
+        JobState::Running,
+        JobState::Starting,
+        JobState::Waiting,
+    ];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            JobState::Paused => "paused",
+            JobState::Running => "running",
+            JobState::Starting => "starting",
+            JobState::Waiting => "waiting",
+        }
+    }
+}
+
+/// The group of the job that forwards a topic.
+pub fn forwarding_group(topic: &str) -> String {
+    format!("{ID_PREFIX}{FORWARD_PREFIX}{topic}")
+}
+
+/// The reverse of [`forwarding_group`].
+pub fn forwarded_topic(group: &str) -> Option<&str> {
+    group.strip_prefix(ID_PREFIX)?.strip_prefix(FORWARD_PREFIX)
+}
+
+/// Whether a topic config belongs to the topic's job.
+pub fn is_job_config(name: &str) -> bool {
+    ["ottla.forward.", "ottla.retry.", ID_PREFIX]
+        .iter()
+        .any(|it| name.starts_with(it))
+}
+
+/// Turns a new producer ID into that of a job.
+pub fn job_producer_id(id: i64) -> i64 {
+    PRODUCER_MARK << 48 | id
+}
+
+/// No consumer sees the open or aborted transactions of such a producer.
+pub fn is_job_producer(id: i64) -> bool {
+    id >> 48 == PRODUCER_MARK
+}
+
+/// Parses an item of [`SKIP`].
+pub fn parse_partition_offset(text: &str) -> Option<(i32, Offset)> {
+    let (partition, offset) = text.trim().split_once(':')?;
+    Some((partition.parse().ok()?, Offset(offset.parse().ok()?)))
+}

@@ -1,0 +1,37 @@
+//! The partition that the Java client chooses for a key.
+
+/// The partition of a key in a topic of `partitions` partitions, as the Java client chooses it.
+pub fn partition_for_key(key: &[u8], partitions: usize) -> usize {
+    // Java takes the hash as a signed number and clears the sign.
+    let positive = murmur2(key) & 0x7fff_ffff;
+    positive as usize % partitions.max(1)
+}
+
+/// The 32-bit MurmurHash 2 of `bytes`, with the seed that Kafka uses.
+pub fn murmur2(bytes: &[u8]) -> u32 {
+    const SEED: u32 = 0x9747_b28c;
+    const MULTIPLIER: u32 = 0x5bd1_e995;
+    const SHIFT: u32 = 24;
+
+    // The length enters as Java's 32-bit int; longer keys do not exist there.
+    let mut hash = SEED ^ bytes.len() as u32;
+    let mut words = bytes.chunks_exact(4);
+    for word in &mut words {
+        let mut mixed = u32::from_le_bytes(word.try_into().expect("a chunk of four"));
+        mixed = mixed.wrapping_mul(MULTIPLIER);
+        mixed ^= mixed >> SHIFT;
+        mixed = mixed.wrapping_mul(MULTIPLIER);
+        hash = hash.wrapping_mul(MULTIPLIER) ^ mixed;
+    }
+    let rest = words.remainder();
+    if !rest.is_empty() {
+        let shifted = rest
+            .iter()
+            .rev()
+            .fold(0u32, |word, &byte| word << 8 | u32::from(byte));
+        hash = (hash ^ shifted).wrapping_mul(MULTIPLIER);
+    }
+    hash ^= hash >> 13;
+    hash = hash.wrapping_mul(MULTIPLIER);
+    hash ^ hash >> 15
+}

@@ -1,0 +1,36 @@
+// Jobs: their states, why they wait, and pausing them.
+
+const { assert, jsonLines, ottla, scenario, shell } = require("./lab.js");
+
+const job = () => jsonLines(ottla("job", "describe", "forward.later", "--json"))[0];
+
+async function until(field, value) {
+  for (let tries = 0; tries < 300 && job()[field] !== value; tries++) await new Promise((done) => setTimeout(done, 100));
+  assert.equal(job()[field], value);
+}
+
+scenario("a job shows its pending records and why it waits, and is paused and resumed", async (visitor) => {
+  ottla("topic", "create", "now", "--config", "cleanup.policy=compact");
+  ottla("topic", "create", "later", "--config", "ottla.forward.to=now");
+  ottla("produce", "later", "--key", "k", "--value", "distant", "--delay", "1d");
+  ottla("produce", "later", "--value", "without a key");
+  await until("state", "waiting");
+  await visitor.signIn();
+  await visitor.open("/ui/");
+  await visitor.goTo("Jobs");
+  assert.match(await visitor.text(), /forward\.later\s+Waiting/);
+  await visitor.look("jobs");
+  await visitor.follow("forward.later");
+  assert.match(await visitor.text(), /the record at offset 1 of later-0 is rejected by topic now/);
+  await visitor.look("job");
+
+  await visitor.follow("Pause");
+  const command = await visitor.command();
+  await visitor.press("Pause job");
+  await until("state", "paused");
+  await visitor.follow("Resume");
+  await visitor.press("Resume job");
+  await until("state", "waiting");
+  shell(command);
+  assert.equal(job().state, "paused");
+});
