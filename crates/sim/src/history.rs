@@ -6,6 +6,7 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
+use crate::job_history::JobHistory;
 use crate::queue_history::QueueEvent;
 use crate::recovery_history::RecoveryHistory;
 use crate::tiering_history::TieringHistory;
@@ -305,6 +306,7 @@ pub struct CompactedReplica {
 #[derive(Debug, Clone, Default)]
 pub struct RunHistory {
     pub tiering: TieringHistory,
+    pub jobs: JobHistory,
     pub recovery: RecoveryHistory,
     /// What clients observed, in order.
     pub events: Vec<HistoryEvent>,

@@ -5,8 +5,8 @@
 //! modules, in reading order:
 //!
 //! - [`history`] records what the clients observed, in order, and what the disks contained at the end.
-//! - [`queue_history`], [`tiering_history`] and [`recovery_history`] do the same for share groups, tiered storage and
-//!   recoveries.
+//! - [`queue_history`], [`tiering_history`], [`recovery_history`] and [`job_history`] do the same for share groups,
+//!   tiered storage, recoveries and jobs.
 //! - [`oracle`] checks the invariants that a history must satisfy, with one file for each.
 //! - `world` runs the brokers, clients and faults. It is compiled only with `--cfg ottla_sim`.
 //!
@@ -14,6 +14,7 @@
 //! tests.
 
 pub mod history;
+pub mod job_history;
 pub mod oracle;
 pub mod queue_history;
 pub mod recovery_history;

@@ -6,7 +6,9 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use super::seeds::{run_one, side_by_side};
-use super::{GROUPS_OPTION, POWER_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION};
+use super::{
+    GROUPS_OPTION, JOBS_OPTION, POWER_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION,
+};
 use crate::shell::{self, CommandResult};
 
 /// The faults that are always looked for in runs with only a group: many others have none.
@@ -32,6 +34,16 @@ const OF_RECOVERY: [&str; 6] = [
 ];
 /// The faults of the write-ahead log that ordinary runs rarely reach.
 const OF_POWER: [&str; 2] = ["replay-restores-truncated", "wal-damage-ignored"];
+/// The faults of jobs and expected offsets.
+const OF_JOBS: [&str; 7] = [
+    "position-after-transaction",
+    "job-output-visible",
+    "pending-records-expire",
+    "cancel-without-leadership",
+    "expected-before-duplicate",
+    "key-runs-ignored",
+    "runs-survive-truncation",
+];
 
 /// Plants one fault, or all one after the other, and tries up to `seeds` seeds for each.
 pub(super) fn find(
@@ -67,6 +79,7 @@ fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &
         _ if OF_TIERING.contains(&planted) => &[TIERED_OPTION],
         _ if OF_RECOVERY.contains(&planted) => &[RECOVERY_OPTION],
         _ if OF_POWER.contains(&planted) => &[POWER_OPTION],
+        _ if OF_JOBS.contains(&planted) => &[JOBS_OPTION],
         _ => options,
     };
     let found = Mutex::new(None);

@@ -2,10 +2,10 @@
 
 use super::{
     acked_never_lost, commits_stay, everything_progresses_after_heal, group_one_owner, hw_monotone,
-    newest_stays, no_aborted_read, no_duplicate, no_stuck_lso, nothing_damaged, nothing_invented,
-    nothing_twice, nothing_unseen, offsets_gapless, queue_finished_stays, queue_key_order,
-    queue_lock_exclusive, queue_nothing_lost, raft_log_matching, reads_stay, recovery,
-    replicas_agree, tiering, txn_atomic,
+    jobs, newest_stays, no_aborted_read, no_duplicate, no_stuck_lso, nothing_damaged,
+    nothing_invented, nothing_twice, nothing_unseen, offsets_gapless, queue_finished_stays,
+    queue_key_order, queue_lock_exclusive, queue_nothing_lost, raft_log_matching, reads_stay,
+    recovery, replicas_agree, tiering, txn_atomic,
 };
 use crate::history::{InvariantViolation, RunHistory};
 
@@ -53,6 +53,11 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
         "progress_with_one_bad_disk",
         recovery::progress_with_one_bad_disk,
     ),
+    ("delivered_once", jobs::delivered_once),
+    ("never_early", jobs::never_early),
+    ("cancel_holds", jobs::cancel_holds),
+    ("retried_then_dead", jobs::retried_then_dead),
+    ("expected_offsets_hold", jobs::expected_offsets_hold),
     ("no_stuck_lso", no_stuck_lso::check),
     (
         "everything_progresses_after_heal",

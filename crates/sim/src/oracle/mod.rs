@@ -6,6 +6,7 @@ mod commits_stay;
 mod everything_progresses_after_heal;
 mod group_one_owner;
 mod hw_monotone;
+mod jobs;
 mod judge;
 mod newest_stays;
 mod no_aborted_read;

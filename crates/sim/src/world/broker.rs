@@ -10,6 +10,7 @@ use ottla_broker::node::{Node, NodeOptions};
 use ottla_broker_state::authorizer::Authorizer;
 use ottla_broker_state::loggers::Loggers;
 use ottla_config::{Config, Flags, Sources};
+use ottla_job_runner::JobService;
 use ottla_platform::disk::Disk;
 use ottla_platform::seed::Random;
 use ottla_platform::sim::{SimClock, with_random};
@@ -137,6 +138,9 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         // Witnesses purge their logs at these checks.
         set.push("log.retention.check.interval.ms=5000".to_owned());
     }
+    if swarm.has_jobs {
+        set.push("log.retention.check.interval.ms=1000".to_owned());
+    }
     if swarm.modern_group.is_some() {
         set.extend(workload::broker_settings());
     }
@@ -165,6 +169,11 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     let config = config_of(broker, &host_name(broker), &seeds(broker, swarm), set);
     NodeOptions {
         object_store: Some(store_for(&handle.store, broker)),
+        services: if swarm.has_jobs {
+            vec![Box::new(JobService)]
+        } else {
+            Vec::new()
+        },
         ..node_options(config, handle)
     }
 }

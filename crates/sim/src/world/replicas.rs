@@ -49,6 +49,13 @@ pub(super) fn read_replicas(
             history.compacted_replicas.push(table(broker, &log)?);
             continue;
         }
+        // Each replica removes delivered records by itself.
+        if super::workload::WAITING_TOPICS
+            .iter()
+            .any(|it| folder.name.starts_with(&format!("{it}-")))
+        {
+            continue;
+        }
         let is_written_by_clients = folder.name.starts_with(&format!("{TOPIC}-"));
         let log = open(&directory, &folder)?;
         let replica = ReplicaSnapshot {

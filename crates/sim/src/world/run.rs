@@ -80,6 +80,8 @@ pub enum RunFocus {
     Recovery,
     /// Power cuts while records are only in write-ahead logs, in a short run.
     Power,
+    /// Delayed records, retries and expected offsets alone, in a short run.
+    Jobs,
 }
 
 /// Simulates a cluster with this seed.
@@ -93,6 +95,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Groups => RunConfig::with_only_group(seed),
             RunFocus::Tiered => RunConfig::with_tiering(seed),
             RunFocus::Queue => RunConfig::with_only_queue(seed),
+            RunFocus::Jobs => RunConfig::with_jobs(seed),
             RunFocus::Recovery => return recovery::run(seed),
             RunFocus::Power => return recovery::run_power_cuts(seed),
         };
@@ -332,5 +335,8 @@ fn acknowledged(history: &RunHistory) -> usize {
         .values()
         .map(|it| it.acknowledged.len())
         .sum();
-    history.events.iter().filter(is_acknowledged).count() + tiered
+    history.events.iter().filter(is_acknowledged).count()
+        + tiered
+        + history.jobs.scheduled.len()
+        + history.jobs.accepted.len()
 }

@@ -95,6 +95,8 @@ pub(super) struct RunConfig {
     pub(super) has_witnesses: bool,
     /// Whether the only clients are those of a tiered topic.
     pub(super) is_tiered: bool,
+    /// Whether the only clients use delayed records, retries and expected offsets.
+    pub(super) has_jobs: bool,
     /// Whether the disks can sync a whole file system at once, as some can.
     pub(super) has_whole_sync: bool,
     /// The size of the write-ahead log; 0 if there is none.
@@ -164,6 +166,7 @@ impl RunConfig {
             reassigns_replicas: moves,
             has_witnesses: false,
             is_tiered: false,
+            has_jobs: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
             bankers: match random.below(3) {
@@ -231,6 +234,7 @@ impl RunConfig {
             reassigns_replicas: false,
             has_witnesses: false,
             is_tiered: false,
+            has_jobs: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
         }
@@ -245,6 +249,15 @@ impl RunConfig {
                 prune_ms: 500 + random.below(2_500),
                 updates_per_snapshot: [0, 2, 5, 20][random.below(4) as usize],
             }),
+            ..RunConfig::with_only_group(seed)
+        }
+    }
+
+    /// The same with jobs.
+    pub(super) fn with_jobs(seed: u64) -> RunConfig {
+        RunConfig {
+            modern_group: None,
+            has_jobs: true,
             ..RunConfig::with_only_group(seed)
         }
     }

@@ -11,6 +11,7 @@
 //! - `groups`: the members of a consumer or streams group, all on one host;
 //! - `queue`: the producer and the workers of a share group, all on one host;
 //! - `tiered`: the clients of a tiered topic and its clones, all on one host;
+//! - `jobs`: the clients of delayed records, retries and expected offsets, all on one host;
 //! - `topic_creator`: creates and deletes topics;
 //! - `reassigner`: reassigns replicas and changes the voters of the metadata partition.
 
@@ -20,6 +21,7 @@ mod compacted_writer;
 mod connect;
 mod group_member;
 mod groups;
+mod jobs;
 mod offset_prober;
 mod queue;
 mod reader;
@@ -32,6 +34,7 @@ mod writer;
 
 pub(super) use connect::{RETRY_DELAY, client_config};
 pub(super) use groups::{broker_settings, chance, now, random_below, random_duration};
+pub(super) use jobs::WAITING_TOPICS;
 pub(super) use queue::queue_broker_settings;
 pub(super) use reader::value_of;
 pub(super) use start::start_clients;

@@ -7,9 +7,10 @@ use tokio::time::timeout;
 use turmoil::Sim;
 
 use super::{
-    bank, committer, compacted_writer, group_member, groups, offset_prober, queue, reader,
+    bank, committer, compacted_writer, group_member, groups, jobs, offset_prober, queue, reader,
     reassigner, record_deleter, topic_creator, writer,
 };
+use crate::world::nemesis::InjectedFault;
 use crate::world::shared::RunState;
 use crate::world::swarm::RunConfig;
 
@@ -27,6 +28,13 @@ pub(in crate::world) fn start_clients(
         names.push(text.clone());
         text
     };
+    if swarm.has_jobs {
+        shared.with_history(|it| {
+            it.jobs.has_clock_jumps = swarm.faults.contains(&InjectedFault::ClockJump)
+        });
+        sim.client(name("jobs".to_owned()), jobs::run_jobs(shared.clone()));
+        return names;
+    }
     if swarm.queue.is_some() {
         sim.client(name("queue".to_owned()), queue::run_queue(shared.clone()));
         return names;

@@ -1,0 +1,17 @@
+//! The clients of delayed records, retries and expected offsets.
+//!
+//! - `run`: creates the topics, and starts and ends the clients;
+//! - `link`: how they write and read;
+//! - `scheduler`: schedules, replaces and cancels records, and receives them;
+//! - `failing`: a consumer that fails at every attempt;
+//! - `counters`: writers that compete for a few keys.
+
+mod counters;
+mod failing;
+mod link;
+mod run;
+mod scheduler;
+
+pub(super) use run::run_jobs;
+
+pub(in crate::world) const WAITING_TOPICS: [&str; 2] = [scheduler::WAITING, failing::RETRY];
