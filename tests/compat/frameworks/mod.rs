@@ -1,10 +1,11 @@
 //! Frameworks with exactly-once semantics, on three brokers that are killed in the meantime: Kafka
 //! Streams with exactly_once_v2, and Kafka Connect with exactly-once sources. Both are unmodified.
 //! The input is known, so the expected output is known to the record. MirrorMaker runs without
-//! faults.
+//! faults. The clients of delayed records and expected offsets go through the same kills.
 
 mod broker_kills;
 mod connect;
+mod jobs;
 mod mirror_maker;
 mod read;
 mod streams;
@@ -32,6 +33,17 @@ pub(crate) fn suite() -> Suite {
             mirror_maker::run,
         );
     }
+    let needs = [Requirement::JavaSuites, Requirement::PythonProgram];
+    suite.standalone_needing(
+        &needs,
+        "delayed_records_arrive_once_and_not_early",
+        jobs::delayed_records,
+    );
+    suite.standalone_needing(
+        &needs,
+        "writers_with_expected_offsets_lose_no_update",
+        jobs::competing_writers,
+    );
     suite.standalone("wrong_counts_are_found", streams::wrong_counts_are_found);
     suite
 }
