@@ -1,0 +1,1 @@
+"""What all examples share. Nothing here is needed to use Ottla."""
