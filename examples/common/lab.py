@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import traceback
 from pathlib import Path
 from typing import Any, Callable, Iterator, NoReturn, Sequence, TypeVar
 
@@ -19,6 +20,12 @@ ROOT = Path(__file__).resolve().parents[2]
 BROKERS = 3
 # The exit status if the example has run, but its result is wrong.
 CHECK_FAILED = 3
+QUICK_START = [
+    "group.initial.rebalance.delay.ms=0",
+    "offsets.topic.num.partitions=3",
+    "transaction.state.log.num.partitions=3",
+    "share.coordinator.state.topic.num.partitions=3",
+]
 
 T = TypeVar("T")
 
@@ -77,7 +84,9 @@ def find_ottla() -> str:
     for name in [named] if named else ["ottla", *built]:
         if path := shutil.which(name):
             return path
-    raise CannotRun("ottla was not found: put it on the PATH, set OTTLA_BIN to its path, or run `cargo build --release`")
+    if named:
+        raise CannotRun(f"OTTLA_BIN is {named}, which is not an executable file")
+    raise CannotRun("ottla was not found: run `cargo build --release`, put it on the PATH, or set OTTLA_BIN to it")
 
 
 class Lab:
@@ -96,10 +105,10 @@ class Lab:
     def start_cluster(self, settings: Sequence[str] = (), **options: Any) -> None:
         """Starts `ottla dev`. Each setting is KEY=VALUE, and the options are those of `start`."""
         port = free_port([base + broker for base in (0, 10, 100) for broker in range(BROKERS)])
-        quick = ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3"]
-        command = [self.program, "dev", "--port", str(port), "--http-port", str(port + 10), "--data", str(self.directory / "cluster")]
+        data = self.directory / "cluster"
+        command = [self.program, "dev", "--port", str(port), "--http-port", str(port + 10), "--data", str(data)]
         log = self.directory / "cluster.log"
-        process = self.start([*command, *(f"--set={it}" for it in [*quick, *settings])], log=log, **options)
+        process = self.start([*command, *(f"--set={it}" for it in [*QUICK_START, *settings])], log=log, **options)
         until("the cluster is ready", lambda: "The cluster is ready" in log.read_text() or process.poll() is not None)
         if process.poll() is not None:
             raise CannotRun(f"the cluster has not started:\n{log.read_text()}")
@@ -136,11 +145,27 @@ class Lab:
 
 
 def kill(process: subprocess.Popen[bytes]) -> None:
-    """Kills a process that `Lab.start` has started, with its children."""
+    """Kills a process that `Lab.start` has started, with its children, and waits until they are gone."""
     if process.returncode is None:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
+        # The children share its session, but not always its process group: `ottla dev` gives each broker its own.
+        while members := session_members(process.pid):
+            for member in members:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(member, signal.SIGKILL)
+            time.sleep(0.02)
         process.wait()
+
+
+def session_members(session: int) -> list[int]:
+    """Returns the processes of a session that still have a running thread."""
+    members = []
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with contextlib.suppress(OSError):
+            if os.getsid(pid) == session:
+                status = Path(f"/proc/{pid}/status").read_text()
+                if "State:\tZ" not in status or "Threads:\t1\n" not in status:
+                    members.append(pid)
+    return members
 
 
 @contextlib.contextmanager
@@ -162,9 +187,10 @@ def uninterrupted_cleanup() -> Iterator[contextlib.ExitStack]:
 
 def run(example: Callable[[Lab], None], safeguard: str) -> NoReturn:
     """Parses the command line and runs the example, which first calls `Lab.start_cluster`."""
-    parser = argparse.ArgumentParser(prog=f"examples/run {Path(sys.argv[0]).parent.name}", description=sys.modules["__main__"].__doc__)
+    name = Path(sys.argv[0]).parent.name
+    parser = argparse.ArgumentParser(prog=f"examples/run {name}", description=sys.modules["__main__"].__doc__)
     parser.add_argument("--kill-broker", action="store_true", help="kill a broker in the middle")
-    parser.add_argument("--without-safeguard", action="store_true", help=f"show that the check fails without {safeguard}")
+    parser.add_argument("--without-safeguard", action="store_true", help=f"fail the check, by omitting {safeguard}")
     options = parser.parse_args()
     status = 0
     try:
@@ -184,6 +210,9 @@ def run(example: Callable[[Lab], None], safeguard: str) -> NoReturn:
         print(f"error: {error}", file=sys.stderr)
     except KeyboardInterrupt:
         status = 130
+    except Exception:
+        status = 1
+        traceback.print_exc()
     # Clients that still have threads or open requests would wait for the brokers, which are gone.
     sys.stdout.flush()
     os._exit(status)
