@@ -56,7 +56,7 @@ def until(what: str, attempt: Callable[[], T | None], seconds: float = 90) -> T:
     while not (result := attempt()):
         if time.monotonic() > deadline:
             raise CannotRun(f"timed out after {seconds:.0f} s while waiting until {what}")
-        time.sleep(0.1)
+        time.sleep(0.25)
     return result
 
 
@@ -134,14 +134,14 @@ class Lab:
             raise CannotRun(f"`ottla {' '.join(arguments)}` has failed: {finished.stderr.strip()}")
         return finished.stdout
 
-    def halfway(self, topic: str) -> None:
-        """An example calls this in the middle of its work. With --kill-broker, it kills a leader of the topic."""
+    def halfway(self, topic: str, partition: int = 0) -> None:
+        """An example calls this in the middle of its work. With --kill-broker, it kills the partition's leader."""
         if self.kills_broker:
             self.kills_broker = False
             described = self.ottla("topic", "describe", topic, "--json", quiet=True)
-            leader = int(re.findall(r'"leader":(\d+)', described)[0])
+            leader = int(re.findall(r'"leader":(\d+)', described)[partition])
             os.kill(self._brokers[leader - 1], signal.SIGKILL)
-            say(f"Broker {leader}, which leads {topic}-0, is killed.")
+            say(f"Broker {leader}, which leads {topic}-{partition}, is killed.")
 
 
 def kill(process: subprocess.Popen[bytes]) -> None:
