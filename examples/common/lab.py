@@ -97,7 +97,11 @@ class Lab:
         self.kills_broker = kills_broker
         self.has_safeguard = has_safeguard
         self.program = find_ottla()
-        self.directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="ottla-example-")))
+        self.directory = Path(tempfile.mkdtemp(prefix="ottla-example-"))
+        if os.environ.get("OTTLA_KEEP") == "1":
+            cleanup.callback(say, f"The data and the logs are kept in {self.directory}")
+        else:
+            cleanup.callback(shutil.rmtree, self.directory)
         self.bootstrap = ""
         self.registry = ""
         self._brokers: list[int] = []

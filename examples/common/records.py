@@ -1,6 +1,7 @@
 """Writes and reads records with JSON values."""
 
 import json
+import time
 from typing import Any, Iterable
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
@@ -55,8 +56,7 @@ def read(bootstrap: str, topic: str) -> list[Message]:
     """Returns the committed records of a topic, after waiting for the transactions that are open now."""
     common = {**settings(bootstrap), "group.id": "reader", "enable.auto.commit": False, "fetch.wait.max.ms": 10}
     with Consumer({**common, "isolation.level": "read_uncommitted"}) as consumer:
-        partitions = consumer.list_topics(topic, TIMEOUT_SECONDS).topics[topic].partitions
-        ends = {it: end_offset(consumer, TopicPartition(topic, it)) for it in partitions}
+        ends = end_offsets(consumer, topic)
     records = []
     with Consumer({**common, "enable.partition.eof": True, "auto.offset.reset": "earliest"}) as consumer:
         consumer.assign([TopicPartition(topic, it, 0) for it in ends])
@@ -70,14 +70,19 @@ def read(bootstrap: str, topic: str) -> list[Message]:
     return records
 
 
-def end_offset(consumer: Consumer, partition: TopicPartition) -> int:
-    """Asks for the end of a partition. The client does not repeat this request by itself if the leader changes."""
-    for _ in range(TIMEOUT_SECONDS):
+def end_offsets(consumer: Consumer, topic: str) -> dict[int, int]:
+    """Returns the end of each partition. It retries while the topic is too new to be known, or has no leader."""
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while True:
         try:
-            return consumer.get_watermark_offsets(partition, timeout=1)[1]
+            metadata = consumer.list_topics(topic, timeout=5).topics[topic]
+            if metadata.error:
+                raise KafkaException(metadata.error)
+            return {it: consumer.get_watermark_offsets(TopicPartition(topic, it), 5)[1] for it in metadata.partitions}
         except KafkaException:
-            consumer.poll(0.2)
-    return consumer.get_watermark_offsets(partition, timeout=TIMEOUT_SECONDS)[1]
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.2)
 
 
 def poll(consumer: Consumer) -> Message:

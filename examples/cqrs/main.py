@@ -1,0 +1,57 @@
+"""Orders are written to a topic, and queries are answered by a projection in SQLite."""
+
+import contextlib
+import sqlite3
+
+from common import records, workers
+from common.lab import Lab, check, run, say
+
+CUSTOMERS = ["ann", "bob", "cho", "dev", "eve", "fay", "gus"]
+
+
+def place_orders(lab: Lab, ids: range) -> None:
+    say(f"Customers place the orders {ids[0]} to {ids[-1]}.")
+    orders = [(CUSTOMERS[it % len(CUSTOMERS)], {"id": it, "cents": 500 + it * 37 % 2000}) for it in ids]
+    records.write(lab.bootstrap, "orders", orders)
+
+
+def project(lab: Lab, topic: str, database: str) -> None:
+    say(f"The projector reads {topic} into {database}.")
+    workers.finish(workers.start(lab, "projector.py", topic, database, "database" if lab.has_safeguard else "group"))
+
+
+def compare(lab: Lab, topic: str, database: str, claim: str) -> None:
+    """Checks the rows against totals that are computed directly from the topic."""
+    totals: dict[str, tuple[int, int]] = {}
+    for record in records.read(lab.bootstrap, topic):
+        orders, cents = totals.get(records.key(record), (0, 0))
+        totals[records.key(record)] = (orders + 1, cents + records.value(record)["cents"])
+    with contextlib.closing(sqlite3.connect(lab.directory / database)) as connection:
+        rows = {name: (orders, cents) for name, orders, cents in connection.execute("SELECT * FROM customers")}
+    in_rows, in_log = (sum(orders for orders, _ in it.values()) for it in (rows, totals))
+    check(rows == totals, f"{claim} ({in_log} orders)", f"{database} counts {in_rows}")
+
+
+def example(lab: Lab) -> None:
+    lab.start_cluster()
+    lab.ottla("topic", "create", "orders", "-p", "3", "-c", "retention.ms=-1")
+
+    place_orders(lab, range(1, 101))
+    project(lab, "orders", "live.db")
+    compare(lab, "orders", "live.db", "after two crashes, the projection equals the log")
+
+    # A clone stands still while the shop goes on, so every replay of it has the same input.
+    lab.ottla("topic", "clone", "orders", "orders.replay")
+    lab.halfway("orders")
+    place_orders(lab, range(101, 151))
+    project(lab, "orders.replay", "rebuilt.db")
+    compare(lab, "orders.replay", "rebuilt.db", "the replayed projection equals the clone")
+    compare(lab, "orders.replay", "live.db", "the live projection had the same rows at that point")
+
+    # A clone has the offsets of its source, so the offsets in rebuilt.db are valid for both topics.
+    project(lab, "orders", "rebuilt.db")
+    compare(lab, "orders", "rebuilt.db", "the replayed projection catches up with the log")
+
+
+if __name__ == "__main__":
+    run(example, safeguard="offsets that are stored with the rows")
