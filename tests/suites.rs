@@ -11,6 +11,7 @@ mod cli;
 mod console;
 mod crash;
 mod differential;
+mod examples;
 #[path = "compat/frameworks/mod.rs"]
 mod frameworks;
 mod gateway;
@@ -55,6 +56,7 @@ const SUITES: &[NamedSuite] = &[
     ("upgrade", upgrade::suite),
     ("released", released::suite),
     ("crash", crash::suite),
+    ("examples", examples::suite),
     ("console", console::suite),
     ("java_client", java_client::suite),
     ("kafka_tools", kafka_tools::suite),

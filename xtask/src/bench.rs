@@ -1,6 +1,6 @@
 //! `cargo xtask bench`: benchmarks, with an optimised build. Not part of CI.
 //!
-//! This file has only the command lines; the programs are in `ottla-benches`.
+//! This file has only the command lines; the programs are in `ottla-benches` and `ottla-tests`.
 
 use clap::{Args, Subcommand};
 
@@ -33,6 +33,11 @@ enum Measurement {
         #[arg(last = true)]
         options: Vec<String>,
     },
+    /// Delayed records and expected offsets on three brokers: lateness, pending or conditional
+    Timers {
+        /// Options of the program; see `-- --help`
+        options: Vec<String>,
+    },
     /// Throughput, latency, CPU and memory beside Apache Kafka, in the same run; one broker and three
     Versus {
         /// Options of the program; see `-- --help`
@@ -43,15 +48,23 @@ enum Measurement {
 
 /// Builds for release and runs the benchmark, which builds the broker if it has to.
 pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
+    let (mut package, mut command) = ("ottla-benches", shell::cargo());
     let (program, options) = match &arguments.measurement {
         Measurement::Cluster { options } => ("cluster", options),
         Measurement::Floors { options } => ("floors", options),
         Measurement::Instructions { options } => ("instructions", options),
+        Measurement::Timers { options } => {
+            package = "ottla-tests";
+            if std::env::var_os("OTTLA_BIN").is_none() {
+                command.env("OTTLA_BIN", shell::release_program()?);
+            }
+            ("timers", options)
+        }
         Measurement::Versus { options } => ("versus", options),
     };
     shell::run(
-        shell::cargo()
-            .args(["run", "--release", "--package", "ottla-benches"])
+        command
+            .args(["run", "--release", "--package", package])
             .args(["--bin", program, "--"])
             .args(options),
     )

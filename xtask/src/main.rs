@@ -1,7 +1,7 @@
 //! `cargo xtask`: the development commands of the project, the same for developers and CI.
 //!
 //! This file only lists the commands; each command is a module. None of them is needed to build or
-//! run Ottla, and only `compat-setup` downloads anything except crates.
+//! run Ottla, and only `compat-setup` and `ecosystem` download anything except crates.
 #![allow(
     clippy::print_stdout,
     reason = "a command line tool talks to its terminal"
@@ -14,6 +14,7 @@ mod dependency_rules;
 mod dist;
 mod docker;
 mod docs;
+mod ecosystem;
 mod fix;
 mod prove;
 mod results;
@@ -56,6 +57,8 @@ enum XtaskCommand {
     Dist(dist::DistArgs),
     /// Run one of the long tests: crash, chaos, bulk-java, bulk-client, churn, members, fuzz and others
     Prove(prove::ProveArgs),
+    /// Install Debezium, Flink, Spark and other programs, and run each against three brokers
+    Ecosystem(ecosystem::EcosystemArgs),
     /// Simulate clusters, each from its seed, and check the invariants
     Sim(sim::SimArgs),
     /// Run benchmarks, some side by side with Apache Kafka on this machine
@@ -71,6 +74,7 @@ fn main() -> ExitCode {
         XtaskCommand::Docker(arguments) => docker::run(&arguments),
         XtaskCommand::Dist(arguments) => dist::run(&arguments),
         XtaskCommand::Prove(arguments) => prove::run(&arguments),
+        XtaskCommand::Ecosystem(arguments) => ecosystem::run(&arguments),
         XtaskCommand::Sim(arguments) => sim::run(&arguments),
         XtaskCommand::Bench(arguments) => bench::run(&arguments),
     };

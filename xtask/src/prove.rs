@@ -347,8 +347,7 @@ fn broker_under_test() -> CommandResult<PathBuf> {
     if let Some(program) = std::env::var_os("OTTLA_BIN") {
         return std::path::absolute(program).map_err(|error| format!("OTTLA_BIN: {error}"));
     }
-    shell::run(shell::cargo().args(["build", "--release", "--package", "ottla-cli"]))?;
-    Ok(shell::build_directory().join("release").join("ottla"))
+    shell::release_program()
 }
 
 fn run_rolls(rolls: u32) -> CommandResult {

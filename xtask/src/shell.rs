@@ -79,6 +79,12 @@ pub(crate) fn output_of(command: &mut Command) -> CommandResult<String> {
     ))
 }
 
+/// Builds the broker for release, and returns its path.
+pub(crate) fn release_program() -> CommandResult<PathBuf> {
+    run(cargo().args(["build", "--release", "--package", "ottla-cli"]))?;
+    Ok(build_directory().join("release").join("ottla"))
+}
+
 /// The first executable of this name on PATH.
 pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
     find_programs(name).into_iter().next()
