@@ -13,6 +13,7 @@ use crate::cli::authorized_broker::AuthorizedBroker;
 use crate::cli::job_broker::{JobBroker, QUIET};
 use crate::cli::records::RecordAccess;
 use crate::cli::run::{SETTLED_WITHIN, expect_usage_error, json_of, own_broker};
+use crate::cli::tiered_topic::eventually;
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
@@ -25,6 +26,10 @@ pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
         "job_waits_at_a_rejected_record_and_repeats_no_other",
         rejected,
+    );
+    suite.standalone(
+        "job_makes_a_dead_letter_of_a_record_that_is_too_old",
+        too_old,
     );
     suite.standalone("job_waits_for_a_deleted_target", deleted_target);
     suite.standalone("job_forwards_only_committed_records", transactions);
@@ -279,6 +284,18 @@ fn rejected() {
     broker.run("config alter topic now --set cleanup.policy=delete");
     broker.run("group dead-letters redrive ottla.job.forward.later --execute");
     assert_eq!(sorted(), "012456789");
+}
+
+fn too_old() {
+    let broker = JobBroker::start();
+    broker.run("topic create now -c message.timestamp.before.max.ms=1h");
+    broker.run("topic create dead");
+    broker.run("topic create later -c ottla.forward.to=now -c ottla.forward.dead.to=dead");
+    broker.run("produce later --value old --at 2020-01-01T00:00:00Z");
+    broker.run("produce later --value new");
+    eventually("both records have arrived", || {
+        broker.values("now") == ["new"] && broker.values("dead") == ["old"]
+    });
 }
 
 fn deleted_target() {

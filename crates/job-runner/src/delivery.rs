@@ -222,26 +222,31 @@ impl Delivery {
         let failures = batches
             .iter()
             .zip(results)
-            .filter_map(|(batch, result)| Some(self.learn(batch, result.err()?)));
+            .filter_map(|(batch, result)| Some(self.learn(job, batch, result.err()?)));
         // A failure is reported even if another batch was rejected.
         failures
             .max_by_key(|it| matches!(it, DeliveryError::Failed(_)))
             .map_or(Ok(()), Err)
     }
 
-    fn learn(&mut self, sent: &SentBatch, failure: AppendFailure) -> DeliveryError {
-        let is_too_large = matches!(
-            failure.error.code(),
-            Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge)
-        );
-        if !is_too_large
-            && !matches!(
-                failure.error.code(),
-                Some(ErrorCode::InvalidRecord | ErrorCode::InvalidTimestamp)
-            )
-        {
-            return DeliveryError::Failed(failure.error.to_string());
-        }
+    fn learn(&mut self, job: &Instance, sent: &SentBatch, failure: AppendFailure) -> DeliveryError {
+        let is_too_large = match failure.error.code() {
+            Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) => true,
+            Some(ErrorCode::InvalidRecord) => false,
+            Some(ErrorCode::InvalidTimestamp)
+                if rejects_old_records(job, &sent.partition.topic) =>
+            {
+                false
+            }
+            // A record that is due is not in the future, so the fault is not the record's.
+            Some(ErrorCode::InvalidTimestamp) => {
+                return DeliveryError::Failed(format!(
+                    "the leader of {} takes due records for future ones: correct that broker's clock",
+                    sent.partition
+                ));
+            }
+            _ => return DeliveryError::Failed(failure.error.to_string()),
+        };
         let named = failure.records.into_iter().filter_map(|it| {
             Some((
                 *sent.offsets.get(usize::try_from(it.batch_index).ok()?)?,
@@ -272,6 +277,22 @@ impl Delivery {
         self.rejected_at = Some(Instant::now());
         DeliveryError::Rejected
     }
+}
+
+fn rejects_old_records(job: &Instance, topic: &str) -> bool {
+    let broker = &job.runner.broker;
+    broker
+        .metadata_cache
+        .current()
+        .topic(topic)
+        .is_some_and(|topic| {
+            let defaults = broker.dynamic_config.topic_defaults();
+            defaults
+                .configs
+                .resolve(&topic.configs)
+                .message_timestamp_before_max_ms
+                < i64::MAX
+        })
 }
 
 /// Fails at once for a partition without a leader, so that the job does not hold its turn while it waits for one.
