@@ -211,7 +211,7 @@ fn records() {
         &lab.broker,
         "consume payments --last 1 -d --registry http://127.0.0.1:1",
     )
-    .succeed()
+    .fail()
     .expect_error_text("schema 1 cannot be read: http://127.0.0.1:1");
 }
 
