@@ -441,7 +441,11 @@ impl LogInner {
         condition: Option<&AppendCondition>,
     ) -> SequenceCheck {
         match self.check_producer(batch, condition) {
-            SequenceCheck::Duplicate(original) => SequenceCheck::Duplicate(original),
+            SequenceCheck::Duplicate(original)
+                if !PlantedBug::ExpectedBeforeDuplicate.is_active() =>
+            {
+                SequenceCheck::Duplicate(original)
+            }
             _ if condition.is_some_and(|condition| !self.condition_holds(condition, id)) => {
                 SequenceCheck::Rejected(Rejection::ConditionFailed)
             }
