@@ -1,12 +1,10 @@
-//! What the HTTP port parses with our own code: credentials, the JSON of the gateway, and the console's conditions. The
+//! What the HTTP port parses with our own code: credentials, the JSON of the gateway, and the filters of searches. The
 //! first byte chooses the parser.
 //!
 //! The files of `ottla-http` are included by their paths, because that crate would bring the whole broker into the build.
 
 #![no_main]
 
-#[path = "../../crates/http/src/console/messages/json_path.rs"]
-mod json_path;
 #[allow(dead_code, reason = "only the parser is used")]
 #[path = "../../crates/http/src/gateway/json_slices.rs"]
 mod json_slices;
@@ -40,9 +38,14 @@ mod registry {
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use json_path::JsonCondition;
 use json_slices::JsonSlice;
 use libfuzzer_sys::fuzz_target;
+use ottla_protocol::Offset;
+use ottla_protocol::records::Record;
+use ottla_records::{
+    DecodeError, DecodedRecord, FoundSchema, RecordFilter, RecordFormats, RecordPart, SchemaName,
+    SchemaSource,
+};
 use ottla_security::http_basic::read_basic_login;
 use ottla_security::oauth::{AccessToken, BearerMessage, SigningKeys, TokenRules};
 use ottla_security::secret::Secret;
@@ -108,12 +111,28 @@ fn credentials(text: &str) {
     let _ = AccessToken::read_unsigned(&token, &rules, now);
 }
 
+struct NoSchemas;
+
+impl SchemaSource for NoSchemas {
+    fn find(&self, _: &str, _: RecordPart, name: SchemaName) -> Result<FoundSchema, DecodeError> {
+        Err(DecodeError::UnknownSchema(name))
+    }
+}
+
 fn condition(text: &str) {
     let (condition, json) = text.split_once('\n').unwrap_or((text, "null"));
-    if let (Ok(condition), Ok(json)) = (JsonCondition::parse(condition), serde_json::from_str(json))
-    {
-        let _ = condition.holds(&json);
-    }
+    let Ok(expression) = condition.parse() else {
+        return;
+    };
+    let record = Record {
+        offset: Offset::ZERO,
+        timestamp: 0,
+        key: None,
+        value: Some(json.to_owned().into()),
+        headers: Vec::new(),
+    };
+    let decoded = DecodedRecord::new(("t", 0), &record, RecordFormats::default(), &NoSchemas);
+    let _ = RecordFilter::new(None, None, [], Some(expression)).matches(&decoded);
 }
 
 fuzz_target!(|input: &[u8]| {
