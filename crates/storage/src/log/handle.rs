@@ -64,7 +64,10 @@ impl Log {
     /// The position of a batch that is already in the log, if it is one of its producer's last
     /// five.
     pub fn find_duplicate(&self, header: &BatchHeader) -> Option<AppendInfo> {
-        if !header.has_producer() || header.attributes.is_control() {
+        if !header.has_producer()
+            || header.attributes.is_control()
+            || PlantedBug::ExpectedBeforeDuplicate.is_active()
+        {
             return None;
         }
         let inner = self.shared.inner.lock();
