@@ -243,6 +243,20 @@ tests:
               runbook: docs/alerts.md#ottlajobstalled
   - interval: 1m
     input_series:
+      - { series: 'ottla_link_partitions{link="a", state="waiting"}', values: 1+0x30 }
+      - { series: 'ottla_link_partitions{link="b", state="following"}', values: 1+0x30 }
+      - { series: 'ottla_link_lag_seconds{link="b"}', values: 1+0x30 }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: OttlaLinkBehind }
+      - eval_time: 25m
+        alertname: OttlaLinkBehind
+        exp_alerts:
+          - exp_labels: { severity: warning, link: a }
+            exp_annotations:
+              summary: "Link a is not keeping up with its source."
+              runbook: docs/alerts.md#ottlalinkbehind
+  - interval: 1m
+    input_series:
       - { series: 'ottla_tls_certificate_expiry_timestamp_seconds{instance="b1", listener="SSL"}', values: 86400+0x30 }
       - { series: 'ottla_tls_certificate_expiry_timestamp_seconds{instance="b2", listener="SSL"}', values: 8640000+0x30 }
     alert_rule_test:

@@ -119,6 +119,15 @@ groups:
         annotations:
           summary: "Job {{ $labels.job_name }} is not delivering its records."
           runbook: docs/alerts.md#ottlajobstalled
+      - alert: OttlaLinkBehind
+        expr: >-
+          max by (job, link) (ottla_link_partitions{state=~"waiting|stopped"}) > 0
+          or max by (job, link) (ottla_link_lag_seconds) > 60 or max by (job, link) (ottla_link_problems) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Link {{ $labels.link }} is not keeping up with its source."
+          runbook: docs/alerts.md#ottlalinkbehind
       - alert: OttlaCertificateExpiring
         expr: ottla_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }

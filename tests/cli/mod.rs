@@ -24,6 +24,10 @@ mod job_broker;
 mod jobs;
 mod kafka_quorum;
 mod kafka_tool_names;
+mod link_failovers;
+mod link_faults;
+mod link_site;
+mod links;
 mod log_dirs;
 mod partitions;
 mod perf;
@@ -96,6 +100,9 @@ pub(crate) fn suite() -> Suite {
     tiered_topic_restore::add(&mut suite);
     clones::add(&mut suite);
     jobs::add(&mut suite);
+    links::add(&mut suite);
+    link_faults::add(&mut suite);
+    link_failovers::add(&mut suite);
     retries::add(&mut suite);
     job_backups::add(&mut suite);
     suite

@@ -33,6 +33,7 @@ impl<'a> RouteRule<'a> {
             ("{topic}", "payroll"),
             ("{group}", "accounting"),
             ("{job}", "forward.later"),
+            ("{link}", "old"),
             ("{instance}", "reader"),
             ("{user}", "admin"),
             ("{context}", "other"),
@@ -146,6 +147,11 @@ fn every_route_of_the_http_port_obeys_its_permission_rule() {
     administer(
         &broker,
         "topic create later --config ottla.forward.to=payroll",
+    );
+    // Nothing listens at the source's address, so the link only waits.
+    administer(
+        &broker,
+        "link create old --source 127.0.0.1:1 --source-cluster-id gone --topic absent",
     );
     admin.succeed("POST /consumers/accounting", &json!({"name": "reader"}));
     let schema = admin.get("/schemas/ids/3");

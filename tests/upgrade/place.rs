@@ -40,6 +40,8 @@ pub(crate) const KILLED: &str = "killed.tar.gz";
 pub(crate) const BACKUP: &str = "backup.tar.gz";
 /// The archive of a killed broker with jobs, and of its backup.
 pub(crate) const JOBS: &str = "jobs.tar.gz";
+/// The archive of a killed broker with a link.
+pub(crate) const LINKS: &str = "links.tar.gz";
 
 /// The log directories in an archive that has several.
 pub(crate) const DIRECTORIES: [&str; 2] = ["first", "second"];

@@ -7,6 +7,7 @@
 //! | `killed.tar.gz` | the same of a broker that was killed |
 //! | `backup.tar.gz` | a backup of such a broker, and its exported schemas |
 //! | `jobs.tar.gz` | with `--jobs`, instead of the others: a killed broker with a job, and its backup |
+//! | `links.tar.gz` | with `--links`, instead of the others: a killed broker with a link |
 //!
 //! There is no archive of several brokers, and so none of a witness: brokers find each other at the
 //! addresses in their metadata, and a test cannot rely on the same ports being free.
@@ -35,7 +36,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::Parser;
-use features::{backup, broker, commands, jobs, store};
+use features::{backup, broker, commands, jobs, links, store};
 use ottla_tests::BrokerProcess;
 use ottla_tests::process::kill_all_on_panic;
 
@@ -50,6 +51,9 @@ struct RecipeOptions {
     /// Write only the archive with jobs
     #[arg(long)]
     jobs: bool,
+    /// Write only the archive with a link
+    #[arg(long)]
+    links: bool,
 }
 
 /// After this time, background work such as compaction is done.
@@ -60,6 +64,17 @@ fn main() {
     let options = RecipeOptions::parse();
     let target = place::archive_directory().join(&options.name);
     std::fs::create_dir_all(&target).expect("the directory can be created");
+    if options.links {
+        return write(&target.join(place::LINKS), |directory| {
+            let mut broker = broker::start(place::settings(directory));
+            links::fill(
+                &broker,
+                &broker::start(ottla_tests::BrokerSettings::quick()),
+            );
+            std::thread::sleep(BACKGROUND_WORK_MAX);
+            broker.kill();
+        });
+    }
     if options.jobs {
         return write(&target.join(place::JOBS), |directory| {
             let mut broker = broker::start(place::settings(&directory.join(jobs::DATA)));

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use crate::upgrade::features::commands::ottla;
-use crate::upgrade::features::{accounts, backup, broker, groups, jobs, queue, store};
+use crate::upgrade::features::{accounts, backup, broker, groups, jobs, links, queue, store};
 use crate::upgrade::{contents, place, tiered};
 use ottla_tests::{Suite, standalone_cases};
 
@@ -15,6 +15,7 @@ pub(super) fn add(suite: &mut Suite) {
         a_cluster_is_restored_from_the_object_store_of_a_release,
         a_cluster_is_restored_from_the_backup_of_a_release,
         the_jobs_of_a_release_continue_from_its_data_and_from_its_backup,
+        the_mirrors_of_a_release_stay_read_only_until_they_are_promoted,
     );
 }
 
@@ -65,6 +66,12 @@ fn the_jobs_of_a_release_continue_from_its_data_and_from_its_backup() {
             .arg(directory.join(jobs::BACKUP))
             .succeed();
         jobs::check(&restored);
+    });
+}
+
+fn the_mirrors_of_a_release_stay_read_only_until_they_are_promoted() {
+    for_each_release(place::LINKS, |directory| {
+        links::check(&broker::start(place::settings(directory)))
     });
 }
 

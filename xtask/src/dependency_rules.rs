@@ -115,6 +115,21 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "ottla-links",
+        &[
+            "ottla-service",
+            "ottla-broker-state",
+            "ottla-network",
+            "ottla-metadata",
+            "ottla-client",
+            "ottla-http-client",
+            "ottla-replication",
+            "ottla-storage",
+            "ottla-platform",
+            "ottla-protocol",
+        ],
+    ),
+    (
         "ottla-job-runner",
         &[
             "ottla-service",
@@ -174,6 +189,7 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     // Services are above the broker, so that the simulator does not compile them.
     ("ottla-http", &["ottla-cli"]),
     ("ottla-job-runner", &["ottla-cli", "ottla-sim"]),
+    ("ottla-links", &["ottla-cli", "ottla-sim"]),
     ("openraft", &["ottla-replication"]),
     ("openraft-rt", &["ottla-replication"]),
     ("openraft-rt-tokio", &["ottla-replication"]),

@@ -73,6 +73,8 @@ pub struct BrokerContext {
     pub share_coordinators: Arc<ShareShards>,
     /// The cluster's time, and the status of the jobs on this broker.
     pub jobs: JobBoard,
+    /// The status of the links on this broker.
+    pub links: crate::links::LinkBoard,
     /// The sessions and locks of share groups.
     pub share: ShareManager,
     /// The transaction coordinators on this broker.

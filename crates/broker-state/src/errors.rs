@@ -84,7 +84,7 @@ pub fn append_error(error: &AppendError) -> ErrorCode {
             Rejection::StaleCoordinatorEpoch { .. } => ErrorCode::TransactionCoordinatorFenced,
             Rejection::UnexpectedOffset { .. } => ErrorCode::InvalidUpdateVersion,
             // The log end offset moved before a conditional append: clients should retry.
-            Rejection::ConditionFailed => ErrorCode::NotLeaderOrFollower,
+            Rejection::ConditionFailed | Rejection::Mirror => ErrorCode::NotLeaderOrFollower,
         },
         // Retriable: the condition clears by itself.
         AppendError::DiskFull(_) | AppendError::Busy => ErrorCode::NotEnoughReplicas,

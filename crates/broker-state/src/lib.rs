@@ -43,6 +43,7 @@ pub mod internal_topics;
 pub mod jobs;
 pub mod leader;
 pub mod limits;
+pub mod links;
 pub mod loggers;
 pub mod metadata_cache;
 pub mod metadata_runner;

@@ -17,6 +17,8 @@ pub struct MetadataCache {
     end_offset: watch::Sender<Offset>,
     /// Whether clients have quotas. Each request asks for it.
     has_client_quotas: AtomicBool,
+    /// Likewise, whether a listener refuses connections.
+    has_standby_listeners: AtomicBool,
 }
 
 impl Default for MetadataCache {
@@ -32,6 +34,7 @@ impl MetadataCache {
             current: ArcSwap::from_pointee(MetadataImage::default()),
             end_offset: watch::Sender::new(Offset::ZERO),
             has_client_quotas: AtomicBool::new(false),
+            has_standby_listeners: AtomicBool::new(false),
         }
     }
 
@@ -42,6 +45,16 @@ impl MetadataCache {
 
     pub fn has_client_quotas(&self) -> bool {
         self.has_client_quotas.load(Ordering::Relaxed)
+    }
+
+    /// Whether a link closes this listener, because its clients belong to the other cluster.
+    pub fn is_standby_listener(&self, name: &str) -> bool {
+        self.has_standby_listeners.load(Ordering::Relaxed)
+            && self
+                .current
+                .load()
+                .standby_listeners()
+                .any(|it| it.eq_ignore_ascii_case(name))
     }
 
     /// The offset of the metadata log up to which records are in the image, at least.
@@ -57,6 +70,8 @@ impl MetadataCache {
     /// Replaces the image. Only the metadata runner calls this.
     pub(crate) fn publish(&self, next: Arc<MetadataImage>, end_offset: Offset) {
         let has_client_quotas = !next.client_quotas().is_empty();
+        self.has_standby_listeners
+            .store(next.standby_listeners().next().is_some(), Ordering::Relaxed);
         self.current.store(next);
         self.has_client_quotas
             .store(has_client_quotas, Ordering::Relaxed);

@@ -24,6 +24,14 @@ impl ProducerIds {
         self.block.lock().next()
     }
 
+    /// Gives up the current block if it has ids below this one.
+    pub fn discard_below(&self, first: i64) {
+        let mut block = self.block.lock();
+        if block.start < first {
+            *block = Range::default();
+        }
+    }
+
     /// The next id, from a new block if necessary.
     pub async fn take(&self, metadata: &MetadataHandle) -> Result<i64, ErrorCode> {
         let _refilling = self.refill.lock().await;

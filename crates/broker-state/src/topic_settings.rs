@@ -95,6 +95,11 @@ impl TopicSettings {
         self.config.forwarding.as_ref()
     }
 
+    /// `None` if the topic has never been a mirror.
+    pub fn mirror(&self) -> Option<&ottla_metadata::config::MirrorConfig> {
+        self.config.mirror.as_ref()
+    }
+
     /// `None` if the topic is not a retry topic.
     pub fn retry_policy(&self) -> Option<RetryPolicy> {
         let forwarding = self.forwarding().filter(|it| it.attempts > 0)?;

@@ -36,6 +36,10 @@ impl Dispatch {
 }
 
 impl RequestHandler for Dispatch {
+    fn is_standby(&self, listener: &str) -> bool {
+        self.broker.metadata_cache.is_standby_listener(listener)
+    }
+
     fn on_file_shortage(&self) {
         let directories = self.broker.directories.clone();
         // This blocks: logs that are being written to have to be waited for.
@@ -56,7 +60,7 @@ impl RequestHandler for Dispatch {
             peer,
             header,
         };
-        if call.broker.was_unregistered() {
+        if call.broker.was_unregistered() || self.is_standby(&peer.listener) {
             return HandlerReply::Now(ResponseAction::CloseConnection);
         }
         let is_audited = call.broker.audit.is_enabled();

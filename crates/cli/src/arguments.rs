@@ -9,7 +9,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
     acl, apply, backup, cluster, completions, config, consume, dev, doctor, dump, group, health,
-    job, man, partition, perf, plan, produce, profile, quota, recover, restore, role, schema,
+    job, link, man, partition, perf, plan, produce, profile, quota, recover, restore, role, schema,
     serve, store, token, topic, transaction, user,
 };
 use crate::sourced::{Sourced, SourcedParser};
@@ -56,6 +56,8 @@ pub(crate) enum OttlaCommand {
     Job(job::JobCommand),
     #[command(subcommand)]
     Retry(job::RetryCommand),
+    #[command(subcommand)]
+    Link(link::LinkCommand),
     #[command(subcommand)]
     Config(config::ConfigCommand),
     #[command(subcommand)]

@@ -80,10 +80,10 @@ pub(crate) fn suggest_topic_configs<'a>(names: impl IntoIterator<Item = &'a Stri
     for name in names.into_iter().filter(|it| topic_key(it).is_none()) {
         if let Some(known) = most_similar(
             name,
-            TOPIC_KEYS
-                .iter()
-                .map(|it| it.name)
-                .filter(|it| *it != ottla_metadata::config::JOB_PRINCIPAL),
+            TOPIC_KEYS.iter().map(|it| it.name).filter(|it| {
+                *it != ottla_metadata::config::JOB_PRINCIPAL
+                    && !ottla_protocol::links::is_mirror_config(it)
+            }),
         ) {
             eprintln!(
                 "hint: there is no topic config {}; did you mean {known}?",

@@ -6,21 +6,7 @@ use ottla_protocol::ErrorCode;
 
 use crate::escape::escaped;
 use crate::failure::CommandError;
-
-/// Whether a name fits a pattern, in which `*` stands for any text. No topic has that character in its name.
-pub(crate) fn fits(pattern: &str, name: &str) -> bool {
-    let Some((start, pattern)) = pattern.split_once('*') else {
-        return pattern == name;
-    };
-    let (middle, end) = pattern.rsplit_once('*').unwrap_or(("", pattern));
-    let rest = name.strip_prefix(start).and_then(|it| it.strip_suffix(end));
-    let found = rest.and_then(|rest| {
-        middle
-            .split('*')
-            .try_fold(rest, |rest, part| Some(rest.split_once(part)?.1))
-    });
-    found.is_some()
-}
+pub(crate) use ottla_protocol::links::fits;
 
 /// Replaces each pattern with the topics that fit it. Internal topics fit only a pattern that begins with `_`.
 pub(crate) async fn expand(client: &Client, names: &[String]) -> Result<Vec<String>, CommandError> {

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_client::TopicPartition;
-use ottla_platform::planted::PlantedBug;
 use ottla_protocol::jobs::{JobState, JobStatus, forwarding_group};
 use ottla_protocol::{LeaderEpoch, Offset, TopicId};
 use ottla_replication::{Partition, PartitionWaiter};
@@ -220,9 +219,7 @@ impl Instance {
         let step = session
             .with_mover(self, move |mover, log| mover.step(log, &request))
             .await?;
-        if let Some(end) = step.depends_on_log_below
-            && !PlantedBug::CancelWithoutLeadership.is_active()
-        {
+        if let Some(end) = step.depends_on_log_below {
             // A cancellation that any leader has acknowledged before the due time is in this log.
             self.confirm_leadership().await?;
             session.wait_until_committed(self, end).await?;

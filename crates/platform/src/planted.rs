@@ -64,14 +64,16 @@ pub enum PlantedBug {
     JobOutputVisible,
     /// Retention deletes records that a job has seen but not delivered.
     PendingRecordsExpire,
-    /// A job looks for cancellations without confirming that its broker is the leader.
-    CancelWithoutLeadership,
     /// Expected offsets are checked before duplicates are recognized.
     ExpectedBeforeDuplicate,
     /// The newest record of a key is looked for only in memory.
     KeyRunsIgnored,
-    /// Runs cover uncommitted records, and stay when these are truncated.
-    RunsSurviveTruncation,
+    /// A promotion leaves the source's transactions open.
+    NoAbortAtPromotion,
+    /// A promoted mirror answers the source's leader epochs from its own table.
+    EpochsNotForgotten,
+    /// A link commits the offsets of groups before it has copied the records.
+    OffsetsCopiedAtOnce,
 }
 
 impl PlantedBug {
@@ -94,7 +96,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 33] = [
+        pub const ALL: [PlantedBug; 34] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -124,10 +126,11 @@ mod sim {
             PlantedBug::PositionAfterTransaction,
             PlantedBug::JobOutputVisible,
             PlantedBug::PendingRecordsExpire,
-            PlantedBug::CancelWithoutLeadership,
             PlantedBug::ExpectedBeforeDuplicate,
             PlantedBug::KeyRunsIgnored,
-            PlantedBug::RunsSurviveTruncation,
+            PlantedBug::NoAbortAtPromotion,
+            PlantedBug::EpochsNotForgotten,
+            PlantedBug::OffsetsCopiedAtOnce,
         ];
 
         /// Whether it is active.
@@ -172,10 +175,11 @@ mod sim {
                 PlantedBug::PositionAfterTransaction => "position-after-transaction",
                 PlantedBug::JobOutputVisible => "job-output-visible",
                 PlantedBug::PendingRecordsExpire => "pending-records-expire",
-                PlantedBug::CancelWithoutLeadership => "cancel-without-leadership",
                 PlantedBug::ExpectedBeforeDuplicate => "expected-before-duplicate",
                 PlantedBug::KeyRunsIgnored => "key-runs-ignored",
-                PlantedBug::RunsSurviveTruncation => "runs-survive-truncation",
+                PlantedBug::NoAbortAtPromotion => "no-abort-at-promotion",
+                PlantedBug::EpochsNotForgotten => "epochs-not-forgotten",
+                PlantedBug::OffsetsCopiedAtOnce => "offsets-copied-at-once",
             }
         }
     }

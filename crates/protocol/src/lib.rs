@@ -34,6 +34,7 @@ pub mod generation;
 pub mod header;
 pub mod jobs;
 pub mod limits;
+pub mod links;
 pub mod messages;
 pub mod partitioner;
 pub mod placement;

@@ -184,6 +184,7 @@ fn membership_in(private: RaftOnly) -> Option<Membership> {
         | RaftOnly::RejectedEntry
         | RaftOnly::Gap
         | RaftOnly::Remote(_)
+        | RaftOnly::Mirror(_)
         | RaftOnly::ForgetProducers => None,
     }
 }

@@ -168,6 +168,21 @@ impl Partition {
         }
     }
 
+    /// Makes this leader step down, so that the next leader has an epoch above `epoch`.
+    pub async fn raise_epoch(&self, epoch: LeaderEpoch) {
+        if self.leader_epoch() >= epoch {
+            return;
+        }
+        let _turn = self.take_raft_turn();
+        let vote = Vote::new(Term(epoch), RaftNodeId(NodeId::NONE.0));
+        match self.raft.vote(self.own_vote_request(vote)).await {
+            Ok(_) => self.start_election().await,
+            Err(reason) => {
+                tracing::debug!(partition = %self.log().name(), %reason, "Could not raise the leader epoch")
+            }
+        }
+    }
+
     /// A request that makes this replica cast `vote`, regardless of any lease.
     pub(crate) fn own_vote_request(&self, vote: Vote) -> VoteRequest<TypeConfig> {
         self.to_raft_vote_request(PeerVoteRequest {

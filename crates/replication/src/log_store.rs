@@ -328,6 +328,7 @@ fn header_entries(meta: EntryMeta, all: &mut Vec<LogEntry>) -> io::Result<()> {
             RaftOnly::LogStart { .. }
             | RaftOnly::RejectedEntry
             | RaftOnly::Remote(_)
+            | RaftOnly::Mirror(_)
             | RaftOnly::ForgetProducers,
         )
         | EntryKind::Batch

@@ -10,8 +10,8 @@ use ottla_protocol::records::CheckedBatch;
 use ottla_protocol::types::NodeId;
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_storage::{
-    AppendCondition, EpochEnd, Log, LogConfig, LogState, RaftOnly, ReadError, ReadSlices,
-    RemoteChange,
+    AppendCondition, EpochEnd, Log, LogConfig, LogState, MirrorChange, RaftOnly, ReadError,
+    ReadSlices, RemoteChange,
 };
 use tokio::task::coop::unconstrained;
 
@@ -195,7 +195,9 @@ impl Partition {
         if let Err(full) = self.state.log.check_room(batch.batch().size_bytes()) {
             return AppendTicket::ready(Err(full.into()));
         }
-        let original = self.state.log.find_duplicate(header);
+        // A mirror copies the duplicates of its source too.
+        let is_copy = condition.as_ref().is_some_and(|it| it.mirror.is_some());
+        let original = self.state.log.find_duplicate(header).filter(|_| !is_copy);
         let (sender, ticket) = AppendTicket::new();
         match original {
             Some(original) => self.state.commits.answer_when_committed(original, sender),
@@ -374,13 +376,24 @@ impl Partition {
             .await
     }
 
+    /// Proposes a change of a mirror's state, in order with batches. It may turn out to be void.
+    pub fn change_mirror(&self, change: MirrorChange) -> AppendTicket {
+        self.propose_raft_only(RaftOnly::Mirror(Box::new(change)))
+    }
+
     async fn commit_raft_only(&self, content: RaftOnly) -> Result<(), AppendError> {
+        self.propose_raft_only(content).await.map(drop)
+    }
+
+    fn propose_raft_only(&self, content: RaftOnly) -> AppendTicket {
         if !self.is_leader() {
-            return Err(AppendError::NotLeader);
+            return AppendTicket::ready(Err(AppendError::NotLeader));
         }
         let (ticket, committed) = AppendTicket::new();
-        self.submit(Proposal::RaftOnly { content, ticket })?;
-        committed.await.map(drop)
+        match self.submit(Proposal::RaftOnly { content, ticket }) {
+            Ok(()) => committed,
+            Err(error) => AppendTicket::ready(Err(error)),
+        }
     }
 
     /// Applies retention by time and size as of `now_ms`. Returns the new log start offset if it moved.

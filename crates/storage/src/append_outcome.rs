@@ -2,7 +2,7 @@
 
 use ottla_protocol::{LeaderEpoch, Offset, ProducerEpoch};
 
-use crate::{ExpectedOffsets, LogIndex};
+use crate::{ExpectedOffsets, LogIndex, MirrorPhase};
 
 /// Where a batch was appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,6 +70,9 @@ pub enum Rejection {
          partition first"
     )]
     ConditionFailed,
+    /// Only a link appends to this log.
+    #[error("the partition is a read-only mirror")]
+    Mirror,
     /// A record's [expected offset](crate::ExpectedOffsets) is outdated, or beyond the end of the log.
     #[error("the expected offset is {expected}, but {}", found.map_or("the partition has no such offset yet".to_owned(), |it| format!("there is a newer record at offset {it}")))]
     UnexpectedOffset {
@@ -94,6 +97,8 @@ pub struct AppendCondition {
     pub epoch_per_transaction: bool,
     /// Checked after the producer's sequence, and fails with [`Rejection::UnexpectedOffset`].
     pub expected: Option<Box<ExpectedOffsets>>,
+    /// The generation and phase that the log of a mirror must have. The batch is then appended as it is.
+    pub mirror: Option<(i32, MirrorPhase)>,
 }
 
 /// Why a frame from the leader is not appended. Nothing was changed.

@@ -11,7 +11,7 @@ use crate::epochs::{EpochTable, TermTable};
 use crate::frame::{Frame, RaftOnly, RaftOnlyError};
 use crate::producer_states::ProducerStates;
 use crate::transactions::{AbortedTxn, CompletedTransaction, UnstableTransactions};
-use crate::{LogId, LogIndex, SegmentSnapshot};
+use crate::{LogId, LogIndex, MirrorLog, MirrorPhase, SegmentSnapshot};
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DerivedState {
@@ -25,6 +25,8 @@ pub(crate) struct DerivedState {
     pub(crate) memberships: Vec<(LogId, Bytes)>,
     /// Among the frames that were applied to this value.
     pub(crate) last_remote_change: Option<LogIndex>,
+    /// Set if the log is or was that of a mirror.
+    pub(crate) mirror: Option<Box<MirrorLog>>,
 }
 
 /// Result of applying a frame.
@@ -47,6 +49,7 @@ impl DerivedState {
             transactions: UnstableTransactions::from_entries(producers, &snapshot.completed),
             memberships: snapshot.membership.iter().cloned().collect(),
             last_remote_change: None,
+            mirror: snapshot.mirror.clone(),
         }
     }
 
@@ -61,6 +64,7 @@ impl DerivedState {
             producers: self.producers.entries(),
             completed: self.transactions.completed().to_vec(),
             remote: Default::default(),
+            mirror: self.mirror.clone(),
         }
     }
 
@@ -85,7 +89,17 @@ impl DerivedState {
                 None
             }
             EntryKind::RaftOnly(RaftOnly::ForgetProducers) => {
-                self.producers = ProducerStates::default();
+                (self.producers, self.mirror) = (ProducerStates::default(), None);
+                None
+            }
+            EntryKind::RaftOnly(RaftOnly::Mirror(change)) => {
+                if let Some(after) = change.apply(self.mirror.as_deref(), meta.id, meta.base_offset)
+                {
+                    if after.mark.phase == MirrorPhase::Promoted {
+                        self.producers = ProducerStates::default();
+                    }
+                    self.mirror = Some(Box::new(after));
+                }
                 None
             }
             EntryKind::RaftOnly(_) => None,

@@ -9,9 +9,9 @@
 //! | at | bytes | field |
 //! |---|---|---|
 //! | 0 | 1 | version, 1 |
-//! | 1 | 1 | kind: 0 blank, 1 membership, 2 log start, 3 rejected entry, 4 gap, 5 remote change, 6 forget producers |
+//! | 1 | 1 | kind: 0 blank, 1 membership, 2 log start, 3 rejected entry, 4 gap, 5 remote change, 6 forget producers, 7 mirror |
 //! | 2 | 8 | Raft index of this frame |
-//! | 10 | rest | blank: its leader epoch, 4 bytes; membership: as encoded by the caller; log start: the offset, 8 bytes; remote change: see [`crate::remote_list`]; the others: nothing |
+//! | 10 | rest | blank: its leader epoch, 4 bytes; membership: as encoded by the caller; log start: the offset, 8 bytes; remote change: see [`crate::remote_list`]; mirror: see [`crate::mirror`]; the others: nothing |
 //!
 //! A *gap* replaces adjacent frames of one epoch that compaction removed: its base sequence is
 //! their number, and its last offset delta covers the offsets that they had. So positions are
@@ -32,7 +32,7 @@ use ottla_protocol::records::{
 use ottla_protocol::{LeaderEpoch, Offset, ProducerEpoch};
 
 use crate::append_outcome::FollowerAppendError;
-use crate::{LogId, LogIndex, RemoteChange};
+use crate::{LogId, LogIndex, MirrorChange, RemoteChange};
 
 const VERSION: u8 = 1;
 const BLANK: u8 = 0;
@@ -42,6 +42,7 @@ const VOID: u8 = 3;
 const GAP: u8 = 4;
 const REMOTE: u8 = 5;
 const FORGET_PRODUCERS: u8 = 6;
+const MIRROR: u8 = 7;
 /// Length of version, kind and index.
 const PREFIX_LEN: usize = 10;
 
@@ -62,6 +63,8 @@ pub enum RaftOnly {
     Remote(Box<RemoteChange>),
     /// A clone begins: the producers of its source are not its own.
     ForgetProducers,
+    /// Changes who may append to the log of a mirror.
+    Mirror(Box<MirrorChange>),
 }
 
 /// A Kafka batch or a raft-only frame. `header.batch_length` counts exactly header and payload.
@@ -105,6 +108,7 @@ impl Frame {
             RaftOnly::Gap => (GAP, Bytes::new()),
             RaftOnly::Remote(change) => (REMOTE, change.encode()),
             RaftOnly::ForgetProducers => (FORGET_PRODUCERS, Bytes::new()),
+            RaftOnly::Mirror(change) => (MIRROR, change.encode()),
         };
         let mut payload = BytesMut::with_capacity(PREFIX_LEN + body.len());
         payload.put_u8(VERSION);
@@ -352,6 +356,9 @@ pub(crate) fn decode_raft_only(
         (VERSION, VOID) => RaftOnly::RejectedEntry,
         (VERSION, REMOTE) => {
             RaftOnly::Remote(Box::new(RemoteChange::decode(&body).map_err(|_| short)?))
+        }
+        (VERSION, MIRROR) => {
+            RaftOnly::Mirror(Box::new(MirrorChange::decode(&body).map_err(|_| short)?))
         }
         (VERSION, FORGET_PRODUCERS) => RaftOnly::ForgetProducers,
         (VERSION, GAP) if header.base_sequence > 0 => RaftOnly::Gap,

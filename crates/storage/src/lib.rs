@@ -18,6 +18,7 @@ mod ids;
 pub mod inspect;
 mod key_heads;
 mod log;
+mod mirror;
 mod producer_states;
 mod recent_writes;
 mod remote_list;
@@ -52,6 +53,7 @@ pub use log::{
     DeliveredRecords, Log, LogCopy, LogFoundation, LogOpenError, LogState, OnCorruption, ReadError,
     ReadSlices, RecoveryReport, SegmentCheck, SegmentRepair, TimestampOffset, is_corruption,
 };
+pub use mirror::{MirrorChange, MirrorLog, MirrorMark, MirrorPhase};
 pub use producer_states::{BATCHES_KEPT, BatchMetadata, ProducerStateEntry};
 pub use remote_list::{
     ObjectId, REMOTE_SEGMENTS_MAX, RemoteChange, RemoteEdit, RemoteList, RemoteSegment,

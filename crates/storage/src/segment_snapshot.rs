@@ -16,7 +16,8 @@
 //! | [] 4 + 8 | Raft term, its first index |
 //! | [] 8 + 2 + 4 + 8 + ? 8 + [] (4 + 8 + 4 + 8) | producer id, epoch, coordinator epoch, last timestamp, transaction start; batches: last sequence, last offset, offset delta, timestamp |
 //! | [] 8 + 8 + 8 | completed transaction: producer id, first offset, marker offset |
-//! | n | only in version 2, which is for tiered logs: the [remote list](crate::remote_list) |
+//! | n | only in version 3, which is for mirrors: the [mirror's state](crate::mirror) |
+//! | n | only in version 3 and in version 2, which is for tiered logs: the [remote list](crate::remote_list) |
 
 use std::sync::Arc;
 
@@ -30,11 +31,12 @@ use crate::codec::{
 use crate::epochs::EpochStart;
 use crate::producer_states::{BATCHES_KEPT, BatchMetadata, ProducerStateEntry};
 use crate::transactions::CompletedTransaction;
-use crate::{LogId, LogIndex, RemoteList};
+use crate::{LogId, LogIndex, MirrorLog, RemoteList};
 
 const MAGIC: [u8; 4] = *b"OTLB";
 const VERSION: u16 = 1;
 const TIERED_VERSION: u16 = 2;
+const MIRROR_VERSION: u16 = 3;
 
 /// The state of a log just before a frame.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -58,6 +60,8 @@ pub struct SegmentSnapshot {
     pub completed: Vec<CompletedTransaction>,
     /// Empty in the files of segments. In a snapshot that is sent, the list as it is then.
     pub remote: Arc<RemoteList>,
+    /// Set if the log is or was that of a mirror.
+    pub mirror: Option<Box<MirrorLog>>,
 }
 
 /// The bytes are not a valid segment snapshot.
@@ -84,11 +88,16 @@ impl SegmentSnapshot {
     pub fn encode(&self) -> Bytes {
         let mut body = BytesMut::new();
         self.encode_to(&mut body);
-        if self.remote.version == 0 {
-            return encode_envelope(MAGIC, VERSION, &body);
-        }
+        let version = match &self.mirror {
+            None if self.remote.version == 0 => return encode_envelope(MAGIC, VERSION, &body),
+            None => TIERED_VERSION,
+            Some(mirror) => {
+                mirror.encode_to(&mut body);
+                MIRROR_VERSION
+            }
+        };
         self.remote.encode_to(&mut body);
-        encode_envelope(MAGIC, TIERED_VERSION, &body)
+        encode_envelope(MAGIC, version, &body)
     }
 
     /// Decodes a snapshot encoded by [`SegmentSnapshot::encode`].
@@ -96,10 +105,14 @@ impl SegmentSnapshot {
     /// # Errors
     /// The bytes are corrupt or of another version.
     pub fn decode(bytes: &[u8]) -> Result<SegmentSnapshot, InvalidSegmentSnapshot> {
-        let tiered = decode_envelope(MAGIC, TIERED_VERSION, bytes);
-        let mut body = tiered.or_else(|_| decode_envelope(MAGIC, VERSION, bytes))?;
+        let mut versions = [VERSION, TIERED_VERSION, MIRROR_VERSION].into_iter();
+        let opened = versions.find_map(|it| Some((it, decode_envelope(MAGIC, it, bytes).ok()?)));
+        let (version, mut body) = opened.ok_or(InvalidSegmentSnapshot)?;
         let mut snapshot = SegmentSnapshot::decode_from(&mut body)?;
-        if tiered.is_ok() {
+        if version == MIRROR_VERSION {
+            snapshot.mirror = Some(Box::new(MirrorLog::decode_from(&mut body)?));
+        }
+        if version != VERSION {
             snapshot.remote = Arc::new(RemoteList::decode_from(&mut body)?);
         }
         if body.is_empty() {
@@ -129,6 +142,7 @@ impl SegmentSnapshot {
     pub(crate) fn decode_from(from: &mut &[u8]) -> Result<SegmentSnapshot, MalformedData> {
         Ok(SegmentSnapshot {
             remote: Arc::default(),
+            mirror: None,
             last: get_option(from, get_log_id)?,
             next_offset: Offset(from.try_get_i64()?),
             log_start_offset: Offset(from.try_get_i64()?),
@@ -225,6 +239,7 @@ mod tests {
             last: Some(id(LeaderEpoch(3), 99)),
             next_offset: Offset(500),
             remote: Arc::default(),
+            mirror: None,
             log_start_offset: Offset(20),
             membership: Some((id(LeaderEpoch(1), 0), Bytes::from_static(b"members"))),
             epochs: vec![EpochStart {

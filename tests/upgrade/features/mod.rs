@@ -10,5 +10,6 @@ pub(crate) mod commands;
 pub(crate) mod configs;
 pub(crate) mod groups;
 pub(crate) mod jobs;
+pub(crate) mod links;
 pub(crate) mod queue;
 pub(crate) mod store;

@@ -8,7 +8,7 @@ use ottla_metadata::config::{
 use ottla_metadata::image::{MetadataDelta, MetadataImage, TopicChange};
 use ottla_metadata::machine::MetadataStateMachine;
 use ottla_metadata::reconcile::{LocalNode, changes_defaults, reconcile};
-use ottla_metadata::record::{JOBS_LEVEL, RECOVERY_LEVEL, TIERING_LEVEL};
+use ottla_metadata::record::{JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, TIERING_LEVEL};
 use ottla_platform::seed::HashSet;
 use ottla_platform::work::blocking;
 use ottla_protocol::NodeId;
@@ -115,7 +115,8 @@ impl MetadataPublisher {
     async fn raise_directory_format(&self, record_level: i16) {
         let directories = self.directories.clone();
         let raising = move || match record_level {
-            JOBS_LEVEL.. => directories.raise_format(DirectoryMeta::WITH_JOBS),
+            LINKS_LEVEL.. => directories.raise_format(DirectoryMeta::WITH_LINKS),
+            JOBS_LEVEL => directories.raise_format(DirectoryMeta::WITH_JOBS),
             RECOVERY_LEVEL => directories.raise_format(DirectoryMeta::WITH_RECOVERY),
             TIERING_LEVEL => directories.raise_format(DirectoryMeta::WITH_TIERING),
             _ => directories

@@ -375,7 +375,7 @@ impl<'a, M: LoggedStateMachine, F: StateObserver<M>> LeadingMachine<'a, M, F> {
                 term: Some(self.term),
                 base_offset: Some(append.base_offset),
                 epoch_per_transaction: false,
-                expected: None,
+                ..AppendCondition::default()
             };
             self.uncommitted.push_back(UncommittedBatch {
                 ticket: self.options.partition.propose(batch, Some(condition)),

@@ -15,6 +15,7 @@ use ottla_metadata::config::TopicConfigDefaults;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::record::{self, MetadataRecord};
 use ottla_protocol::LeaderEpoch;
+use ottla_protocol::links::{LINK_RESOURCE, is_mirror_config};
 use ottla_storage::codec::{
     MalformedData, decode_envelope, encode_envelope, get_bytes, get_list, put_bytes, put_list,
 };
@@ -34,6 +35,10 @@ pub(super) async fn write_metadata(
     defaults: &TopicConfigDefaults,
 ) -> io::Result<()> {
     let is_left_out = |it: &MetadataRecord| {
+        // Links have passwords. Without its link, a mirror is restored as an ordinary topic.
+        if let MetadataRecord::Config(config) = it {
+            return config.resource_type == LINK_RESOURCE || is_mirror_config(&config.name);
+        }
         matches!(
             it,
             MetadataRecord::ClusterSecret(_)

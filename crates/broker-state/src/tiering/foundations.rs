@@ -179,6 +179,8 @@ impl Foundations {
         let (image, number) = (self.metadata_cache.current(), new.replica.id.partition);
         if image
             .partition(*topic_id, number)
+            // A mirror that was created after the clone can have the ID of the clone's source.
+            .filter(|it| it.group_id < new.replica.group_id)
             .and_then(|it| it.directory(self.peers.me()))
             .is_none()
         {

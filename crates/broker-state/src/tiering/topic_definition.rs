@@ -49,7 +49,10 @@ impl TopicDefinition {
             name: topic.name.to_string(),
             partitions: topic.partitions.len(),
             replication_factor: (!grows).then(|| topic.replication_factor()),
-            configs: Configs::clone(&topic.configs),
+            configs: Configs::clone(&topic.configs)
+                .into_iter()
+                .filter(|it| !ottla_protocol::links::is_mirror_config(&it.0))
+                .collect(),
             defaults: Some(defaults),
             sources: topic
                 .origin

@@ -99,13 +99,17 @@ fn propose_marker(
         term: Some(term),
         base_offset: None,
         epoch_per_transaction: marker.version >= EPOCH_PER_TRANSACTION,
-        expected: None,
+        ..AppendCondition::default()
     };
     let batch = CheckedBatch::trusted(batch);
     let ticket = replica.partition.propose(batch, Some(condition));
     let written = async move {
         match ticket.await {
-            Ok(_) => ErrorCode::None,
+            // No local transaction is open in a mirror, so there is nothing to end.
+            Ok(_)
+            | Err(ottla_replication::AppendError::Rejected(ottla_storage::Rejection::Mirror)) => {
+                ErrorCode::None
+            }
             Err(error) => append_error(&error),
         }
     };

@@ -329,6 +329,7 @@ pub(super) fn configured(resource_type: i8, name: &str) -> String {
         8 => "broker logger",
         16 => "client metrics",
         32 => "group",
+        ottla_protocol::links::LINK_RESOURCE => "link",
         _ => "unknown",
     };
     format!("{kind} {name}")

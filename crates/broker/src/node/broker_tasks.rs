@@ -131,6 +131,7 @@ fn broker_context(
         pattern_resolver: Arc::default(),
         share_coordinators,
         jobs: Default::default(),
+        links: Default::default(),
         share: ShareManager::default(),
         topology_descriptions: Default::default(),
         telemetry: Default::default(),

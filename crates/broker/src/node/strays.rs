@@ -61,5 +61,13 @@ fn is_stray(directory: &PartitionDirectory, image: &MetadataImage, node: NodeId)
         partition: identity.partition,
         topic: Arc::from(topic),
     };
+    // A mirror that was deleted and created again has the same topic ID.
+    let group_id = identity.group_id & !ottla_storage::PartitionIdentity::WITNESS_BIT;
+    if image
+        .partition(found.topic_id, found.partition)
+        .is_some_and(|it| it.group_id > group_id && image.uses_links())
+    {
+        return true;
+    }
     found.topic_id != METADATA_TOPIC_ID && !reconcile::strays(image, node, [found]).is_empty()
 }

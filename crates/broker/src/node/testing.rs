@@ -255,6 +255,9 @@ impl Setup {
             services: vec![
                 Box::new(HttpService),
                 Box::new(ottla_job_runner::JobService),
+                Box::new(ottla_links::LinkService {
+                    parse_schemas: |_| Err("this test broker cannot import schemas".to_owned()),
+                }),
             ],
             ..NodeOptions::system(Arc::new(built.config), Loggers::new("info", |_| Ok(())))
         }

@@ -14,6 +14,7 @@ pub(crate) mod group;
 pub(crate) mod health;
 pub(crate) mod job;
 pub(crate) mod kafka_tools;
+pub(crate) mod link;
 pub(crate) mod man;
 pub(crate) mod partition;
 pub(crate) mod perf;

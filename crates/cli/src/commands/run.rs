@@ -25,6 +25,7 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Partition(partition) => as_client(partition.run()),
         OttlaCommand::Transaction(transaction) => as_client(transaction.run()),
         OttlaCommand::Job(job) => as_client(job.run()),
+        OttlaCommand::Link(link) => as_client(link.run()),
         OttlaCommand::Retry(retry) => as_client(retry.run()),
         OttlaCommand::Group(group) => as_client(group.run()),
         OttlaCommand::Cluster(cluster) => as_client(cluster.run()),

@@ -32,6 +32,8 @@ pub enum ConfigResource {
     Group(String),
     /// A subscription to metrics of clients (KIP-714).
     ClientMetrics(String),
+    /// Only Ottla has links.
+    Link(String),
 }
 
 impl ConfigResource {
@@ -44,6 +46,7 @@ impl ConfigResource {
             ConfigResource::BrokerLogger(id) => (8, id.to_string()),
             ConfigResource::ClientMetrics(name) => (16, name.clone()),
             ConfigResource::Group(name) => (32, name.clone()),
+            ConfigResource::Link(name) => (ottla_protocol::links::LINK_RESOURCE, name.clone()),
         }
     }
 
@@ -54,6 +57,7 @@ impl ConfigResource {
             ConfigResource::Topic(_)
             | ConfigResource::AllBrokers
             | ConfigResource::Group(_)
+            | ConfigResource::Link(_)
             | ConfigResource::ClientMetrics(_) => None,
         }
     }
@@ -67,6 +71,7 @@ impl fmt::Display for ConfigResource {
             ConfigResource::AllBrokers => formatter.write_str("all brokers"),
             ConfigResource::BrokerLogger(id) => write!(formatter, "the loggers of broker {id}"),
             ConfigResource::Group(name) => write!(formatter, "group {name}"),
+            ConfigResource::Link(name) => write!(formatter, "link {name}"),
             ConfigResource::ClientMetrics(name) => write!(formatter, "subscription {name}"),
         }
     }
@@ -90,7 +95,18 @@ pub enum ConfigOperation {
 }
 
 impl AlterConfigOp {
-    fn alterable(&self) -> AlterableConfig {
+    /// Sets a config, or removes it.
+    pub fn new(name: &str, value: Option<&str>) -> AlterConfigOp {
+        let operation = value.map_or(ConfigOperation::Unset, |it| {
+            ConfigOperation::Set(it.to_owned())
+        });
+        AlterConfigOp {
+            name: name.to_owned(),
+            operation,
+        }
+    }
+
+    pub(super) fn alterable(&self) -> AlterableConfig {
         let (number, value) = match &self.operation {
             ConfigOperation::Set(value) => (0, Some(value)),
             ConfigOperation::Unset => (1, None),
@@ -207,7 +223,8 @@ impl Admin<'_> {
     }
 
     /// Describes some configs of several topics in one request. It leaves out topics that are deleted or not permitted.
-    pub(super) async fn describe_topic_configs(
+    /// Without `keys`, it describes all configs.
+    pub async fn describe_topic_configs(
         &self,
         topics: &[&str],
         keys: &[&str],
@@ -217,7 +234,9 @@ impl Admin<'_> {
             DescribeConfigsResource::default()
                 .with_resource_type(kind)
                 .with_resource_name(str_bytes(&name))
-                .with_configuration_keys(Some(keys.iter().map(|it| str_bytes(it)).collect()))
+                .with_configuration_keys(
+                    (!keys.is_empty()).then(|| keys.iter().map(|it| str_bytes(it)).collect()),
+                )
         };
         let request =
             &DescribeConfigsRequest::default().with_resources(topics.iter().map(asked).collect());

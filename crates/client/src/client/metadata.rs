@@ -121,6 +121,20 @@ impl Client {
         Ok(errors)
     }
 
+    /// Returns a client with the same connections whose view has the current brokers and exactly these topics, and the errors
+    /// of the topics that it lacks. Unlike in a refresh, leader epochs can go back.
+    pub async fn with_current_topics(
+        &self,
+        topics: &[&str],
+    ) -> Result<(Client, BTreeMap<Arc<str>, ErrorCode>), ClientError> {
+        let client = self.with_view(ClusterView {
+            brokers: self.view().brokers.clone(),
+            ..ClusterView::default()
+        });
+        let errors = client.refresh_metadata(topics, IfMissing::Fail).await?;
+        Ok((client, errors.0))
+    }
+
     /// Refreshes topics that exist, once.
     pub(crate) async fn refresh_topics(
         &self,

@@ -132,6 +132,12 @@ impl SecuritySettings {
         self.values.keys().copied().filter(is_unused).collect()
     }
 
+    pub(super) fn all(&self) -> impl Iterator<Item = (&'static str, Secret)> {
+        self.values
+            .iter()
+            .map(|(name, value)| (*name, value.clone()))
+    }
+
     /// The value as it was given, which may be empty.
     pub(super) fn given(&self, name: &str) -> Option<&Secret> {
         self.values.get(name)

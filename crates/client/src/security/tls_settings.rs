@@ -44,6 +44,46 @@ impl SecuritySettings {
         })
     }
 
+    /// The same settings for another machine: the contents of key stores and trust stores replace their paths. This blocks.
+    ///
+    /// # Errors
+    /// The settings do not fit together, or a file cannot be used.
+    pub fn without_files(
+        &self,
+    ) -> Result<Vec<(&'static str, ottla_security::secret::Secret)>, SecurityError> {
+        const OF_STORES: [&str; 5] = [
+            "ssl.keystore.",
+            "ssl.truststore.",
+            "ssl.key.",
+            "ssl.certificate.",
+            "ssl.ca.",
+        ];
+        let others = self
+            .all()
+            .filter(|(name, _)| !OF_STORES.iter().any(|it| name.starts_with(it)));
+        let mut all = Vec::from_iter(others);
+        if self.protocol().uses_tls() {
+            let settings = self.tls_settings()?;
+            let files = TlsFiles::read(&settings, |path| read_limited(path, FILE_BYTES_MAX));
+            all.extend(
+                files
+                    .and_then(|it| it.as_settings(&settings))
+                    .map_err(Arc::new)?,
+            );
+            let stores = [
+                (KEY_STORE.kind, &settings.key_store),
+                (TRUST_STORE.kind, &settings.trust_store),
+            ];
+            all.extend(
+                stores
+                    .iter()
+                    .filter(|it| it.1.is_some())
+                    .map(|it| (it.0, ottla_security::secret::Secret::new("PEM"))),
+            );
+        }
+        Ok(all)
+    }
+
     fn key_store(&self) -> Result<Option<KeyMaterial>, SecurityError> {
         let pem = options::key_pem(
             self.either(KEY, "ssl.key.pem")?,

@@ -67,7 +67,7 @@ impl SchemasTopic {
         )
     }
 
-    pub(crate) fn into_import(self) -> ImportSchemas {
+    pub fn into_import(self) -> ImportSchemas {
         ImportSchemas {
             versions: self
                 .versions

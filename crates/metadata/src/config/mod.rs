@@ -13,6 +13,7 @@ mod group;
 mod group_table;
 mod job_table;
 mod key;
+mod mirror;
 mod offset_reset;
 mod resolved;
 mod schema_rules;
@@ -36,6 +37,7 @@ pub use forwarding::{Forwarding, JOB_PRINCIPAL, forwarding_targets};
 pub(crate) use group::is_group_list;
 pub use group::{GroupConfigDefaults, InvalidGroupConfig};
 pub use key::{ConfigType, ConfigVisibility, Synonym, TopicConfigKey, Unit};
+pub use mirror::{MIRROR_HISTORY, MirrorConfig};
 pub use offset_reset::ShareOffsetReset;
 pub use resolved::{
     CleanupPolicy, ThrottledReplicas, TopicCompression, TopicConfig, TopicFlushMode,

@@ -19,6 +19,8 @@ pub struct TopicConfig {
     pub expected_offsets: bool,
     /// `ottla.forward.to` and what goes with it.
     pub forwarding: Option<Forwarding>,
+    /// `ottla.mirror` and what goes with it.
+    pub mirror: Option<super::MirrorConfig>,
     /// `file.delete.delay.ms`.
     pub file_delete_delay_ms: i64,
     /// `ottla.flush`.
@@ -166,6 +168,7 @@ impl ConfigValues {
             dead_letter_queue_enabled: self.boolean("errors.deadletterqueue.group.enable"),
             expected_offsets: self.boolean(EXPECTED_OFFSETS),
             forwarding: self.forwarding(),
+            mirror: super::MirrorConfig::read(|name| self.text(name)),
             file_delete_delay_ms: self.long("file.delete.delay.ms"),
             flush: self.flush(),
             flush_messages: self.long("flush.messages"),

@@ -9,7 +9,7 @@ use super::image::DELETED_TOPICS_MAX;
 use super::{
     BrokerRegistration, ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage,
 };
-use crate::config::needs_jobs_level;
+use crate::config::{MIRROR_HISTORY, needs_jobs_level};
 use crate::record::{
     BrokerRegistrationChangeRecord, ClusterRecord, ConfigRecord, FeatureLevelRecord,
     MetadataRecord, PartitionRecord, RegisterBrokerRecord, RemoveTopicRecord,
@@ -205,6 +205,11 @@ impl MetadataImage {
             let id = self.names.get(record.resource_name.as_str());
             if let Some(topic) = id.and_then(|id| self.topics.get_mut(id)) {
                 set(Arc::make_mut(&mut Arc::make_mut(topic).configs), record);
+                if topic.configs.contains_key(MIRROR_HISTORY) {
+                    self.linked_topics.insert(topic.id);
+                } else {
+                    self.linked_topics.remove(&topic.id);
+                }
                 if needs_jobs_level(&topic.configs) {
                     self.job_topics.insert(topic.id);
                 } else {
@@ -239,6 +244,7 @@ impl MetadataImage {
         };
         self.names.remove(&topic.name);
         self.job_topics.remove(&topic.id);
+        self.linked_topics.remove(&topic.id);
         for (partition, number) in topic.partitions.iter().zip(0..) {
             if partition.is_changing_members() {
                 self.changing_replicas.remove(&(topic.id, number));

@@ -30,17 +30,30 @@ pub enum TopicChange {
 impl MetadataDelta {
     /// The changes from `old` to `new`. From the empty image, that is everything.
     pub fn between(old: &MetadataImage, new: &MetadataImage) -> Self {
-        let topics = old.topics.diff(&new.topics).map(|item| match item {
-            DiffItem::Add(_, topic) => TopicChange::Created(topic.clone()),
-            DiffItem::Remove(_, topic) => TopicChange::Deleted(topic.clone()),
-            DiffItem::Update {
-                old: (_, old),
-                new: (_, new),
-            } => TopicChange::Changed {
-                old: old.clone(),
-                new: new.clone(),
-            },
-        });
+        let mut topics = Vec::new();
+        for item in old.topics.diff(&new.topics) {
+            match item {
+                DiffItem::Add(_, topic) => topics.push(TopicChange::Created(topic.clone())),
+                DiffItem::Remove(_, topic) => topics.push(TopicChange::Deleted(topic.clone())),
+                DiffItem::Update {
+                    old: (_, old),
+                    new: (_, new),
+                } => {
+                    let (old, new) = (old.clone(), new.clone());
+                    // A mirror that is deleted and created again has the same ID.
+                    if old
+                        .partitions
+                        .first()
+                        .zip(new.partitions.first())
+                        .is_some_and(|(old, new)| old.group_id != new.group_id)
+                    {
+                        topics.extend([TopicChange::Deleted(old), TopicChange::Created(new)]);
+                    } else {
+                        topics.push(TopicChange::Changed { old, new });
+                    }
+                }
+            }
+        }
         let configs = old.configs.diff(&new.configs).map(|item| match item {
             DiffItem::Add(resource, _) | DiffItem::Remove(resource, _) => resource.clone(),
             DiffItem::Update {
@@ -48,7 +61,7 @@ impl MetadataDelta {
             } => resource.clone(),
         });
         Self {
-            topics: topics.collect(),
+            topics,
             configs: configs.collect(),
         }
     }

@@ -9,6 +9,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
+use ottla_protocol::links::LINK_RESOURCE;
 use ottla_protocol::types::{NodeId, TopicId};
 use serde::{Deserialize, Serialize};
 
@@ -21,8 +22,8 @@ use super::{
 use crate::acl::AclEntry;
 use crate::quota::QuotaTable;
 use crate::record::{
-    ClusterSecret, JOBS_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL, RecoveryRecord, SECURITY_LEVEL,
-    StoreOwnershipRecord, StoreState, TIERING_LEVEL,
+    ClusterSecret, JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL, RecoveryRecord,
+    SECURITY_LEVEL, StoreOwnershipRecord, StoreState, TIERING_LEVEL,
 };
 use crate::registry::RegistryState;
 use crate::topic_name::collision_form;
@@ -59,6 +60,8 @@ pub struct MetadataImage {
     pub(super) changing_replicas: OrdSet<(TopicId, i32)>,
     /// The topics with a job or with expected offsets.
     pub(super) job_topics: OrdSet<TopicId>,
+    /// The topics that are or were mirrors.
+    pub(super) linked_topics: OrdSet<TopicId>,
     pub(super) next_group_id: u64,
     pub(super) next_producer_id: i64,
     pub(super) cluster_secret: Option<ClusterSecret>,
@@ -94,6 +97,7 @@ pub enum ResourceType {
     /// A client metrics subscription.
     ClientMetrics,
     Group,
+    Link,
 }
 
 impl ResourceType {
@@ -103,6 +107,7 @@ impl ResourceType {
             ResourceType::Broker => 4,
             ResourceType::ClientMetrics => 16,
             ResourceType::Group => 32,
+            ResourceType::Link => LINK_RESOURCE,
         }
     }
 
@@ -113,6 +118,7 @@ impl ResourceType {
             4 => Some(ResourceType::Broker),
             16 => Some(ResourceType::ClientMetrics),
             32 => Some(ResourceType::Group),
+            LINK_RESOURCE => Some(ResourceType::Link),
             _ => None,
         }
     }
@@ -132,6 +138,7 @@ impl Default for MetadataImage {
             configs: OrdMap::new(),
             partition_count: 0,
             job_topics: OrdSet::new(),
+            linked_topics: OrdSet::new(),
             changing_replicas: OrdSet::new(),
             next_group_id: METADATA_GROUP_ID + 1,
             next_producer_id: 0,
@@ -291,9 +298,10 @@ impl MetadataImage {
     pub fn config(&self, resource: &ConfigResourceId) -> Option<&Arc<Configs>> {
         match resource.kind {
             ResourceType::Topic => self.topic(&resource.name).map(|topic| &topic.configs),
-            ResourceType::Broker | ResourceType::ClientMetrics | ResourceType::Group => {
-                self.configs.get(resource)
-            }
+            ResourceType::Broker
+            | ResourceType::ClientMetrics
+            | ResourceType::Group
+            | ResourceType::Link => self.configs.get(resource),
         }
     }
 
@@ -330,6 +338,7 @@ impl MetadataImage {
     /// The newest level of the records in the metadata log.
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
+            _ if self.uses_links() => LINKS_LEVEL,
             _ if !self.job_topics.is_empty() => JOBS_LEVEL,
             _ if self.recovery.is_some() || self.store_ownership.is_some() => RECOVERY_LEVEL,
             _ if self.store_state.is_some() => TIERING_LEVEL,

@@ -10,6 +10,7 @@ mod delta;
     reason = "the image is what this module is about"
 )]
 mod image;
+mod links;
 mod recovery;
 mod scram;
 mod snapshot;

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::forwarding::ForwardingPlan;
 use super::limits::UNKNOWN_SETTINGS_MAX;
+use super::links::{keep_mirror, move_producer_ids, settle_link, settle_mirror};
 use super::partition_plan::too_large;
 use super::tiering::check_tiering;
 use super::{CreationDefaults, MetadataError};
@@ -106,17 +107,28 @@ impl AlterConfigs {
         forwarding: &mut ForwardingPlan<'_>,
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
         let current = image.config(resource).cloned().unwrap_or_default();
-        let next = change.applied_to(&current, resource.kind)?;
+        let mut next = change.applied_to(&current, resource.kind)?;
         match resource.kind {
             ResourceType::Topic => {
+                if let ConfigAlteration::Replace(_) = change {
+                    keep_mirror(&current, &mut next);
+                }
+                settle_mirror(image, &resource.name, &current, &mut next)?;
                 self.check_topic(image, &resource.name, &next)?;
                 forwarding.add(&resource.name, &next)?;
             }
             ResourceType::Broker => self.check_broker(image, &resource.name, &current, &next)?,
             ResourceType::Group => check_group(&self.defaults.groups, &resource.name, &next)?,
             ResourceType::ClientMetrics => check_subscription(image, resource, &next)?,
+            ResourceType::Link => {
+                settle_link(image, &resource.name, change, (&current, &mut next))?
+            }
         }
-        Ok(difference(resource, &current, &next))
+        let mut records = difference(resource, &current, &next);
+        if resource.kind == ResourceType::Link && !next.is_empty() {
+            records.extend(move_producer_ids(image));
+        }
+        Ok(records)
     }
 
     fn check_topic(
@@ -310,6 +322,7 @@ fn list_of<'a>(
         ResourceType::Broker => list_setting_default(key),
         ResourceType::Group => is_group_list(key).then_some(""),
         ResourceType::ClientMetrics => MetricsSubscription::is_list(key).then_some(""),
+        ResourceType::Link => None,
     };
     let default = default.ok_or_else(|| {
         MetadataError::new(

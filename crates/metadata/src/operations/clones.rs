@@ -120,7 +120,7 @@ impl CloneSource {
             .configs
             .iter()
             // Both topics would forward the same records.
-            .filter(|(key, _)| !is_job_config(key))
+            .filter(|(key, _)| !is_job_config(key) && !ottla_protocol::links::is_mirror_config(key))
             .map(|(key, value)| (key.clone(), Some(value.clone())));
         let spec = TopicSpec {
             assignments: assignments.collect::<Result<_, _>>()?,

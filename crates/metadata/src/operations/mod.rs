@@ -16,6 +16,7 @@ mod duplicates;
 mod error;
 mod forwarding;
 mod limits;
+mod links;
 mod mutation_quota;
 mod partition_plan;
 mod producer_ids;
@@ -45,6 +46,7 @@ pub use delete_topics::{DeleteTopicOutcome, DeleteTopics, TopicReference};
 pub use error::MetadataError;
 pub use forwarding::check_brokers_run_jobs;
 pub use limits::{AUTO_REPLICATION_FACTOR_MAX, CreationDefaults, TopicLimits};
+pub use links::LINKED_PRODUCER_IDS_MIN;
 pub use mutation_quota::{MutationBuckets, MutationGrant, TakeMutations};
 pub use producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
 pub use recovery::{

@@ -7,6 +7,7 @@ use ottla_protocol::error::ErrorCode;
 use ottla_protocol::types::TopicId;
 
 use super::forwarding::ForwardingPlan;
+use super::links::{mirrored_id, settle_mirror};
 use super::partition_plan::PartitionPlan;
 use super::tiering::check_tiering;
 use super::{CreatedTopicDescription, CreationDefaults, MetadataError, TopicSpec};
@@ -51,18 +52,20 @@ impl<'a> TopicPlan<'a> {
         let (source, topic) = clone
             .as_ref()
             .map_or((None, topic), |it| (Some(it.0), &it.1));
-        let configs = self.check_configs(topic, source)?;
+        let mut configs = self.check_configs(topic, source)?;
+        settle_mirror(self.image, &topic.name, &Configs::new(), &mut configs)?;
+        let id = mirrored_id(self.image, &configs).unwrap_or(topic.id);
         let assignments = self.assign(topic)?;
-        self.check_id(topic.id)?;
+        self.check_id(id)?;
         self.partitions.check_total(assignments.len())?;
         self.forwarding.add(&topic.name, &configs)?;
         let created = CreatedTopicDescription {
-            id: topic.id,
+            id,
             num_partitions: i32::try_from(assignments.len()).expect("partitions are bounded"),
             replication_factor: replication_factor(&assignments),
             configs,
         };
-        self.ids.insert(topic.id);
+        self.ids.insert(id);
         let grows = topic.auto_replication_factor
             || topic.replication_factor == -1 && topic.assignments.is_empty();
         self.write(&name, &created, assignments, grows);

@@ -2,7 +2,7 @@
 //!
 //! | field | type |
 //! |---|---|
-//! | ResourceType | int8: 2 topic, 4 broker, 16 client metrics, 32 group |
+//! | ResourceType | int8: 2 topic, 4 broker, 16 client metrics, 32 group, 111 link |
 //! | ResourceName | string |
 //! | Name | string |
 //! | Value | nullable string, null deletes |

@@ -13,9 +13,13 @@
 //! | 4 | those of the object store and of clones, whose logs have new kinds of frames too |
 //! | 5 | those of disaster recovery, which an older program would skip or not act on |
 //! | 6 | the topic configs of jobs and of expected offsets: an older program would ignore them, and delete waiting records |
+//! | 7 | the configs of links and mirrors, whose logs have a new kind of frame too |
 
 /// The newest record level that this program reads.
-pub const RECORD_LEVEL: i16 = JOBS_LEVEL;
+pub const RECORD_LEVEL: i16 = LINKS_LEVEL;
+
+/// The level of links and mirrors.
+pub const LINKS_LEVEL: i16 = 7;
 
 /// The level of delayed delivery, retries and expected offsets.
 pub const JOBS_LEVEL: i16 = 6;

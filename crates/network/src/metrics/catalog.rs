@@ -4,6 +4,7 @@
 
 mod disk;
 mod jobs;
+mod links;
 
 use super::page::MetricType;
 
@@ -25,7 +26,7 @@ pub(super) fn definition(name: &str) -> &'static MetricDefinition {
 }
 
 /// The metrics by subject.
-pub const SECTIONS: [(&str, &[MetricDefinition]); 14] = [
+pub const SECTIONS: [(&str, &[MetricDefinition]); 15] = [
     ("Requests and connections", REQUESTS),
     ("Fetches", FETCHES),
     ("Cluster and partitions", PARTITIONS),
@@ -34,6 +35,7 @@ pub const SECTIONS: [(&str, &[MetricDefinition]); 14] = [
     ("Groups and transactions", COORDINATORS),
     ("Share groups", SHARE_GROUPS),
     ("Jobs and expected offsets", jobs::JOBS),
+    ("Links", links::LINKS),
     ("Client metrics", CLIENTS),
     ("HTTP port and schema registry", HTTP),
     ("Disk", disk::DISK),

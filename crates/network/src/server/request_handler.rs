@@ -44,6 +44,11 @@ pub trait RequestHandler: Send + Sync + 'static {
         None
     }
 
+    /// Whether the listener with this name refuses connections now.
+    fn is_standby(&self, _listener: &str) -> bool {
+        false
+    }
+
     /// Called when a client has authenticated itself, or could not.
     fn on_sign_in(&self, _: &ClientPeer, _: &SignIn<'_>) {}
 

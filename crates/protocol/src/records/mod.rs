@@ -10,6 +10,7 @@ mod builder;
 mod check;
 pub mod commands;
 mod compression;
+pub mod copied;
 mod header;
 mod lz4_frame;
 mod marker;

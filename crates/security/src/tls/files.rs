@@ -82,6 +82,43 @@ impl TlsFiles {
         })
     }
 
+    /// The contents as values for `ssl.keystore.key`, `ssl.keystore.certificate.chain` and `ssl.truststore.certificates`.
+    ///
+    /// # Errors
+    /// A store cannot be opened, or the key has another format than PKCS #1, PKCS #8 or SEC 1.
+    pub fn as_settings(
+        &self,
+        settings: &TlsSettings,
+    ) -> Result<Vec<(&'static str, Secret)>, TlsError> {
+        let mut all = Vec::new();
+        if let (Some(identity), Some(material)) = (self.identity(settings)?, &settings.key_store) {
+            let key = super::pem::key_in_one_line(&identity.key);
+            all.push((
+                options::KEY,
+                key.ok_or_else(|| {
+                    TlsError::unusable(
+                        name(material, options::KEY),
+                        super::KeyStoreError::UnknownFormat,
+                    )
+                })?,
+            ));
+            all.push((
+                options::CERTIFICATES,
+                Secret::new(super::pem::one_line(&identity.chain)),
+            ));
+        }
+        if let (Some(bytes), Some(material)) = (&self.trust_store, &settings.trust_store) {
+            let trusted = key_store::trusted_certificates(bytes, password(material));
+            let trusted = trusted
+                .map_err(|why| TlsError::unusable(name(material, options::AUTHORITIES), why))?;
+            all.push((
+                options::AUTHORITIES,
+                Secret::new(super::pem::one_line(&trusted)),
+            ));
+        }
+        Ok(all)
+    }
+
     /// The same, but with the key and certificates of other contents.
     #[must_use]
     pub fn with_key_store_of(&self, other: &TlsFiles) -> TlsFiles {

@@ -54,6 +54,20 @@ pub(super) fn one_line(certificates: &[CertificateDer<'_>]) -> String {
     texts.collect::<Vec<_>>().join(" ")
 }
 
+/// An unencrypted key as text without line ends.
+pub(super) fn key_in_one_line(key: &PrivateKeyDer<'_>) -> Option<Secret> {
+    let label = match key {
+        PrivateKeyDer::Pkcs1(_) => "RSA PRIVATE KEY",
+        PrivateKeyDer::Sec1(_) => "EC PRIVATE KEY",
+        PrivateKeyDer::Pkcs8(_) => "PRIVATE KEY",
+        _ => return None,
+    };
+    let body = STANDARD.encode(key.secret_der());
+    Some(Secret::new(format!(
+        "{BEGIN}{label}{DASHES} {body} {END}{label}{DASHES}"
+    )))
+}
+
 /// All revocation lists.
 pub(super) fn revocation_lists(
     bytes: &[u8],

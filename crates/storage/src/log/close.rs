@@ -132,13 +132,16 @@ impl CleanShutdownState {
         body.put_u64(self.since_offset);
         body.put_u64(self.since_raft);
         body.put_i64(self.last_time);
+        if let Some(mirror) = &self.snapshot.mirror {
+            mirror.encode_to(&mut body);
+        }
         encode_envelope(MAGIC, VERSION, &body)
     }
 
     fn decode(bytes: &[u8]) -> Result<CleanShutdownState, MalformedData> {
         let mut body = decode_envelope(MAGIC, VERSION, bytes)?;
         let from = &mut body;
-        Ok(CleanShutdownState {
+        let mut state = CleanShutdownState {
             generation: from.try_get_u64()?,
             snapshot: SegmentSnapshot::decode_from(from)?,
             first_index: LogIndex(from.try_get_u64()?),
@@ -156,7 +159,11 @@ impl CleanShutdownState {
             since_offset: from.try_get_u64()?,
             since_raft: from.try_get_u64()?,
             last_time: from.try_get_i64()?,
-        })
+        };
+        if !from.is_empty() {
+            state.snapshot.mirror = Some(Box::new(crate::MirrorLog::decode_from(from)?));
+        }
+        Ok(state)
     }
 }
 

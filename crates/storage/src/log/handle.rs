@@ -23,7 +23,7 @@ use crate::epochs::EpochEnd;
 use crate::frame::{CheckedFrame, Frame, RaftOnly};
 use crate::producer_states::{ProducerStateEntry, SequenceCheck};
 use crate::tail::UnwrittenFrame;
-use crate::{LogId, PartitionIdentity, VOTE_BYTES_MAX};
+use crate::{LogId, MirrorPhase, PartitionIdentity, VOTE_BYTES_MAX};
 
 /// Proposals up to this size are not compared with the free space, because reading that takes a
 /// system call.
@@ -123,7 +123,8 @@ impl Log {
         header.base_offset = inner.derived.next_offset;
         header.partition_leader_epoch = id.term;
         let is_stamped = inner.config.timestamp_type == TimestampType::LogAppendTime
-            && !header.attributes.is_control();
+            && !header.attributes.is_control()
+            && !inner.is_mirror();
         if is_stamped {
             let kind = TimestampType::LogAppendTime;
             header.attributes = header.attributes.with_timestamp_type(kind);
@@ -302,10 +303,24 @@ impl Log {
     /// The end of a leader epoch, for OffsetForLeaderEpoch.
     pub fn epoch_end(&self, epoch: LeaderEpoch) -> EpochEnd {
         let inner = self.shared.inner.lock();
-        inner
-            .derived
-            .epochs
-            .end_of(epoch, inner.derived.next_offset)
+        let promotion = inner.derived.mirror.as_ref().and_then(|it| it.promotion);
+        match promotion.filter(|it| {
+            (0..it.epoch.0).contains(&epoch.0) && !PlantedBug::EpochsNotForgotten.is_active()
+        }) {
+            Some(it) => EpochEnd {
+                epoch,
+                end_offset: it.start_offset,
+            },
+            None => inner
+                .derived
+                .epochs
+                .end_of(epoch, inner.derived.next_offset),
+        }
+    }
+
+    /// `None` if the log has never been that of a mirror.
+    pub fn mirror(&self) -> Option<crate::MirrorLog> {
+        self.shared.inner.lock().derived.mirror.as_deref().copied()
     }
 
     /// The epoch that wrote, or will write, the record at `offset`; −1 if unknown.
@@ -404,6 +419,13 @@ impl Log {
 }
 
 impl LogInner {
+    fn is_mirror(&self) -> bool {
+        self.derived
+            .mirror
+            .as_ref()
+            .is_some_and(|it| it.mark.phase != MirrorPhase::Promoted)
+    }
+
     fn assert_next(&self, id: LogId) {
         assert_eq!(id.index, self.derived.next_index(), "appended out of order");
         assert!(
@@ -452,6 +474,9 @@ impl LogInner {
             _ if condition.is_some_and(|condition| !self.condition_holds(condition, id)) => {
                 SequenceCheck::Rejected(Rejection::ConditionFailed)
             }
+            _ if self.is_mirror() && condition.is_none_or(|it| it.mirror.is_none()) => {
+                SequenceCheck::Rejected(Rejection::Mirror)
+            }
             checked
                 if let Some(expected) = condition.and_then(|it| it.expected.as_ref())
                     && (matches!(checked, SequenceCheck::Valid)
@@ -485,7 +510,13 @@ impl LogInner {
 
     fn condition_holds(&self, condition: &AppendCondition, id: LogId) -> bool {
         let next_offset = self.derived.next_offset;
+        let mirror = self
+            .derived
+            .mirror
+            .as_ref()
+            .map(|it| (it.mark.generation, it.mark.phase));
         condition.term.is_none_or(|term| term == id.term)
+            && (condition.mirror.is_none() || condition.mirror == mirror)
             && condition
                 .base_offset
                 .is_none_or(|offset| offset == next_offset)

@@ -4,7 +4,6 @@ use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 
 use super::file::{Run, RunEntry, RunKind, RunSource};
@@ -60,11 +59,6 @@ impl Log {
 
     pub(crate) fn cut_run(&self, kind: RunKind, stable_end: Offset) -> io::Result<bool> {
         let log = &*self.shared;
-        let stable_end = if PlantedBug::RunsSurviveTruncation.is_active() {
-            self.state().log_end_offset
-        } else {
-            stable_end
-        };
         let mut size_at_cut = log.run_sets.of(kind).cutting.lock();
         let ((_, from), size) = (log.runs(kind)?, self.size_bytes());
         *size_at_cut = size.min(*size_at_cut);

@@ -5,7 +5,6 @@ use std::io;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
-use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 use parking_lot::Mutex;
 
@@ -81,10 +80,7 @@ impl LogShared {
                 && run.end() <= inner.derived.next_offset
                 && inner.derived.epochs.epoch_at(Offset(run.end().0 - 1))
                     == Some(run.source.last_epoch);
-            if follows
-                && (is_of_log || PlantedBug::RunsSurviveTruncation.is_active())
-                && !run.is_damaged.load(Ordering::Relaxed)
-            {
+            if follows && is_of_log && !run.is_damaged.load(Ordering::Relaxed) {
                 end = run.end();
                 kept.push(run);
             } else {

@@ -85,7 +85,7 @@ fn a_failed_condition_makes_the_following_ones_fail() {
             term: Some(LeaderEpoch(1)),
             base_offset: Some(expected),
             epoch_per_transaction: false,
-            expected: None,
+            ..AppendCondition::default()
         };
         let batch = CheckedBatch::trusted(batch(2, 10, NOW));
         log.append_leader(next_id(&log, 1), batch, Some(condition), NOW)

@@ -69,6 +69,7 @@ fn check_stored(call: RequestContext<'_>, kind: i8, name: &str) -> Result<(), Co
         ConfigurableResource::Topic
         | ConfigurableResource::Broker
         | ConfigurableResource::ClientMetrics
+        | ConfigurableResource::Link
         | ConfigurableResource::Group => Ok(()),
     }
 }

@@ -19,7 +19,7 @@ use ottla_protocol::ErrorCode;
 use tokio::time::timeout;
 
 use super::resource::{ConfigFailure, ConfigurableResource, check_broker};
-use super::{jobs, key_stores};
+use super::{jobs, key_stores, links};
 
 /// A resource with the requested change.
 pub(super) struct ResourceAlteration<T> {
@@ -63,6 +63,7 @@ pub(super) fn check_alterable(
         ConfigurableResource::BrokerLogger => true,
         ConfigurableResource::Topic
         | ConfigurableResource::ClientMetrics
+        | ConfigurableResource::Link
         | ConfigurableResource::Group => false,
     };
     if is_one_broker {
@@ -115,7 +116,13 @@ pub(super) fn apply_changes(
                 check_cordon(call, &name, &change)?;
                 key_stores = key_stores::changed_config(call, &name, &change)?.map(Box::new);
             }
+            if kind == ResourceType::Link {
+                links::check_listeners(call, &name, &change)?;
+            }
             if kind == ResourceType::Topic {
+                if let ConfigAlteration::Update(changes) = &change {
+                    links::authorize_mirror(call, changes.keys())?;
+                }
                 change = jobs::with_principal(call, &name, change)?;
             }
             let resource = ConfigResourceId { kind, name };

@@ -138,6 +138,7 @@ fn describe(
                 shown,
             ))
         }
+        ConfigurableResource::Link => Ok(super::links::entries(call, name)),
         ConfigurableResource::Group => {
             if name.is_empty() {
                 return Err(ConfigFailure::invalid("the group ID must not be empty"));

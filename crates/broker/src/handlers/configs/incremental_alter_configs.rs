@@ -93,6 +93,7 @@ fn apply_levels(
         ConfigurableResource::Topic
         | ConfigurableResource::Broker
         | ConfigurableResource::ClientMetrics
+        | ConfigurableResource::Link
         | ConfigurableResource::Group => Ok(Some(ConfigAlteration::Update(changes))),
         ConfigurableResource::BrokerLogger => {
             let loggers = &call.broker.loggers;

@@ -55,6 +55,7 @@ fn names(image: &MetadataImage, kind: ConfigurableResource) -> Vec<String> {
             .map(|broker| broker.id.to_string())
             .collect(),
         ConfigurableResource::ClientMetrics => configured(image, ResourceType::ClientMetrics),
+        ConfigurableResource::Link => configured(image, ResourceType::Link),
         ConfigurableResource::Group => configured(image, ResourceType::Group),
     }
 }

@@ -12,6 +12,7 @@ mod entries;
 pub mod incremental_alter_configs;
 mod jobs;
 mod key_stores;
+pub(super) mod links;
 pub mod list_config_resources;
 mod resource;
 

@@ -14,10 +14,11 @@ pub(super) enum ConfigurableResource {
     BrokerLogger,
     ClientMetrics,
     Group,
+    Link,
 }
 
 impl ConfigurableResource {
-    /// All of them, in the order of their codes.
+    /// Kafka's, in the order of their codes. Links are listed only on request, because Kafka's clients do not know them.
     pub(super) const ALL: [ConfigurableResource; 5] = [
         ConfigurableResource::Topic,
         ConfigurableResource::Broker,
@@ -29,6 +30,7 @@ impl ConfigurableResource {
     pub(super) fn from_code(code: i8) -> Option<ConfigurableResource> {
         ConfigurableResource::ALL
             .into_iter()
+            .chain([ConfigurableResource::Link])
             .find(|kind| kind.code() == code)
     }
 
@@ -39,6 +41,7 @@ impl ConfigurableResource {
             ConfigurableResource::BrokerLogger => 8,
             ConfigurableResource::ClientMetrics => 16,
             ConfigurableResource::Group => 32,
+            ConfigurableResource::Link => ottla_protocol::links::LINK_RESOURCE,
         }
     }
 
@@ -60,11 +63,22 @@ impl ConfigurableResource {
             ),
             ConfigurableResource::Broker
             | ConfigurableResource::BrokerLogger
+            | ConfigurableResource::Link
             | ConfigurableResource::ClientMetrics => {
                 (AclResource::Cluster, ErrorCode::ClusterAuthorizationFailed)
             }
         };
-        if call.is_authorized(operation, resource) {
+        // A link creates topics, ACLs and schemas.
+        let changes_link =
+            (self, operation) == (ConfigurableResource::Link, Operation::AlterConfigs);
+        if call.is_authorized(
+            if changes_link {
+                Operation::Alter
+            } else {
+                operation
+            },
+            resource,
+        ) {
             Ok(())
         } else {
             let message = MetadataError::from_code(rejection).message;

@@ -37,6 +37,7 @@ pub(crate) fn handle(
         // Kafka's ids of members have the form of its ids of topics.
         request.member_id = StrBytes::from_string(TopicId(call.broker.random_uuid()).to_string());
     }
+    let epoch = request.member_epoch;
     let (group_id, member_id) = (request.group_id.clone(), request.member_id.clone());
     let input = GroupInput::ConsumerHeartbeat(Box::new(input(call, request)));
     let decision = call
@@ -49,7 +50,10 @@ pub(crate) fn handle(
     let (broker, (_, visible)) = (Arc::clone(call.broker), call.visible(Operation::Describe));
     access.later(async move {
         match decision.await.unwrap_or_else(|code| Err(code.into())) {
-            Err(rejection) => rejected(rejection),
+            Err(rejection) => rejected(GroupRejection {
+                error: broker.error_for_member(rejection.error, epoch),
+                ..rejection
+            }),
             Ok(mut reply) => {
                 if let Some(job) = reply.pattern_job.take() {
                     PatternResolver::start(broker, job, visible);

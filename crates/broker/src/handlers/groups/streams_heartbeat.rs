@@ -36,6 +36,7 @@ const FAILURES_SHOWN_MAX: usize = 3;
 const FIRST_WITH_DESCRIPTIONS: i16 = 1;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: StreamsGroupHeartbeatRequest) -> Reply {
+    let epoch = request.member_epoch;
     let (access, admitted) =
         ServedProtocol::Streams.admit(call, Operation::Read, &request.group_id);
     let (group_id, member_id) = (request.group_id.clone(), request.member_id.clone());
@@ -67,7 +68,12 @@ pub(crate) fn handle(call: RequestContext<'_>, request: StreamsGroupHeartbeatReq
     access.later(async move {
         let mut reply = match decision.await.unwrap_or_else(|code| Err(code.into())) {
             Ok(reply) => reply,
-            Err(rejection) => return rejected(rejection),
+            Err(rejection) => {
+                return rejected(GroupRejection {
+                    error: broker.error_for_member(rejection.error, epoch),
+                    ..rejection
+                });
+            }
         };
         let call = RequestContext {
             broker: &broker,

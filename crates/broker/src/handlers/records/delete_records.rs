@@ -90,7 +90,9 @@ fn start(
         return Err(ErrorCode::InvalidTopicException);
     }
     let replica = leader_by_name(call, image, &topic.name, partition.partition_index)?;
-    if !replica.settings.allows_deletion() {
+    if !replica.settings.allows_deletion()
+        || replica.settings.mirror().is_some_and(|it| it.is_mirror)
+    {
         return Err(ErrorCode::PolicyViolation);
     }
     let offset = match partition.offset {

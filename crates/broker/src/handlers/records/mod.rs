@@ -7,6 +7,7 @@ pub mod fetch;
 mod hints;
 pub mod init_producer_id;
 pub mod list_offsets;
+mod mirror;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 pub(super) mod replica_lookup;

@@ -38,7 +38,7 @@ use tokio::time::{Instant, timeout_at};
 use super::replica_lookup::{check_leader, replica};
 use super::transactional::{self, AppendTarget, PendingAppend};
 use super::validation::validate_and_propose;
-use super::{commands, hints};
+use super::{commands, hints, mirror};
 
 /// First version with topic ids.
 const FIRST_WITH_TOPIC_IDS: i16 = 13;
@@ -338,6 +338,7 @@ fn propose(
     }
     let replica = replica(call, topic, data.index)?;
     check_leader(&replica)?;
+    mirror::check_writable(&replica)?;
     let more_replicas = match request_rules.acks {
         ACKS_ALL => check_min_in_sync(call.broker, topic, data.index, &replica)?,
         _ => None,

@@ -218,6 +218,7 @@ fn verify_and_propose(
         base_offset: None,
         epoch_per_transaction,
         expected,
+        mirror: None,
     };
     let partition = partition.clone();
     let (sender, receiver) = oneshot::channel();

@@ -43,10 +43,13 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ShareGroupHeartbeatReque
             Decision::ShareHeartbeat(result) => Some(result),
             _ => None,
         });
-    let broker = Arc::clone(call.broker);
+    let (broker, epoch) = (Arc::clone(call.broker), request.member_epoch);
     access.later(async move {
         match decision.await.unwrap_or_else(|code| Err(code.into())) {
-            Err(rejection) => rejected(rejection),
+            Err(rejection) => rejected(GroupRejection {
+                error: broker.error_for_member(rejection.error, epoch),
+                ..rejection
+            }),
             Ok(mut reply) => {
                 if let Some(job) = reply.initialization.take() {
                     initialize_in_background(&broker, job);

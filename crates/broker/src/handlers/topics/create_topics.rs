@@ -183,6 +183,7 @@ fn with_job_principal(
     mut topic: TopicSpec,
 ) -> Result<TopicSpec, MetadataError> {
     call.check_config_names(topic.configs.iter().map(|it| &it.0))?;
+    crate::handlers::configs::links::authorize_mirror(call, topic.configs.iter().map(|it| &it.0))?;
     let configs = topic
         .configs
         .iter()

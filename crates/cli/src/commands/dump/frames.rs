@@ -112,6 +112,11 @@ fn private_name(frame: &Frame) -> Option<String> {
                 )
             }
             RaftOnly::ForgetProducers => format!("producers forgotten at raft index {index}"),
+            RaftOnly::Mirror(change) => format!(
+                "mirror generation {} {:?} at raft index {index}",
+                change.mark.generation, change.mark.phase
+            )
+            .to_lowercase(),
             RaftOnly::RejectedEntry => format!("void at raft index {index}"),
             RaftOnly::Gap => format!(
                 "{} compacted frames from raft index {index} on",

@@ -122,6 +122,17 @@ fn read(file: &Path) -> Result<SchemasTopic, String> {
     SchemasTopic::read(&decoded.text)
 }
 
+/// For links, which import the schemas of their source.
+pub(in crate::commands) fn imports_in_parts(
+    text: &str,
+) -> Result<Vec<ottla_metadata::operations::ImportSchemas>, String> {
+    let parts = parts(SchemasTopic::read(text)?.lines());
+    parts
+        .iter()
+        .map(|it| SchemasTopic::read(it).map(SchemasTopic::into_import))
+        .collect()
+}
+
 pub(in crate::commands) fn parts(lines: impl Iterator<Item = String>) -> Vec<String> {
     let mut parts: Vec<String> = Vec::new();
     for line in lines {

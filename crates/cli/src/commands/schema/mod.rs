@@ -12,4 +12,5 @@ mod run;
 mod settings;
 mod show;
 
+pub(in crate::commands) use import::imports_in_parts;
 pub(crate) use run::SchemaCommand;

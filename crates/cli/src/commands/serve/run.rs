@@ -10,6 +10,7 @@ use ottla_broker_state::loggers::Loggers;
 use ottla_config::{BuiltConfig, template};
 use ottla_http::HttpService;
 use ottla_job_runner::JobService;
+use ottla_links::LinkService;
 use ottla_platform::disk;
 use tokio::runtime::Builder;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
@@ -154,6 +155,9 @@ async fn serve(built: BuiltConfig, loggers: Loggers, serving: ServeOptions) -> R
     if is_broker {
         options.services.push(Box::new(HttpService));
         options.services.push(Box::new(JobService));
+        options.services.push(Box::new(LinkService {
+            parse_schemas: crate::commands::schema::imports_in_parts,
+        }));
     }
     let node = tokio::select! {
         node = Node::start(options) => node.map_err(text)?,

@@ -5,6 +5,7 @@ pub(super) mod cluster;
 pub(super) mod group;
 pub(super) mod groups;
 pub(super) mod jobs;
+pub(super) mod links;
 mod object_store;
 pub(super) mod schema_versions;
 pub(super) mod schemas;

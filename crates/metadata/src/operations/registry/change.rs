@@ -58,6 +58,7 @@ impl AlterRegistry {
             records: Vec::new(),
         };
         let is_dry_run = matches!(&self.change, RegistryChange::Import(it) if it.is_dry_run);
+        let is_import = matches!(&self.change, RegistryChange::Import(_));
         let outcome = match self.change {
             RegistryChange::ReadBarrier => RegistryOutcome::Done,
             RegistryChange::Register(register) => register.decide(&mut draft)?,
@@ -70,6 +71,15 @@ impl AlterRegistry {
             return Ok((draft.records, outcome));
         }
         check_brokers_read_schemas(image)?;
+        if let Some((link, _)) = image
+            .links()
+            .find(|(_, it)| it.copies_schemas && !it.is_primary && !is_import)
+        {
+            let message = format!(
+                "The registry is read-only while link {link} copies the schemas of another cluster."
+            );
+            return Err(RegistryError::new(RegistryErrorCode::NotPermitted, message));
+        }
         let size_bytes = draft.state.size_bytes();
         if size_bytes > self.size_bytes_max && size_bytes > image.registry().size_bytes() {
             let message = format!(

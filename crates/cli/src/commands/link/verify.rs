@@ -1,0 +1,289 @@
+//! `ottla link verify`.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
+use std::time::Duration;
+
+use clap::Args;
+use ottla_client::limits::RESPONSE_BYTES_MAX;
+use ottla_client::text::quantities::counted;
+use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_protocol::Offset;
+use ottla_protocol::records::{Batch, Record};
+use serde_json::json;
+
+use super::handle::{ChangeArgs, LinkArgs, SourceArgs};
+use crate::countdown::Countdown;
+use crate::failure::CommandError;
+use crate::output::Output;
+use crate::scan;
+use crate::topic_configs::ConfigValues;
+
+/// Compare the records of the mirrors with those of the source
+///
+/// This command reads all offsets that both sides have, and exits with status 1 if a record differs. In a compacted topic, a
+/// record that only one side has is not a difference, because each side compacts at its own time.
+#[derive(Args, Debug)]
+pub(crate) struct VerifyArgs {
+    #[command(flatten)]
+    source: SourceArgs,
+
+    /// Compare only these topics; * matches any text
+    #[arg(short, long, value_name = "TOPIC,…", value_delimiter = ',')]
+    topic: Vec<String>,
+
+    /// Print one JSON object per topic
+    #[arg(long)]
+    json: bool,
+
+    #[command(flatten)]
+    link: LinkArgs,
+}
+
+#[derive(Default)]
+struct Comparison {
+    equal: u64,
+    compacted: u64,
+    not_copied: u64,
+    /// The first in each partition.
+    differences: Vec<String>,
+}
+
+/// Reads the batches of one side that have records.
+struct BatchReader<'a> {
+    client: &'a Client,
+    partition: TopicPartition,
+    range: Range<Offset>,
+    batches: VecDeque<Batch>,
+}
+
+impl VerifyArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let link = self.link.open(Duration::ZERO).await?;
+        let source = self.source.connect(&link.now).await?;
+        let (mut output, mut rows, mut differences) = (Output::new(), Vec::new(), Vec::new());
+        for name in (ChangeArgs {
+            topic: self.topic,
+            dry_run: true,
+            timeout: Duration::ZERO,
+        })
+        .mirrors(&link.now)?
+        {
+            let names = [name.as_str(), link.now.settings.source_name(&name)];
+            let it = compare_topic(
+                [&link.client, &source],
+                names,
+                link.now.topics[&name].partitions.len() as i32,
+            )
+            .await?;
+            if self.json {
+                output.json(&json!({"topic": name, "equal": it.equal, "compacted": it.compacted, "not_copied": it.not_copied, "differences": it.differences}))?;
+            } else {
+                let result = if it.differences.is_empty() {
+                    "equal"
+                } else {
+                    "DIFFERENT"
+                };
+                rows.push(vec![
+                    name,
+                    result.to_owned(),
+                    it.equal.to_string(),
+                    it.compacted.to_string(),
+                    it.not_copied.to_string(),
+                ]);
+            }
+            differences.extend(it.differences);
+        }
+        output.table(
+            &[
+                "TOPIC",
+                "RESULT",
+                ">EQUAL RECORDS",
+                ">COMPACTED",
+                ">NOT YET COPIED",
+            ],
+            &rows,
+        )?;
+        output.finish()?;
+        if differences.is_empty() {
+            Ok(())
+        } else {
+            Err(CommandError::rejected(&differences))
+        }
+    }
+}
+
+/// The mirror comes first.
+async fn compare_topic(
+    clients: [&Client; 2],
+    names: [&str; 2],
+    partitions: i32,
+) -> Result<Comparison, CommandError> {
+    let configs = clients[0]
+        .admin()
+        .describe_topic_configs(
+            &names[..1],
+            &["cleanup.policy", ottla_protocol::jobs::FORWARD_TO],
+        )
+        .await?;
+    let configs = ConfigValues::from_iter(
+        configs
+            .into_iter()
+            .flat_map(|it| it.1)
+            .filter_map(|it| Some((it.name, it.value?))),
+    );
+    let may_have_holes = configs
+        .iter()
+        .any(|(name, value)| name != "cleanup.policy" || value.contains("compact"));
+    let (here, there) = (
+        ranges(clients[0], names[0], partitions).await?,
+        ranges(clients[1], names[1], partitions).await?,
+    );
+    let common = |(here, there): (&Range<Offset>, &Range<Offset>)| {
+        here.start.max(there.start)..here.end.min(there.end)
+    };
+    let mut countdown = Countdown::start(
+        "comparing",
+        here.iter()
+            .zip(&there)
+            .map(|it| scan::span(&common(it)))
+            .sum(),
+    );
+    let mut comparison = Comparison::default();
+    for (number, both) in (0..).zip(here.iter().zip(&there)) {
+        let (range, name) = (common(both), TopicPartition::new(names[0], number));
+        comparison.not_copied += scan::span(&(both.0.end..both.1.end));
+        let reader = |side: usize| BatchReader {
+            client: clients[side],
+            partition: TopicPartition::new(names[side], number),
+            range: range.clone(),
+            batches: VecDeque::new(),
+        };
+        if let Some(offset) = comparison
+            .compare([reader(0), reader(1)], may_have_holes, &mut countdown)
+            .await?
+        {
+            comparison
+                .differences
+                .push(format!("{name} differs from the source at offset {offset}"));
+        } else if both.0.end > both.1.end {
+            comparison.differences.push(format!(
+                "{name} has {} more than the source",
+                counted(both.0.end - both.1.end, "offset")
+            ));
+        }
+    }
+    Ok(comparison)
+}
+
+async fn ranges(
+    client: &Client,
+    topic: &str,
+    count: i32,
+) -> Result<Vec<Range<Offset>>, CommandError> {
+    let partitions = Vec::from_iter(scan::partitions_of(topic, count));
+    let starts = scan::offsets(
+        client,
+        &partitions,
+        OffsetSpec::Earliest,
+        IsolationLevel::ReadUncommitted,
+    )
+    .await?;
+    let ends = scan::offsets(
+        client,
+        &partitions,
+        OffsetSpec::Latest,
+        IsolationLevel::ReadUncommitted,
+    )
+    .await?;
+    Ok(starts
+        .into_values()
+        .zip(ends.into_values())
+        .map(|(start, end)| start..end)
+        .collect())
+}
+
+impl Comparison {
+    /// Returns the offset of the first batch that differs.
+    async fn compare(
+        &mut self,
+        [mut here, mut there]: [BatchReader<'_>; 2],
+        may_have_holes: bool,
+        countdown: &mut Countdown,
+    ) -> Result<Option<Offset>, CommandError> {
+        let mut done = here.range.start;
+        while let Some(offset) = [here.peek().await?, there.peek().await?]
+            .into_iter()
+            .flatten()
+            .min()
+        {
+            let [one, other] = [&mut here, &mut there].map(|it| {
+                it.batches
+                    .pop_front_if(|it| it.header.base_offset == offset)
+            });
+            let counts = [&one, &other].map(|it| {
+                it.as_ref()
+                    .filter(|it| !it.header.attributes.is_control())
+                    .map_or(0, |it| it.header.record_count as u64)
+            });
+            let equal = match (&one, &other) {
+                (Some(one), Some(other))
+                    if one.header.crc == other.header.crc && one.payload == other.payload =>
+                {
+                    Some(counts[0])
+                }
+                (Some(one), Some(other)) if may_have_holes => {
+                    common_records(one, other)?.map(|it| it.min(counts[0]))
+                }
+                _ => may_have_holes.then_some(0),
+            };
+            let Some(equal) = equal else {
+                return Ok(Some(offset));
+            };
+            self.equal += equal;
+            self.compacted += (counts[0] + counts[1]).saturating_sub(2 * equal);
+            countdown.add(scan::span(&(done..offset)));
+            done = offset;
+        }
+        Ok(None)
+    }
+}
+
+/// How many offsets both batches have; `None` if the records at one of them differ.
+fn common_records(one: &Batch, other: &Batch) -> Result<Option<u64>, CommandError> {
+    let records = |batch: &Batch| -> Result<BTreeMap<Offset, Record>, CommandError> {
+        let all = batch
+            .records(RESPONSE_BYTES_MAX)
+            .map_err(CommandError::failed)?;
+        all.map(|it| it.map(|it| (it.offset, it)).map_err(CommandError::failed))
+            .collect()
+    };
+    let (one, other) = (records(one)?, records(other)?);
+    let mut common = one
+        .iter()
+        .filter_map(|(offset, it)| Some((it, other.get(offset)?)));
+    Ok(common.try_fold(0, |count, (one, other)| (one == other).then_some(count + 1)))
+}
+
+impl BatchReader<'_> {
+    /// The base offset of the next batch.
+    async fn peek(&mut self) -> Result<Option<Offset>, CommandError> {
+        while self.batches.is_empty() && self.range.start < self.range.end {
+            let batches = self
+                .client
+                .admin()
+                .read_batches(&self.partition, self.range.start)
+                .await?
+                .batches;
+            self.range.start = batches.last().map_or(self.range.end, |it| {
+                it.header.next_offset().max(self.range.start.next())
+            });
+            self.batches.extend(
+                batches.into_iter().filter(|it| {
+                    it.header.record_count > 0 && it.header.base_offset < self.range.end
+                }),
+            );
+        }
+        Ok(self.batches.front().map(|it| it.header.base_offset))
+    }
+}

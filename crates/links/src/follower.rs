@@ -1,0 +1,282 @@
+//! Finds the mirrors of a link that this broker leads, checks that each is a prefix of its source, and hands it to the fetcher
+//! for the source's leader. A fetcher drops a partition after any error, and it is then checked again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures::future::join_all;
+use ottla_broker_state::partitions::PartitionId;
+use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_protocol::links::LinkSettings;
+use ottla_protocol::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+use ottla_protocol::messages::{BrokerId, OffsetForLeaderEpochRequest, StrBytes, TopicName};
+use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicId};
+use ottla_storage::EpochEnd;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use crate::copy::PartitionCopy;
+use crate::fetcher::{FetchLimits, fetch_from};
+use crate::plan::SourceFacts;
+use crate::service::{LinkRunner, POLL_INTERVAL};
+use crate::source::{Source, cannot_read, message};
+
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
+
+struct Follower {
+    runner: Arc<LinkRunner>,
+    name: String,
+    settings: LinkSettings,
+    source: Source,
+    limits: Arc<FetchLimits>,
+    attempts: BTreeMap<PartitionId, Attempt>,
+    /// A channel has at most one copy of each partition.
+    fetchers: BTreeMap<NodeId, mpsc::UnboundedSender<PartitionCopy>>,
+    tasks: JoinSet<()>,
+}
+
+struct Attempt {
+    /// It is alive while the partition is being copied.
+    copy: Weak<()>,
+    began: Instant,
+    delay: Duration,
+}
+
+pub(crate) async fn follow(runner: Arc<LinkRunner>, name: String, settings: LinkSettings) {
+    let limits = Arc::new(FetchLimits::new(&settings));
+    let (attempts, fetchers, tasks) = Default::default();
+    let mut follower = Follower {
+        runner,
+        name,
+        settings,
+        source: Source::default(),
+        limits,
+        attempts,
+        fetchers,
+        tasks,
+    };
+    loop {
+        let copies = follower.due_copies();
+        if !copies.is_empty() {
+            follower.start(copies).await;
+        }
+        while follower.tasks.try_join_next().is_some() {}
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+impl Follower {
+    fn due_copies(&mut self) -> Vec<PartitionCopy> {
+        let (image, mut due) = (self.runner.broker.metadata_cache.current(), Vec::new());
+        self.attempts
+            .retain(|_, it| it.copy.strong_count() > 0 || it.began.elapsed() < RETRY_DELAY_MAX * 5);
+        for (topic, config) in image.mirrors_of(&self.name) {
+            for number in (0..).take(topic.partitions.len()) {
+                let (id, last) = ((topic.id, number), self.attempts.get(&(topic.id, number)));
+                if last
+                    .is_some_and(|it| it.copy.strong_count() > 0 || it.began.elapsed() < it.delay)
+                {
+                    continue;
+                }
+                let source = TopicPartition::new(self.settings.source_name(&topic.name), number);
+                if let Some(copy) = PartitionCopy::new(
+                    &self.runner,
+                    id,
+                    source,
+                    &config,
+                    self.settings.has_own_retention,
+                ) {
+                    let delay =
+                        last.map_or(POLL_INTERVAL / 2, |it| (it.delay * 2).min(RETRY_DELAY_MAX));
+                    self.attempts.insert(
+                        id,
+                        Attempt {
+                            copy: Arc::downgrade(&copy.token),
+                            began: Instant::now(),
+                            delay,
+                        },
+                    );
+                    due.push(copy);
+                }
+            }
+        }
+        due
+    }
+
+    async fn start(&mut self, copies: Vec<PartitionCopy>) {
+        let topics = Vec::from_iter(BTreeSet::from_iter(
+            copies.iter().map(|it| &*it.source.topic),
+        ));
+        let (client, errors) = match self
+            .source
+            .look_up(&self.runner.broker, &self.settings, &topics)
+            .await
+        {
+            Ok(found) => found,
+            Err(why) => return copies.into_iter().for_each(|it| it.fail(why.clone())),
+        };
+        self.limits.set_source_brokers(client.view().brokers.len());
+        let mut by_leader = BTreeMap::<NodeId, Vec<PartitionCopy>>::new();
+        for mut copy in copies {
+            match locate(&client, &mut copy, &errors) {
+                Ok(leader) => by_leader.entry(leader).or_default().push(copy),
+                Err(why) => copy.fail(why),
+            }
+        }
+        let client = &client;
+        let checked = by_leader.into_iter().map(|(leader, copies)| async move {
+            (leader, check_all(client, leader, copies).await)
+        });
+        for (leader, copies) in join_all(Vec::from_iter(checked)).await {
+            for copy in copies {
+                if self.fetchers.get(&leader).is_none_or(|it| it.is_closed()) {
+                    let (sender, receiver) = mpsc::unbounded_channel();
+                    let (runner, limits) = (Arc::clone(&self.runner), Arc::clone(&self.limits));
+                    self.tasks.spawn(fetch_from(
+                        runner,
+                        (client.with_own_connections(), leader),
+                        limits,
+                        receiver,
+                    ));
+                    self.fetchers.insert(leader, sender);
+                }
+                // If the fetcher has just ended, the partition is checked again.
+                let _ = self.fetchers[&leader].send(copy);
+            }
+        }
+    }
+}
+
+/// Notes the source's topic ID and leader epoch, and returns its leader.
+fn locate(
+    client: &Client,
+    copy: &mut PartitionCopy,
+    errors: &BTreeMap<Arc<str>, ErrorCode>,
+) -> Result<NodeId, String> {
+    const REPLACED: &str = "the source's topic has been deleted; this mirror keeps its records until you promote or delete it";
+    let (view, name) = (client.view(), &copy.source.topic);
+    let topic = match (view.topics.get(name), errors.get(name)) {
+        (Some(topic), _) if copy.source_id == TopicId::ZERO || copy.source_id == topic.id => topic,
+        (Some(_), _) | (None, None | Some(ErrorCode::UnknownTopicOrPartition)) => {
+            return Err(REPLACED.to_owned());
+        }
+        (None, Some(code)) => return Err(cannot_read(code)),
+    };
+    let partition = view
+        .partition(name, copy.source.partition)
+        .ok_or("the source's topic has no such partition")?;
+    (copy.source_id, copy.source_epoch) = (topic.id, partition.leader_epoch);
+    Ok(partition.leader.ok_or("it has no leader in the source")?)
+}
+
+/// Returns those that can continue.
+async fn check_all(
+    client: &Client,
+    leader: NodeId,
+    copies: Vec<PartitionCopy>,
+) -> Vec<PartitionCopy> {
+    let mut ends = match epoch_ends(client, leader, &copies).await {
+        Ok(ends) => ends,
+        Err(why) => {
+            copies.into_iter().for_each(|it| it.fail(why.clone()));
+            return Vec::new();
+        }
+    };
+    let asked = copies
+        .iter()
+        .map(|it| (it.source.clone(), OffsetSpec::Earliest))
+        .collect();
+    let mut starts = client
+        .admin()
+        .list_offsets(asked, IsolationLevel::ReadUncommitted)
+        .await;
+    let check = |copy: PartitionCopy| {
+        let mut facts = || {
+            let epoch_end = copy.batch_epoch().map(|_| {
+                ends.remove(&copy.source)
+                    .unwrap_or(Err(ErrorCode::UnknownServerError))
+            });
+            let epoch_end = epoch_end.transpose().map_err(cannot_read)?;
+            let start = starts
+                .remove(&copy.source)
+                .transpose()
+                .map_err(cannot_read)?
+                .map(|it| it.offset);
+            // The response has −1 if there is no offset.
+            let start = start
+                .filter(|it| *it >= Offset::ZERO)
+                .ok_or_else(|| message("the source does not report its first offset"))?;
+            Ok::<_, String>(SourceFacts {
+                leader_epoch: copy.source_epoch,
+                start,
+                epoch_end,
+                has_rejected_end: false,
+            })
+        };
+        match facts() {
+            Ok(facts) => copy.begin(facts),
+            Err(why) => {
+                copy.fail(why);
+                None
+            }
+        }
+    };
+    copies.into_iter().filter_map(check).collect()
+}
+
+async fn epoch_ends(
+    client: &Client,
+    leader: NodeId,
+    copies: &[PartitionCopy],
+) -> Result<BTreeMap<TopicPartition, Result<EpochEnd, ErrorCode>>, String> {
+    let mut topics = BTreeMap::<&str, Vec<_>>::new();
+    for (copy, epoch) in copies.iter().filter_map(|it| Some((it, it.batch_epoch()?))) {
+        let asked = OffsetForLeaderPartition::default()
+            .with_partition(copy.source.partition)
+            .with_leader_epoch(epoch.0);
+        topics
+            .entry(&copy.source.topic)
+            .or_default()
+            .push(asked.with_current_leader_epoch(copy.source_epoch.0));
+    }
+    if topics.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let topics = topics.into_iter().map(|(name, partitions)| {
+        OffsetForLeaderTopic::default()
+            .with_topic(TopicName(StrBytes::from_string(name.to_owned())))
+            .with_partitions(partitions)
+    });
+    let request = OffsetForLeaderEpochRequest::default().with_topics(topics.collect());
+    let build = |version| {
+        if version < 3 {
+            request.clone()
+        } else {
+            request.clone().with_replica_id(BrokerId(-1))
+        }
+    };
+    let response = client
+        .connection(leader)
+        .await
+        .map_err(cannot_read)?
+        .call_with(build)
+        .await
+        .map_err(cannot_read)?;
+    let ends = response.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|it| {
+            let end = match ErrorCode::from_code(it.error_code) {
+                ErrorCode::None => Ok(EpochEnd {
+                    epoch: LeaderEpoch(it.leader_epoch),
+                    end_offset: Offset(it.end_offset),
+                }),
+                code => Err(code),
+            };
+            (TopicPartition::new(topic.topic.as_str(), it.partition), end)
+        })
+    });
+    Ok(ends.collect())
+}

@@ -1,0 +1,310 @@
+//! The decisions about a mirror's log, its configs and the offsets of its groups. Pure.
+
+use ottla_client::admin::CommittedOffset;
+use ottla_metadata::config::MirrorConfig;
+use ottla_protocol::links::{EPOCH_JUMP, is_mirror_config};
+use ottla_protocol::{LeaderEpoch, Offset};
+use ottla_storage::{EpochEnd, MirrorMark, MirrorPhase};
+
+/// What the leader of a partition knows of its log.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LogFacts {
+    pub(crate) mark: Option<MirrorMark>,
+    pub(crate) term: LeaderEpoch,
+    pub(crate) is_empty: bool,
+    pub(crate) has_open_transaction: bool,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum PhaseStep {
+    Mark(MirrorMark),
+    RaiseEpoch(LeaderEpoch),
+    /// Aborts the open transactions, and then sets this mark.
+    Finish(MirrorMark),
+}
+
+/// The next step that brings a log to the phase that its topic's configs ask for.
+pub(crate) fn next_step(config: &MirrorConfig, log: LogFacts) -> Option<PhaseStep> {
+    let promoting = |mark: MirrorMark| {
+        let newest = log.term.max(mark.leader_epoch).max(mark.batch_epoch);
+        PhaseStep::Mark(MirrorMark {
+            phase: MirrorPhase::Promoting,
+            leader_epoch: LeaderEpoch(newest.0.saturating_add(EPOCH_JUMP)),
+            ..mark
+        })
+    };
+    match log.mark {
+        // This broker's metadata is older than the log.
+        Some(mark) if mark.generation > config.generation => None,
+        Some(mark)
+            if mark.generation == config.generation
+                && (config.is_mirror || mark.phase == MirrorPhase::Promoted) =>
+        {
+            None
+        }
+        Some(mark) if mark.phase < MirrorPhase::Promoting => Some(promoting(mark)),
+        Some(mark) if mark.phase == MirrorPhase::Promoting && log.term < mark.leader_epoch => {
+            Some(PhaseStep::RaiseEpoch(mark.leader_epoch))
+        }
+        Some(mark) if mark.phase == MirrorPhase::Promoting => Some(PhaseStep::Finish(MirrorMark {
+            phase: MirrorPhase::Promoted,
+            ..mark
+        })),
+        // The coordinator of a local transaction may have decided to commit it.
+        _ if log.has_open_transaction => None,
+        _ => Some(PhaseStep::Mark(MirrorMark {
+            generation: config.generation,
+            phase: MirrorPhase::Following,
+            batch_epoch: if log.is_empty {
+                LeaderEpoch::UNKNOWN
+            } else {
+                log.term
+            },
+            leader_epoch: LeaderEpoch::UNKNOWN,
+            complete_ms: 0,
+        })),
+    }
+}
+
+/// Whether a leader epoch can only be the result of a promotion that has copied a partition with the other one.
+pub(crate) fn is_promoted_above(epoch: LeaderEpoch, other: LeaderEpoch) -> bool {
+    epoch.0 >= other.0.saturating_add(EPOCH_JUMP / 2)
+}
+
+/// What the source's leader reports about a partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SourceFacts {
+    pub(crate) leader_epoch: LeaderEpoch,
+    pub(crate) start: Offset,
+    /// The end of the epoch of our last batch, if we have one.
+    pub(crate) epoch_end: Option<EpochEnd>,
+    /// It has rejected a fetch at our end as out of range.
+    pub(crate) has_rejected_end: bool,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Continuation {
+    FetchFrom(Offset),
+    Wait(&'static str),
+    Stop(MirrorPhase),
+}
+
+/// Whether a log that ends at `end` is a prefix of the source's.
+pub(crate) fn continuation(
+    mark: &MirrorMark,
+    end: Offset,
+    has_open_transaction: bool,
+    source: SourceFacts,
+) -> Continuation {
+    let has_own_records =
+        mark.leader_epoch == LeaderEpoch::UNKNOWN && mark.batch_epoch != LeaderEpoch::UNKNOWN;
+    match source.epoch_end {
+        _ if has_own_records && !is_promoted_above(source.leader_epoch, mark.batch_epoch) => {
+            Continuation::Wait(
+                "it has records of its own, and the source's topic has not been promoted from them",
+            )
+        }
+        Some(it) if it.end_offset < Offset::ZERO && source.leader_epoch >= mark.batch_epoch => {
+            Continuation::Wait(
+                "the source does not know the leader epoch of the last copied record",
+            )
+        }
+        Some(it) if it.end_offset < end || it.epoch < mark.batch_epoch => {
+            Continuation::Stop(MirrorPhase::Diverged)
+        }
+        _ if source.start <= end && source.has_rejected_end => {
+            Continuation::Stop(MirrorPhase::Diverged)
+        }
+        _ if source.start > end && has_open_transaction => {
+            Continuation::Stop(MirrorPhase::Overtaken)
+        }
+        _ => Continuation::FetchFrom(end.max(source.start)),
+    }
+}
+
+/// Whether a link copies a topic config. The others describe the machines of a cluster, not its records.
+pub(crate) fn copies_config(name: &str, has_own_retention: bool) -> bool {
+    const LOCAL: [&str; 8] = [
+        "min.insync.",
+        "remote.",
+        "local.retention.",
+        "leader.replication.",
+        "follower.replication.",
+        "unclean.",
+        "flush.",
+        "ottla.flush",
+    ];
+    let is_local = LOCAL.iter().any(|it| name.starts_with(it))
+        || (has_own_retention && name.starts_with("retention."));
+    !is_local && !is_mirror_config(name)
+}
+
+/// Whether the source's default for a config is copied too, because it decides which records are kept or accepted.
+pub(crate) fn copies_default(name: &str) -> bool {
+    name.starts_with("retention.")
+        || name.ends_with(".compaction.lag.ms")
+        || [
+            "cleanup.policy",
+            "delete.retention.ms",
+            "message.timestamp.type",
+            "max.message.bytes",
+        ]
+        .contains(&name)
+}
+
+/// Whether a group's offset in the source replaces the one here. `copied` is what the link has committed last. An offset that
+/// the group has committed here never moves back.
+pub(crate) fn replaces_offset(
+    source: &CommittedOffset,
+    here: Option<&CommittedOffset>,
+    copied: Option<&CommittedOffset>,
+) -> bool {
+    here.is_none_or(|here| here != source && (source.offset >= here.offset || Some(here) == copied))
+}
+
+#[cfg(test)]
+mod tests {
+    use MirrorPhase::*;
+
+    use super::*;
+
+    fn mark(
+        generation: i32,
+        phase: MirrorPhase,
+        batch_epoch: i32,
+        leader_epoch: i32,
+    ) -> MirrorMark {
+        MirrorMark {
+            generation,
+            phase,
+            batch_epoch: LeaderEpoch(batch_epoch),
+            leader_epoch: LeaderEpoch(leader_epoch),
+            complete_ms: 0,
+        }
+    }
+
+    fn step(
+        (generation, is_mirror): (i32, bool),
+        mark: Option<MirrorMark>,
+        term: i32,
+        has_open_transaction: bool,
+    ) -> Option<PhaseStep> {
+        let config = MirrorConfig {
+            link: String::new(),
+            generation,
+            is_mirror,
+            source_id: None,
+        };
+        next_step(
+            &config,
+            LogFacts {
+                mark,
+                term: LeaderEpoch(term),
+                is_empty: mark.is_none(),
+                has_open_transaction,
+            },
+        )
+    }
+
+    #[test]
+    fn a_promotion_stops_copying_then_raises_the_epoch_then_aborts() {
+        let (following, promoting, promoted) = (
+            mark(1, Following, 5, 7),
+            mark(1, Promoting, 5, 10_007),
+            mark(1, Promoted, 5, 10_007),
+        );
+        assert_eq!(
+            step((1, true), None, 2, false),
+            Some(PhaseStep::Mark(mark(1, Following, -1, -1)))
+        );
+        assert_eq!(step((1, true), Some(following), 2, true), None);
+        assert_eq!(
+            step((1, false), Some(following), 2, true),
+            Some(PhaseStep::Mark(promoting))
+        );
+        assert_eq!(
+            step((1, false), Some(mark(1, Diverged, 5, 7)), 2, true),
+            Some(PhaseStep::Mark(promoting))
+        );
+        assert_eq!(
+            step((1, false), Some(promoting), 3, true),
+            Some(PhaseStep::RaiseEpoch(LeaderEpoch(10_007)))
+        );
+        assert_eq!(
+            step((1, false), Some(promoting), 10_008, true),
+            Some(PhaseStep::Finish(promoted))
+        );
+        assert_eq!(step((1, false), Some(promoted), 10_008, true), None);
+    }
+
+    #[test]
+    fn old_metadata_changes_nothing_and_local_transactions_end_first() {
+        let promoted = Some(mark(1, Promoted, 5, 10_007));
+        assert_eq!(step((1, true), promoted, 10_008, false), None);
+        assert_eq!(
+            step((1, false), Some(mark(2, Following, 5, 7)), 2, false),
+            None
+        );
+        assert_eq!(step((2, true), promoted, 10_008, true), None);
+        assert_eq!(
+            step((2, true), promoted, 10_008, false),
+            Some(PhaseStep::Mark(mark(2, Following, 10_008, -1)))
+        );
+    }
+
+    #[test]
+    fn a_log_continues_only_if_the_source_has_its_records() {
+        use Continuation::*;
+        let source = |leader_epoch, start, (epoch, end)| SourceFacts {
+            leader_epoch: LeaderEpoch(leader_epoch),
+            start: Offset(start),
+            epoch_end: Some(EpochEnd {
+                epoch: LeaderEpoch(epoch),
+                end_offset: Offset(end),
+            }),
+            has_rejected_end: false,
+        };
+        let copy = |source, has_open| {
+            continuation(&mark(1, Following, 5, 6), Offset(100), has_open, source)
+        };
+        assert_eq!(copy(source(7, 0, (5, 100)), true), FetchFrom(Offset(100)));
+        assert_eq!(copy(source(7, 0, (5, 99)), false), Stop(Diverged));
+        assert_eq!(copy(source(7, 0, (4, 250)), false), Stop(Diverged));
+        assert_eq!(copy(source(2, 0, (-1, -1)), false), Stop(Diverged));
+        assert_eq!(
+            copy(
+                SourceFacts {
+                    has_rejected_end: true,
+                    ..source(5, 0, (5, 100))
+                },
+                false
+            ),
+            Stop(Diverged)
+        );
+        assert!(matches!(copy(source(7, 0, (-1, -1)), false), Wait(_)));
+        assert_eq!(
+            copy(source(7, 300, (5, 300)), false),
+            FetchFrom(Offset(300))
+        );
+        assert_eq!(copy(source(7, 300, (5, 300)), true), Stop(Overtaken));
+        let former_source =
+            |source| continuation(&mark(1, Following, 5, -1), Offset(100), false, source);
+        assert!(matches!(former_source(source(9, 0, (4, 20))), Wait(_)));
+        assert_eq!(
+            former_source(source(10_006, 0, (5, 100))),
+            FetchFrom(Offset(100))
+        );
+        assert_eq!(former_source(source(10_006, 0, (5, 80))), Stop(Diverged));
+    }
+
+    #[test]
+    fn only_a_copied_offset_moves_back() {
+        let at = |offset| CommittedOffset::new(Offset(offset));
+        assert!(replaces_offset(&at(5), None, None) && replaces_offset(&at(9), Some(&at(7)), None));
+        assert!(replaces_offset(&at(5), Some(&at(7)), Some(&at(7))));
+        assert!(
+            !replaces_offset(&at(5), Some(&at(7)), Some(&at(4)))
+                && !replaces_offset(&at(5), Some(&at(5)), None)
+        );
+    }
+}

@@ -1,0 +1,64 @@
+//! The topic configs of mirrors.
+
+use ottla_protocol::TopicId;
+use ottla_protocol::links::{MIRROR, MIRROR_SOURCE_ID};
+
+use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};
+use crate::image::Configs;
+
+/// How often the topic has become a mirror, and of which link the last time. The controller sets it, and never removes it.
+pub const MIRROR_HISTORY: &str = "ottla.mirror.history";
+
+pub(super) const LINK: TopicConfigKey = TopicConfigKey {
+    name: MIRROR,
+    kind: ConfigType::String,
+    default: Some(""),
+    validator: ConfigValidator::Any,
+    synonyms: &[],
+    visibility: ConfigVisibility::WhereSet,
+    documentation: "The link that copies this topic from another cluster. Producers cannot write to such a mirror. Use the \
+                    command ottla link to set and remove it.",
+};
+pub(super) const HISTORY: TopicConfigKey = TopicConfigKey {
+    name: MIRROR_HISTORY,
+    visibility: ConfigVisibility::Hidden,
+    documentation: "How often the topic has become a mirror, and its last link.",
+    ..LINK
+};
+pub(super) const SOURCE_ID: TopicConfigKey = TopicConfigKey {
+    name: MIRROR_SOURCE_ID,
+    visibility: ConfigVisibility::Hidden,
+    documentation: "The ID of the topic that a mirror copies.",
+    ..LINK
+};
+
+/// The configs of a topic that is or was a mirror.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct MirrorConfig {
+    pub link: String,
+    /// How often the topic has become a mirror.
+    pub generation: i32,
+    /// It is false once the promotion has been ordered.
+    pub is_mirror: bool,
+    /// It is `None` if the source has no topic IDs.
+    pub source_id: Option<TopicId>,
+}
+
+impl MirrorConfig {
+    pub fn of(configs: &Configs) -> Option<MirrorConfig> {
+        MirrorConfig::read(|name| configs.get(name).map_or("", String::as_str))
+    }
+
+    pub(super) fn read<'a>(text: impl Fn(&'static str) -> &'a str) -> Option<MirrorConfig> {
+        let (generation, link) = text(MIRROR_HISTORY).split_once(' ')?;
+        Some(MirrorConfig {
+            link: link.to_owned(),
+            generation: generation.parse().ok()?,
+            is_mirror: !text(MIRROR).is_empty(),
+            source_id: text(MIRROR_SOURCE_ID)
+                .parse()
+                .ok()
+                .filter(|it: &TopicId| !it.is_zero()),
+        })
+    }
+}

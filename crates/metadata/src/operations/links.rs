@@ -1,0 +1,247 @@
+//! The rules for the configs of links and mirrors.
+
+use ottla_protocol::links::{
+    CLUSTER_ID, LinkSettings, MIRROR, MIRROR_SOURCE_ID, PREFIX, REGISTRY_URL, SERVERS,
+    check_link_name, is_client_setting, is_mirror_config, is_secret,
+};
+use ottla_protocol::{BrokerEpoch, ErrorCode, NodeId, TopicId};
+
+use super::{ConfigAlteration, MetadataError};
+use crate::config::{MIRROR_HISTORY, MirrorConfig};
+use crate::image::{Configs, MetadataImage};
+use crate::record::{LINKS_LEVEL, MetadataRecord, ProducerIdsRecord};
+use crate::topic_name::is_internal;
+
+const LINKS_MAX: usize = 64;
+/// A cluster with a link hands out no producer IDs below this one.
+pub const LINKED_PRODUCER_IDS_MIN: i64 = 1 << 32;
+/// Such clusters begin at one of this many multiples of 2²⁸, all of which leave room for the mark of jobs.
+const PRODUCER_ID_STARTS: u64 = 500_000;
+
+fn invalid(text: impl Into<String>) -> MetadataError {
+    MetadataError::new(ErrorCode::InvalidConfig, text)
+}
+
+fn check_brokers(image: &MetadataImage) -> Result<(), MetadataError> {
+    image.broker_below(LINKS_LEVEL).map_or(Ok(()), |broker| {
+        let text = format!(
+            "broker {} is too old for links and mirrors: upgrade it to a newer Ottla version. If that broker no longer exists, \
+             unregister it",
+            broker.id
+        );
+        Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
+    })
+}
+
+/// Checks the next configs of a link, and completes them. A link is deleted by removing its servers.
+pub(super) fn settle_link(
+    image: &MetadataImage,
+    name: &str,
+    change: &ConfigAlteration,
+    (current, next): (&Configs, &mut Configs),
+) -> Result<(), MetadataError> {
+    check_link_name(name).map_err(invalid)?;
+    let mirror = image.mirrors_of(name).next().map(|it| it.0.name.clone());
+    if !next.contains_key(SERVERS) {
+        if current.is_empty() && !next.is_empty() {
+            return Err(invalid(format!("link {name} does not exist")));
+        }
+        next.clear();
+        return mirror.map_or(Ok(()), |it| {
+            Err(invalid(format!(
+                "link {name} still has mirrors, such as {it}: promote or delete them first"
+            )))
+        });
+    }
+    check_brokers(image)?;
+    let differs = |key: &str| current.get(key) != next.get(key);
+    if let Some(key) = [CLUSTER_ID, PREFIX]
+        .into_iter()
+        .find(|it| differs(it) && mirror.is_some())
+    {
+        return Err(invalid(format!(
+            "{key} cannot be changed while the link has mirrors"
+        )));
+    }
+    // Whoever can change a link must not be able to have its password sent elsewhere.
+    let is_destination = |key: &str| {
+        [SERVERS, REGISTRY_URL].contains(&key) || (is_client_setting(key) && !is_secret(key))
+    };
+    if let ConfigAlteration::Update(changes) = change
+        && changes.keys().any(|it| is_destination(it) && differs(it))
+    {
+        next.retain(|key, _| !is_secret(key) || changes.contains_key(key));
+    }
+    if Some(
+        LinkSettings::parse(next)
+            .map_err(invalid)?
+            .cluster_id
+            .as_str(),
+    ) == image.cluster_id()
+    {
+        return Err(invalid("the source of a link must be another cluster"));
+    } else if current.is_empty() && image.link_configs().count() >= LINKS_MAX {
+        return Err(invalid(format!(
+            "the limit of {LINKS_MAX} links has been reached: delete one first"
+        )));
+    }
+    Ok(())
+}
+
+/// Producers that move between clusters keep their IDs, and two producers with one ID would lose records as duplicates. So
+/// the first link moves the IDs to a place that follows from the cluster's random ID.
+pub(super) fn move_producer_ids(image: &MetadataImage) -> Option<MetadataRecord> {
+    let hash = image.cluster_id()?.bytes().fold(0, |hash, it| {
+        (hash * 257 + u64::from(it)) % PRODUCER_ID_STARTS
+    });
+    let record = ProducerIdsRecord {
+        broker_id: NodeId::NONE,
+        broker_epoch: BrokerEpoch::NONE,
+        next_producer_id: LINKED_PRODUCER_IDS_MIN + ((hash as i64) << 28),
+    };
+    (image.next_producer_id() < LINKED_PRODUCER_IDS_MIN)
+        .then_some(MetadataRecord::ProducerIds(record))
+}
+
+/// A request that replaces all configs of a topic neither makes it a mirror nor promotes it.
+pub(super) fn keep_mirror(current: &Configs, next: &mut Configs) {
+    next.retain(|name, _| !is_mirror_config(name));
+    next.extend(
+        current
+            .iter()
+            .filter(|it| is_mirror_config(it.0))
+            .map(|(name, value)| (name.clone(), value.clone())),
+    );
+}
+
+/// Checks the next configs of a topic, and begins a generation if it becomes a mirror.
+pub(super) fn settle_mirror(
+    image: &MetadataImage,
+    topic: &str,
+    current: &Configs,
+    next: &mut Configs,
+) -> Result<(), MetadataError> {
+    let link_of = |configs: &Configs| configs.get(MIRROR).map(|it| it.trim().to_owned());
+    let keep = |name: &str, next: &mut Configs| match current.get(name) {
+        Some(value) => next.insert(name.to_owned(), value.clone()),
+        None => next.remove(name),
+    };
+    keep(MIRROR_HISTORY, next);
+    let Some(link) = link_of(next).filter(|it| Some(it) != link_of(current).as_ref()) else {
+        keep(MIRROR_SOURCE_ID, next);
+        return Ok(());
+    };
+    check_brokers(image)?;
+    if let Some(other) = link_of(current) {
+        return Err(invalid(format!(
+            "topic {topic} is already a mirror of link {other}"
+        )));
+    } else if is_internal(topic) {
+        return Err(invalid("an internal topic cannot be a mirror"));
+    } else if image.link(&link).is_none() {
+        return Err(invalid(format!(
+            "{MIRROR} must name a link: run `ottla link list` to see all links"
+        )));
+    }
+    let generation = MirrorConfig::of(current).map_or(1, |it| it.generation.saturating_add(1));
+    next.insert(MIRROR_HISTORY.to_owned(), format!("{generation} {link}"));
+    Ok(())
+}
+
+/// The ID of a new topic if it is that of its source, which some clients need in order to move without a restart.
+pub(super) fn mirrored_id(image: &MetadataImage, configs: &Configs) -> Option<TopicId> {
+    let mirror = MirrorConfig::of(configs)?;
+    let has_same_name = image.link(&mirror.link)?.prefix.is_empty();
+    mirror
+        .source_id
+        .filter(|it| has_same_name && image.is_free_topic_id(*it))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::image::ResourceType;
+    use crate::operations::KeyChange;
+    use crate::record::ConfigRecord;
+
+    fn configs(text: &str) -> Configs {
+        text.split_whitespace()
+            .filter_map(|it| it.split_once('='))
+            .map(|(name, value)| (name.into(), value.into()))
+            .collect()
+    }
+
+    const LINK: &str = "bootstrap.servers=a:1 source.cluster.id=c sasl.password=p";
+
+    fn with_link() -> MetadataImage {
+        let mut image = MetadataImage::default();
+        for (name, value) in configs(LINK) {
+            let resource_type = ResourceType::Link.code();
+            image.apply(&MetadataRecord::Config(ConfigRecord {
+                resource_type,
+                resource_name: "dr".into(),
+                name,
+                value: Some(value),
+            }));
+        }
+        image
+    }
+
+    #[test]
+    fn a_password_is_removed_when_its_destination_changes() {
+        for (text, is_kept) in [
+            ("topics=a", true),
+            ("bootstrap.servers=a:1", true),
+            ("bootstrap.servers=b:1 sasl.password=p", true),
+            ("bootstrap.servers=b:1", false),
+            ("security.protocol=SASL_PLAINTEXT", false),
+            ("schemas=true schema.registry.url=http://b", false),
+        ] {
+            let change = ConfigAlteration::Update(
+                configs(text)
+                    .into_iter()
+                    .map(|(name, it)| (name, KeyChange::Set(it)))
+                    .collect(),
+            );
+            let mut next = change
+                .applied_to(&configs(LINK), ResourceType::Link)
+                .unwrap();
+            settle_link(&with_link(), "dr", &change, (&configs(LINK), &mut next)).unwrap();
+            assert_eq!(next.contains_key("sasl.password"), is_kept, "{text}");
+        }
+    }
+
+    #[test]
+    fn each_conversion_begins_a_generation_that_clients_cannot_choose() {
+        let (image, mut current) = (with_link(), Configs::new());
+        for (text, expected) in [
+            ("ottla.mirror.history=7", None),
+            ("ottla.mirror=dr", Some((1, true))),
+            ("ottla.mirror=dr ottla.mirror.history=7", Some((1, true))),
+            ("", Some((1, false))),
+            ("ottla.mirror=dr", Some((2, true))),
+        ] {
+            let mut next = configs(text);
+            settle_mirror(&image, "t", &current, &mut next).unwrap();
+            assert_eq!(
+                MirrorConfig::of(&next).map(|it| (it.generation, it.is_mirror)),
+                expected,
+                "{text}"
+            );
+            current = next;
+        }
+        assert!(settle_mirror(&image, "t", &current, &mut configs("ottla.mirror=")).is_err());
+        assert!(
+            settle_mirror(
+                &image,
+                "t",
+                &Configs::new(),
+                &mut configs("ottla.mirror=other")
+            )
+            .is_err()
+        );
+        let mut replaced = configs("retention.ms=1");
+        keep_mirror(&current, &mut replaced);
+        assert_eq!(MirrorConfig::of(&replaced), MirrorConfig::of(&current));
+    }
+}

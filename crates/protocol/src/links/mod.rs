@@ -1,0 +1,13 @@
+//! What brokers and tools agree on about links.
+//!
+//! A *link* copies topics from another Kafka cluster, its *source*. Each copy is a *mirror*: a read-only topic with the
+//! source's offsets, timestamps and batches. A *promotion* makes a mirror an ordinary topic.
+//!
+//! - `settings`: the configs of a link and of a mirror;
+//! - `status`: what brokers report about them.
+
+mod settings;
+mod status;
+
+pub use settings::*;
+pub use status::*;

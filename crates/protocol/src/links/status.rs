@@ -1,0 +1,117 @@
+//! What brokers report about a link. DescribeConfigs returns it as read-only configs whose values are JSON.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{LeaderEpoch, Offset};
+
+/// Followed by a topic's name: a [`LinkedTopicStatus`].
+pub const TOPIC_STATUS_PREFIX: &str = "status.topic.";
+/// Followed by `TOPIC-PARTITION`: a [`MirrorStatus`]. Each broker describes the partitions that it leads.
+pub const PARTITION_STATUS_PREFIX: &str = "status.partition.";
+/// A [`LinkReport`]. Only the controller has it.
+pub const REPORT: &str = "status.report";
+
+/// A topic that is or was a mirror of the link.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+pub struct LinkedTopicStatus {
+    pub is_mirror: bool,
+    pub partitions: usize,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+pub struct MirrorStatus {
+    pub state: MirrorState,
+    /// Why it is waiting or has stopped.
+    pub reason: Option<String>,
+    /// Only the link can write to the partition, and no transaction of a local producer is open.
+    pub is_read_only: bool,
+    pub leader_epoch: LeaderEpoch,
+    /// The high watermark here. After a promotion, where the copied records end.
+    pub end_offset: Offset,
+    /// The source's high watermark when it last responded.
+    pub source_end_offset: Option<Offset>,
+    /// How long ago that was.
+    pub contact_age_ms: Option<i64>,
+    /// The age of the newest copied record if the source has more, or else 0. It is `None` if the lag is unknown.
+    pub lag_ms: Option<i64>,
+}
+
+impl MirrorStatus {
+    /// The offsets that are still to be copied. It is `None` unless the source is responding.
+    pub fn lag(&self) -> Option<u64> {
+        self.last_known_lag()
+            .filter(|_| self.state == MirrorState::Following)
+    }
+
+    pub fn last_known_lag(&self) -> Option<u64> {
+        Some(
+            self.source_end_offset?
+                .0
+                .saturating_sub(self.end_offset.0)
+                .try_into()
+                .unwrap_or(0),
+        )
+    }
+}
+
+/// Ordered by how much attention each needs.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MirrorState {
+    Promoted,
+    Following,
+    Promoting,
+    Paused,
+    #[default]
+    Starting,
+    /// It continues by itself when the cause is gone.
+    Waiting,
+    /// It needs a failover or a rejoin.
+    Stopped,
+}
+
+impl MirrorState {
+    pub const ALL: [MirrorState; 7] = [
+        MirrorState::Promoted,
+        MirrorState::Following,
+        MirrorState::Promoting,
+        MirrorState::Paused,
+        MirrorState::Starting,
+        MirrorState::Waiting,
+        MirrorState::Stopped,
+    ];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            MirrorState::Promoted => "promoted",
+            MirrorState::Following => "following",
+            MirrorState::Promoting => "promoting",
+            MirrorState::Paused => "paused",
+            MirrorState::Starting => "starting",
+            MirrorState::Waiting => "waiting",
+            MirrorState::Stopped => "stopped",
+        }
+    }
+}
+
+/// The result of the controller's latest round, in which it copies everything but records.
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+pub struct LinkReport {
+    /// The value of the config `request` when the round began.
+    pub request: String,
+    /// Why the source could not be read at all.
+    pub source_error: Option<String>,
+    /// What should have been copied, and was not.
+    pub problems: Vec<String>,
+    /// What the link leaves out on purpose.
+    pub notes: Vec<String>,
+    /// The offsets of groups were read in this round and have been committed here.
+    pub has_copied_offsets: bool,
+    /// Some of the groups that have members in the source.
+    pub active_in_source: Vec<String>,
+    /// Some of the groups whose offsets were not copied because they have members here.
+    pub active_here: Vec<String>,
+}
