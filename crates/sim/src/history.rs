@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use crate::job_history::JobHistory;
+use crate::link_history::LinkHistory;
 use crate::queue_history::QueueEvent;
 use crate::recovery_history::RecoveryHistory;
 use crate::tiering_history::TieringHistory;
@@ -307,6 +308,7 @@ pub struct CompactedReplica {
 pub struct RunHistory {
     pub tiering: TieringHistory,
     pub jobs: JobHistory,
+    pub links: LinkHistory,
     pub recovery: RecoveryHistory,
     /// What clients observed, in order.
     pub events: Vec<HistoryEvent>,

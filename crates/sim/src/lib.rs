@@ -6,7 +6,7 @@
 //!
 //! - [`history`] records what the clients observed, in order, and what the disks contained at the end.
 //! - [`queue_history`], [`tiering_history`], [`recovery_history`] and [`job_history`] do the same for share groups,
-//!   tiered storage, recoveries and jobs.
+//!   tiered storage, recoveries, jobs and links.
 //! - [`oracle`] checks the invariants that a history must satisfy, with one file for each.
 //! - `world` runs the brokers, clients and faults. It is compiled only with `--cfg ottla_sim`.
 //!
@@ -15,6 +15,7 @@
 
 pub mod history;
 pub mod job_history;
+pub mod link_history;
 pub mod oracle;
 pub mod queue_history;
 pub mod recovery_history;

@@ -7,7 +7,8 @@ use std::sync::Mutex;
 
 use super::seeds::{run_one, side_by_side};
 use super::{
-    GROUPS_OPTION, JOBS_OPTION, POWER_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION,
+    GROUPS_OPTION, JOBS_OPTION, LINKS_OPTION, POWER_OPTION, QUEUE_OPTION, RECOVERY_OPTION,
+    TIERED_OPTION,
 };
 use crate::shell::{self, CommandResult};
 
@@ -35,14 +36,18 @@ const OF_RECOVERY: [&str; 6] = [
 /// The faults of the write-ahead log that ordinary runs rarely reach.
 const OF_POWER: [&str; 2] = ["replay-restores-truncated", "wal-damage-ignored"];
 /// The faults of jobs and expected offsets.
-const OF_JOBS: [&str; 7] = [
+const OF_JOBS: [&str; 5] = [
     "position-after-transaction",
     "job-output-visible",
     "pending-records-expire",
-    "cancel-without-leadership",
     "expected-before-duplicate",
     "key-runs-ignored",
-    "runs-survive-truncation",
+];
+/// The faults of links.
+const OF_LINKS: [&str; 3] = [
+    "no-abort-at-promotion",
+    "epochs-not-forgotten",
+    "offsets-copied-at-once",
 ];
 
 /// Plants one fault, or all one after the other, and tries up to `seeds` seeds for each.
@@ -80,6 +85,7 @@ fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &
         _ if OF_RECOVERY.contains(&planted) => &[RECOVERY_OPTION],
         _ if OF_POWER.contains(&planted) => &[POWER_OPTION],
         _ if OF_JOBS.contains(&planted) => &[JOBS_OPTION],
+        _ if OF_LINKS.contains(&planted) => &[LINKS_OPTION],
         _ => options,
     };
     let found = Mutex::new(None);

@@ -2,7 +2,7 @@
 
 use super::{
     acked_never_lost, commits_stay, everything_progresses_after_heal, group_one_owner, hw_monotone,
-    jobs, newest_stays, no_aborted_read, no_duplicate, no_stuck_lso, nothing_damaged,
+    jobs, links, newest_stays, no_aborted_read, no_duplicate, no_stuck_lso, nothing_damaged,
     nothing_invented, nothing_twice, nothing_unseen, offsets_gapless, queue_finished_stays,
     queue_key_order, queue_lock_exclusive, queue_nothing_lost, raft_log_matching, reads_stay,
     recovery, replicas_agree, tiering, txn_atomic,
@@ -58,6 +58,9 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
     ("cancel_holds", jobs::cancel_holds),
     ("retried_then_dead", jobs::retried_then_dead),
     ("expected_offsets_hold", jobs::expected_offsets_hold),
+    ("mirror_is_prefix", links::mirror_is_prefix),
+    ("switchover_loses_nothing", links::switchover_loses_nothing),
+    ("offsets_never_ahead", links::offsets_never_ahead),
     ("no_stuck_lso", no_stuck_lso::check),
     (
         "everything_progresses_after_heal",

@@ -8,6 +8,7 @@ mod group_one_owner;
 mod hw_monotone;
 mod jobs;
 mod judge;
+mod links;
 mod newest_stays;
 mod no_aborted_read;
 mod no_duplicate;

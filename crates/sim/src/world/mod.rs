@@ -9,6 +9,7 @@
 //! - [`workload`]: the clients, each on a host of its own;
 //! - [`nemesis`]: the injected faults and their schedule;
 //! - `recovery`: the runs with copies, moves and recoveries;
+//! - `links`: the runs with two linked clusters;
 //! - [`replicas`]: the logs as the disks have them at the end;
 //! - `group_counts`: how much happened in the consumer or streams group;
 //! - `queue_counts`: the same for the share group;
@@ -18,6 +19,7 @@
 mod broker;
 mod evidence;
 mod group_counts;
+mod links;
 mod nemesis;
 mod queue_counts;
 mod recovery;

@@ -15,7 +15,7 @@ use super::shared::{RunPhase, RunState, partition_name};
 use super::store::SharedStore;
 use super::swarm::RunConfig;
 use super::trace::{self, RunTrace, TraceScope};
-use super::{recovery, replicas, workload};
+use super::{links, recovery, replicas, workload};
 use crate::history::{HistoryEvent, RunHistory};
 use crate::oracle::judge;
 use crate::oracle::replicas_agree::differences_between_replicas;
@@ -82,6 +82,8 @@ pub enum RunFocus {
     Power,
     /// Delayed records, retries and expected offsets alone, in a short run.
     Jobs,
+    /// Two linked clusters, with a failover or switchovers.
+    Links,
 }
 
 /// Simulates a cluster with this seed.
@@ -96,6 +98,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Tiered => RunConfig::with_tiering(seed),
             RunFocus::Queue => RunConfig::with_only_queue(seed),
             RunFocus::Jobs => RunConfig::with_jobs(seed),
+            RunFocus::Links => return links::run(seed),
             RunFocus::Recovery => return recovery::run(seed),
             RunFocus::Power => return recovery::run_power_cuts(seed),
         };

@@ -32,6 +32,7 @@ mod tiered;
 mod topic_creator;
 mod writer;
 
+pub(super) use bank::{EndOutcome, SimTransactionalProducer, TransactionVersion};
 pub(super) use connect::{RETRY_DELAY, client_config};
 pub(super) use groups::{broker_settings, chance, now, random_below, random_duration};
 pub(super) use jobs::WAITING_TOPICS;

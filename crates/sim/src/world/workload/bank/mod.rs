@@ -16,4 +16,4 @@ mod transaction;
 pub(super) use auditor::audit;
 pub(super) use banker::transfer;
 pub(super) use forwarder::forward;
-pub(super) use transaction::{EndOutcome, SimTransactionalProducer, TransactionVersion};
+pub(in crate::world) use transaction::{EndOutcome, SimTransactionalProducer, TransactionVersion};

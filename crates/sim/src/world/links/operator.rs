@@ -1,0 +1,281 @@
+//! The steps of a run. Keep those of a switchover and a failover in step with `ottla link`.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use ottla_client::admin::{AlterConfigOp, ConfigResource, LinkDescription};
+use ottla_protocol::links::{
+    CLUSTER_ID, GROUPS, MIRROR, MIRROR_SOURCE_ID, MirrorState, MirrorStatus, PRIMARY, ROLE,
+    SERVERS, TOPICS,
+};
+use tokio::time::{sleep, timeout};
+
+use super::clients::{self, INPUT, OUTPUT, repeat};
+use super::regions::{Region, Stage};
+use crate::link_history::LinkedLogs;
+use crate::world::broker::CLIENT_PORT;
+use crate::world::workload::random_duration;
+
+const LINK: &str = "link";
+const MIRRORS: [&str; 2] = [INPUT, OUTPUT];
+const SWITCHOVERS: usize = 3;
+/// The time limit for each step, during which faults can go on.
+const STEP_MAX: Duration = Duration::from_secs(90);
+/// The controller copies the offsets of groups about twice in this time.
+const COPYING_MS_MAX: u64 = 12_000;
+
+type Outcome<T = ()> = Result<T, String>;
+
+async fn step<T>(what: &str, work: impl Future<Output = T>) -> Outcome<T> {
+    tracing::info!(what, "Operator");
+    timeout(STEP_MAX, work)
+        .await
+        .map_err(|_| format!("not within {} s: {what}", STEP_MAX.as_secs()))
+}
+
+pub(super) async fn run(stage: Rc<Stage>, fails_over: bool) -> turmoil::Result {
+    step("the topics are created", clients::create_topics()).await?;
+    step("the links are created", async {
+        create_link(Region::West, None).await;
+        create_link(Region::East, Some(PRIMARY)).await;
+        wait_for(Region::West, |it| it.state == MirrorState::Following).await;
+    })
+    .await?;
+    stage.has_faults.set(true);
+    let writers = async {
+        tokio::join!(
+            clients::write(&stage, Region::East),
+            clients::write(&stage, Region::West)
+        )
+    };
+    let incident = async {
+        if fails_over {
+            fail_over(&stage).await.map(Some)
+        } else {
+            switch_over_repeatedly(&stage).await.map(|()| None)
+        }
+    };
+    let failover_offsets = tokio::select! {
+        biased;
+        _ = writers => unreachable!("the writers never stop"),
+        offsets = incident => offsets?,
+    };
+    stage.has_faults.set(false);
+    stage.is_east_lost.set(false);
+    let input = step(
+        "the input is read",
+        read_both(INPUT, failover_offsets.map(|it| it[0])),
+    )
+    .await?;
+    let output = step(
+        "the output is read",
+        read_both(OUTPUT, failover_offsets.map(|it| it[1])),
+    )
+    .await?;
+    let history = &mut stage.history.borrow_mut();
+    (history.input, history.output) = (input, output);
+    Ok(())
+}
+
+/// Runs the transactional application in the east until `work` is done.
+async fn with_application<T>(stage: &Stage, work: impl Future<Output = T>) -> T {
+    tokio::select! {
+        biased;
+        _ = async { tokio::join!(clients::process(), clients::hold_back_output(), clients::watch_positions(stage)) } => unreachable!("the clients never stop"),
+        done = work => done,
+    }
+}
+
+/// Returns where the mirrors ended.
+async fn fail_over(stage: &Stage) -> Outcome<[i64; 2]> {
+    with_application(
+        stage,
+        sleep(Duration::from_secs(3) + random_duration(COPYING_MS_MAX)),
+    )
+    .await;
+    stage.is_east_lost.set(true);
+    sleep(random_duration(1_000)).await;
+    let ends = step("the west is promoted", promote(Region::West)).await?;
+    let is_readable = repeat(Region::West, async |client| {
+        let offset = clients::append(client, OUTPUT, "after the failover").await?;
+        (clients::stable_end(client, OUTPUT).await? > offset).then_some(())
+    });
+    step("a new record can be read with read_committed", is_readable).await?;
+    Ok(ends)
+}
+
+async fn switch_over_repeatedly(stage: &Stage) -> Outcome {
+    let first = async {
+        sleep(random_duration(COPYING_MS_MAX)).await;
+        switch_over(Region::West).await
+    };
+    with_application(stage, first).await?;
+    for standby in [Region::East, Region::West]
+        .into_iter()
+        .cycle()
+        .take(SWITCHOVERS - 1)
+    {
+        sleep(random_duration(2_000)).await;
+        switch_over(standby).await?;
+    }
+    Ok(())
+}
+
+async fn switch_over(standby: Region) -> Outcome {
+    let primary = standby.other();
+    step(
+        "the standby follows",
+        wait_for(standby, |it| it.state == MirrorState::Following),
+    )
+    .await?;
+    let closing = async {
+        alter(
+            primary,
+            ConfigResource::Link(LINK.to_owned()),
+            &[(ROLE, None)],
+        )
+        .await;
+        for topic in MIRRORS {
+            let id = repeat(standby, async |client| {
+                client.admin().describe_topic(topic).await.ok()
+            })
+            .await
+            .id
+            .to_string();
+            alter(
+                primary,
+                ConfigResource::Topic(topic.to_owned()),
+                &[(MIRROR, Some(LINK)), (MIRROR_SOURCE_ID, Some(&id))],
+            )
+            .await;
+        }
+        wait_for(primary, |it| it.is_read_only).await
+    };
+    let ends = step("the primary becomes read-only", closing).await?;
+    let copying =
+        async { while wait_for(standby, |it| it.state == MirrorState::Following).await != ends {} };
+    step("the last records are copied", copying).await?;
+    step("the standby is promoted", promote(standby))
+        .await
+        .map(drop)
+}
+
+async fn create_link(region: Region, role: Option<&str>) {
+    let id = repeat(region.other(), async |client| {
+        client.view().cluster_id.clone()
+    })
+    .await;
+    let servers = Vec::from_iter(
+        region
+            .other()
+            .hosts()
+            .iter()
+            .map(|it| format!("{it}:{CLIENT_PORT}")),
+    )
+    .join(",");
+    // Mirrors get as many replicas as the cluster has brokers then.
+    repeat(region, async |client| {
+        (client.view().brokers.len() == region.hosts().len()).then_some(())
+    })
+    .await;
+    let configs = [
+        (SERVERS, Some(&*servers)),
+        (CLUSTER_ID, Some(&*id)),
+        (TOPICS, Some("*")),
+        (GROUPS, Some("*")),
+        (ROLE, role),
+    ];
+    alter(region, ConfigResource::Link(LINK.to_owned()), &configs).await;
+}
+
+/// Returns where the mirrors ended.
+async fn promote(region: Region) -> [i64; 2] {
+    for topic in MIRRORS {
+        alter(
+            region,
+            ConfigResource::Topic(topic.to_owned()),
+            &[(MIRROR, None)],
+        )
+        .await;
+    }
+    let ends = wait_for(region, |it| it.state == MirrorState::Promoted).await;
+    alter(
+        region,
+        ConfigResource::Link(LINK.to_owned()),
+        &[(ROLE, Some(PRIMARY))],
+    )
+    .await;
+    ends
+}
+
+async fn alter(region: Region, resource: ConfigResource, configs: &[(&str, Option<&str>)]) {
+    let changes = Vec::from_iter(
+        configs
+            .iter()
+            .map(|(name, value)| AlterConfigOp::new(name, *value)),
+    );
+    repeat(region, async |client| {
+        let outcome = client
+            .admin()
+            .alter_configs(&resource, &changes, false)
+            .await;
+        outcome
+            .inspect_err(|error| tracing::info!(%error, "Operator: the change has failed"))
+            .ok()
+    })
+    .await;
+}
+
+/// Waits until both mirrors have such a status, and returns their end offsets.
+async fn wait_for(region: Region, is_met: impl Fn(&MirrorStatus) -> bool) -> [i64; 2] {
+    let end = |link: &LinkDescription, topic| {
+        Some(
+            link.topics
+                .get(topic)?
+                .partitions
+                .first()
+                .filter(|it| is_met(it))?
+                .end_offset
+                .0,
+        )
+    };
+    repeat(region, async |client| {
+        let link = client.admin().describe_link(LINK).await.ok()??;
+        tracing::debug!(?region, topics = ?link.topics, "Operator: the link is described");
+        Some([end(&link, INPUT)?, end(&link, OUTPUT)?])
+    })
+    .await
+}
+
+/// Without a failover, it waits until the logs have the same length.
+async fn read_both(topic: &'static str, failover_offset: Option<i64>) -> LinkedLogs {
+    loop {
+        let (source, epochs) = repeat(Region::East, async |client| {
+            clients::read(client, topic).await
+        })
+        .await;
+        let (mirror, _) = repeat(Region::West, async |client| {
+            clients::read(client, topic).await
+        })
+        .await;
+        let mut logs = LinkedLogs {
+            source,
+            mirror,
+            failover_offset,
+            ..LinkedLogs::default()
+        };
+        for epoch in epochs.into_iter().filter(|_| failover_offset.is_some()) {
+            logs.epoch_ends.insert(
+                epoch,
+                repeat(Region::West, async |client| {
+                    clients::end_of_epoch(client, topic, epoch).await
+                })
+                .await,
+            );
+        }
+        if failover_offset.is_some() || logs.source.len() == logs.mirror.len() {
+            return logs;
+        }
+        sleep(Duration::from_millis(500)).await;
+    }
+}
