@@ -1,10 +1,8 @@
 //! Clients that act as the principals of jobs. A broker handles the requests of one connection in order, so each
 //! transaction borrows a client of its own.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::jobs::JobPrincipal;
 use ottla_client::backoff::Backoff;
 use ottla_client::{Client, ClientConfig};
@@ -20,7 +18,6 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) struct ClientPool {
     relay: Relay,
-    broker: Arc<BrokerContext>,
     /// The one that was used last is at the end.
     idle: Mutex<Vec<(JobPrincipal, Client, Instant)>>,
 }
@@ -28,10 +25,9 @@ pub(crate) struct ClientPool {
 impl ClientPool {
     pub(crate) const IDLE_MAX: Duration = Duration::from_secs(60);
 
-    pub(crate) fn new(relay: Relay, broker: Arc<BrokerContext>) -> ClientPool {
+    pub(crate) fn new(relay: Relay) -> ClientPool {
         ClientPool {
             relay,
-            broker,
             idle: Mutex::default(),
         }
     }
@@ -71,7 +67,6 @@ impl ClientPool {
                     initial: Duration::from_millis(10),
                     max: Duration::from_millis(200),
                 },
-                seed: Some(self.broker.random.lock().next_u64()),
                 ..config
             })
     }

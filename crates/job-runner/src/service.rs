@@ -50,7 +50,7 @@ impl Service for JobService {
 
     fn start(&self, context: ServiceContext) -> StopService {
         let runner = Arc::new(JobRunner {
-            clients: ClientPool::new(context.relay, Arc::clone(&context.broker)),
+            clients: ClientPool::new(context.relay),
             broker: context.broker,
             transactions: Semaphore::new(TRANSACTIONS_MAX),
             metrics: JobMetrics::default(),

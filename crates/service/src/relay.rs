@@ -64,8 +64,10 @@ impl Relay {
     ) -> Client {
         let view = known_brokers(&self.broker);
         let me = view.brokers.get(&self.broker.node_id);
+        let seed = Some(self.broker.random.lock().next_u64());
         let config = change(ClientConfig {
             call_timeout: CALL_TIMEOUT,
+            seed,
             ..ClientConfig::new(me.map(|me| me.address.clone()).into_iter().collect())
         });
         let dialer = UserDialer {

@@ -46,3 +46,10 @@ fn each_incident_of_the_power_workload_ends_well_and_repeats() {
         assert_eq!(once, run(&[seed, "--workload=power"]));
     }
 }
+
+#[test]
+fn a_run_with_links_repeats_too() {
+    let once = run(&["1", "--workload=links"]);
+    assert!(once.contains(": good,"), "{once}");
+    assert_eq!(once, run(&["1", "--workload=links"]));
+}
