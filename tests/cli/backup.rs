@@ -1,22 +1,27 @@
-//! `ottla backup` and `ottla restore`. The backup is of the suite's kind of broker, the restore always onto Ottla.
+//! `ottla backup` and `ottla restore`. The backup is of the suite's kind of broker, and most restores go to Ottla.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ottla_client::{ProducerRecord, TopicPartition};
+use ottla_client::{OffsetSpec, ProducerRecord, TopicPartition};
 use ottla_protocol::Offset;
 use ottla_tests::share_member::{ShareAnswer, ShareMember};
 use ottla_tests::transactional::TestTransactionalProducer;
 use ottla_tests::wait::until;
-use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite, folders};
+use ottla_tests::{
+    BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Requirement, Suite, folders,
+};
 use serde_json::{Value, json};
 
 use crate::cli::authorized_broker::{APPLIED_WITHIN, AuthorizedBroker};
+use crate::cli::link_site::{Site, settings, start, start_kind};
 use crate::cli::records::RecordAccess;
 use crate::cli::run::{
-    expect_usage_error, json_lines, json_of, offline, ottla_at, ottla_line, own_broker,
+    SETTLED_WITHIN, expect_usage_error, json_lines, json_of, offline, ottla_at, ottla_line,
+    own_broker, partitions_of,
 };
+use crate::cli::tiered_topic::{TestTopic, eventually};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite
@@ -25,14 +30,23 @@ pub(crate) fn add(suite: &mut Suite) {
             loaded,
         )
         .case(
-            "groups_go_on_at_the_same_record_where_offsets_have_to_change",
+            "a_log_with_gaps_keeps_its_offsets_unless_it_is_renumbered",
             gaps,
         )
         .case(
             "users_are_restored_with_the_passwords_that_are_given",
             users,
         )
-        .case("a_backup_of_format_1_is_restored", format_1);
+        .case("a_backup_of_format_1_is_restored", format_1)
+        .case(
+            "a_compacted_topic_is_restored_while_its_leader_is_killed",
+            compacted,
+        );
+    suite.standalone_needing(
+        &[Requirement::KafkaTools],
+        "a_restore_into_kafka_renumbers_the_records",
+        into_kafka,
+    );
 }
 
 fn three(kind: BrokerKind) -> ClusterProcesses {
@@ -246,7 +260,29 @@ fn gaps(shared: &BrokerProcess) {
         .expect_text("value \"e\"");
     assert_eq!(dumped.stdout.matches("    offset ").count(), 3, "{dumped}");
 
-    let restored = ottla_line(target, "restore").arg(&file).succeed();
+    let keeping = &own_broker(BrokerKind::Ottla);
+    let restored = ottla_line(keeping, "restore --json").arg(&file).succeed();
+    assert_eq!(json_lines(&restored)[0]["renumbered_partitions"], json!([]));
+    let [old, new] = [source, keeping].map(|it| Site(it.bootstrap()));
+    assert_eq!(new.records("gaps"), old.records("gaps"));
+    assert_eq!(
+        [new.offset_of("early"), new.offset_of("late")],
+        [Some(3), Some(5)]
+    );
+    let again = json_lines(&new.tool("restore --resume --json").arg(&file).succeed()).remove(0);
+    assert_eq!(again["records_already_there"], 3);
+    // The partition begins where it did, and ends after the last marker.
+    assert_eq!(
+        TestTopic::existing(&new.0, "gaps").offset(OffsetSpec::Earliest),
+        2
+    );
+    new.run("produce gaps --value f");
+    new.run("consume gaps --from 9 --exit-at-end")
+        .expect_lines(&["f"]);
+
+    let restored = ottla_line(target, "restore --renumber")
+        .arg(&file)
+        .succeed();
     restored.expect_error_text(omitted);
     restored.expect_error_text(
         "numbered from 0, and group offsets are adjusted to match, in these partitions: gaps-0",
@@ -267,6 +303,76 @@ fn gaps(shared: &BrokerProcess) {
         json_of(target, "group describe workers")[0]["type"],
         "share"
     );
+}
+
+fn compacted(shared: &BrokerProcess) {
+    let (_source, old) = start_kind(shared.kind(), settings());
+    old.run("topic create latest -p 2 -c cleanup.policy=compact -c segment.ms=100 -c min.cleanable.dirty.ratio=0.01");
+    let write = |step| {
+        let lines = (0..6000)
+            .step_by(step)
+            .map(|it| format!("{it}={it:01000}\n"));
+        old.tool("produce latest -k =")
+            .stdin(String::from_iter(lines))
+            .succeed();
+    };
+    [1, 3].into_iter().for_each(write);
+    eventually("the source is compacted", || {
+        (0..2).for_each(|it| _ = old.run(&format!("produce latest --key k --value v -p {it}")));
+        old.values("latest").iter().filter(|it| *it != "v").count() == 6000
+    });
+    let directory = tempfile::tempdir().expect("there is room for a folder");
+    let file = directory.path().join("latest.backup");
+    old.run("config alter topic latest --set min.compaction.lag.ms=1d");
+    old.tool("backup --data").arg(&file).succeed();
+
+    let mut cluster = three(BrokerKind::Ottla);
+    let new = Site(cluster.bootstrap());
+    new.run("quota set --client-id slow --producer-byte-rate 100K");
+    let restore = new.tool("restore -r 3 -X client.id=slow").arg(&file);
+    let mut running = restore
+        .spawn(&directory.path().join("log"))
+        .expect("it starts");
+    eventually("records are written", || !new.records("latest").is_empty());
+    new.expect_error(
+        "produce latest --key k --value early",
+        "the topic is being restored",
+    );
+    let leader = partitions_of(&new.0, "latest")[0]["leader"]
+        .as_u64()
+        .expect("it has one");
+    new.run("quota delete --client-id slow");
+    cluster.brokers()[leader as usize - 1].kill();
+    let status = running.wait(SETTLED_WITHIN * 2);
+    assert!(status.is_some_and(|it| it.success()), "{}", running.log());
+    let numbers = |site: &Site| {
+        Vec::from_iter(
+            site.records("latest")
+                .into_iter()
+                .filter(|it| !it.contains(r#""v""#)),
+        )
+    };
+    assert!(numbers(&new) == numbers(&old));
+    eventually("producers are let in", || {
+        new.tool("produce latest --key k --value late").run().code == Some(0)
+    });
+}
+
+fn into_kafka() {
+    let ((_source, old), (_target, new)) =
+        (start(settings()), start_kind(BrokerKind::Kafka, settings()));
+    old.tool("produce t").stdin("a\nb\nc\n").succeed();
+    old.run("topic trim t --before 2 --yes");
+    let directory = tempfile::tempdir().expect("there is room for a folder");
+    let file = directory.path().join("t.backup");
+    old.tool("backup --data --skip schemas")
+        .arg(&file)
+        .succeed();
+    new.tool("restore")
+        .arg(&file)
+        .succeed()
+        .expect_error_text("renumbered from 0");
+    assert_eq!(new.values("t"), ["c"]);
 }
 
 fn users(shared: &BrokerProcess) {

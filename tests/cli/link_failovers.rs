@@ -24,6 +24,10 @@ pub(crate) fn add(suite: &mut Suite) {
         "link_switches_over_and_back_without_losing_a_record",
         switchovers,
     );
+    suite.standalone(
+        "link_fences_a_primary_whose_promotion_it_has_not_seen",
+        unseen_promotion,
+    );
     suite.standalone("link_opens_the_standby_listener_at_a_promotion", standby);
 }
 
@@ -168,6 +172,21 @@ fn switchovers() {
     );
     west.expect_records_of(&east, "t");
     west.expect_error("produce t --value x", "read-only mirror");
+}
+
+fn unseen_promotion() {
+    let ((_one, east), (mut other, west)) = (start(settings()), start(settings()));
+    east.run("produce t --value one");
+    west.link_to(&east, "");
+    east.link_to(&west, "--primary");
+    east.run("link pause dr");
+    west.run("link switchover dr");
+    other.kill();
+    east.run("link failover dr --yes");
+    east.run("produce t --value two");
+    other.start_again().expect("the broker starts again");
+    west.expect_records_of(&east, "t");
+    west.expect_error("produce t --value split", "read-only mirror");
 }
 
 fn standby() {

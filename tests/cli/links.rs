@@ -4,7 +4,7 @@ use ottla_tests::metrics_page::metric;
 use ottla_tests::{BrokerKind, ClusterProcesses, Requirement, Suite};
 
 use crate::cli::link_site::{Site, settings, start, start_kind};
-use crate::cli::run::{expect_numbers, produce_numbers};
+use crate::cli::run::{expect_numbers, json_lines, produce_numbers};
 use crate::cli::tiered_topic::eventually;
 
 const AUTHORIZER: (&str, &str) = (
@@ -67,6 +67,8 @@ fn migration(kind: BrokerKind) {
     new.wait_until_caught_up();
     new.run(&format!("link verify dr --source {}", old.0))
         .expect_text("equal");
+    let verified = json_lines(&new.run("link verify dr --topic trimmed --json"));
+    assert_eq!(verified[0]["equal"], 300);
     new.run("config describe topic trimmed")
         .expect_text("2592000000");
     new.expect_error("produce paid --value x", "read-only mirror of link dr");

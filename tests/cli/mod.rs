@@ -26,7 +26,8 @@ mod kafka_quorum;
 mod kafka_tool_names;
 mod link_failovers;
 mod link_faults;
-mod link_site;
+mod link_seams;
+pub(crate) mod link_site;
 mod links;
 mod log_dirs;
 mod partitions;
@@ -103,6 +104,7 @@ pub(crate) fn suite() -> Suite {
     links::add(&mut suite);
     link_faults::add(&mut suite);
     link_failovers::add(&mut suite);
+    link_seams::add(&mut suite);
     retries::add(&mut suite);
     job_backups::add(&mut suite);
     suite

@@ -52,7 +52,7 @@ pub(super) fn start(configs: &str) -> (ClusterProcesses, String) {
     (cluster, at)
 }
 
-fn wait_for_witness(at: &str, broker: u32) {
+pub(super) fn wait_for_witness(at: &str, broker: u32) {
     until("the witness votes", SETTLED_WITHIN, || {
         let report = json_lines(&ottla_at(at, "cluster balance --json").run()).pop()?;
         (report["brokers"][broker.to_string()]["witnesses"] == 1).then_some(())

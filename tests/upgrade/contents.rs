@@ -131,16 +131,14 @@ pub(crate) async fn check(client: &Client, times_added: u64) {
     ledger::check(client).await;
 }
 
-/// Panics if anything is missing or wrong after the restore of a backup. A partition whose first
-/// records were deleted or compacted is numbered from 0, and the group's offsets follow it.
+/// Panics if anything is missing or wrong after the restore of a backup.
 pub(crate) async fn check_restored(client: &Client) {
     for topic in TOPICS {
         for partition in 0..topic.partitions {
             topic.check_restored(client, partition).await;
         }
     }
-    let offsets: Vec<i64> = committed(client).await.into_values().collect();
-    assert_eq!(offsets, [17, 17]);
+    assert_eq!(committed(client).await, offsets());
     ledger::check_restored(client).await;
 }
 
@@ -227,7 +225,7 @@ impl TopicContents {
         }
     }
 
-    /// Compares keys and values, but not offsets.
+    /// A compacted partition begins at its first record, if the backup does not have its start.
     async fn check_restored(&self, client: &Client, partition: i32) {
         let name = self.name;
         let mut read = read(client, name, partition, IsolationLevel::ReadUncommitted).await;
@@ -246,6 +244,11 @@ impl TopicContents {
         assert_eq!(count, Ok(self.records - first), "{name}-{partition}");
         for (number, record) in (first..).zip(read) {
             let (key, value) = (self.key(number), self.value(partition, number));
+            assert_eq!(
+                record.offset.0.cast_unsigned(),
+                number,
+                "{name}-{partition}"
+            );
             assert_eq!(record.key.as_deref(), key.as_ref().map(<[u8; 8]>::as_slice));
             assert_eq!(record.value.as_deref(), Some(&*value), "{name} {number}");
         }

@@ -100,6 +100,11 @@ impl TopicSettings {
         self.config.mirror.as_ref()
     }
 
+    /// Whether the topic accepts only the batches of a restore.
+    pub fn is_restoring(&self) -> bool {
+        self.config.is_restoring
+    }
+
     /// `None` if the topic is not a retry topic.
     pub fn retry_policy(&self) -> Option<RetryPolicy> {
         let forwarding = self.forwarding().filter(|it| it.attempts > 0)?;

@@ -51,13 +51,14 @@ pub(crate) fn partitions_of(topic: &str, count: i32) -> impl Iterator<Item = Top
     (0..count).map(move |partition| TopicPartition::new(first.topic.clone(), partition))
 }
 
-/// From the first offset of each partition to its last stable offset.
+/// From the first offset of each partition to its end for this isolation level.
 pub(crate) async fn ranges(
     client: &Client,
     partitions: &[TopicPartition],
+    isolation: IsolationLevel,
 ) -> Result<OffsetRanges, ClientError> {
-    let starts = offsets(client, partitions, OffsetSpec::Earliest, ISOLATION).await?;
-    let ends = offsets(client, partitions, OffsetSpec::Latest, ISOLATION).await?;
+    let starts = offsets(client, partitions, OffsetSpec::Earliest, isolation).await?;
+    let ends = offsets(client, partitions, OffsetSpec::Latest, isolation).await?;
     let both = starts.into_iter().zip(ends.into_values());
     Ok(both
         .map(|((partition, start), end)| (partition, start..end))

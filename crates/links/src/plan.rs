@@ -3,6 +3,7 @@
 use ottla_client::admin::CommittedOffset;
 use ottla_metadata::config::MirrorConfig;
 use ottla_protocol::links::{EPOCH_JUMP, is_mirror_config};
+use ottla_protocol::records::restored::RESTORING;
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_storage::{EpochEnd, MirrorMark, MirrorPhase};
 
@@ -26,7 +27,11 @@ pub(crate) enum PhaseStep {
 /// The next step that brings a log to the phase that its topic's configs ask for.
 pub(crate) fn next_step(config: &MirrorConfig, log: LogFacts) -> Option<PhaseStep> {
     let promoting = |mark: MirrorMark| {
-        let newest = log.term.max(mark.leader_epoch).max(mark.batch_epoch);
+        let mut newest = log.term.max(mark.leader_epoch).max(mark.batch_epoch);
+        // The other side may have been promoted from this log, even if the link has not seen that yet.
+        if mark.generation > 1 && !is_promoted_above(newest, log.term) {
+            newest.0 = newest.0.saturating_add(EPOCH_JUMP);
+        }
         PhaseStep::Mark(MirrorMark {
             phase: MirrorPhase::Promoting,
             leader_epoch: LeaderEpoch(newest.0.saturating_add(EPOCH_JUMP)),
@@ -124,7 +129,7 @@ pub(crate) fn continuation(
 
 /// Whether a link copies a topic config. The others describe the machines of a cluster, not its records.
 pub(crate) fn copies_config(name: &str, has_own_retention: bool) -> bool {
-    const LOCAL: [&str; 8] = [
+    const LOCAL: [&str; 9] = [
         "min.insync.",
         "remote.",
         "local.retention.",
@@ -133,6 +138,7 @@ pub(crate) fn copies_config(name: &str, has_own_retention: bool) -> bool {
         "unclean.",
         "flush.",
         "ottla.flush",
+        RESTORING,
     ];
     let is_local = LOCAL.iter().any(|it| name.starts_with(it))
         || (has_own_retention && name.starts_with("retention."));
@@ -235,6 +241,17 @@ mod tests {
             Some(PhaseStep::Finish(promoted))
         );
         assert_eq!(step((1, false), Some(promoted), 10_008, true), None);
+    }
+
+    #[test]
+    fn a_former_source_gets_above_a_promotion_that_it_has_not_seen() {
+        for (seen, expected) in [(-1, 30_008), (7, 30_008), (20_009, 30_009)] {
+            let following = mark(2, Following, 10_008, seen);
+            assert_eq!(
+                step((2, false), Some(following), 10_008, false),
+                Some(PhaseStep::Mark(mark(2, Promoting, 10_008, expected)))
+            );
+        }
     }
 
     #[test]

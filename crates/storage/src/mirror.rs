@@ -44,7 +44,7 @@ const PHASES: [MirrorPhase; 6] = [
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MirrorMark {
-    /// How often the topic has become a mirror.
+    /// It grows each time that the topic becomes a mirror.
     pub generation: i32,
     pub phase: MirrorPhase,
     /// The leader epoch that the last batch has in the source.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use bytes::Bytes;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::{BrokerId, FetchRequest, ProduceRequest, TopicName};
@@ -170,15 +171,41 @@ impl Admin<'_> {
         self.append_as(None, partition, batch).await
     }
 
+    /// Appends [batches that keep their offsets](ottla_protocol::records::restored) to a topic that is being restored.
+    pub async fn append_restored(
+        &self,
+        partition: &TopicPartition,
+        batches: &[Batch],
+    ) -> Result<(), AppendFailure> {
+        let mut records = Vec::with_capacity(batches.iter().map(Batch::size_bytes).sum());
+        for batch in batches {
+            records.extend_from_slice(&batch.header.encode());
+            records.extend_from_slice(&batch.payload);
+        }
+        self.append_records(None, partition, records.into())
+            .await
+            .map(drop)
+    }
+
     pub(crate) async fn append_as(
         &self,
         transactional_id: Option<&str>,
         partition: &TopicPartition,
         batch: &Batch,
     ) -> Result<Offset, AppendFailure> {
+        self.append_records(transactional_id, partition, batch.to_bytes())
+            .await
+    }
+
+    async fn append_records(
+        &self,
+        transactional_id: Option<&str>,
+        partition: &TopicPartition,
+        records: Bytes,
+    ) -> Result<Offset, AppendFailure> {
         let data = PartitionProduceData::default()
             .with_index(partition.partition)
-            .with_records(Some(batch.to_bytes()));
+            .with_records(Some(records));
         let topic = TopicProduceData::default()
             .with_name(TopicName(str_bytes(&partition.topic)))
             .with_partition_data(vec![data]);
@@ -284,6 +311,7 @@ fn is_rejection(error: &ClientError) -> bool {
         error.code(),
         Some(
             ErrorCode::MessageTooLarge
+                | ErrorCode::OffsetOutOfRange
                 | ErrorCode::RecordListTooLarge
                 | ErrorCode::InvalidRecord
                 | ErrorCode::InvalidTimestamp

@@ -1,12 +1,13 @@
-//! The topic configs of mirrors.
+//! The topic configs of mirrors, and of topics that are being restored.
 
 use ottla_protocol::TopicId;
 use ottla_protocol::links::{MIRROR, MIRROR_SOURCE_ID};
+use ottla_protocol::records::restored::RESTORING;
 
 use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};
 use crate::image::Configs;
 
-/// How often the topic has become a mirror, and of which link the last time. The controller sets it, and never removes it.
+/// The generation of a mirror, and its last link. The controller sets it, and never removes it.
 pub const MIRROR_HISTORY: &str = "ottla.mirror.history";
 
 pub(super) const LINK: TopicConfigKey = TopicConfigKey {
@@ -22,7 +23,7 @@ pub(super) const LINK: TopicConfigKey = TopicConfigKey {
 pub(super) const HISTORY: TopicConfigKey = TopicConfigKey {
     name: MIRROR_HISTORY,
     visibility: ConfigVisibility::Hidden,
-    documentation: "How often the topic has become a mirror, and its last link.",
+    documentation: "The generation of a mirror, and its last link.",
     ..LINK
 };
 pub(super) const SOURCE_ID: TopicConfigKey = TopicConfigKey {
@@ -31,12 +32,20 @@ pub(super) const SOURCE_ID: TopicConfigKey = TopicConfigKey {
     documentation: "The ID of the topic that a mirror copies.",
     ..LINK
 };
+pub(super) const RESTORE: TopicConfigKey = TopicConfigKey {
+    name: RESTORING,
+    kind: ConfigType::Boolean,
+    default: Some("false"),
+    documentation: "Whether the topic accepts only batches that keep their offsets. The command ottla restore sets it while it \
+                    writes the records, and removes it afterwards.",
+    ..LINK
+};
 
 /// The configs of a topic that is or was a mirror.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct MirrorConfig {
     pub link: String,
-    /// How often the topic has become a mirror.
+    /// It grows each time that the topic becomes a mirror. It is 1 only if the topic was created as one.
     pub generation: i32,
     /// It is false once the promotion has been ordered.
     pub is_mirror: bool,

@@ -21,6 +21,8 @@ pub struct TopicConfig {
     pub forwarding: Option<Forwarding>,
     /// `ottla.mirror` and what goes with it.
     pub mirror: Option<super::MirrorConfig>,
+    /// `ottla.restoring`.
+    pub is_restoring: bool,
     /// `file.delete.delay.ms`.
     pub file_delete_delay_ms: i64,
     /// `ottla.flush`.
@@ -169,6 +171,7 @@ impl ConfigValues {
             expected_offsets: self.boolean(EXPECTED_OFFSETS),
             forwarding: self.forwarding(),
             mirror: super::MirrorConfig::read(|name| self.text(name)),
+            is_restoring: self.boolean(super::mirror::RESTORE.name),
             file_delete_delay_ms: self.long("file.delete.delay.ms"),
             flush: self.flush(),
             flush_messages: self.long("flush.messages"),

@@ -295,6 +295,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
     super::mirror::LINK,
     super::mirror::HISTORY,
     super::mirror::SOURCE_ID,
+    super::mirror::RESTORE,
     forwarding::ATTEMPTS,
     forwarding::BACKOFF_MAX,
     forwarding::BACKOFF,

@@ -4,6 +4,7 @@ use ottla_protocol::links::{
     CLUSTER_ID, LinkSettings, MIRROR, MIRROR_SOURCE_ID, PREFIX, REGISTRY_URL, SERVERS,
     check_link_name, is_client_setting, is_mirror_config, is_secret,
 };
+use ottla_protocol::records::restored::RESTORING;
 use ottla_protocol::{BrokerEpoch, ErrorCode, NodeId, TopicId};
 
 use super::{ConfigAlteration, MetadataError};
@@ -127,6 +128,10 @@ pub(super) fn settle_mirror(
         None => next.remove(name),
     };
     keep(MIRROR_HISTORY, next);
+    // An older replica may not be able to read the batches of a restore.
+    if next.contains_key(RESTORING) && !current.contains_key(RESTORING) {
+        check_brokers(image)?;
+    }
     let Some(link) = link_of(next).filter(|it| Some(it) != link_of(current).as_ref()) else {
         keep(MIRROR_SOURCE_ID, next);
         return Ok(());
@@ -143,7 +148,8 @@ pub(super) fn settle_mirror(
             "{MIRROR} must name a link: run `ottla link list` to see all links"
         )));
     }
-    let generation = MirrorConfig::of(current).map_or(1, |it| it.generation.saturating_add(1));
+    let first = if image.topic(topic).is_some() { 2 } else { 1 };
+    let generation = MirrorConfig::of(current).map_or(first, |it| it.generation.saturating_add(1));
     next.insert(MIRROR_HISTORY.to_owned(), format!("{generation} {link}"));
     Ok(())
 }

@@ -9,8 +9,6 @@ pub const LINK_RESOURCE: i8 = 111;
 pub const MIRROR: &str = "ottla.mirror";
 /// The ID of the source topic. It is given when a mirror is created or converted, and is never shown.
 pub const MIRROR_SOURCE_ID: &str = "ottla.mirror.source.id";
-/// This name is reserved for `ottla restore`.
-const RESTORE: &str = "restore";
 /// A promotion raises the leader epoch by this much, so that clients of the source accept the new leader.
 pub const EPOCH_JUMP: i32 = 10_000;
 
@@ -199,11 +197,10 @@ impl LinkSettings {
 /// # Errors
 /// A link cannot have this name.
 pub fn check_link_name(name: &str) -> Result<(), String> {
-    if !name.starts_with(|it: char| it.is_ascii_alphanumeric()) || !is_name(name) || name == RESTORE
-    {
+    if !name.starts_with(|it: char| it.is_ascii_alphanumeric()) || !is_name(name) {
         return Err(format!(
-            "the name of a link must begin with a letter or digit, have at most {NAME_LENGTH_MAX} ASCII letters, digits, dots, \
-             hyphens and underscores, and not be {RESTORE}"
+            "the name of a link must begin with a letter or digit, and have at most {NAME_LENGTH_MAX} ASCII letters, digits, \
+             dots, hyphens and underscores"
         ));
     }
     Ok(())

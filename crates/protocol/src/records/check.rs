@@ -144,7 +144,7 @@ pub fn check(records: Bytes, rules: &CheckRules) -> Result<CheckedBatch, CheckEr
     normalize(batch, codec, &summary, rules).map(CheckedBatch)
 }
 
-fn too_large(batch: &Batch, rules: &CheckRules) -> CheckError {
+pub(super) fn too_large(batch: &Batch, rules: &CheckRules) -> CheckError {
     CheckError::TooLarge {
         size_bytes: batch.size_bytes(),
         limit_bytes: rules.max_message_bytes,
@@ -203,13 +203,15 @@ fn check_header(batch: &Batch) -> Result<(), CheckError> {
 }
 
 /// A summary of the records in a batch.
-struct BatchSummary {
+pub(super) struct BatchSummary {
     max_timestamp: i64,
+    /// The offset delta of the last record, if each is above the one before.
+    pub(super) ascends_to: Option<i32>,
     /// Whether their offset deltas are 0, 1, 2…
     has_sequential_offsets: bool,
 }
 
-fn check_records(
+pub(super) fn check_records(
     batch: &Batch,
     codec: Compression,
     rules: &CheckRules,
@@ -242,6 +244,7 @@ fn scan(
         |error: std::io::Error| CheckError::CorruptRecords(format!("corrupt record: {error}"));
     let mut summary = BatchSummary {
         max_timestamp: -1,
+        ascends_to: Some(-1),
         has_sequential_offsets: true,
     };
     let mut rejected = Vec::new();
@@ -255,6 +258,10 @@ fn scan(
         }
         let record = scan_record(from, length).map_err(broken)?;
         summary.has_sequential_offsets &= record.offset_delta == index;
+        summary.ascends_to = summary
+            .ascends_to
+            .filter(|it| *it < record.offset_delta)
+            .map(|_| record.offset_delta);
         let timestamp = batch
             .header
             .base_timestamp

@@ -11,6 +11,7 @@ use crate::{LeaderEpoch, Offset, ProducerEpoch};
 /// One batch can span 2³¹ offsets, and needs a segment of its own if it does.
 const FILLERS_MAX: i64 = 4096;
 const SPAN_MAX: i64 = i32::MAX as i64;
+pub(super) const HOLE_MAX: i64 = FILLERS_MAX * SPAN_MAX;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CopyError {
@@ -64,7 +65,7 @@ pub fn continue_log(
 /// # Errors
 /// The hole is too large.
 pub fn fill_hole(end: &mut Offset, next: Offset, to: &mut Vec<Batch>) -> Result<(), CopyError> {
-    if next.0.saturating_sub(end.0) > FILLERS_MAX * SPAN_MAX {
+    if next.0.saturating_sub(end.0) > HOLE_MAX {
         return Err(CopyError::TooFar(next));
     }
     while *end < next {
@@ -96,7 +97,7 @@ pub fn fill_hole(end: &mut Offset, next: Offset, to: &mut Vec<Batch>) -> Result<
 }
 
 /// A control batch without a producer would be taken for one of the log's own entries.
-fn is_valid(header: &BatchHeader) -> bool {
+pub(super) fn is_valid(header: &BatchHeader) -> bool {
     let needs_producer = header.attributes.is_control() || header.attributes.is_transactional();
     (0..i64::MAX / 2).contains(&header.base_offset.0)
         && header.last_offset_delta >= 0

@@ -15,6 +15,7 @@ mod header;
 mod lz4_frame;
 mod marker;
 mod record;
+pub mod restored;
 mod retain;
 mod rewrite;
 mod snappy;

@@ -11,6 +11,7 @@ mod mirror;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 pub(super) mod replica_lookup;
+mod restore;
 mod transactional;
 mod validation;
 

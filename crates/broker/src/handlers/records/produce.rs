@@ -38,7 +38,7 @@ use tokio::time::{Instant, timeout_at};
 use super::replica_lookup::{check_leader, replica};
 use super::transactional::{self, AppendTarget, PendingAppend};
 use super::validation::validate_and_propose;
-use super::{commands, hints, mirror};
+use super::{commands, hints, mirror, restore};
 
 /// First version with topic ids.
 const FIRST_WITH_TOPIC_IDS: i16 = 13;
@@ -349,6 +349,15 @@ fn propose(
         call.version() >= FIRST_WITH_ZSTD,
     );
     let log_start_offset = replica.partition.watermarks().log_start_offset;
+    if replica.settings.is_restoring() {
+        let sent = PendingAppend::Proposed(restore::propose(&replica, records, &rules)?);
+        return Ok(ProposedBatch {
+            sent,
+            more_replicas,
+            log_start_offset,
+            conditional: None,
+        });
+    }
     let mut target = AppendTarget {
         call,
         topic,

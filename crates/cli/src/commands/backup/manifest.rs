@@ -47,6 +47,9 @@ pub(in crate::commands) struct BackedUpTopic {
     /// By partition, the number of offsets at its end that an open transaction kept out of the backup.
     #[serde(default)]
     pub(in crate::commands) omitted_offsets: BTreeMap<i32, u64>,
+    /// The start and the end of each partition, in order. Older backups, and those without records, have none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(in crate::commands) offsets: Vec<(i64, i64)>,
 }
 
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]

@@ -13,7 +13,7 @@ use crate::scan::{self, OffsetRanges};
 const TRANSACTION_WAIT_MAX: Duration = Duration::from_secs(2);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Waits briefly for the transactions that are open now, and notes in each topic what they still hold back.
+/// Waits briefly for the transactions that are open now, and notes in each topic its offsets and what they still hold back.
 pub(super) async fn choose(
     client: &Client,
     topics: &mut [BackedUpTopic],
@@ -26,7 +26,7 @@ pub(super) async fn choose(
     let ends = scan::offsets(client, &partitions, OffsetSpec::Latest, isolation).await?;
     let deadline = Instant::now() + TRANSACTION_WAIT_MAX;
     loop {
-        let ranges = scan::ranges(client, &partitions).await?;
+        let ranges = scan::ranges(client, &partitions, IsolationLevel::ReadCommitted).await?;
         let mut omitted: BTreeMap<&str, BTreeMap<i32, u64>> = BTreeMap::new();
         for ((partition, end), range) in ends.iter().zip(ranges.values()) {
             if range.end < *end {
@@ -37,6 +37,8 @@ pub(super) async fn choose(
         if omitted.is_empty() || Instant::now() >= deadline {
             for topic in topics.iter_mut() {
                 topic.omitted_offsets = omitted.remove(topic.name.as_str()).unwrap_or_default();
+                let own = scan::partitions_of(&topic.name, topic.partitions).map(|it| &ranges[&it]);
+                topic.offsets = own.map(|it| (it.start.0, it.end.0)).collect();
             }
             return Ok(ranges);
         }

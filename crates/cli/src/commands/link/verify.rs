@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use ottla_client::limits::RESPONSE_BYTES_MAX;
 use ottla_client::text::quantities::counted;
-use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_client::{Client, IsolationLevel, TopicPartition};
 use ottla_protocol::Offset;
 use ottla_protocol::records::{Batch, Record};
 use serde_json::json;
@@ -182,25 +182,12 @@ async fn ranges(
     count: i32,
 ) -> Result<Vec<Range<Offset>>, CommandError> {
     let partitions = Vec::from_iter(scan::partitions_of(topic, count));
-    let starts = scan::offsets(
-        client,
-        &partitions,
-        OffsetSpec::Earliest,
-        IsolationLevel::ReadUncommitted,
+    Ok(
+        scan::ranges(client, &partitions, IsolationLevel::ReadUncommitted)
+            .await?
+            .into_values()
+            .collect(),
     )
-    .await?;
-    let ends = scan::offsets(
-        client,
-        &partitions,
-        OffsetSpec::Latest,
-        IsolationLevel::ReadUncommitted,
-    )
-    .await?;
-    Ok(starts
-        .into_values()
-        .zip(ends.into_values())
-        .map(|(start, end)| start..end)
-        .collect())
 }
 
 impl Comparison {
@@ -211,7 +198,8 @@ impl Comparison {
         may_have_holes: bool,
         countdown: &mut Countdown,
     ) -> Result<Option<Offset>, CommandError> {
-        let mut done = here.range.start;
+        let start = here.range.start;
+        let mut done = start;
         while let Some(offset) = [here.peek().await?, there.peek().await?]
             .into_iter()
             .flatten()
@@ -221,11 +209,13 @@ impl Comparison {
                 it.batches
                     .pop_front_if(|it| it.header.base_offset == offset)
             });
-            let counts = [&one, &other].map(|it| {
-                it.as_ref()
-                    .filter(|it| !it.header.attributes.is_control())
-                    .map_or(0, |it| it.header.record_count as u64)
-            });
+            let count = |it: &Option<Batch>| match it {
+                Some(it) if it.header.attributes.is_control() => Ok(0),
+                Some(it) if offset < start => records_from(it, start).map(|it| it.len() as u64),
+                Some(it) => Ok(it.header.record_count as u64),
+                None => Ok(0),
+            };
+            let counts = [count(&one)?, count(&other)?];
             let equal = match (&one, &other) {
                 (Some(one), Some(other))
                     if one.header.crc == other.header.crc && one.payload == other.payload =>
@@ -233,7 +223,7 @@ impl Comparison {
                     Some(counts[0])
                 }
                 (Some(one), Some(other)) if may_have_holes => {
-                    common_records(one, other)?.map(|it| it.min(counts[0]))
+                    common_records(one, other, start)?.map(|it| it.min(counts[0]))
                 }
                 _ => may_have_holes.then_some(0),
             };
@@ -243,22 +233,24 @@ impl Comparison {
             self.equal += equal;
             self.compacted += (counts[0] + counts[1]).saturating_sub(2 * equal);
             countdown.add(scan::span(&(done..offset)));
-            done = offset;
+            done = done.max(offset);
         }
         Ok(None)
     }
 }
 
+/// The first batch of a partition can also have records that are deleted.
+fn records_from(batch: &Batch, start: Offset) -> Result<BTreeMap<Offset, Record>, CommandError> {
+    let all = batch
+        .records(RESPONSE_BYTES_MAX)
+        .map_err(CommandError::failed)?;
+    let all: Result<BTreeMap<_, _>, _> = all.map(|it| it.map(|it| (it.offset, it))).collect();
+    Ok(all.map_err(CommandError::failed)?.split_off(&start))
+}
+
 /// How many offsets both batches have; `None` if the records at one of them differ.
-fn common_records(one: &Batch, other: &Batch) -> Result<Option<u64>, CommandError> {
-    let records = |batch: &Batch| -> Result<BTreeMap<Offset, Record>, CommandError> {
-        let all = batch
-            .records(RESPONSE_BYTES_MAX)
-            .map_err(CommandError::failed)?;
-        all.map(|it| it.map(|it| (it.offset, it)).map_err(CommandError::failed))
-            .collect()
-    };
-    let (one, other) = (records(one)?, records(other)?);
+fn common_records(one: &Batch, other: &Batch, start: Offset) -> Result<Option<u64>, CommandError> {
+    let (one, other) = (records_from(one, start)?, records_from(other, start)?);
     let mut common = one
         .iter()
         .filter_map(|(offset, it)| Some((it, other.get(offset)?)));

@@ -8,11 +8,13 @@
 //! - `schemas`: selecting and importing schemas;
 //! - `settings`: the configs of a topic during and after the restore. Pure;
 //! - `topics`: creating topics;
-//! - `records`: producing their records;
+//! - `batches`: writing their records with the offsets that they had;
+//! - `records`: producing their records with new offsets;
 //! - `jobs`: the jobs of waiting topics, and their positions;
 //! - `rest`: groups' offsets, configs, users, quotas and ACLs;
 //! - `report`: the warnings and the result.
 
+mod batches;
 mod contents;
 mod jobs;
 mod plan;

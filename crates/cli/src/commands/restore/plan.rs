@@ -18,7 +18,7 @@ use super::settings::{SettingRules, dynamic_defaults};
 use super::source::RestoreSource;
 use super::target::RestoreProgress;
 use super::topics::PlannedTopic;
-use super::{jobs, records, rest, topics};
+use super::{batches, jobs, records, rest, topics};
 use crate::commands::backup::manifest::BackupManifest;
 use crate::commands::backup::permissions::{NeededResource, denied};
 use crate::failure::CommandError;
@@ -100,7 +100,11 @@ impl RestorePlan {
         }
         jobs::pause_all(client, manifest).await?;
         topics::create(client, &self.topics).await?;
-        records::produce(client, source, &self.contents, &self.progress).await?;
+        if self.contents.keeps_offsets {
+            batches::append(client, source, &self.contents, &self.progress).await?;
+        } else {
+            records::produce(client, source, &self.contents, &self.progress).await?;
+        }
         for group in &manifest.groups {
             rest::group(
                 client,

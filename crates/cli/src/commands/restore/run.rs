@@ -15,7 +15,7 @@ use super::schemas::{self, SchemaImport};
 use super::settings::{SettingRules, dynamic_defaults, target_defaults};
 use super::source::RestoreSource;
 use super::topics::PlannedTopic;
-use super::{report, rest, target};
+use super::{report, rest, target, topics};
 use crate::commands::backup::brokers::ClusterBrokers;
 use crate::commands::backup::file::BackupReader;
 use crate::commands::backup::manifest::{BackupManifest, BackupPart};
@@ -29,10 +29,9 @@ use crate::properties;
 
 /// Restore a whole backup to an empty cluster, or selected topics from a backup to any cluster
 ///
-/// The whole file is checked first. Records keep their partition, order, key, value, headers and timestamp.
-/// They keep their offsets if the log began at 0 and had no gaps; otherwise they are numbered from 0, and group
-/// offsets are translated to point at the same records. Do not start producers or consumers until the restore
-/// is complete.
+/// The whole file is checked first. Records keep their partition, offset, key, value, headers and timestamp.
+/// A cluster other than Ottla numbers them from 0 instead, and group offsets are then translated to point at the
+/// same records. Do not start producers or consumers until the restore is complete.
 ///
 /// Topics keep the retention and cleanup policy that they had in the old cluster. If a limit would delete restored
 /// records at once, the restore warns before it starts. Use --keep-expired to turn such limits off.
@@ -65,6 +64,10 @@ pub(crate) struct RestoreArgs {
     /// Turn off each retention limit that the restored records already exceed
     #[arg(long)]
     keep_expired: bool,
+
+    /// Number the records of each partition from 0, without gaps, and translate the group offsets
+    #[arg(long)]
+    renumber: bool,
 
     /// The URL of any broker's HTTP port, used to reach the schema registry [default: the address that the brokers report]
     #[arg(long, value_name = "URL")]
@@ -157,7 +160,10 @@ impl RestoreArgs {
         if !self.resume {
             target::require_empty(client, &manifest, self.topic.is_empty()).await?;
         }
-        let contents = source.contents(&manifest)?;
+        let keeps_offsets = !self.renumber
+            && manifest.has_data
+            && topics::can_keep_offsets(client, &manifest.topics).await?;
+        let contents = source.contents(&manifest, keeps_offsets)?;
         if manifest.has_data {
             contents.translate(&mut manifest);
         }
@@ -169,6 +175,7 @@ impl RestoreArgs {
             now_ms: SystemClock::default().now_ms(),
             keeps_expired: self.keep_expired,
             is_resumed: self.resume,
+            keeps_offsets,
         };
         let topics = manifest
             .topics

@@ -7,6 +7,7 @@
 
 use ottla_client::admin::{ConfigEntry, ConfigSource};
 use ottla_metadata::config::{TopicConfigDefaults, dynamic_topic_default_setting};
+use ottla_protocol::records::restored::RESTORING;
 
 use super::contents::TopicContents;
 use super::jobs::acts_on_records;
@@ -51,6 +52,7 @@ pub(super) struct SettingRules {
     pub(super) now_ms: i64,
     pub(super) keeps_expired: bool,
     pub(super) is_resumed: bool,
+    pub(super) keeps_offsets: bool,
 }
 
 #[derive(Debug, Default)]
@@ -83,6 +85,7 @@ impl SettingRules {
             configs.retain(|name, value| temporary.get(name) != Some(&*value));
         }
         configs.extend(own.clone());
+        configs.remove(RESTORING);
         let is_tiered = is_true(&configs, "remote.storage.enable");
         let mut preserved = self.source.clone();
         preserved.retain(|name, value| {
@@ -133,6 +136,9 @@ impl SettingRules {
             overrides.insert(name.to_owned(), value.to_owned());
         };
         let batch_bytes = request_bytes_max(contents) as i64;
+        if self.keeps_offsets {
+            set(RESTORING, "true");
+        }
         set("message.timestamp.type", "CreateTime");
         set("message.timestamp.before.max.ms", &i64::MAX.to_string());
         set("message.timestamp.after.max.ms", &i64::MAX.to_string());

@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ottla_protocol::records::Compression;
-
 use super::contents::BackupContents;
 use crate::commands::backup::file::BackupReader;
 use crate::commands::backup::manifest::BackupManifest;
@@ -32,9 +30,10 @@ impl RestoreSource<'_> {
     pub(super) fn contents(
         self,
         manifest: &BackupManifest,
+        keeps_offsets: bool,
     ) -> Result<BackupContents, CommandError> {
         let wanted: BTreeSet<&str> = manifest.topics.iter().map(|it| it.name.as_str()).collect();
-        let mut contents = BackupContents::new(manifest);
+        let mut contents = BackupContents::new(manifest, keeps_offsets);
         let file = self.path.metadata().ok().filter(|it| it.is_file());
         let file = file.ok_or_else(|| {
             CommandError::failed(
@@ -46,13 +45,7 @@ impl RestoreSource<'_> {
         while let Some(scanned) = reader.next_batch()? {
             if wanted.contains(&*scanned.partition.topic) {
                 let records = scanned.records().map_err(|error| reader.damaged(error))?;
-                let compression = scanned.batch.header.attributes.compression();
-                contents.add(
-                    &scanned.partition,
-                    compression.unwrap_or(Compression::None),
-                    scanned.batch.size_bytes(),
-                    &records,
-                );
+                contents.add(&scanned.partition, &scanned.batch.header, &records);
             }
             countdown.set(reader.position);
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
 
 use super::contents::BackupContents;
@@ -20,10 +21,18 @@ use crate::topic_configs::{ConfigValues, read_topics};
 pub(super) struct RestoreProgress {
     /// The topics that exist, with their configs.
     pub(super) topics: BTreeMap<String, ConfigValues>,
-    /// The number of records in each of their partitions.
+    /// The offsets of their partitions.
+    pub(super) ranges: OffsetRanges,
+    /// The number of records that were written to each of those.
     pub(super) records: BTreeMap<TopicPartition, i64>,
     /// How many of those records have been deleted since.
     pub(super) records_deleted: i64,
+}
+
+impl RestoreProgress {
+    pub(super) fn end_of(&self, partition: &TopicPartition) -> i64 {
+        self.ranges.get(partition).map_or(0, |it| it.end.0)
+    }
 }
 
 /// With `is_whole` the cluster may have no topics or groups at all. Otherwise, a topic of the manifest may exist only
@@ -84,7 +93,7 @@ pub(super) async fn progress(
         CommandError::rejected(&[format!(
             "cannot resume the restore: {what}. The topic was not created by this restore or has been modified \
              since. To restore it under another name, use --topic with --as; to skip it, list the other topics \
-             with --topic"
+             with --topic. If the restore began with --renumber or with an older release, add --renumber"
         )])
     };
     let wanted: BTreeSet<&str> = manifest.topics.iter().map(|it| it.name.as_str()).collect();
@@ -105,67 +114,77 @@ pub(super) async fn progress(
         progress.topics.insert(topic.name.clone(), found.configs);
         partitions.extend(scan::partitions_of(&topic.name, topic.partitions));
     }
-    let starts = scan::offsets(
-        client,
-        &partitions,
-        OffsetSpec::Earliest,
-        IsolationLevel::ReadUncommitted,
-    )
-    .await?;
-    let ends = scan::offsets(
-        client,
-        &partitions,
-        OffsetSpec::Latest,
-        IsolationLevel::ReadUncommitted,
-    )
-    .await?;
-    let mut last = OffsetRanges::new();
-    for (partition, end) in ends {
-        let wanted = contents.records_of(&partition);
+    progress.ranges = scan::ranges(client, &partitions, IsolationLevel::ReadUncommitted).await?;
+    for (partition, range) in &progress.ranges {
+        let (end, wanted) = (range.end, contents.end_of(partition));
         if end.0 > wanted {
             return Err(foreign(format!(
-                "{partition} ends at offset {end}, but the backup has only {wanted} records \
-                 for that partition"
+                "{partition} ends at offset {end}, but the backup ends at offset {wanted} there"
             )));
         }
-        last.insert(partition.clone(), (end - 1).max(starts[&partition])..end);
-        progress.records_deleted += starts[&partition].0;
-        progress.records.insert(partition, end.0);
     }
-    let mut unmatched = last_records(client, last).await?;
-    if unmatched.is_empty() {
-        return Ok(progress);
+    let expected = count_written(source, contents, &mut progress)?;
+    let mut tails = progress.ranges.clone();
+    for (partition, last) in &expected {
+        tails
+            .entry(partition.clone())
+            .and_modify(|it| it.start = it.start.max(last.offset));
+    }
+    let summary = |it: &Record| (it.offset, it.timestamp, it.key.clone(), it.value.clone());
+    for (partition, last) in last_records(client, tails).await? {
+        if expected.get(&partition).map(summary) != Some(summary(&last)) {
+            return Err(foreign(format!(
+                "{partition} differs from the backup at offset {}",
+                last.offset
+            )));
+        }
+    }
+    Ok(progress)
+}
+
+/// Counts the records that belong before the end of each partition, and returns the last of them with its offset there.
+fn count_written(
+    source: RestoreSource<'_>,
+    contents: &BackupContents,
+    progress: &mut RestoreProgress,
+) -> Result<BTreeMap<TopicPartition, Record>, CommandError> {
+    let (mut left, mut last) = (progress.ranges.clone(), BTreeMap::new());
+    left.retain(|partition, range| range.end.0 > 0 && contents.records_of(partition) > 0);
+    if left.is_empty() {
+        return Ok(last);
     }
     let mut reader = source.batches()?;
     let mut countdown =
         Countdown::start("comparing", source.path.metadata().map_or(0, |it| it.len()));
-    let mut counts: BTreeMap<TopicPartition, i64> = BTreeMap::new();
-    while !unmatched.is_empty()
+    while !left.is_empty()
         && let Some(scanned) = reader.next_batch()?
     {
         countdown.set(reader.position);
-        let Some(last) = unmatched.get(&scanned.partition) else {
+        let Some(range) = left.get(&scanned.partition).cloned() else {
             continue;
         };
-        let records = scanned.records().map_err(|error| reader.damaged(error))?;
-        let count = counts.entry(scanned.partition.clone()).or_default();
-        if let Some(record) = usize::try_from(last.offset.0 - *count)
-            .ok()
-            .and_then(|index| records.get(index))
-        {
-            if (record.timestamp, &record.key, &record.value)
-                != (last.timestamp, &last.key, &last.value)
-            {
-                return Err(foreign(format!(
-                    "{} differs from the backup at offset {}",
-                    scanned.partition, last.offset
-                )));
+        let count = progress
+            .records
+            .entry(scanned.partition.clone())
+            .or_default();
+        let (mut newest, mut is_past) = (None, false);
+        for mut record in scanned.records().map_err(|error| reader.damaged(error))? {
+            if !contents.keeps_offsets {
+                record.offset = Offset(*count);
             }
-            unmatched.remove(&scanned.partition);
+            is_past = record.offset >= range.end;
+            if !is_past {
+                *count += 1;
+                progress.records_deleted += i64::from(record.offset < range.start);
+                newest = Some(record);
+            }
         }
-        *count += records.len() as i64;
+        if is_past || *count == contents.records_of(&scanned.partition) {
+            left.remove(&scanned.partition);
+        }
+        last.extend(newest.map(|it| (scanned.partition, it)));
     }
-    Ok(progress)
+    Ok(last)
 }
 
 /// Retention may have deleted those of a topic that was complete.

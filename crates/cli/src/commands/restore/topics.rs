@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use ottla_client::admin::{ConfigResource, NewTopic};
 use ottla_client::{Client, ClientError};
+use ottla_protocol::ErrorCode;
 use ottla_protocol::jobs::is_job_config;
+use ottla_protocol::records::restored::RESTORING;
 
 use super::contents::BackupContents;
 use super::settings::{SettingRules, TopicSettings};
@@ -35,9 +37,8 @@ impl PlannedTopic {
         let mut settings = rules.decide(&topic.configs, existing, records);
         let mut needs_records = records.is_some();
         if let Some(existing) = existing {
-            needs_records = scan::partitions_of(&topic.name, topic.partitions).any(|it| {
-                progress.records.get(&it).copied().unwrap_or(0) < contents.records_of(&it)
-            });
+            needs_records = scan::partitions_of(&topic.name, topic.partitions)
+                .any(|it| progress.end_of(&it) < contents.end_of(&it));
             if !needs_records {
                 settings.loading.clone_from(existing);
             }
@@ -49,6 +50,38 @@ impl PlannedTopic {
             settings,
         }
     }
+}
+
+/// Apache Kafka and older releases do not know the config for that. Other errors are reported by [`check`].
+pub(super) async fn can_keep_offsets(
+    client: &Client,
+    topics: &[BackedUpTopic],
+) -> Result<bool, ClientError> {
+    let Some(topic) = topics.first() else {
+        return Ok(false);
+    };
+    let configs = ConfigValues::from([(RESTORING.to_owned(), "true".to_owned())]);
+    let tried = if client.admin().describe_topic(&topic.name).await.is_ok() {
+        alter(client, topic, &ConfigValues::new(), &configs, true).await
+    } else {
+        let new = NewTopic {
+            name: topic.name.clone(),
+            partitions: Some(topic.partitions),
+            replication_factor: Some(topic.replication_factor),
+            assignments: Vec::new(),
+            configs: configs.into_iter().collect(),
+        };
+        client
+            .admin()
+            .create_topics(&[new], true)
+            .await?
+            .into_iter()
+            .try_for_each(|it| it.map(drop))
+    };
+    Ok(!matches!(
+        tried.err().and_then(|it| it.code()),
+        Some(ErrorCode::InvalidConfig | ErrorCode::UnsupportedVersion)
+    ))
 }
 
 /// Returns why the cluster would reject the topics, with their final configs or with those for loading. `defaults`

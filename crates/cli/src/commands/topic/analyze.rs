@@ -55,7 +55,12 @@ impl AnalyzeTopicArgs {
             .partitions
             .len();
         let partitions: Vec<_> = scan::partitions_of(&self.topic, count as i32).collect();
-        let mut ranges = scan::ranges(&client, &partitions).await?;
+        let mut ranges = scan::ranges(
+            &client,
+            &partitions,
+            ottla_client::IsolationLevel::ReadCommitted,
+        )
+        .await?;
         let offsets: Vec<u64> = ranges.values().map(scan::span).collect();
         if !self.all {
             keep_newest(&mut ranges, self.records);
