@@ -33,6 +33,12 @@ enum Measurement {
         #[arg(last = true)]
         options: Vec<String>,
     },
+    /// A link from Apache Kafka, beside MirrorMaker 2: copy or memory
+    Links {
+        /// Options of the program; see `-- --help`
+        #[arg(allow_hyphen_values = true)]
+        options: Vec<String>,
+    },
     /// Delayed records and expected offsets on three brokers: lateness, pending or conditional
     Timers {
         /// Options of the program; see `-- --help`
@@ -53,15 +59,16 @@ pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
         Measurement::Cluster { options } => ("cluster", options),
         Measurement::Floors { options } => ("floors", options),
         Measurement::Instructions { options } => ("instructions", options),
-        Measurement::Timers { options } => {
-            package = "ottla-tests";
-            if std::env::var_os("OTTLA_BIN").is_none() {
-                command.env("OTTLA_BIN", shell::release_program()?);
-            }
-            ("timers", options)
-        }
+        Measurement::Links { options } => ("links", options),
+        Measurement::Timers { options } => ("timers", options),
         Measurement::Versus { options } => ("versus", options),
     };
+    if matches!(program, "links" | "timers") {
+        package = "ottla-tests";
+        if std::env::var_os("OTTLA_BIN").is_none() {
+            command.env("OTTLA_BIN", shell::release_program()?);
+        }
+    }
     shell::run(
         command
             .args(["run", "--release", "--package", package])

@@ -1,11 +1,14 @@
 //! Frameworks with exactly-once semantics, on three brokers that are killed in the meantime: Kafka
 //! Streams with exactly_once_v2, and Kafka Connect with exactly-once sources. Both are unmodified.
 //! The input is known, so the expected output is known to the record. MirrorMaker runs without
-//! faults. The clients of delayed records and expected offsets go through the same kills.
+//! faults. The clients of delayed records and expected offsets go through the same kills. Other
+//! applications move from one cluster to another over a link.
 
 mod broker_kills;
 mod connect;
 mod jobs;
+mod link_clients;
+mod link_streams;
 mod mirror_maker;
 mod read;
 mod streams;
@@ -43,6 +46,25 @@ pub(crate) fn suite() -> Suite {
         &needs,
         "writers_with_expected_offsets_lose_no_update",
         jobs::competing_writers,
+    );
+    suite.standalone_needing(
+        &[Requirement::JavaSuites, Requirement::Program("kcat")],
+        "streams_moves_from_kafka_and_keeps_its_counts",
+        link_streams::run,
+    );
+    suite.standalone_needing(
+        &[
+            Requirement::JavaSuites,
+            Requirement::PythonProgram,
+            Requirement::GoProgram,
+        ],
+        "running_clients_continue_after_a_failover",
+        link_clients::failover,
+    );
+    suite.standalone_needing(
+        &[Requirement::KafkaTools],
+        "switchovers_lose_no_acknowledged_record",
+        link_clients::switchovers,
     );
     suite.standalone("wrong_counts_are_found", streams::wrong_counts_are_found);
     suite

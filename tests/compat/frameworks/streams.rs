@@ -21,18 +21,18 @@ use crate::frameworks::broker_kills::{self, BROKERS, create_topic};
 use crate::frameworks::read::{CommittedPair, committed};
 
 const APPLICATION: &str = "counting";
-const PARTITIONS: i32 = 4;
+pub(super) const PARTITIONS: i32 = 4;
 /// The lines of a short run. Only these are joined, because a join gets slower with each record.
-const PAIRS: u32 = 6_000;
+pub(super) const PAIRS: u32 = 6_000;
 /// The number of lines per step, and the interval of steps.
 const LINES_PER_STEP: u32 = 20;
 const STEP: Duration = Duration::from_millis(100);
 const LINES_PER_SECOND: u32 = 200;
 /// The difference between the timestamps of two lines.
 const LINE_MS: i64 = 20;
-const WINDOW_MS: i64 = 10_000;
+pub(super) const WINDOW_MS: i64 = 10_000;
 const WORDS: [&str; 7] = ["one", "two", "three", "four", "five", "six", "seven"];
-const TOPICS: [&str; 6] = ["lines", "left", "right", "counts", "windows", "joined"];
+pub(super) const TOPICS: [&str; 6] = ["lines", "left", "right", "counts", "windows", "joined"];
 /// How long the application may take to complete the results after all processes have restarted.
 const COMPLETE_WITHIN: Duration = Duration::from_secs(120);
 
@@ -59,6 +59,7 @@ async fn count_and_join(kind: BrokerKind, protocol: &str, seconds: u32) {
             &bootstrap,
             protocol,
             &directory.path().join(number.to_string()),
+            &[],
         )
     };
     let mut instances = [0, 1].map(start);
@@ -93,7 +94,7 @@ async fn count_and_join(kind: BrokerKind, protocol: &str, seconds: u32) {
 
 /// Waits until the lines that exist now are processed, so that the next kills hit an application at
 /// work.
-async fn wait_until_caught_up(client: &Client, instances: &[ChildProcess; 2]) {
+async fn wait_until_caught_up(client: &Client, instances: &[ChildProcess]) {
     let ends = end_offsets(client, "lines", PARTITIONS).await;
     let began = Instant::now();
     loop {
@@ -120,14 +121,14 @@ async fn wait_until_caught_up(client: &Client, instances: &[ChildProcess; 2]) {
     }
 }
 
-fn logs_of(instances: &[ChildProcess; 2]) -> String {
-    instances.each_ref().map(ChildProcess::log).join("\n")
+fn logs_of(instances: &[ChildProcess]) -> String {
+    Vec::from_iter(instances.iter().map(ChildProcess::log)).join("\n")
 }
 
 /// Compares the output with the input. Returns the number of words.
-async fn expect_results(
+pub(super) async fn expect_results(
     client: &Client,
-    instances: &[ChildProcess; 2],
+    instances: &[ChildProcess],
     began_ms: i64,
     lines: u32,
 ) -> usize {
@@ -182,7 +183,7 @@ async fn expect_results(
 /// Describes the state of an application that has stopped making progress: its committed offsets,
 /// the last stable and latest offsets of all partitions, and its group; it also makes the instances
 /// write thread dumps to their logs.
-async fn application_state(client: &Client, instances: &[ChildProcess; 2]) -> String {
+async fn application_state(client: &Client, instances: &[ChildProcess]) -> String {
     let mut lines = Vec::new();
     let admin = client.admin();
     let offsets = admin.group_offsets(APPLICATION).await.unwrap_or_default();
@@ -215,20 +216,26 @@ async fn application_state(client: &Client, instances: &[ChildProcess; 2]) -> St
     lines.join("\n")
 }
 
-fn start_instance(bootstrap: &str, protocol: &str, directory: &Path) -> ChildProcess {
+pub(super) fn start_instance(
+    bootstrap: &str,
+    protocol: &str,
+    directory: &Path,
+    settings: &[String],
+) -> ChildProcess {
     let toolchain = Toolchain::find_with_suites().unwrap_or_else(|reason| panic!("{reason}"));
     let options = ["-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
     let mut command = toolchain.java(toolchain.suites_classpath(), &options, "StreamsJob");
     command
         .args([bootstrap, APPLICATION])
         .arg(directory)
-        .arg(protocol);
+        .arg(protocol)
+        .args(settings);
     let log = directory.with_extension("log");
     ChildProcess::spawn(&mut command, &log)
         .unwrap_or_else(|error| panic!("cannot run java: {error}"))
 }
 
-fn now_ms() -> i64 {
+pub(super) fn now_ms() -> i64 {
     let since = SystemTime::UNIX_EPOCH.elapsed().expect("it is after 1970");
     i64::try_from(since.as_millis()).expect("it is before the year 200 million")
 }
@@ -240,7 +247,7 @@ fn words_of(line: u32) -> impl Iterator<Item = &'static str> {
 }
 
 /// Writes the input, spread over the time in which brokers are killed.
-async fn write_input(client: Client, began_ms: i64, lines: u32) {
+pub(super) async fn write_input(client: Client, began_ms: i64, lines: u32) {
     let producer = Producer::new(&client, ProducerConfig::default());
     let mut sent = Vec::new();
     for line in 0..lines {

@@ -5,6 +5,7 @@
 // case that hangs is ended with status 1 and the place where each goroutine was.
 // "compat member …" is a member of a group: see group_member.go.
 // "compat read HOST:PORT TOPIC COUNT" prints the first values of a topic.
+// "compat move HOST:PORT,… TOPIC" runs through a failover: see moving_client.go.
 // "compat registry list" and "compat registry CASE HOST:PORT URL" are the same as the first two for the
 // cases with a schema registry, which Apache Kafka does not have.
 package main
@@ -15,6 +16,7 @@ import (
 	"runtime/debug"
 	"runtime/pprof"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -39,6 +41,9 @@ func run(arguments []string) int {
 		return 0
 	case len(arguments) == 4 && arguments[0] == "read":
 		printValues(arguments[1], arguments[2], got(strconv.Atoi(arguments[3])))
+		return 0
+	case len(arguments) == 3 && arguments[0] == "move":
+		runThroughFailover(strings.Split(arguments[1], ","), arguments[2])
 		return 0
 	case len(arguments) == 2:
 		return runCase(allCases(), arguments[0], arguments[1])

@@ -19,7 +19,7 @@ import org.apache.kafka.streams.state.BuiltInDslStoreSuppliers;
 /**
  * An application of Kafka Streams with exactly_once_v2, until it is killed.
  *
- * <p>{@code StreamsJob BOOTSTRAP APPLICATION FOLDER PROTOCOL}. Caches are off, so each counted record
+ * <p>{@code StreamsJob BOOTSTRAP APPLICATION FOLDER PROTOCOL [SETTING=VALUE]…}. Caches are off, so each counted record
  * produces one update: duplicates and losses are visible.
  *
  * <p>State stores are in memory, and restored from the brokers. With stores on disk, Streams 4.4.0 itself loses
@@ -60,6 +60,9 @@ public final class StreamsJob {
             settings.put("consumer.heartbeat.interval.ms", 1_000);
         }
         settings.put("producer.transaction.timeout.ms", 20_000);
+        for (String setting : Arrays.copyOfRange(arguments, 4, arguments.length)) {
+            settings.put(setting.split("=", 2)[0], setting.split("=", 2)[1]);
+        }
         KafkaStreams streams = new KafkaStreams(topology(), settings);
         streams.setUncaughtExceptionHandler(failure -> {
             failure.printStackTrace();

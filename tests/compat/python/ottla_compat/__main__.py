@@ -6,6 +6,7 @@ nothing, or with status 1 and prints what was wrong. A case that hangs is ended 
 place where each thread was. What librdkafka logs goes to stderr.
 `python3 -m ottla_compat member …` is a member of a group: see `group_member`.
 `python3 -m ottla_compat jobs …` uses delayed records and expected offsets: see `job_client`.
+`python3 -m ottla_compat move …` runs through a failover: see `moving_client`.
 `python3 -m ottla_compat registry list` and `… registry CASE HOST:PORT URL` are the same as the first two for
 the cases with a schema registry, which Apache Kafka does not have.
 """
@@ -24,6 +25,7 @@ from . import (
     group_cases,
     group_member,
     job_client,
+    moving_client,
     offset_cases,
     producer_cases,
     share_cases,
@@ -50,9 +52,12 @@ CASE_SECONDS_MAX = 60
 
 
 def main(arguments: list[str]) -> int:
+    """Returns the exit status."""
     if arguments[:1] == ["jobs"]:
         return job_client.main(arguments[1:])
-    """Returns the exit status."""
+    if arguments[:1] == ["move"]:
+        moving_client.run(*arguments[1:])
+        return 0
     if arguments[:1] == ["registry"]:
         return registry_main(arguments[1:])
     if arguments == ["list"]:
