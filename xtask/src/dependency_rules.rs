@@ -18,8 +18,9 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("ottla-protocol", &[]),
     ("ottla-statemachine", &["ottla-protocol"]),
     ("ottla-platform", &[]),
-    ("ottla-schema", &[]),
-    ("ottla-security", &["ottla-protocol"]),
+    ("ottla-java-pattern", &[]),
+    ("ottla-schema", &["ottla-java-pattern"]),
+    ("ottla-security", &["ottla-java-pattern", "ottla-protocol"]),
     ("ottla-metadata", &["ottla-statemachine", "ottla-protocol"]),
     (
         "ottla-coordinator",

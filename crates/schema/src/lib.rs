@@ -22,5 +22,7 @@ mod schema;
 mod wire;
 
 pub use conversion::{compact_json, count_json_elements, vet_schema_json};
-pub use schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, Schema, SchemaType};
+pub use schema::{
+    CompatibilityPolicy, InvalidSchema, JsonStyle, Mismatch, ReferencedText, Schema, SchemaType,
+};
 pub use wire::{RecordPart, SchemaName};

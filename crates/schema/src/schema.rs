@@ -23,6 +23,14 @@ pub enum JsonStyle {
     Readable,
 }
 
+/// Which changes of a JSON schema are compatible. The other languages have only one policy.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum CompatibilityPolicy {
+    Strict,
+    /// Assumes that records have only the properties that their schema lists, and that readers ignore others.
+    Lenient,
+}
+
 /// How strictly a schema is read.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum SchemaRules {
@@ -155,6 +163,24 @@ impl Schema {
         in_its_language!(self, schema => schema.normalized_text())
     }
 
+    /// Equal for schemas that a lookup takes for the same one. For Avro, this includes the types that are referred to.
+    pub fn identity(&self, is_normalized: bool) -> String {
+        match (&self.0, is_normalized) {
+            (Language::Avro(schema), _) => schema.identity(),
+            #[cfg(feature = "schemas")]
+            (Language::Protobuf(schema), false) => schema.text_with_maps(),
+            #[cfg(feature = "schemas")]
+            (Language::Json(schema), false) => schema.text(),
+            #[cfg(feature = "schemas")]
+            (_, true) => self.normalized_text(),
+        }
+    }
+
+    /// The names of the fields of the outermost record or object, or of all Protobuf messages that are not nested.
+    pub fn top_level_fields(&self) -> Vec<String> {
+        in_its_language!(self, schema => schema.top_level_fields())
+    }
+
     /// The text in another format of the registry's API, if the language has it: `serialized` for Protobuf, `resolved`
     /// for Avro.
     pub fn formatted_text(&self, format: &str) -> Option<String> {
@@ -168,10 +194,25 @@ impl Schema {
 
     /// Why a reader with this schema cannot read all that was written with `writer`; empty if it can.
     pub fn incompatibilities(&self, writer: &Schema) -> Vec<String> {
+        self.incompatibilities_under(CompatibilityPolicy::Strict, writer)
+    }
+
+    /// The same under either policy.
+    #[cfg_attr(
+        not(feature = "schemas"),
+        expect(unused_variables, reason = "only JSON Schema has policies")
+    )]
+    pub fn incompatibilities_under(
+        &self,
+        policy: CompatibilityPolicy,
+        writer: &Schema,
+    ) -> Vec<String> {
         match (&self.0, &writer.0) {
             (Language::Avro(reader), Language::Avro(writer)) => reader.incompatibilities(writer),
             #[cfg(feature = "schemas")]
-            (Language::Json(reader), Language::Json(writer)) => reader.incompatibilities(writer),
+            (Language::Json(reader), Language::Json(writer)) => {
+                reader.incompatibilities(writer, policy)
+            }
             #[cfg(feature = "schemas")]
             (Language::Protobuf(reader), Language::Protobuf(writer)) => {
                 reader.incompatibilities(writer)

@@ -3,6 +3,7 @@
 
 mod avro;
 mod avro_java;
+mod confluent;
 mod conversion;
 mod json;
 mod protobuf;

@@ -4,7 +4,7 @@ use super::layout::AvroLayout;
 use super::name::shortened;
 use super::parse::AvroParser;
 use super::text::{self, AvroStyle};
-use super::types::{AvroTypeId, AvroTypes};
+use super::types::{AvroKind, AvroTypeId, AvroTypes};
 use super::{check, compare, encode, render};
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, SchemaRules};
 
@@ -73,6 +73,19 @@ impl AvroSchema {
 
     pub(crate) fn resolved_text(&self) -> String {
         text::print(&self.types, self.root, &[], AvroStyle::Plain)
+    }
+
+    pub(crate) fn identity(&self) -> String {
+        text::print(&self.types, self.root, &[], AvroStyle::Normalized)
+    }
+
+    pub(crate) fn top_level_fields(&self) -> Vec<String> {
+        match &self.types[self.root].kind {
+            AvroKind::Record(record) => {
+                record.fields.iter().map(|it| it.name.to_string()).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     pub(crate) fn incompatibilities(&self, writer: &Self) -> Vec<String> {

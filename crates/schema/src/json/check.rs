@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::graph::JsonGraph;
 use super::limits::{
-    EXPLANATION_LEVELS_MAX, EXPLANATION_STEPS_MAX, RECORD_DEPTH_MAX, at_most, depth_of, excerpt,
-    long_excerpt,
+    BACKTRACKS_MAX, EXPLANATION_LEVELS_MAX, EXPLANATION_STEPS_MAX, RECORD_DEPTH_MAX,
+    SQUARED_STRING_BYTES_MAX, at_most, depth_of, excerpt, long_excerpt,
 };
 use super::node::{ANYTHING, JsonNodeId};
 use super::schema::JsonSchema;
@@ -26,6 +26,9 @@ pub(super) fn check(schema: &JsonSchema, payload: &[u8]) -> Result<(), String> {
             "levels of objects and arrays for this schema",
         )?;
     }
+    if schema.has_quadratic_pattern && squared_string_bytes(&record) > SQUARED_STRING_BYTES_MAX {
+        return Err("the strings are too long for a pattern that has look-arounds or backreferences and does not begin with ^".to_owned());
+    }
     if schema.validator.is_valid(&record) {
         return Ok(());
     }
@@ -42,8 +45,28 @@ pub(super) fn check(schema: &JsonSchema, payload: &[u8]) -> Result<(), String> {
                 excerpt(&property.to_string())
             )
         }
+        ValidationErrorKind::BacktrackLimitExceeded { .. } => {
+            format!("the pattern at '#{place}' takes more than {BACKTRACKS_MAX} steps for a value")
+        }
         _ => format!("a value violates the schema rule at '#{place}'"),
     })
+}
+
+fn squared_string_bytes(value: &Value) -> usize {
+    match value {
+        Value::String(text) => text.len().saturating_pow(2),
+        Value::Array(items) => items
+            .iter()
+            .map(squared_string_bytes)
+            .fold(0, usize::saturating_add),
+        Value::Object(entries) => {
+            let each = entries
+                .iter()
+                .flat_map(|(name, it)| [name.len().saturating_pow(2), squared_string_bytes(it)]);
+            each.fold(0, usize::saturating_add)
+        }
+        _ => 0,
+    }
 }
 
 /// Pairs each value with each subschema that may apply to it, as the validator does when it collects the errors of all
@@ -72,10 +95,10 @@ fn rehearse(
     };
     match value {
         Value::Array(items) => (0..).zip(items).try_for_each(|(index, it): (usize, _)| {
-            member(node.tuple.get(index), node.other_items, it)
+            member(node.tuple.get(index), node.later_items(), it)
         }),
         Value::Object(entries) => entries.iter().try_for_each(|(name, it)| {
-            member(node.properties.get(name), node.other_properties, it)
+            member(node.properties.get(name), node.other_properties.node(), it)
         }),
         _ => Some(()),
     }

@@ -1,10 +1,10 @@
-//! Whether a reader allows all that a writer allows, with the error types of Confluent's registry. This file takes
-//! references and combinations apart, until the keywords of one subschema face those of another.
+//! Whether a reader may follow a writer, with the verdicts and the error types of Confluent's registry. This file takes
+//! references and combinations apart, until one [part](super::parts) faces another.
 //!
 //! A pair that is being compared counts as compatible, which ends recursion. If it then is not, all that was concluded
 //! meanwhile is forgotten. `new` is always the reader's, and `old` the writer's.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use jsonschema::Validator;
 
@@ -12,14 +12,21 @@ use super::graph::JsonGraph;
 use super::limits::{
     COMPARISON_DEPTH_MAX, COMPARISON_STEPS_MAX, INCOMPATIBILITIES_MAX, excerpt, long_excerpt,
 };
-use super::node::{ALL_TYPES, ANYTHING, JsonNode, JsonNodeId, JsonTypeBits, NOTHING};
+use super::node::JsonNodeId;
+use super::parts::{JsonPart, JsonTerm};
+use crate::schema::CompatibilityPolicy;
 
 /// A pair takes about as long as so many comparisons of names.
 const STEPS_OF_A_PAIR: usize = 4;
 
-pub(super) fn incompatibilities(reader: &JsonGraph, writer: &JsonGraph) -> Vec<String> {
+pub(super) fn incompatibilities(
+    reader: &JsonGraph,
+    writer: &JsonGraph,
+    policy: CompatibilityPolicy,
+) -> Vec<String> {
     let mut comparison = JsonComparison {
         graphs: [reader, writer],
+        policy,
         is_negated: false,
         path: Vec::new(),
         found: Vec::new(),
@@ -43,23 +50,12 @@ pub(super) fn incompatibilities(reader: &JsonGraph, writer: &JsonGraph) -> Vec<S
     comparison.found
 }
 
-/// A subschema, or one of the parts that a value has to meet for it.
-#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
-enum JsonTerm {
-    Whole(JsonNodeId),
-    /// Its keywords without references and combinations.
-    Own(JsonNodeId),
-    AnyOf(JsonNodeId),
-    /// Compared like `anyOf`, as Confluent does.
-    OneOf(JsonNodeId),
-    Not(JsonNodeId),
-}
-
-/// Whether it is below `not`, the reader's term, the writer's, and the types of values in question.
-type JsonPair = (bool, JsonTerm, JsonTerm, JsonTypeBits);
+/// Whether it is below `not`, the reader's term, and the writer's.
+type JsonPair = (bool, JsonTerm, JsonTerm);
 
 pub(super) struct JsonComparison<'a> {
     graphs: [&'a JsonGraph; 2],
+    policy: CompatibilityPolicy,
     /// Below `not` reader and writer change places.
     is_negated: bool,
     path: Vec<(&'static str, Option<String>)>,
@@ -78,56 +74,6 @@ pub(super) struct JsonComparison<'a> {
     depth: usize,
 }
 
-impl JsonTerm {
-    fn parts(graph: &JsonGraph, id: JsonNodeId) -> Vec<JsonTerm> {
-        let node = &graph.nodes[id];
-        let has_own = node.excluded_types | node.restricted_types() != 0 || node.values.is_some();
-        let own = has_own.then_some(JsonTerm::Own(id));
-        let wholes = node
-            .targets
-            .iter()
-            .chain(&node.all_of)
-            .map(|it| JsonTerm::Whole(*it));
-        let any_of = node.any_of.first().map(|_| JsonTerm::AnyOf(id));
-        let one_of = node.one_of.first().map(|_| JsonTerm::OneOf(id));
-        own.into_iter()
-            .chain(wholes)
-            .chain(any_of)
-            .chain(one_of)
-            .chain(node.not.map(JsonTerm::Not))
-            .collect()
-    }
-
-    /// A whole of one part is that part. It ends, since circles were rejected.
-    fn simplest(self, graph: &JsonGraph) -> (JsonTerm, Vec<JsonTerm>) {
-        let JsonTerm::Whole(id) = self else {
-            return (self, Vec::new());
-        };
-        let parts = JsonTerm::parts(graph, id);
-        match parts[..] {
-            [] => (JsonTerm::Own(ANYTHING), parts),
-            [only] => only.simplest(graph),
-            _ => (self, parts),
-        }
-    }
-
-    fn alternatives(self, graph: &JsonGraph) -> Option<(&'static str, &[JsonNodeId])> {
-        match self {
-            JsonTerm::AnyOf(id) => Some(("anyOf", &graph.nodes[id].any_of)),
-            JsonTerm::OneOf(id) => Some(("oneOf", &graph.nodes[id].one_of)),
-            _ => None,
-        }
-    }
-
-    /// As far as its own keywords tell.
-    fn node(self, graph: &JsonGraph) -> &JsonNode {
-        match self {
-            JsonTerm::Whole(id) | JsonTerm::Own(id) => &graph.nodes[id],
-            _ => &graph.nodes[ANYTHING],
-        }
-    }
-}
-
 impl<'a> JsonComparison<'a> {
     pub(super) fn reader(&self) -> &'a JsonGraph {
         self.graphs[usize::from(self.is_negated)]
@@ -137,8 +83,11 @@ impl<'a> JsonComparison<'a> {
         self.graphs[usize::from(!self.is_negated)]
     }
 
-    pub(super) fn writer_allows_anything(&self, id: JsonNodeId) -> bool {
-        JsonTerm::Whole(id).simplest(self.writer()).0 == JsonTerm::Own(ANYTHING)
+    /// Reports a change that the lenient policy allows.
+    pub(super) fn report_if_strict(&mut self, error_type: &str, what: &str, why: &str) {
+        if self.policy == CompatibilityPolicy::Strict {
+            self.report(error_type, what, why);
+        }
     }
 
     /// Whether it is worth going on.
@@ -197,24 +146,22 @@ impl<'a> JsonComparison<'a> {
     }
 
     pub(super) fn nodes(&mut self, new: JsonNodeId, old: JsonNodeId) {
-        if new != ANYTHING && old != NOTHING {
-            self.terms(JsonTerm::Whole(new), JsonTerm::Whole(old), ALL_TYPES);
-        }
+        self.terms(JsonTerm::whole(new), JsonTerm::whole(old));
     }
 
-    fn terms(&mut self, new: JsonTerm, old: JsonTerm, types: JsonTypeBits) {
+    fn terms(&mut self, new: JsonTerm, old: JsonTerm) {
         if self.depth > COMPARISON_DEPTH_MAX {
             self.steps = usize::MAX;
         }
         if !self.spend(STEPS_OF_A_PAIR) {
             return;
         }
-        let (new, new_parts) = new.simplest(self.reader());
-        let (old, old_parts) = old.simplest(self.writer());
-        self.spend(new_parts.len() + old_parts.len());
-        let types = written_types(old.node(self.writer()), types);
-        let pair = (self.is_negated, new, old, types);
-        if types == 0 || new == JsonTerm::Own(ANYTHING) || self.compatible.contains(&pair) {
+        let (new, old) = (new.simplest(self.reader()), old.simplest(self.writer()));
+        let pair = (self.is_negated, new, old);
+        if new.part == JsonPart::Anything
+            || old.part == JsonPart::Nothing
+            || self.compatible.contains(&pair)
+        {
             return;
         }
         if self
@@ -229,13 +176,7 @@ impl<'a> JsonComparison<'a> {
         self.compatible.insert(pair);
         self.concluded.push(pair);
         self.depth += 1;
-        if new_parts.is_empty() {
-            self.take_apart(new, old, &old_parts, types)
-        } else {
-            new_parts
-                .into_iter()
-                .for_each(|part| self.terms(part, old, types))
-        }
+        self.take_apart(new, old);
         self.depth -= 1;
         if self.failures > failures {
             for pair in self.concluded.drain(concluded..) {
@@ -245,113 +186,116 @@ impl<'a> JsonComparison<'a> {
         }
     }
 
-    fn take_apart(
-        &mut self,
-        new: JsonTerm,
-        old: JsonTerm,
-        old_parts: &[JsonTerm],
-        types: JsonTypeBits,
-    ) {
-        let new_alternatives = new.alternatives(self.reader());
-        if let Some((keyword, alternatives)) = old.alternatives(self.writer()) {
-            for (index, &alternative) in alternatives.iter().enumerate() {
-                let alternative = JsonTerm::Whole(alternative);
-                // Most alternatives keep their place, and then need no search.
-                let same_place = new_alternatives.and_then(|(_, all)| all.get(index));
-                if !same_place.is_some_and(|new| {
-                    self.trial(|it| it.terms(JsonTerm::Whole(*new), alternative, types))
-                }) {
-                    self.at(keyword, Some(&index.to_string()), |it| {
-                        it.terms(new, alternative, types)
-                    });
-                }
-                if !self.spend(1) {
-                    break;
-                }
-            }
-        } else if old_parts
-            .iter()
-            .any(|part| self.trial(|it| it.terms(new, *part, types)))
-        {
-            // One part of the writer's is already narrow enough.
-        } else if let Some((_, alternatives)) = new_alternatives {
-            self.find_alternative(alternatives, old, types);
-        } else if let JsonTerm::Not(negated) = new {
-            self.at("not", None, |it| it.negation(negated, old, types));
-        } else if let [only_own @ JsonTerm::Own(_), ..] = old_parts
-            && !old_parts.iter().any(|it| matches!(it, JsonTerm::Whole(_)))
-        {
-            self.terms(new, *only_own, types);
-        } else if !old_parts.is_empty() {
-            let why = "may reject the writer's data, because no subschema of the writer's schema is at \
-                 least as strict as the reader's schema";
-            self.report(
-                "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
-                "The combined schema",
-                why,
-            );
-        } else {
-            self.keywords(new.node(self.reader()), old.node(self.writer()), types);
-        }
+    fn fits(&mut self, new: JsonTerm, old: JsonTerm) -> bool {
+        self.trial(|it| it.terms(new, old))
     }
 
-    /// Each type may have another one.
-    fn find_alternative(
-        &mut self,
-        alternatives: &[JsonNodeId],
-        old: JsonTerm,
-        types: JsonTypeBits,
-    ) {
-        let reader = self.reader();
-        for single in (0..7).map(|bit| 1 << bit).filter(|it| types & it != 0) {
-            if !self.spend(alternatives.len()) {
-                return;
+    fn take_apart(&mut self, new: JsonTerm, old: JsonTerm) {
+        let (reader, writer) = (
+            &self.reader().nodes[new.node],
+            &self.writer().nodes[old.node],
+        );
+        let (ours, theirs) = (new.members(self.reader()), old.members(self.writer()));
+        if !self.spend(ours.iter().chain(&theirs).map(|it| it.1.len()).sum()) {
+            return;
+        }
+        let fits = match (ours, theirs, new.part, old.part) {
+            (Some(ours), Some(theirs), ..) => return self.combinations(ours, theirs),
+            (Some((kind, all)), None, ..) => {
+                (kind != JsonPart::AllOf || all.len() == 1)
+                    && all.iter().any(|it| self.fits(*it, old))
             }
-            let all = alternatives.iter().map(|it| JsonTerm::Whole(*it));
-            if all
-                .clone()
-                .any(|new| self.trial(|it| it.terms(new, old, single)))
+            (None, Some((kind, all)), ..) => {
+                (kind == JsonPart::AllOf || all.len() == 1)
+                    && all.iter().any(|it| self.fits(new, *it))
+            }
+            (.., JsonPart::Type(ours), JsonPart::Type(theirs))
+                if ours.family() == theirs.family() =>
             {
-                continue;
+                return self.keywords((reader, ours), (writer, theirs));
             }
-            let mut of_type =
-                all.filter(|it| it.simplest(reader).0.node(reader).types() & single != 0);
-            match (of_type.next(), of_type.next()) {
-                (None, _) => self.report(
-                    "SUM_TYPE_NARROWED",
-                    "A type",
-                    "is not among the alternatives in the reader's schema",
-                ),
-                (Some(first), second) => {
-                    let why = "matches none of the alternatives in the reader's schema";
-                    self.report(
-                        "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
-                        "The writer's subschema",
-                        why,
-                    );
-                    if second.is_none() {
-                        self.terms(first, old, single);
-                    }
-                }
+            (.., JsonPart::Enum, JsonPart::Enum) => return self.values(reader, writer),
+            (.., JsonPart::Const, JsonPart::Const) => return self.constants(reader, writer),
+            (.., JsonPart::Not, JsonPart::Not) => {
+                return self.at("not", None, |it| it.negations(reader.not.zip(writer.not)));
             }
-            return;
+            (.., ours, theirs) => ours == theirs,
+        };
+        if !(fits || reader.is_bytes && writer.is_bytes) {
+            self.report(
+                "TYPE_CHANGED",
+                "The type",
+                "is different in the reader's schema",
+            );
         }
     }
 
-    fn negation(&mut self, negated: JsonNodeId, old: JsonTerm, types: JsonTypeBits) {
-        let reader = self.reader();
-        if JsonTerm::Whole(negated)
-            .simplest(reader)
-            .0
-            .node(reader)
-            .types()
-            & types
-            == 0
-        {
-            return;
+    fn combinations(
+        &mut self,
+        (kind, new): (JsonPart, Vec<JsonTerm>),
+        (old_kind, old): (JsonPart, Vec<JsonTerm>),
+    ) {
+        let may_change = kind == JsonPart::AnyOf
+            || (old.len() == 1 && (new.len() == 1 || kind == JsonPart::OneOf))
+            || (new.len() == 1 && old_kind == JsonPart::AllOf);
+        if kind != old_kind && !may_change {
+            return self.report(
+                "COMBINED_TYPE_CHANGED",
+                "The combination of subschemas",
+                "is of another kind in the reader's schema",
+            );
+        } else if new.len() > old.len() && kind == JsonPart::AllOf {
+            self.report(
+                "PRODUCT_TYPE_EXTENDED",
+                "The subschema",
+                "has more conditions in the reader's schema",
+            );
+        } else if new.len() < old.len() && old_kind != JsonPart::AllOf {
+            self.report(
+                "SUM_TYPE_NARROWED",
+                "The subschema",
+                "has fewer alternatives in the reader's schema",
+            );
         }
+        if self.count_matches(&new, &old) < new.len().min(old.len()) {
+            let why = "has a subschema that is incompatible with all those of the other schema";
+            self.report("COMBINED_TYPE_SUBSCHEMAS_CHANGED", "The combination", why);
+        }
+    }
+
+    /// The largest number of compatible pairs in which no term occurs twice.
+    fn count_matches(&mut self, new: &[JsonTerm], old: &[JsonTerm]) -> usize {
+        // For each of the reader's terms, the writer's that it is paired with.
+        let mut partners: Vec<Option<usize>> = vec![None; new.len()];
+        for start in 0..old.len() {
+            // For each of the reader's terms that was reached: who wants it, and which one that one would give up.
+            let (mut wanted, mut pending) = (BTreeMap::new(), VecDeque::from([(start, None)]));
+            'search: while let Some((theirs, given_up)) = pending.pop_front() {
+                // Most terms keep their place.
+                for ours in (0..new.len()).map(|it| (theirs + it) % new.len()) {
+                    if !self.spend(1) {
+                        return 0;
+                    } else if wanted.contains_key(&ours) || !self.fits(new[ours], old[theirs]) {
+                        continue;
+                    }
+                    wanted.insert(ours, (theirs, given_up));
+                    if let Some(partner) = partners[ours] {
+                        pending.push_back((partner, Some(ours)));
+                        continue;
+                    }
+                    for ours in std::iter::successors(Some(ours), |it| wanted[it].1) {
+                        partners[ours] = Some(wanted[&ours].0);
+                    }
+                    break 'search;
+                }
+            }
+        }
+        partners.iter().flatten().count()
+    }
+
+    fn negations(&mut self, negated: Option<(JsonNodeId, JsonNodeId)>) {
         self.is_negated = !self.is_negated;
-        let is_covered = matches!(old, JsonTerm::Not(old) if self.covers(old, negated));
+        let is_covered = negated.is_none_or(|(new, old)| self.covers(old, new));
         self.is_negated = !self.is_negated;
         if !is_covered {
             self.report(
@@ -360,13 +304,5 @@ impl<'a> JsonComparison<'a> {
                 "excludes values that the writer allows",
             );
         }
-    }
-}
-
-/// As in Confluent's registry, a writer that has `properties` and no `type` is taken to write objects, and so on.
-fn written_types(old: &JsonNode, types: JsonTypeBits) -> JsonTypeBits {
-    match types & old.types() {
-        ALL_TYPES if old.restricted_types() != 0 => old.restricted_types(),
-        types => types,
     }
 }

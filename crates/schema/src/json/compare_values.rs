@@ -5,58 +5,60 @@ use std::cmp::Ordering::{self, Greater, Less};
 use serde_json::Number;
 
 use super::compare::JsonComparison;
-use super::node::{ARRAY, INTEGER, JsonNode, JsonTypeBits, NUMBER, OBJECT, STRING, order, whole};
+use super::node::{JsonNode, order, whole};
+use super::parts::JsonType;
 
-/// The keyword, how its error types begin, the types that it restricts, and in which direction it narrows them.
-const BOUNDS: [(&str, &str, JsonTypeBits, Ordering); 10] = [
-    ("maximum", "MAXIMUM", NUMBER, Less),
-    ("minimum", "MINIMUM", NUMBER, Greater),
-    ("exclusiveMaximum", "EXCLUSIVE_MAXIMUM", NUMBER, Less),
-    ("exclusiveMinimum", "EXCLUSIVE_MINIMUM", NUMBER, Greater),
-    ("maxLength", "MAX_LENGTH", STRING, Less),
-    ("minLength", "MIN_LENGTH", STRING, Greater),
-    ("maxItems", "MAX_ITEMS", ARRAY, Less),
-    ("minItems", "MIN_ITEMS", ARRAY, Greater),
-    ("maxProperties", "MAX_PROPERTIES", OBJECT, Less),
-    ("minProperties", "MIN_PROPERTIES", OBJECT, Greater),
+/// The keyword, how its error types begin, the type that it restricts, and in which direction it narrows them.
+const BOUNDS: [(&str, &str, JsonType, Ordering); 12] = [
+    ("maximum", "MAXIMUM", JsonType::Number, Less),
+    ("minimum", "MINIMUM", JsonType::Number, Greater),
+    (
+        "exclusiveMaximum",
+        "EXCLUSIVE_MAXIMUM",
+        JsonType::Number,
+        Less,
+    ),
+    (
+        "exclusiveMinimum",
+        "EXCLUSIVE_MINIMUM",
+        JsonType::Number,
+        Greater,
+    ),
+    ("maxLength", "MAX_LENGTH", JsonType::String, Less),
+    ("minLength", "MIN_LENGTH", JsonType::String, Greater),
+    ("maxItems", "MAX_ITEMS", JsonType::Array, Less),
+    ("minItems", "MIN_ITEMS", JsonType::Array, Greater),
+    ("maxContains", "MAX_CONTAINS", JsonType::Array, Less),
+    ("minContains", "MIN_CONTAINS", JsonType::Array, Greater),
+    ("maxProperties", "MAX_PROPERTIES", JsonType::Object, Less),
+    ("minProperties", "MIN_PROPERTIES", JsonType::Object, Greater),
 ];
 pub(super) const ONLY_THE_READERS: &str = "is only in the reader's schema";
-const STRICTER: &str = "is stricter in the reader's schema";
+const DIFFERENT: &str = "is different in the reader's schema";
+pub(super) const STRICTER: &str = "is stricter in the reader's schema";
 
 impl<'a> JsonComparison<'a> {
-    /// `types` are those that the writer may write here.
-    pub(super) fn keywords(&mut self, new: &'a JsonNode, old: &'a JsonNode, types: JsonTypeBits) {
-        let shared = types & new.types();
-        if shared == 0 {
-            return self.report(
-                "TYPE_CHANGED",
-                "The type",
-                "is different in the reader's schema",
-            );
-        }
-        let values_fit = self.values(new, old);
-        if shared != types && values_fit {
+    /// Both types are of one family.
+    pub(super) fn keywords(
+        &mut self,
+        (new, ours): (&'a JsonNode, JsonType),
+        (old, theirs): (&'a JsonNode, JsonType),
+    ) {
+        if (ours, theirs) == (JsonType::Integer, JsonType::Number) {
             self.report("TYPE_NARROWED", "The type", STRICTER);
         }
-        self.bounds(new, old, shared);
-        if shared & NUMBER != 0 {
-            self.multiples(new, old, shared);
-        }
-        if shared & STRING != 0 && new.pattern.is_some() && new.pattern != old.pattern {
-            match old.pattern {
-                None => self.keyword("pattern", "PATTERN_ADDED", ONLY_THE_READERS),
-                Some(_) => self.keyword(
-                    "pattern",
-                    "PATTERN_CHANGED",
-                    "is different in the reader's schema",
-                ),
+        self.bounds(new, old, ours.family());
+        match (ours.family(), &new.pattern, &old.pattern) {
+            (JsonType::Number, ..) => self.multiples(new, old),
+            (JsonType::Object, ..) => self.objects(new, old),
+            (JsonType::Array, ..) => self.arrays(new, old),
+            (JsonType::String, Some(_), None) => {
+                self.keyword("pattern", "PATTERN_ADDED", ONLY_THE_READERS)
             }
-        }
-        if shared & OBJECT != 0 {
-            self.objects(new, old);
-        }
-        if shared & ARRAY != 0 {
-            self.arrays(new, old);
+            (JsonType::String, Some(ours), Some(theirs)) if ours != theirs => {
+                self.keyword("pattern", "PATTERN_CHANGED", DIFFERENT)
+            }
+            _ => {}
         }
     }
 
@@ -66,61 +68,46 @@ impl<'a> JsonComparison<'a> {
         });
     }
 
-    fn values(&mut self, new: &JsonNode, old: &JsonNode) -> bool {
-        let Some(values) = &new.values else {
-            return true;
-        };
-        let error_type = match &old.values {
-            Some(written) if !self.spend(written.len()) || written.is_subset(values) => {
-                return true;
-            }
-            Some(written) if !values.is_subset(written) => "ENUM_ARRAY_CHANGED",
-            _ => "ENUM_ARRAY_NARROWED",
-        };
-        self.keyword(
-            "enum",
-            error_type,
-            "is missing values that the writer's schema allows",
-        );
-        false
+    pub(super) fn values(&mut self, new: &JsonNode, old: &JsonNode) {
+        if self.spend(old.values.len()) && !old.values.is_subset(&new.values) {
+            let change = if new.values.is_subset(&old.values) {
+                "NARROWED"
+            } else {
+                "CHANGED"
+            };
+            self.keyword(
+                "enum",
+                &format!("ENUM_ARRAY_{change}"),
+                "is missing values that the writer's schema allows",
+            );
+        }
     }
 
-    fn bounds(&mut self, new: &JsonNode, old: &JsonNode, types: JsonTypeBits) {
-        for (keyword, name, restricted, narrower) in BOUNDS {
-            let Some(bound) = new.number(keyword).filter(|_| types & restricted != 0) else {
-                continue;
-            };
-            let is_kept = |by: &str| {
-                old.number(by)
-                    .is_some_and(|it| order(bound, it) != narrower)
-            };
-            let is_beyond = |by: &str| {
-                old.number(by)
-                    .is_some_and(|it| order(it, bound) == narrower)
-            };
-            let is_implied = match keyword {
-                "maximum" => is_kept("exclusiveMaximum"),
-                "minimum" => is_kept("exclusiveMinimum"),
-                "exclusiveMaximum" => is_beyond("maximum"),
-                "exclusiveMinimum" => is_beyond("minimum"),
-                _ => narrower == Greater && whole(bound) == Some(0),
-            };
-            let (change, why) = match (old.number(keyword), narrower) {
-                _ if is_implied || is_kept(keyword) => continue,
-                (None, _) => ("ADDED", ONLY_THE_READERS),
-                (Some(_), Less) => ("DECREASED", STRICTER),
-                (Some(_), _) => ("INCREASED", STRICTER),
+    pub(super) fn constants(&mut self, new: &JsonNode, old: &JsonNode) {
+        if new.constant != old.constant {
+            self.keyword("const", "ENUM_ARRAY_CHANGED", DIFFERENT);
+        }
+    }
+
+    fn bounds(&mut self, new: &JsonNode, old: &JsonNode, family: JsonType) {
+        for (keyword, name, _, narrower) in BOUNDS.into_iter().filter(|it| it.2 == family) {
+            let (change, why) = match (new.numbers.get(keyword), old.numbers.get(keyword), narrower)
+            {
+                (None, ..) => continue,
+                (Some(ours), Some(theirs), _) if order(ours, theirs) != narrower => continue,
+                (_, None, _) => ("ADDED", ONLY_THE_READERS),
+                (.., Less) => ("DECREASED", STRICTER),
+                _ => ("INCREASED", STRICTER),
             };
             self.keyword(keyword, &format!("{name}_{change}"), why);
         }
     }
 
-    fn multiples(&mut self, new: &JsonNode, old: &JsonNode, types: JsonTypeBits) {
-        let Some(factor) = new.number("multipleOf") else {
+    fn multiples(&mut self, new: &JsonNode, old: &JsonNode) {
+        let Some(factor) = new.numbers.get("multipleOf") else {
             return;
         };
-        let (error_type, why) = match old.number("multipleOf") {
-            _ if types & NUMBER == INTEGER && divides(factor, &1.into()) => return,
+        let (error_type, why) = match old.numbers.get("multipleOf") {
             Some(written) if divides(factor, written) => return,
             Some(written) if divides(written, factor) => ("MULTIPLE_OF_EXPANDED", STRICTER),
             Some(_) => (

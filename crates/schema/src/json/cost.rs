@@ -179,8 +179,8 @@ fn applications(graph: &JsonGraph) -> usize {
             .fold(0, add);
         // To learn what was evaluated, the validator goes through all but the listed members again.
         let rounds = if node.has_unevaluated { 2 } else { 1 };
-        let again = counts[node.other_properties]
-            .max(counts[node.other_items])
+        let again = counts[node.other_properties.node()]
+            .max(counts[node.later_items()])
             .saturating_mul(rounds);
         let one_member = node
             .for_one_member()

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
+use jsonschema::error::ValidationErrorKind;
 use jsonschema::{Draft, ReferencingError, Retrieve, Uri, ValidationError, uri};
 use serde_json::Value;
 
@@ -11,6 +12,7 @@ use super::limits::{
     LOADED_BYTES_MAX, LOADS_MAX, SCHEMA_DEPTH_MAX, URI_BYTES_MAX, at_most, depth_of, excerpt,
     long_excerpt,
 };
+use super::repair::{encoded, repair};
 use crate::schema::ReferencedText;
 
 /// What relative names are resolved against if the schema has no `$id`.
@@ -32,21 +34,20 @@ pub(super) fn parse_document(text: &str) -> Result<(Value, Draft), String> {
         Value::Object(keywords) => keywords,
         _ => return Err("a JSON schema must be an object, true or false".to_owned()),
     };
-    let named = keywords.entry("$schema").or_insert_with(|| DRAFT_7.into());
-    // This one names no draft, so the default applies.
-    if named.as_str().is_some_and(|it| {
-        it.trim_end_matches('#')
+    // A company's own meta-schema names no draft, and neither does json-schema.org/schema.
+    let named = keywords.get("$schema").and_then(Value::as_str);
+    let named = named.filter(|it| {
+        !it.trim_end_matches('#')
             .ends_with("://json-schema.org/schema")
-    }) {
-        *named = DRAFT_7.into();
-    }
-    let draft = Draft::from_schema_uri(named.as_str().unwrap_or_default());
-    if draft == Draft::Unknown {
-        let named = excerpt(&named.to_string());
-        return Err(format!(
-            "$schema {named} is not supported: use draft 4, 6, 7, 2019-09 or 2020-12"
-        ));
-    }
+    });
+    let draft = named
+        .map(Draft::from_schema_uri)
+        .filter(|it| *it != Draft::Unknown);
+    let draft = draft.unwrap_or_else(|| {
+        keywords.insert("$schema".to_owned(), DRAFT_7.into());
+        Draft::Draft7
+    });
+    repair(&mut value, draft)?;
     jsonschema::meta::validate(&value).map_err(|error| invalid_at(&error))?;
     Ok((value, draft))
 }
@@ -73,7 +74,14 @@ pub(super) fn not_json(why: serde_json::Error) -> String {
     format!("the schema is not valid JSON: {why}")
 }
 
+/// Where the meta-schema has alternatives, it names the error that lies deepest in the user's schema.
 pub(super) fn invalid_at(error: &ValidationError<'_>) -> String {
+    let depth = |it: &ValidationError<'_>| it.instance_path().as_str().len();
+    if let ValidationErrorKind::AnyOf { context } = error.kind()
+        && let Some(inner) = context.iter().flatten().rev().max_by_key(|it| depth(it))
+    {
+        return invalid_at(inner);
+    }
     let value = excerpt(&error.instance().to_string());
     let why = long_excerpt(&error.masked_with(value).to_string());
     format!(
@@ -140,7 +148,7 @@ impl JsonReferences {
 
 /// As it stands at the end of a URI that was resolved and normalized.
 fn comparable_name(name: &str) -> String {
-    let name = name.trim_end_matches('#');
+    let name = &*encoded(name.trim_end_matches('#'));
     let base = uri::from_str(BASE_URI).expect("it is a URI");
     match uri::resolve_against(&base.borrow(), name) {
         Ok(uri) => uri

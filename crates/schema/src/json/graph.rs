@@ -8,9 +8,10 @@ use serde_json::{Map, Value};
 
 use super::documents::{BASE_URI, unresolved};
 use super::limits::{
-    DYNAMIC_ANCHORS_MAX, PATTERN_BYTES_MAX, PATTERNS_MAX, SUBSCHEMAS_MAX, at_most,
+    DYNAMIC_ANCHORS_MAX, PATTERNS_MAX, SUBSCHEMAS_MAX, TRANSLATED_PATTERN_BYTES_MAX, at_most,
 };
-use super::node::{ALL_TYPES, ANYTHING, JsonNode, JsonNodeId, NOTHING};
+use super::node::{ANYTHING, JsonNode, JsonNodeId, NOTHING};
+use super::parts::JsonPart;
 
 pub(super) struct JsonGraph {
     pub(super) nodes: Vec<JsonNode>,
@@ -36,8 +37,8 @@ impl JsonGraph {
         };
         let root = places.of(root, (resolver, draft, true));
         let mut nodes = vec![JsonNode::default(), JsonNode::default()];
-        nodes[NOTHING].excluded_types = ALL_TYPES;
-        let mut dynamic = JsonDynamicScopes::default();
+        nodes[NOTHING].parts = vec![JsonPart::Nothing];
+        let (mut dynamic, mut dead_references) = (JsonDynamicScopes::default(), BTreeMap::new());
 
         while let Some((value, keywords, (mut resolver, draft, is_entered))) =
             places.pending.pop_front()
@@ -61,8 +62,16 @@ impl JsonGraph {
                 for (reference, is_target) in
                     [(reference, true), (without_fragment(reference), false)]
                 {
-                    let (target, resolver, draft) =
-                        resolver.lookup(reference).map_err(failed)?.into_inner();
+                    let (target, resolver, draft) = match resolver.lookup(reference) {
+                        Ok(found) => found.into_inner(),
+                        Err(error) if draft <= Draft::Draft7 => {
+                            dead_references
+                                .entry(nodes.len())
+                                .or_insert_with(|| failed(error));
+                            continue;
+                        }
+                        Err(error) => return Err(failed(error)),
+                    };
                     if !target.is_object() && !target.is_boolean() {
                         return Err("the target of a $ref is not a schema".to_owned());
                     }
@@ -74,6 +83,21 @@ impl JsonGraph {
             nodes.push(node);
         }
         dynamic.connect(&mut nodes)?;
+        // A definition that nothing uses can have them.
+        let (mut pending, mut is_used) = (vec![root], vec![false; nodes.len()]);
+        while let Some(id) = pending.pop().filter(|_| !dead_references.is_empty()) {
+            if let Some(why) = dead_references.remove(&id) {
+                return Err(why);
+            } else if !std::mem::replace(&mut is_used[id], true) {
+                let node = &nodes[id];
+                pending.extend(
+                    node.for_same_value()
+                        .chain(node.referred_to())
+                        .chain(node.for_one_member())
+                        .chain(node.for_each_member()),
+                );
+            }
+        }
         Ok(JsonGraph {
             nodes,
             root,
@@ -90,7 +114,7 @@ impl JsonGraph {
         let patterns: BTreeSet<&str> = all.map(String::as_str).collect();
         at_most(patterns.len(), PATTERNS_MAX, "patterns")?;
         let longest = patterns.iter().map(|it| it.len()).max().unwrap_or(0);
-        at_most(longest, PATTERN_BYTES_MAX, "bytes in a pattern")?;
+        at_most(longest, TRANSLATED_PATTERN_BYTES_MAX, "bytes in a pattern")?;
         Ok(patterns)
     }
 }

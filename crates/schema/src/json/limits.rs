@@ -26,6 +26,12 @@ pub(super) const URI_BYTES_MAX: usize = 2048;
 /// Different ones.
 pub(super) const PATTERNS_MAX: usize = 1000;
 pub(super) const PATTERN_BYTES_MAX: usize = 4096;
+/// A translation from Java's syntax spells out classes and characters.
+pub(super) const TRANSLATED_PATTERN_BYTES_MAX: usize = 16 * PATTERN_BYTES_MAX;
+/// For one string and one pattern that has look-arounds or backreferences.
+pub(super) const BACKTRACKS_MAX: usize = 100_000;
+/// The sum of the squared lengths of a record's strings, if such a pattern is tried at each of their positions.
+pub(super) const SQUARED_STRING_BYTES_MAX: usize = 1 << 30;
 /// The patterns of a schema share it equally.
 pub(super) const COMPILED_PATTERNS_BYTES_MAX: usize = 128 << 20;
 pub(super) const COMPILED_PATTERN_BYTES_MAX: usize = 10 << 20;

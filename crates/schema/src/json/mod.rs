@@ -2,9 +2,10 @@
 //!
 //! - [`schema`]: a schema, and its texts;
 //! - [`documents`]: drafts, and which reference a URI means;
+//! - [`repair`], [`patterns`]: what Confluent's libraries accept, rewritten for the validator;
 //! - [`node`], [`graph`]: subschemas, and how they lead to each other;
 //! - [`limits`], [`cost`]: how much stack and time a schema may ask for;
-//! - [`compare`], [`compare_values`], [`compare_members`]: compatibility;
+//! - [`parts`], [`compare`], [`compare_values`], [`compare_members`]: compatibility;
 //! - [`check`]: whether a record fits.
 
 mod check;
@@ -16,6 +17,9 @@ mod documents;
 mod graph;
 mod limits;
 mod node;
+mod parts;
+mod patterns;
+mod repair;
 mod schema;
 
 pub(crate) use schema::JsonSchema;

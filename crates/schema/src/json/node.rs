@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jsonschema::Draft;
 use serde_json::{Map, Number, Value};
 
+use super::parts::{JsonPart, JsonType};
+
 /// A place in the graph.
 pub(super) type JsonNodeId = usize;
 /// `true` and `{}`, and what an absent keyword stands for.
@@ -13,55 +15,66 @@ pub(super) const ANYTHING: JsonNodeId = 0;
 /// `false`.
 pub(super) const NOTHING: JsonNodeId = 1;
 
-/// A set of the bits below.
-pub(super) type JsonTypeBits = u8;
-const NULL: JsonTypeBits = 1;
-const BOOLEAN: JsonTypeBits = 2;
-pub(super) const INTEGER: JsonTypeBits = 4;
-const FRACTION: JsonTypeBits = 8;
-pub(super) const STRING: JsonTypeBits = 16;
-pub(super) const ARRAY: JsonTypeBits = 32;
-pub(super) const OBJECT: JsonTypeBits = 64;
-pub(super) const NUMBER: JsonTypeBits = INTEGER | FRACTION;
-pub(super) const ALL_TYPES: JsonTypeBits = 127;
-
-/// The keywords whose value is a number, and the types that they restrict.
-const NUMERIC_KEYWORDS: [(&str, JsonTypeBits); 11] = [
-    ("maximum", NUMBER),
-    ("minimum", NUMBER),
-    ("exclusiveMaximum", NUMBER),
-    ("exclusiveMinimum", NUMBER),
-    ("multipleOf", NUMBER),
-    ("maxLength", STRING),
-    ("minLength", STRING),
-    ("maxItems", ARRAY),
-    ("minItems", ARRAY),
-    ("maxProperties", OBJECT),
-    ("minProperties", OBJECT),
-];
-
 /// Gives a subschema its place.
 pub(super) type JsonPlacer<'a, 'v> = dyn FnMut(&'v Value) -> JsonNodeId + 'a;
 
+/// What a subschema says about the properties or items that it does not list.
+#[derive(Clone, Copy, Default, Eq, PartialEq)]
+pub(super) enum ContentModel {
+    #[default]
+    Open,
+    PartiallyOpen(JsonNodeId),
+    Closed,
+}
+
+impl ContentModel {
+    fn of<'v>(value: &'v Value, place: &mut JsonPlacer<'_, 'v>) -> ContentModel {
+        match value {
+            Value::Bool(true) => ContentModel::Open,
+            Value::Bool(false) => ContentModel::Closed,
+            _ => ContentModel::PartiallyOpen(place(value)),
+        }
+    }
+
+    pub(super) fn node(self) -> JsonNodeId {
+        match self {
+            ContentModel::Open => ANYTHING,
+            ContentModel::PartiallyOpen(id) => id,
+            ContentModel::Closed => NOTHING,
+        }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct JsonNode {
-    /// By `type`, `enum` and `const`.
-    pub(super) excluded_types: JsonTypeBits,
-    /// Those of `enum` and `const`, as canonical text.
-    pub(super) values: Option<BTreeSet<String>>,
-    pub(super) numbers: Vec<(&'static str, Number)>,
+    pub(super) parts: Vec<JsonPart>,
+    /// Whether it is of draft 2019-09 or later.
+    pub(super) is_modern: bool,
+    /// Kafka Connect writes bytes with any type.
+    pub(super) is_bytes: bool,
+    /// Those of `type`.
+    pub(super) types: Vec<JsonType>,
+    /// Those of `enum`, and that of `const`, as canonical text.
+    pub(super) values: BTreeSet<String>,
+    pub(super) constant: String,
+    /// The keywords whose value is a number.
+    pub(super) numbers: BTreeMap<String, Number>,
     pub(super) pattern: Option<String>,
     pub(super) has_default: bool,
 
     pub(super) properties: BTreeMap<String, JsonNodeId>,
     pub(super) pattern_properties: BTreeMap<String, JsonNodeId>,
-    pub(super) other_properties: JsonNodeId,
+    pub(super) other_properties: ContentModel,
+    pub(super) unevaluated_properties: Option<JsonNodeId>,
     pub(super) required: BTreeSet<String>,
     pub(super) dependent_names: BTreeMap<String, BTreeSet<String>>,
     pub(super) dependent_schemas: BTreeMap<String, JsonNodeId>,
 
     pub(super) tuple: Vec<JsonNodeId>,
-    pub(super) other_items: JsonNodeId,
+    /// The subschema for all items, if there is no tuple.
+    pub(super) items: Option<JsonNodeId>,
+    pub(super) other_items: ContentModel,
+    pub(super) unevaluated_items: Option<JsonNodeId>,
     pub(super) unique_items: bool,
 
     /// The targets of `$ref`, and the first ones of `$dynamicRef` and `$recursiveRef`.
@@ -71,8 +84,10 @@ pub(super) struct JsonNode {
     pub(super) all_of: Vec<JsonNodeId>,
     pub(super) any_of: Vec<JsonNodeId>,
     pub(super) one_of: Vec<JsonNodeId>,
+    /// The members of those three that are equal to an earlier one.
+    pub(super) repeated: BTreeSet<JsonNodeId>,
     pub(super) not: Option<JsonNodeId>,
-    /// `if`, `then` and `else`. Like the next, they are not compared.
+    /// `if`, `then` and `else`, which are not compared.
     conditions: Vec<JsonNodeId>,
     /// `contains`, `propertyNames`, `unevaluatedItems` and `unevaluatedProperties`.
     pub(super) for_any_member: Vec<JsonNodeId>,
@@ -88,38 +103,46 @@ impl JsonNode {
     ) -> Self {
         let mut node = JsonNode {
             has_default: keywords.contains_key("default"),
+            is_modern: draft > Draft::Draft7,
+            is_bytes: keywords.get("connect.type").is_some_and(|it| it == "bytes"),
             ..Default::default()
         };
         // Until draft 7, what stands beside a reference means nothing.
         if draft <= Draft::Draft7 && keywords.get("$ref").is_some_and(Value::is_string) {
+            node.parts.push(JsonPart::Reference);
             return node;
         }
         for (keyword, value) in keywords {
-            // The validator takes these two in every draft.
+            // The validator takes these two in every draft, and Confluent's libraries take the others.
             if draft.is_known_keyword(keyword)
                 || matches!(keyword.as_str(), "dependencies" | "additionalItems")
+                || (node.is_modern && keyword == "prefixItems")
+                || matches!(keyword.as_str(), "minContains" | "maxContains")
             {
                 node.read_assertion(keyword, value);
                 node.read_applicator(keyword, value, place);
             }
         }
         node.read_across_keywords(keywords, place);
+        node.parts = JsonPart::all_in(keywords, draft, &node.types);
         node
     }
 
     fn read_assertion(&mut self, keyword: &str, value: &Value) {
         match (keyword, value) {
-            ("type", Value::Array(names)) => self.allow_only(names.iter().map(type_named)),
-            ("type", name) => self.allow_only([type_named(name)].into_iter()),
-            ("enum", Value::Array(values)) => self.allow_only_values(values),
-            ("const", value) => self.allow_only_values(std::slice::from_ref(value)),
+            ("type", Value::Array(names)) => {
+                self.types = names.iter().filter_map(JsonType::named).collect()
+            }
+            ("type", name) => self.types.extend(JsonType::named(name)),
+            ("enum", Value::Array(values)) => {
+                self.values = values.iter().map(canonical_text).collect()
+            }
+            ("const", value) => self.constant = canonical_text(value),
             ("pattern", Value::String(pattern)) => self.pattern = Some(pattern.clone()),
             ("required", names) => self.required = strings(names),
             ("uniqueItems", Value::Bool(unique)) => self.unique_items = *unique,
             (_, Value::Number(number)) => {
-                let known = NUMERIC_KEYWORDS.iter().find(|(name, _)| *name == keyword);
-                self.numbers
-                    .extend(known.map(|(name, _)| (*name, number.clone())));
+                _ = self.numbers.insert(keyword.to_owned(), number.clone())
             }
             _ => {}
         }
@@ -139,7 +162,7 @@ impl JsonNode {
         match (keyword, value) {
             ("properties", Value::Object(all)) => self.properties = by_name(all),
             ("patternProperties", Value::Object(all)) => self.pattern_properties = by_name(all),
-            ("additionalProperties", _) => self.other_properties = place(value),
+            ("additionalProperties", _) => self.other_properties = ContentModel::of(value, place),
             ("dependencies" | "dependentRequired" | "dependentSchemas", Value::Object(all)) => {
                 for (name, dependency) in all {
                     if dependency.is_array() {
@@ -158,19 +181,35 @@ impl JsonNode {
             ("items" | "prefixItems", Value::Array(all)) => {
                 self.tuple.extend(all.iter().map(place))
             }
-            ("items", _) => self.other_items = place(value),
-            ("allOf", Value::Array(all)) => self.all_of = all.iter().map(place).collect(),
-            ("anyOf", Value::Array(all)) => self.any_of = all.iter().map(place).collect(),
-            ("oneOf", Value::Array(all)) => self.one_of = all.iter().map(place).collect(),
+            ("items", _) => self.items = Some(place(value)),
+            ("additionalItems", _) => self.other_items = ContentModel::of(value, place),
+            ("allOf", Value::Array(all)) => self.all_of = self.members(all, place),
+            ("anyOf", Value::Array(all)) => self.any_of = self.members(all, place),
+            ("oneOf", Value::Array(all)) => self.one_of = self.members(all, place),
             ("not", _) => self.not = Some(place(value)),
             ("if" | "then" | "else", _) => self.conditions.push(place(value)),
             ("contains" | "propertyNames", _) => self.for_any_member.push(place(value)),
             ("unevaluatedItems" | "unevaluatedProperties", _) => {
                 self.has_unevaluated = true;
-                self.for_any_member.push(place(value));
+                let id = place(value);
+                self.for_any_member.push(id);
+                match keyword {
+                    "unevaluatedItems" => self.unevaluated_items = Some(id),
+                    _ => self.unevaluated_properties = Some(id),
+                }
             }
             _ => {}
         }
+    }
+
+    fn members<'v>(&mut self, all: &'v [Value], place: &mut JsonPlacer<'_, 'v>) -> Vec<JsonNodeId> {
+        let (ids, mut seen) = (Vec::from_iter(all.iter().map(place)), BTreeSet::new());
+        let repeated = ids
+            .iter()
+            .zip(all)
+            .filter(|(id, it)| **id > NOTHING && !seen.insert(it.to_string()));
+        self.repeated.extend(repeated.map(|it| *it.0));
+        ids
     }
 
     fn read_across_keywords<'v>(
@@ -178,73 +217,24 @@ impl JsonNode {
         keywords: &'v Map<String, Value>,
         place: &mut JsonPlacer<'_, 'v>,
     ) {
-        if keywords.get("items").is_some_and(Value::is_array) {
-            self.other_items = keywords
-                .get("additionalItems")
-                .map_or(ANYTHING, &mut *place);
+        let items = keywords
+            .get("items")
+            .filter(|it| !it.is_array() && (it.is_boolean() || !self.tuple.is_empty()));
+        if let Some(items) = items.filter(|_| self.is_modern) {
+            (self.items, self.other_items) = (None, ContentModel::of(items, place));
         }
-        // Draft 4 has flags where later drafts have numbers.
-        for (bound, flag) in [
-            ("maximum", "exclusiveMaximum"),
-            ("minimum", "exclusiveMinimum"),
-        ] {
-            if keywords.get(flag) == Some(&Value::Bool(true)) {
-                self.numbers
-                    .iter_mut()
-                    .filter(|it| it.0 == bound)
-                    .for_each(|it| it.0 = flag);
-            }
+        if self.is_modern && keywords.contains_key("contains") {
+            self.numbers
+                .entry("minContains".to_owned())
+                .or_insert(1.into());
+        } else if self.is_modern {
+            self.numbers.retain(|name, _| !name.ends_with("Contains"));
         }
     }
 
-    fn allow_only(&mut self, types: impl Iterator<Item = JsonTypeBits>) {
-        self.excluded_types |= ALL_TYPES & !types.fold(0, |all, it| all | it);
-    }
-
-    fn allow_only_values(&mut self, values: &[Value]) {
-        self.allow_only(values.iter().map(type_of));
-        let is_allowed = |text: &String| self.values.as_ref().is_none_or(|it| it.contains(text));
-        self.values = Some(
-            values
-                .iter()
-                .map(canonical_text)
-                .filter(is_allowed)
-                .collect(),
-        );
-    }
-
-    pub(super) fn types(&self) -> JsonTypeBits {
-        ALL_TYPES & !self.excluded_types
-    }
-
-    pub(super) fn number(&self, keyword: &str) -> Option<&Number> {
-        self.numbers
-            .iter()
-            .find(|it| it.0 == keyword)
-            .map(|it| &it.1)
-    }
-
-    /// The types that its keywords speak of.
-    pub(super) fn restricted_types(&self) -> JsonTypeBits {
-        let of_objects = self.properties.len()
-            + self.pattern_properties.len()
-            + self.required.len()
-            + self.dependent_names.len()
-            + self.dependent_schemas.len()
-            > 0;
-        let of_arrays = !self.tuple.is_empty() || self.unique_items;
-        let numeric = NUMERIC_KEYWORDS
-            .iter()
-            .map(|(name, types)| (self.number(name).is_some(), *types));
-        let others = [
-            (of_objects || self.other_properties != ANYTHING, OBJECT),
-            (of_arrays || self.other_items != ANYTHING, ARRAY),
-            (self.pattern.is_some(), STRING),
-        ];
-        numeric
-            .chain(others)
-            .filter(|it| it.0)
-            .fold(0, |all, it| all | it.1)
+    /// The subschema for the items after the tuple.
+    pub(super) fn later_items(&self) -> JsonNodeId {
+        self.items.unwrap_or(self.other_items.node())
     }
 
     /// The subschemas within it that apply to the same value.
@@ -266,7 +256,7 @@ impl JsonNode {
     pub(super) fn for_one_member(&self) -> impl Iterator<Item = JsonNodeId> {
         let listed = self.properties.values().chain(&self.tuple).copied();
         listed.chain(
-            [self.other_properties, self.other_items]
+            [self.other_properties.node(), self.later_items()]
                 .into_iter()
                 .filter(|it| *it != ANYTHING),
         )
@@ -288,30 +278,6 @@ fn strings(list: &Value) -> BTreeSet<String> {
         .filter_map(Value::as_str)
         .map(str::to_owned)
         .collect()
-}
-
-fn type_named(name: &Value) -> JsonTypeBits {
-    match name.as_str() {
-        Some("null") => NULL,
-        Some("boolean") => BOOLEAN,
-        Some("integer") => INTEGER,
-        Some("number") => NUMBER,
-        Some("string") => STRING,
-        Some("array") => ARRAY,
-        Some("object") => OBJECT,
-        _ => 0,
-    }
-}
-
-fn type_of(value: &Value) -> JsonTypeBits {
-    match value {
-        Value::Null => NULL,
-        Value::Bool(_) => BOOLEAN,
-        Value::Number(number) => whole(number).map_or(FRACTION, |_| INTEGER),
-        Value::String(_) => STRING,
-        Value::Array(_) => ARRAY,
-        Value::Object(_) => OBJECT,
-    }
 }
 
 /// Also `1.0`.

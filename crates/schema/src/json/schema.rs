@@ -1,7 +1,7 @@
 //! A JSON schema: valid under its draft, with all references resolved, and within the limits.
 
-use jsonschema::{Draft, PatternOptions, Registry, ValidationOptions, Validator};
-use serde_json::{Value, json};
+use jsonschema::{Draft, Registry, Validator};
+use serde_json::Value;
 
 use super::documents::{
     BASE_URI, JsonReferences, invalid_at, not_json, parse_document, unresolved,
@@ -9,13 +9,12 @@ use super::documents::{
 use super::graph::JsonGraph;
 use super::limits::{
     CASE_INSENSITIVE_CLASSES_MAX, COMPILED_PATTERN_BYTES_STEPS, COMPILED_PATTERNS_BYTES_MAX,
-    MATCHER_CACHE_BYTES_MIN, MEASURED_PATTERN_BYTES_STEPS, NEW_COMPILED_PATTERNS_BYTES_MAX,
-    at_most, excerpt,
+    MEASURED_PATTERN_BYTES_STEPS, NEW_COMPILED_PATTERNS_BYTES_MAX, at_most, excerpt,
 };
-use super::{check, compare, cost};
+use super::{check, compare, cost, patterns};
 use crate::conversion::{compact_json, tree_bytes};
 use crate::ordered_json::OrderedJson;
-use crate::schema::{InvalidSchema, Mismatch, ReferencedText, SchemaRules};
+use crate::schema::{CompatibilityPolicy, InvalidSchema, Mismatch, ReferencedText, SchemaRules};
 
 pub(crate) struct JsonSchema {
     text: String,
@@ -23,6 +22,8 @@ pub(crate) struct JsonSchema {
     pub(super) graph: JsonGraph,
     pub(super) validator: Validator,
     pub(super) record_depth_max: usize,
+    /// A pattern backtracks, and is tried at each position of a string.
+    pub(super) has_quadratic_pattern: bool,
     /// An estimate of the memory that the graph and the validator take.
     pub(crate) size_bytes: usize,
 }
@@ -53,7 +54,7 @@ impl JsonSchema {
             let classes = graph
                 .patterns()?
                 .into_iter()
-                .map(case_insensitive_classes)
+                .map(patterns::case_insensitive_classes)
                 .sum();
             at_most(
                 classes,
@@ -69,6 +70,10 @@ impl JsonSchema {
                 .get("title")
                 .and_then(Value::as_str)
                 .map(str::to_owned),
+            has_quadratic_pattern: graph
+                .patterns()?
+                .iter()
+                .any(|it| !it.starts_with('^') && !patterns::is_linear(it)),
             graph,
             validator,
             record_depth_max,
@@ -86,8 +91,20 @@ impl JsonSchema {
         json.to_string()
     }
 
-    pub(crate) fn incompatibilities(&self, writer: &Self) -> Vec<String> {
-        compare::incompatibilities(&self.graph, &writer.graph)
+    pub(crate) fn incompatibilities(
+        &self,
+        writer: &Self,
+        policy: CompatibilityPolicy,
+    ) -> Vec<String> {
+        compare::incompatibilities(&self.graph, &writer.graph, policy)
+    }
+
+    pub(crate) fn top_level_fields(&self) -> Vec<String> {
+        self.graph.nodes[self.graph.root]
+            .properties
+            .keys()
+            .cloned()
+            .collect()
     }
 
     pub(crate) fn check(&self, payload: &[u8]) -> Result<(), Mismatch> {
@@ -119,50 +136,19 @@ fn sort_keys(json: &mut OrderedJson) {
     }
 }
 
-/// With an engine that never backtracks, so that no pattern can hang.
-fn options<'a>(pattern_bytes_max: usize) -> ValidationOptions<'a> {
-    let patterns = PatternOptions::regex()
-        .size_limit(pattern_bytes_max)
-        .dfa_size_limit(pattern_bytes_max.max(MATCHER_CACHE_BYTES_MIN));
-    jsonschema::options()
-        .offline()
-        .with_pattern_options(patterns)
-}
-
-/// Takes the strings that the pattern matches.
-pub(super) fn pattern_validator(pattern: &str, bytes_max: usize) -> Option<Validator> {
-    options(bytes_max)
-        .with_draft(Draft::Draft7)
-        .build(&json!({ "pattern": pattern }))
-        .ok()
-}
-
-/// At least the number of character classes in the pattern, if it turns on the flag `i`.
-fn case_insensitive_classes(pattern: &str) -> usize {
-    let ignores_case = pattern.split("(?").skip(1).any(|group| {
-        let mut flags = group.chars().take_while(char::is_ascii_alphabetic);
-        flags.any(|flag| flag == 'i')
-    });
-    if !ignores_case {
-        return 0;
-    }
-    let starts = ["[", r"\p", r"\P", r"\D", r"\S", r"\W"];
-    starts
-        .iter()
-        .map(|start| pattern.matches(start).count())
-        .sum()
-}
-
 /// Compiles the patterns of a new schema one at a time, and returns an upper bound of their sizes. It stops at an invalid
 /// pattern, which the caller reports.
 fn compiled_bytes<'a>(patterns: impl Iterator<Item = &'a str>) -> Result<usize, String> {
     let mut sum = 0;
     for pattern in patterns {
-        let mut sizes = MEASURED_PATTERN_BYTES_STEPS.into_iter();
-        let Some(size) = sizes.find(|size| pattern_validator(pattern, *size).is_some()) else {
+        let pieces = patterns::pieces(pattern);
+        let mut sizes = MEASURED_PATTERN_BYTES_STEPS
+            .into_iter()
+            .filter(|it| it * pieces <= COMPILED_PATTERNS_BYTES_MAX);
+        let Some(size) = sizes.find(|size| patterns::validator(pattern, *size).is_some()) else {
             break;
         };
-        sum += size;
+        sum += size * pieces;
         at_most(
             sum,
             NEW_COMPILED_PATTERNS_BYTES_MAX,
@@ -181,7 +167,8 @@ fn compile(
     rules: SchemaRules,
 ) -> Result<(Validator, usize), String> {
     let patterns = graph.patterns()?;
-    let share = COMPILED_PATTERNS_BYTES_MAX / patterns.len().max(1);
+    let pieces: usize = patterns.iter().map(|it| patterns::pieces(it)).sum();
+    let share = COMPILED_PATTERNS_BYTES_MAX / pieces.max(1);
     let mut steps = COMPILED_PATTERN_BYTES_STEPS
         .into_iter()
         .map(|it| it.min(share))
@@ -189,14 +176,14 @@ fn compile(
     let mut measured = None;
     loop {
         let bytes_max = steps.next().expect("the last step returns");
-        let estimate = bytes_max * patterns.len();
+        let estimate = bytes_max * pieces;
         if rules == SchemaRules::New
             && estimate > NEW_COMPILED_PATTERNS_BYTES_MAX
             && measured.is_none()
         {
             measured = Some(compiled_bytes(patterns.iter().copied())?);
         }
-        let options = options(bytes_max)
+        let options = patterns::options(bytes_max, pieces > patterns.len())
             .with_draft(draft)
             .with_registry(registry)
             .with_base_uri(BASE_URI);
@@ -212,11 +199,10 @@ fn compile(
         };
         let invalid = patterns
             .iter()
-            .find(|it| pattern_validator(it, bytes_max).is_none());
+            .find(|it| patterns::validator(it, bytes_max).is_none());
         return Err(match invalid {
             Some(pattern) => format!(
-                "the pattern '{}' is invalid, uses look-around or backreferences (which are not \
-                 supported), or exceeds the limit of {bytes_max} bytes when compiled",
+                "the pattern '{}' is invalid, or exceeds the limit of {bytes_max} bytes when compiled",
                 excerpt(pattern)
             ),
             None => invalid_at(&error),

@@ -12,6 +12,24 @@ pub(super) fn well_known_file(name: &str) -> Option<FileDescriptorProto> {
     Some(file.file_descriptor_proto().clone())
 }
 
+/// The built-in file that defines a type.
+pub(super) fn file_of(type_name: &str) -> Option<String> {
+    let (name, pool) = (type_name.trim_start_matches('.'), DescriptorPool::global());
+    let message = pool.get_message_by_name(name).map(|it| it.parent_file());
+    if let Some(file) = message.or_else(|| Some(pool.get_enum_by_name(name)?.parent_file())) {
+        return Some(file.name().to_owned());
+    }
+    let (package, simple) = name.rsplit_once('.')?;
+    let mut with_underscores = String::new();
+    for (at, character) in simple.char_indices() {
+        with_underscores.extend((at > 0 && character.is_ascii_uppercase()).then_some('_'));
+        with_underscores.push(character);
+    }
+    let paths = [simple, &with_underscores]
+        .map(|it| format!("{}/{}.proto", package.replace('.', "/"), it.to_lowercase()));
+    paths.into_iter().find(|it| built_in_text(it).is_some())
+}
+
 /// `confluent/*` and `google/type/*`.
 pub(super) fn built_in_text(name: &str) -> Option<String> {
     let (package, body) = match name.strip_suffix(".proto")? {

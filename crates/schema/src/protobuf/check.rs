@@ -34,6 +34,7 @@ pub(super) fn check(model: &ProtobufModel, mut payload: &[u8]) -> Result<(), Str
     })
 }
 
+/// Writers disagree on whether the entries of maps count. The other way is tried if the usual one finds no message that fits.
 pub(super) fn indexed_message<'a>(
     model: &'a ProtobufModel,
     bytes: &mut &[u8],
@@ -50,16 +51,29 @@ pub(super) fn indexed_message<'a>(
             "the Protobuf message indexes, which select the record's message type, are incomplete",
         ),
     };
-    let select = |among: &[usize], index: usize| match among.get(index) {
-        Some(place) => Ok(&model.messages[*place]),
-        None => Err("the Protobuf message indexes do not refer to a message type in the schema"),
-    };
     let count = next()?;
-    let mut message = select(&model.top_level, if count == 0 { 0 } else { next()? })?;
+    let select = |among: &[usize], index: usize| Some(&model.messages[*among.get(index)?]);
+    let first = select(&model.top_level, if count == 0 { 0 } else { next()? });
+    let (mut usual, mut other) = (first, first);
     for _ in 1..count {
-        message = select(&message.nested, next()?)?;
+        if usual.or(other).is_none() {
+            break;
+        }
+        let index = next()?;
+        usual = usual.and_then(|it| select(&it.nested, index));
+        other = other.and_then(|it| select(&it.nested_otherwise, index));
     }
-    Ok(message)
+    let fits = |message| walk_fields(model, Some(message), &mut &**bytes, None, 1).is_ok();
+    match [usual, other].map(|it| it.filter(|it| !it.is_map_entry)) {
+        [Some(usual), Some(other)]
+            if !std::ptr::eq(usual, other) && !fits(usual) && fits(other) =>
+        {
+            Ok(other)
+        }
+        [usual, other] => usual
+            .or(other)
+            .ok_or("the Protobuf message indexes do not refer to a message type in the schema"),
+    }
 }
 
 /// Why bytes do not fit, and the innermost place that the schema knows.

@@ -44,14 +44,10 @@ struct ProtobufComparison<'a> {
     found: Vec<String>,
 }
 
-/// Without the schema's own package, whose change is reported once.
+/// Without its package. A change of the schema's own package is reported once, and an imported message may move.
 fn local_name(model: &ProtobufModel, place: usize) -> &str {
     let message = &model.messages[place];
-    if message.is_imported || model.package.is_empty() {
-        &message.name
-    } else {
-        &message.name[model.package.len() + 1..]
-    }
+    &message.name[message.package_bytes..]
 }
 
 fn map_entry<'a>(model: &'a ProtobufModel, field: &ProtobufField) -> Option<&'a ProtobufMessage> {
@@ -119,8 +115,7 @@ impl ProtobufComparison<'_> {
         }
         for field in new.fields.iter().filter(|it| !it.is_extension) {
             let before = own_field(old, field.number);
-            let becomes_required =
-                field.label == Required && before.is_none_or(|it| it.label != Required);
+            let becomes_required = field.label == Required && before.is_none();
             let change = before.and_then(|before| self.change(field, before));
             let added = (
                 "REQUIRED_FIELD_ADDED",
@@ -156,9 +151,7 @@ impl ProtobufComparison<'_> {
         }
         match (new.kind, old.kind) {
             (Message(new), Message(old)) | (Group(new), Group(old)) => {
-                let is_same = self.reader.messages[new].name == self.writer.messages[old].name
-                    || local_name(self.reader, new) == local_name(self.writer, old);
-                if !is_same {
+                if local_name(self.reader, new) != local_name(self.writer, old) {
                     return Some((
                         "FIELD_NAMED_TYPE_CHANGED",
                         "has a different message type in the writer's schema",
@@ -174,7 +167,7 @@ impl ProtobufComparison<'_> {
                 "FIELD_SCALAR_KIND_CHANGED",
                 "has an incompatible scalar type in the writer's schema",
             )),
-            _ if new.label != old.label => Some((
+            _ if new.label != old.label && new.has_label && old.has_label => Some((
                 "FIELD_NUMERIC_LABEL_CHANGED",
                 "is numeric and has a different label (optional, required or repeated) in the \
                  writer's schema",
@@ -184,16 +177,24 @@ impl ProtobufComparison<'_> {
     }
 
     fn oneofs(&mut self, new: &ProtobufMessage, old: &ProtobufMessage) {
-        let by_name: BTreeMap<&String, usize> = new.oneofs.iter().zip(0..).collect();
-        for field in &old.fields {
-            let same_oneof = field
+        // A oneof may go as a whole.
+        let names = BTreeSet::from_iter(&new.oneofs);
+        let survivors = old
+            .fields
+            .iter()
+            .filter(|it| own_field(new, it.number).is_some());
+        let kept = BTreeSet::from_iter(survivors.filter_map(|it| it.oneof));
+        for field in old
+            .fields
+            .iter()
+            .filter(|it| own_field(new, it.number).is_none())
+        {
+            if field
                 .oneof
-                .and_then(|it| by_name.get(&old.oneofs[it]).copied());
-            if same_oneof.is_some() && new.field(field.number).and_then(|it| it.oneof) != same_oneof
+                .is_some_and(|it| kept.contains(&it) || names.contains(&old.oneofs[it]))
             {
                 let why = format!(
-                    "The {} is part of a oneof in the writer's schema, but is missing from that oneof in the \
-                     reader's schema",
+                    "The {} is part of a oneof in the writer's schema, but is missing from the reader's schema",
                     place_of(old, field)
                 );
                 self.report("ONEOF_FIELD_REMOVED", &why);

@@ -5,6 +5,7 @@ use std::io;
 use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, SerializeOptions};
 
+use super::aliases;
 use super::check::indexed_message;
 use super::encode::encode_in_order;
 use super::limits::{excerpt, library_message};
@@ -36,7 +37,8 @@ pub(super) fn render(
     message
         .serialize_with_options(&mut serde_json::Serializer::new(&mut json), &options)
         .map_err(|why| library_message(&why))?;
-    String::from_utf8(json.bytes).map_err(|why| why.to_string())
+    let json = String::from_utf8(json.bytes).map_err(|why| why.to_string())?;
+    Ok(aliases::removed(&json).into_owned())
 }
 
 pub(super) fn encode(

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use prost_reflect::prost_types::{FileDescriptorProto, SourceCodeInfo, UninterpretedOption};
 use prost_reflect::{DescriptorError, DescriptorPool, FileDescriptor, Value};
 
-use super::built_in::{META_FILE, built_in_text, well_known_file};
+use super::aliases;
+use super::built_in::{META_FILE, built_in_text, file_of, well_known_file};
 use super::encode::encode_in_order;
 use super::limits::{
     EXTENSIONS_MAX, IMPORT_DEPTH_MAX, IMPORTS_MAX, OPTION_DEPTH_MAX, at_most, excerpt,
@@ -31,24 +32,39 @@ pub(super) struct LinkedProtobuf {
     pub(super) undefined_options: Vec<Vec<UninterpretedOption>>,
 }
 
+/// Confluent's registry finds a type in any reference or built-in file, whatever the imports say. That is tried second.
 pub(super) fn link(
+    root: FileDescriptorProto,
+    references: &[ReferencedText<'_>],
+) -> Result<LinkedProtobuf, String> {
+    link_with(root.clone(), references, false)
+        .or_else(|why| link_with(root, references, true).map_err(|_| why))
+}
+
+fn link_with(
     mut root: FileDescriptorProto,
     references: &[ReferencedText<'_>],
+    sees_all: bool,
 ) -> Result<LinkedProtobuf, String> {
     root.name = Some(OWN_NAME.to_owned());
     import_meta_if_used(&mut root);
     let (imports, public) = (root.dependency.clone(), root.public_dependency.clone());
     let mut loader = ProtobufLoader {
         references: references.iter().map(|it| (it.name, it.text)).collect(),
+        sees_all,
         open: Vec::new(),
         exports: BTreeMap::new(),
         files: Vec::new(),
     };
+    for reference in references.iter().filter(|_| sees_all) {
+        loader.load(reference.name, OWN_NAME)?;
+    }
     loader.add(root)?;
     let (pool, undefined_options) = link_files(loader.files)?;
 
     let file = pool.get_file_by_name(OWN_NAME).expect("it was just added");
     let mut descriptor = decode_file(&pool, &file.encode_to_vec())?;
+    aliases::remove(&mut descriptor);
     let imports = imports.into_iter().map(Value::String).collect();
     let public = public.into_iter().map(Value::I32).collect();
     descriptor.set_field_by_name("name", Value::String(SERIALIZED_NAME.to_owned()));
@@ -81,6 +97,8 @@ type ProtobufSource = (FileDescriptorProto, SourceCodeInfo);
 
 struct ProtobufLoader<'a> {
     references: BTreeMap<&'a str, &'a str>,
+    /// Whether a file can use all that were loaded before it, and can import files that do not exist.
+    sees_all: bool,
     /// The files whose imports are being loaded.
     open: Vec<String>,
     /// For each loaded file the places in `files` of those that it passes on with `import public`.
@@ -102,15 +120,28 @@ impl ProtobufLoader<'_> {
                     format!("'{}' is imported twice", excerpt(import)),
                 ));
             }
-            if !self.exports.contains_key(import) {
-                let imported = self.find(import).map_err(|why| in_file(&name, why))?;
-                self.add(imported)?;
+            let exists = || {
+                self.references.contains_key(&**import)
+                    || well_known_file(import).is_some()
+                    || built_in_text(import).is_some()
+            };
+            if self.sees_all && !exists() {
+                continue;
             }
+            self.load(import, &name)?;
             visible.extend(&self.exports[import]);
             if file.public_dependency.contains(&(index as i32)) {
                 exported.extend(&self.exports[import]);
             }
         }
+        if self.sees_all {
+            for import in built_in_files_of(&file).iter().filter(|it| **it != name) {
+                self.load(import, &name)?;
+            }
+            visible.extend(0..self.files.len());
+            file.weak_dependency.clear();
+        }
+        aliases::add(&mut file);
         self.open.pop();
         at_most(self.files.len(), IMPORTS_MAX, "imports")?;
 
@@ -123,6 +154,13 @@ impl ProtobufLoader<'_> {
         let lines = file.source_code_info.take().unwrap_or_default();
         self.files.push((file, lines));
         Ok(())
+    }
+
+    fn load(&mut self, import: &str, importer: &str) -> Result<(), String> {
+        if self.exports.contains_key(import) {
+            return Ok(());
+        }
+        self.add(self.find(import).map_err(|why| in_file(importer, why))?)
     }
 
     fn find(&self, name: &str) -> Result<FileDescriptorProto, String> {
@@ -144,6 +182,16 @@ impl ProtobufLoader<'_> {
         import_meta_if_used(&mut file);
         Ok(file)
     }
+}
+
+/// Those that define the types of its fields.
+fn built_in_files_of(file: &FileDescriptorProto) -> BTreeSet<String> {
+    let (mut types, mut pending) = (BTreeSet::new(), Vec::from_iter(&file.message_type));
+    while let Some(message) = pending.pop() {
+        types.extend(message.field.iter().map(|it| it.type_name()));
+        pending.extend(&message.nested_type);
+    }
+    types.into_iter().filter_map(file_of).collect()
 }
 
 fn in_file(name: &str, why: String) -> String {
@@ -215,7 +263,7 @@ fn add_to_pool(
 ) -> Result<(), String> {
     let name = file.name().to_owned();
     pool.add_file_descriptor_proto(file).map_err(|error| {
-        let why = library_message(&error);
+        let why = aliases::removed(&library_message(&error)).into_owned();
         match line_of(&error, lines) {
             Some(line) => in_file(&name, format!("line {line}: {why}")),
             None => in_file(&name, why),

@@ -2,18 +2,22 @@
 //!
 //! - [`schema`]: a schema, and the way from what was sent to it;
 //! - [`tokens`], [`parse`], [`limits`]: text to a descriptor, with all that the libraries must not see kept from them;
-//! - [`built_in`], [`link`]: imports, and what names stand for;
+//! - [`editions`], [`maps`]: other ways to write the same messages;
+//! - [`built_in`], [`link`], [`aliases`]: imports, and what names stand for;
 //! - [`options`], [`normalize`], [`text`], [`option_text`], [`encode`]: a descriptor to text and to bytes;
 //! - [`model`], [`compare`], [`check`]: messages and fields, for comparing schemas and checking bytes;
 //! - [`convert`], [`weight`]: from bytes to JSON, and back.
 
+mod aliases;
 mod built_in;
 mod check;
 mod compare;
 mod convert;
+mod editions;
 mod encode;
 mod limits;
 mod link;
+mod maps;
 mod model;
 mod normalize;
 mod option_text;

@@ -8,6 +8,7 @@ use prost_reflect::prost_types::{
 };
 
 use super::link::LinkedProtobuf;
+use super::maps::hide_entries;
 use super::option_text::option_name;
 use super::options::{decode_with_written_options, each_option_list};
 use super::text::{file_text, has_groups};
@@ -20,6 +21,7 @@ pub(super) fn normalized_text(linked: &LinkedProtobuf) -> Result<String, String>
         // Stable, for the values of a repeated option.
         options.sort_by_cached_key(option_name);
     });
+    hide_entries(&mut file);
     sort_imports(&mut file);
     sort_extensions(&mut file.extension);
     file.message_type.iter_mut().for_each(sort_message);

@@ -182,7 +182,7 @@ impl ProtobufOptionWriter {
                 (
                     "name" | "package" | "type_name" | "extendee" | "input_type" | "output_type",
                     Value::String(name),
-                ) if !name.chars().all(is_in_word) => {
+                ) if !name.chars().all(|it| is_in_word(it) || it == '-') => {
                     return Err(format!("{:?} is not a valid name", excerpt(name)));
                 }
                 (_, Value::List(items)) => {

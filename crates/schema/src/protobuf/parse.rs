@@ -7,6 +7,8 @@ use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto};
 use protox::file::File;
 
+use super::aliases;
+use super::editions::EditionTokens;
 use super::limits::{
     self, BRACKET_DEPTH_MAX, RANGE_OPTION_BYTES_MAX, WRITTEN_NAME_BYTES_MAX, library_message,
 };
@@ -20,10 +22,13 @@ pub(super) fn parse_file(text: &str) -> Result<FileDescriptorProto, String> {
         // Only this form has the place: `file:line:column: message`.
         let placed = format!("{error:?}");
         let line = placed.split(':').find_map(|it| it.parse::<usize>().ok());
-        let why = library_message(&error);
+        let why = library_message(&error).replace(aliases::HYPHEN, "-");
         format!("line {}: {why}", line.unwrap_or(tokens.line))
     })?;
     let mut file = FileDescriptorProto::from(file);
+    if plain.contains(aliases::HYPHEN) {
+        aliases::restore_hyphens(&mut file);
+    }
     limits::vet(&file)?;
     shorten_defaults(&mut file.extension, &mut file.message_type);
     Ok(file)
@@ -45,34 +50,23 @@ fn shorten_defaults(fields: &mut [FieldDescriptorProto], messages: &mut [Descrip
     }
 }
 
-pub(super) fn editions_rejected() -> String {
-    "Protobuf editions are not supported: use syntax \"proto2\" or \"proto3\"".to_owned()
-}
-
 fn plain_text(tokens: &mut ProtobufTokens<'_>) -> Result<String, String> {
     let mut guard = ProtobufGuard::default();
     let mut plain = String::new();
-    let mut line = 1;
+    let (mut line, mut edition) = (1, None);
     while let Some(token) = tokens.read()? {
         if plain.is_empty() && token == ProtobufToken::Word("edition") {
-            return Err(editions_rejected());
+            edition = Some(EditionTokens::default());
         }
         plain.extend(std::iter::repeat_n('\n', tokens.line - line));
         line = tokens.line;
-        let start = plain.len();
-        match &token {
-            ProtobufToken::Word(word) => plain.push_str(word),
-            ProtobufToken::Sign(sign) => plain.push(*sign),
-            ProtobufToken::Quoted(bytes) => {
-                plain.push('"');
-                escape(&mut plain, bytes);
-                plain.push('"');
-            }
+        match &mut edition {
+            None => guard.write(&token, &mut plain)?,
+            Some(edition) => edition
+                .as_proto2(token)?
+                .iter()
+                .try_for_each(|it| guard.write(it, &mut plain))?,
         }
-        guard.brackets(&token)?;
-        guard.names(&token)?;
-        guard.range_options(&token, plain.len() - start)?;
-        plain.push(' ');
     }
     match guard.awaited.last() {
         Some(sign) => Err(format!("expected '{sign}', but reached the end of input")),
@@ -92,6 +86,31 @@ struct ProtobufGuard {
 }
 
 impl ProtobufGuard {
+    fn write(&mut self, token: &ProtobufToken<'_>, plain: &mut String) -> Result<(), String> {
+        let start = plain.len();
+        match token {
+            ProtobufToken::Word(word)
+                if word
+                    .trim_start_matches('.')
+                    .starts_with(|it: char| it.is_ascii_digit()) =>
+            {
+                plain.push_str(word)
+            }
+            ProtobufToken::Word(name) => plain.push_str(&name.replace('-', aliases::HYPHEN)),
+            ProtobufToken::Sign(sign) => plain.push(*sign),
+            ProtobufToken::Quoted(bytes) => {
+                plain.push('"');
+                escape(plain, bytes);
+                plain.push('"');
+            }
+        }
+        self.brackets(token)?;
+        self.names(token)?;
+        self.range_options(token, plain.len() - start)?;
+        plain.push(' ');
+        Ok(())
+    }
+
     fn brackets(&mut self, token: &ProtobufToken<'_>) -> Result<(), String> {
         let ProtobufToken::Sign(sign) = *token else {
             return Ok(());

@@ -12,9 +12,9 @@ use prost_reflect::prost_types::FileDescriptorProto;
 use super::link::link;
 use super::model::ProtobufModel;
 use super::options::decode_with_written_options;
-use super::parse::{editions_rejected, parse_file};
+use super::parse::parse_file;
 use super::text::file_text;
-use super::{check, compare, convert, limits, normalize};
+use super::{check, compare, convert, editions, limits, maps, normalize};
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText};
 
 pub(crate) struct ProtobufSchema {
@@ -50,18 +50,22 @@ impl ProtobufSchema {
     fn from_text(source: &str, references: &[ReferencedText<'_>]) -> Result<Self, String> {
         let written = parse_file(source)?;
         let text = file_text(&written);
-        let linked = if text == source {
-            link(written, references)?
+        let canonical = if text == source {
+            Ok(written.clone())
         } else {
-            // An error shall name a line of what was sent.
             parse_file(&text)
-                .and_then(|canonical| link(canonical, references))
-                .map_err(|why| link(written, references).err().unwrap_or(why))?
         };
+        let linked = canonical.and_then(|mut file| {
+            maps::put_hidden_entries_last(&mut file.message_type);
+            link(file, references)
+        });
+        // An error shall name a line of what was sent.
+        let linked =
+            linked.map_err(|why| link(written.clone(), references).err().unwrap_or(why))?;
         Ok(ProtobufSchema {
             text,
             normalized_text: normalize::normalized_text(&linked)?,
-            model: ProtobufModel::of(&linked.file),
+            model: ProtobufModel::of(&editions::with_groups(linked.file)?, &written),
             descriptor: linked.descriptor,
             references: references
                 .iter()
@@ -81,8 +85,7 @@ impl ProtobufSchema {
         let file = FileDescriptorProto::decode(bytes.as_slice())
             .map_err(|why| neither(limits::excerpt(&why.to_string())))?;
         match file.syntax() {
-            "" | "proto2" | "proto3" => limits::vet(&file)?,
-            "editions" => return Err(editions_rejected()),
+            "" | "proto2" | "proto3" | "editions" => limits::vet(&file)?,
             other => return Err(format!("unknown syntax '{}'", limits::excerpt(other))),
         }
         let in_text =
@@ -92,7 +95,8 @@ impl ProtobufSchema {
         let linked = parse_file(&file_text(&plain))
             .and_then(|file| link(file, references))
             .map_err(in_text)?;
-        let whole = decode_with_written_options(linked.file.parent_pool(), &bytes)?;
+        let mut whole = decode_with_written_options(linked.file.parent_pool(), &bytes)?;
+        maps::declare_entries(&mut whole.message_type);
         Self::from_text(&file_text(&whole), references).map_err(in_text)
     }
 
@@ -102,6 +106,26 @@ impl ProtobufSchema {
 
     pub(crate) fn normalized_text(&self) -> String {
         self.normalized_text.clone()
+    }
+
+    /// With `map<key, value>` for each map. Earlier releases stored a descriptor in this way.
+    pub(crate) fn text_with_maps(&self) -> String {
+        parse_file(&self.text).map_or_else(
+            |_| self.text(),
+            |mut file| {
+                maps::hide_entries(&mut file);
+                file_text(&file)
+            },
+        )
+    }
+
+    pub(crate) fn top_level_fields(&self) -> Vec<String> {
+        let fields = self
+            .model
+            .top_level
+            .iter()
+            .flat_map(|it| &self.model.messages[*it].fields);
+        fields.map(|it| it.name.clone()).collect()
     }
 
     /// The `FileDescriptorProto` in base64.
@@ -141,7 +165,7 @@ impl ProtobufSchema {
             let references = self.references.iter();
             let references = references.map(|(name, text)| ReferencedText { name, text });
             let linked = link(parse_file(&self.text)?, &Vec::from_iter(references))?;
-            Ok(linked.file.parent_pool().clone())
+            Ok(editions::with_groups(linked.file)?.parent_pool().clone())
         });
         pool.as_ref().map_err(|why| Mismatch(why.clone()))
     }

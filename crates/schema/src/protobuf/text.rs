@@ -1,7 +1,7 @@
 //! The canonical text of a descriptor with written options, laid out as Confluent's registry does it.
 //!
-//! Records name their message by its index, and the messages behind maps and groups count. So where a nested message was
-//! declared before such a field, it is printed before that field too.
+//! Records name their message by its index, and the messages behind groups count. So where a nested message was
+//! declared before a group, it is printed before that field too.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use prost_reflect::prost_types::{
 };
 
 use super::limits::full_name;
+use super::maps::entry_name;
 use super::option_text::{default_text, enclose, indent, option_text};
-use super::options::camel_case;
 use super::tokens::quote;
 
 const FIELD_NUMBER_MAX: i32 = (1 << 29) - 1;
@@ -218,7 +218,7 @@ impl<'a> ProtobufScope<'a> {
             || field.type_name().strip_prefix('.') == Some(&full_name(&self.name, name));
         let is_map = field.label() == Label::Repeated
             && field.extendee.is_none()
-            && name == camel_case(&format!("_{}", field.name())) + "Entry"
+            && name == entry_name(field.name())
             && is_plain_map_entry(&self.messages[index]);
         if !is_here || !(is_map || field.r#type() == Type::Group) {
             return None;
@@ -306,7 +306,9 @@ impl<'a> ProtobufScope<'a> {
             .iter()
             .map(|it| (it, self.claim(it)))
             .collect();
-        let mut claimed: Vec<usize> = members.iter().filter_map(|(_, index)| *index).collect();
+        let group_of =
+            |(field, index): &ProtobufMember<'_>| index.filter(|_| field.r#type() == Type::Group);
+        let mut claimed: Vec<usize> = members.iter().filter_map(group_of).collect();
         claimed.sort_unstable();
         let mut claimed = claimed.into_iter();
         let mut oneofs = BTreeMap::<usize, Vec<ProtobufMember<'a>>>::new();
@@ -320,7 +322,7 @@ impl<'a> ProtobufScope<'a> {
         for member in members {
             let oneof = real_oneof(member.0);
             let together = oneof.map_or(vec![member], |it| oneofs.remove(&it).unwrap_or_default());
-            for _ in together.iter().filter(|(_, index)| index.is_some()) {
+            for _ in together.iter().filter_map(group_of) {
                 texts[0] += &self.messages_before(claimed.next().unwrap_or_default());
             }
             let fields: String = together.iter().map(|it| self.field_text(*it)).collect();

@@ -62,11 +62,15 @@ impl<'a> ProtobufTokens<'a> {
         let is_number = self
             .rest
             .starts_with(|it: char| it.is_ascii_digit() || it == '.');
+        let is_name = self
+            .rest
+            .trim_start_matches('.')
+            .starts_with(|it: char| it.is_ascii_alphabetic() || it == '_');
         let mut previous = ' ';
         let end = self.rest.find(|next: char| {
             let in_exponent = is_number && matches!((previous, next), ('e' | 'E', '+' | '-'));
             previous = next;
-            !is_in_word(next) && !in_exponent
+            !(is_in_word(next) || in_exponent || (is_name && next == '-'))
         });
         self.take(end.unwrap_or(self.rest.len()))
     }

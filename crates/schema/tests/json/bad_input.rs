@@ -325,8 +325,9 @@ proptest! {
 
 #[test]
 fn patterns_that_are_slow_to_compile_are_limited_only_in_new_schemas() {
-    let with = |flags: &str, classes| {
-        let pattern = format!("{flags}{}", "[a-z]".repeat(classes));
+    let with = |flags: &str, classes: usize| {
+        // Java does not know this class, so the pattern is not translated.
+        let pattern = format!(r"{flags}\p{{Greek}}{}", "[a-z]".repeat(classes - 1));
         // Older drafts allow no flags in patterns.
         json!({"$schema": "https://json-schema.org/draft/2020-12/schema", "pattern": pattern})
             .to_string()

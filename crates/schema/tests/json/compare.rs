@@ -37,18 +37,18 @@ fn types_and_enums_may_only_widen() {
         'type':'number' | 'type':'integer' | TYPE_NARROWED
         'type':'integer' | 'type':'boolean' | TYPE_CHANGED
         'type':'string' | |
-        | 'type':'string' | TYPE_NARROWED
+        | 'type':'string' | TYPE_CHANGED
         'type':'string' | 'type':['null','string'] |
-        'type':['null','string'] | 'type':'string' | TYPE_NARROWED
+        'type':['null','string'] | 'type':'string' | TYPE_CHANGED
         'properties':{'a':INT} | 'type':'object','properties':{'a':INT} |
         'enum':['a','b'] | 'enum':['c','b','a'] |
         'enum':['a','b'] | 'enum':['a'] | ENUM_ARRAY_NARROWED
         'enum':['a','b'] | 'enum':['b','c'] | ENUM_ARRAY_CHANGED
-        'const':1.0 | 'enum':[1,2] |
+        'const':1.0 | 'enum':[1,2] | TYPE_CHANGED
         'const':1 | 'const':2 | ENUM_ARRAY_CHANGED
-        'enum':['a'] | 'type':'string' |
+        'enum':['a'] | 'type':'string' | TYPE_CHANGED
         'enum':['a'] | 'type':'integer' | TYPE_CHANGED
-        'type':'string' | 'type':'string','enum':['a'] | ENUM_ARRAY_NARROWED",
+        'type':'string' | 'type':'string','enum':['a'] | TYPE_CHANGED",
     );
 }
 
@@ -67,13 +67,21 @@ fn each_bound_may_loosen_or_go_but_not_tighten_or_come() {
             .split_whitespace()
             .filter_map(|it| it.split_once(':'))
         {
+            let kinds = [
+                ("Length", "string"),
+                ("Items", "array"),
+                ("Properties", "object"),
+            ];
+            let kind = kinds
+                .iter()
+                .find(|it| keyword.ends_with(it.0))
+                .map_or("number", |it| it.1);
             assert_cases(&format!(
                 "
                 '{keyword}':{tight} | '{keyword}':{loose} |
                 '{keyword}':{tight} | |
                 '{keyword}':{loose} | '{keyword}':{tight} | {name}_{change}
-                | '{keyword}':{tight} | {name}_ADDED
-                'type':'null' | '{keyword}':{tight} |"
+                'type':'{kind}' | '{keyword}':{tight} | {name}_ADDED"
             ));
         }
     }
@@ -84,13 +92,13 @@ fn strings_and_numbers_have_further_rules() {
     assert_cases(
         "
         'pattern':'a' | |
-        | 'pattern':'a' | PATTERN_ADDED
+        'type':'string' | 'pattern':'a' | PATTERN_ADDED
         'pattern':'a+' | 'pattern':'a*' | PATTERN_CHANGED
-        | 'minLength':0 |
+        'type':'string' | 'minLength':0 | MIN_LENGTH_ADDED
         'maximum':9007199254740993 | 'maximum':9007199254740992 | MAXIMUM_DECREASED
-        'exclusiveMaximum':5 | 'maximum':5 |
+        'exclusiveMaximum':5 | 'maximum':5 | MAXIMUM_ADDED
         'maximum':5 | 'exclusiveMaximum':5 | EXCLUSIVE_MAXIMUM_ADDED
-        DRAFT4,'minimum':5,'exclusiveMinimum':true | 'exclusiveMinimum':5 |
+        DRAFT4,'minimum':5,'exclusiveMinimum':true | 'exclusiveMinimum':5 | EXCLUSIVE_MINIMUM_ADDED
         'multipleOf':6 | 'multipleOf':3 |
         'multipleOf':0.3 | 'multipleOf':0.1 |
         'multipleOf':3 | 'multipleOf':6 | MULTIPLE_OF_EXPANDED
@@ -104,15 +112,15 @@ fn properties_come_and_go_as_the_content_models_allow() {
     assert_cases("
         'properties':{'a':INT} | 'properties':{'a':NUM} |
         'properties':{'a':NUM} | 'properties':{'a':INT} | TYPE_NARROWED
-        | 'properties':{'a':INT} | PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL
-        | 'properties':{'a':{'description':'any'}} |
+        'type':'object' | 'properties':{'a':INT} | OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL
+        'type':'object' | 'properties':{'a':{'description':'any'}} |
         'properties':{'a':INT} | 'type':'object' |
         CLOSED | CLOSED,'properties':{'a':INT} |
         CLOSED,'properties':{'a':INT} | 'properties':{'b':INT} |
         CLOSED,'properties':{'a':INT} | CLOSED | PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL
         CLOSED,'properties':{'a':false} | CLOSED |
-        | CLOSED | ADDITIONAL_PROPERTIES_REMOVED
-        | 'additionalProperties':INT | ADDITIONAL_PROPERTIES_NARROWED
+        'type':'object' | CLOSED | ADDITIONAL_PROPERTIES_REMOVED
+        'type':'object' | 'additionalProperties':INT | ADDITIONAL_PROPERTIES_NARROWED
         'additionalProperties':INT | 'additionalProperties':NUM,'properties':{'a':NUM} |
         'additionalProperties':INT | 'properties':{'a':STR} | PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL
         CLOSED,'properties':{'a':INT} | 'additionalProperties':NUM |
@@ -121,8 +129,8 @@ fn properties_come_and_go_as_the_content_models_allow() {
         'patternProperties':{'^s_':STR} | 'properties':{'s_a':INT} | PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL
         CLOSED,'properties':{'s_a':STR} | CLOSED,'patternProperties':{'^s_':STR} |
         'patternProperties':{'^s_':STR},'properties':{'s_a':{}} | |
-        CLOSED,'patternProperties':{'^s_':STR} | CLOSED | PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL
-        | 'patternProperties':{'^s_':STR} | PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL");
+        CLOSED,'patternProperties':{'^s_':STR} | CLOSED |
+        'type':'object' | 'patternProperties':{'^s_':STR} |");
 }
 
 #[test]
@@ -132,13 +140,13 @@ fn the_reader_may_not_require_more_unless_it_has_a_default() {
         'properties':{'a':INT} | 'properties':{'a':INT},'required':['a'] | REQUIRED_ATTRIBUTE_ADDED
         'properties':{'a':INT} | 'properties':{'a':{'default':0}},'required':['a'] |
         CLOSED | 'properties':{'a':INT},'required':['a'] | REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL
-        CLOSED | 'properties':{'a':{'$ref':'#/definitions/a'}},'required':['a'],'definitions':{'a':{'default':0}} |
+        CLOSED | 'properties':{'a':{'$ref':'#/definitions/a'}},'required':['a'],'definitions':{'a':{'default':0}} | REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL
         'dependencies':{'a':['b','c']} | DRAFT2020,'dependentRequired':{'a':['b']} |
-        | DRAFT2020,'dependentRequired':{'a':['b']} | DEPENDENCY_ARRAY_ADDED
+        'type':'object' | DRAFT2020,'dependentRequired':{'a':['b']} | DEPENDENCY_ARRAY_ADDED
         'dependencies':{'a':['b']} | 'dependencies':{'a':['b','c']} | DEPENDENCY_ARRAY_EXTENDED
         'dependencies':{'a':['b']} | 'dependencies':{'a':['c']} | DEPENDENCY_ARRAY_CHANGED
-        | 'dependencies':{'a':{'required':['b']}} | DEPENDENCY_SCHEMA_ADDED
-        'dependencies':{'a':{}} | DRAFT2020,'dependentSchemas':{'a':{'required':['b']}} | REQUIRED_ATTRIBUTE_ADDED");
+        'type':'object' | 'dependencies':{'a':{'required':['b']}} | DEPENDENCY_SCHEMA_ADDED
+        'dependencies':{'a':{}} | DRAFT2020,'dependentSchemas':{'a':{'required':['b']}} | TYPE_CHANGED");
 }
 
 #[test]
@@ -146,13 +154,13 @@ fn items_come_and_go_like_properties() {
     assert_cases("
         'items':INT | 'items':NUM |
         'items':INT | 'items':STR | TYPE_CHANGED
-        | 'uniqueItems':true | UNIQUE_ITEMS_ADDED
+        'type':'array' | 'uniqueItems':true | UNIQUE_ITEMS_ADDED
         'items':[INT,INT] | 'items':[INT] |
         'items':[INT] | 'items':[INT,INT] | ITEM_ADDED_TO_OPEN_CONTENT_MODEL
         'items':[INT],'additionalItems':false | 'items':[INT,STR],'additionalItems':INT |
         'items':[INT,INT],'additionalItems':false | 'items':[INT],'additionalItems':false | ITEM_REMOVED_FROM_CLOSED_CONTENT_MODEL
         'items':[INT] | 'items':[INT],'additionalItems':false | ADDITIONAL_ITEMS_REMOVED
-        'items':[INT] | 'items':INT | ADDITIONAL_ITEMS_NARROWED
+        'items':[INT] | 'items':INT | SCHEMA_ADDED
         'items':[INT],'additionalItems':INT | 'items':[INT,STR] | ITEM_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL
         'items':[INT],'additionalItems':STR | DRAFT2020,'prefixItems':[NUM],'items':STR |
         'items':[NUM] | DRAFT2020,'prefixItems':[INT] | TYPE_NARROWED");
@@ -164,21 +172,21 @@ fn alternatives_may_come_and_conditions_may_go() {
         'type':'string' | 'oneOf':[INT,STR] |
         'oneOf':[STR] | 'type':'string' |
         'oneOf':[STR,INT] | 'anyOf':[NUM,{'type':'null'},STR] |
-        'type':['string','integer'] | 'oneOf':[INT,STR] |
+        'type':['string','integer'] | 'oneOf':[INT,STR] | COMBINED_TYPE_CHANGED
         'oneOf':[INT,STR] | 'type':['string','integer'] |
         'oneOf':[INT,STR] | 'oneOf':[STR] | SUM_TYPE_NARROWED
         'oneOf':[INT,STR] | 'type':'integer' | TYPE_CHANGED
-        'anyOf':[INT,STR] | 'anyOf':[INT,{'type':'string','maxLength':1}] | COMBINED_TYPE_SUBSCHEMAS_CHANGED MAX_LENGTH_ADDED
+        'anyOf':[INT,STR] | 'anyOf':[INT,{'type':'string','maxLength':1}] | COMBINED_TYPE_SUBSCHEMAS_CHANGED
         'allOf':[STR,{'maxLength':1}] | 'allOf':[STR] |
         'allOf':[STR,{'maxLength':1}] | 'allOf':[{'maxLength':2},STR] |
         'allOf':[STR,{'maxLength':1}] | 'allOf':[STR,{'minLength':1}] | COMBINED_TYPE_SUBSCHEMAS_CHANGED
-        'allOf':[STR] | 'allOf':[STR,{'maxLength':1}] | MAX_LENGTH_ADDED
+        'allOf':[STR] | 'allOf':[STR,{'maxLength':1}] | PRODUCT_TYPE_EXTENDED
         'type':'object','oneOf':[{'required':['a']},{'required':['b']}] | 'type':'object','oneOf':[{'required':['b']},{'required':['c']},{'required':['a']}] |
-        'type':'object','anyOf':[{'required':['a']}] | 'type':'object','maxProperties':1 | MAX_PROPERTIES_ADDED
+        'type':'object','anyOf':[{'required':['a']}] | 'type':'object','maxProperties':1 | TYPE_CHANGED
         'not':NUM | 'not':INT |
         'not':INT | 'not':NUM | NOT_TYPE_EXTENDED
-        'type':'string' | 'not':INT |
-        'type':'object' | 'not':{} | NOT_TYPE_EXTENDED");
+        'type':'string' | 'not':INT | TYPE_CHANGED
+        'type':'object' | 'not':{} | TYPE_CHANGED");
 }
 
 #[test]
@@ -195,11 +203,11 @@ fn references_are_followed_also_in_circles() {
         )
         .unwrap()
     };
-    let expected = "{errorType:\"PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL\", description:\"The property at path \
+    let expected = "{errorType:\"OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL\", description:\"The property at path \
         '#/properties/a~1b/properties/x' is only in the reader's schema and restricts its values, but the writer's \
         schema allows any value there (open content model)\"}";
     assert_eq!(
-        with("{'properties':{'x':{'type':'null'}}}").incompatibilities(&with("{}")),
+        with("{'properties':{'x':{'type':'null'}}}").incompatibilities(&with("{'type':'object'}")),
         [expected]
     );
 }
@@ -213,7 +221,7 @@ fn what_was_assumed_in_a_failed_alternative_is_forgotten() {
     };
     assert_eq!(
         error_types(&with("integer"), &with("number")),
-        "TYPE_NARROWED"
+        "COMBINED_TYPE_SUBSCHEMAS_CHANGED TYPE_NARROWED"
     );
 }
 
@@ -221,5 +229,38 @@ fn what_was_assumed_in_a_failed_alternative_is_forgotten() {
 fn at_most_a_hundred_incompatibilities_are_listed() {
     let many: Vec<String> = (0..150).map(|it| format!("'p{it}':false")).collect();
     let reader = schema(&format!("{{'properties':{{{}}}}}", many.join(",")));
-    assert_eq!(reader.incompatibilities(&schema("{}")).len(), 100);
+    assert_eq!(
+        reader.incompatibilities(&schema("{'type':'object'}")).len(),
+        100
+    );
+}
+
+#[test]
+fn unevaluated_members_and_counts_of_contained_items_are_compared() {
+    assert_cases("
+        DRAFT2020,'properties':{},'unevaluatedProperties':false | DRAFT2020,'properties':{'a':INT},'unevaluatedProperties':false |
+        DRAFT2020,'properties':{} | DRAFT2020,'properties':{},'unevaluatedProperties':false | UNEVALUATED_PROPERTIES_REMOVED
+        DRAFT2020,'contains':INT | DRAFT2020,'contains':INT,'minContains':2 | MIN_CONTAINS_INCREASED
+        DRAFT2020,'prefixItems':[INT,INT],'unevaluatedItems':STR | DRAFT2020,'prefixItems':[INT],'unevaluatedItems':STR | ITEM_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL");
+}
+
+#[test]
+fn an_alternative_gives_up_its_partner_if_it_has_another() {
+    assert_cases("'anyOf':[INT,NUM] | 'anyOf':[NUM,INT] |");
+}
+
+#[test]
+fn the_lenient_policy_allows_optional_properties_in_open_objects() {
+    let is_allowed = |reader| {
+        let writer = schema("{'type':'object'}");
+        schema(reader)
+            .incompatibilities_under(ottla_schema::CompatibilityPolicy::Lenient, &writer)
+            .is_empty()
+    };
+    assert!(is_allowed(
+        "{'properties':{'a':{'type':'null'}},'additionalProperties':false}"
+    ));
+    assert!(!is_allowed(
+        "{'properties':{'a':{'type':'null'}},'required':['a']}"
+    ));
 }

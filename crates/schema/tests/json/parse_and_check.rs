@@ -81,17 +81,12 @@ fn mistakes_are_named_with_their_place() {
         ),
         ("{'minLength':-1}", "at '#/minLength'"),
         (
-            "{'$schema':'https://example.invalid/mine'}",
-            "is not supported: use draft",
+            "{'items':{'properties':{'a':{'minLength':'1'}}}}",
+            "at '#/items/properties/a/minLength'",
         ),
         ("{'$ref':'#/definitions/missing'}", "/definitions/missing"),
         ("{'title':'t','not':{'$ref':'#/title'}}", "not a schema"),
         ("{'pattern':'('}", "("),
-        ("{'pattern':'^(?!a)b+$'}", "look-around"),
-        (
-            "{'patternProperties':{'(a)\\\\1':{'type':'null'}}}",
-            "backreference",
-        ),
         (
             &format!("{{'type':'{}'}}", "é".repeat(100_000)),
             "at '#/type'",
@@ -212,4 +207,64 @@ fn a_mismatch_names_the_rule_and_shows_nothing_of_the_record() {
     }
     assert_eq!(mismatch(&person, " {'age':1}\n"), "");
     assert!(person.check(b"\"\xff\"").is_err());
+}
+
+#[test]
+fn patterns_of_javascript_and_java_are_enforced() {
+    for (pattern, matching, other) in [
+        (r"^(?!\s*$).+", "a", "  "),
+        (r"^(a)\1$", "aa", "ab"),
+        (r"(?<!x)y", "ay", "xy"),
+        (r"^[\w-\.]+@\w+$", "a-b.c@d", "a b@d"),
+        (r"^\p{Alnum}+$", "a1", "é"),
+        (r"^[\P{Alnum}x]$", "x", "y"),
+        (r"\Qa.b\E", "a.b", "axb"),
+        (r"\Aab\Z", "ab", "abc"),
+        (r"^[\uD800-\uDBFF][\uDC00-\uDFFF]$", "\u{1F600}", "a"),
+    ] {
+        for keywords in [
+            serde_json::json!({"pattern": pattern}),
+            serde_json::json!({"patternProperties": {pattern: true}, "additionalProperties": false}),
+        ] {
+            let parsed = schema(&keywords.to_string());
+            let fits = |text: &str| {
+                let record = if keywords["pattern"].is_null() {
+                    serde_json::json!({text: 1})
+                } else {
+                    text.into()
+                };
+                parsed.check(record.to_string().as_bytes()).is_ok()
+            };
+            assert_eq!((fits(matching), fits(other)), (true, false), "{keywords}");
+        }
+    }
+}
+
+#[test]
+fn a_pattern_that_would_take_too_long_fails_the_record() {
+    let record = |length| format!("'{}'", "a".repeat(length));
+    let exponential = schema(r"{'pattern':'^(a|a?)+\\1b$'}");
+    assert!(mismatch(&exponential, &record(60)).contains("more than 100000 steps"));
+    let quadratic = schema("{'pattern':'(?=.*x)a'}");
+    assert!(mismatch(&quadratic, &record(100_000)).contains("does not begin with ^"));
+}
+
+#[test]
+fn what_people_write_against_the_meta_schema_is_accepted_and_enforced() {
+    for keywords in [
+        "'$schema':'urn:acme:meta'",
+        "'examples':'a','required':['a','a']",
+        "'$schema':'http://json-schema.org/draft-04/schema#','required':[]",
+        "'$schema':'https://json-schema.org/draft/2020-12/schema','not':{'$id':'#/not','type':'null'}",
+        "'allOf':[{'$ref':'#/definitions/Größe'},{'$ref':'#/$defs/Page[User]'}],'definitions':{'Größe':{},'Page[User]':{}}",
+        "'definitions':{'unused':{'$ref':'#/definitions/missing'}}",
+    ] {
+        let parsed = schema(&format!(
+            "{{'properties':{{'a':{{'type':'null'}}}},{keywords}}}"
+        ));
+        assert!(
+            parsed.check(br#"{"a":null}"#).is_ok() && parsed.check(br#"{"a":1}"#).is_err(),
+            "{keywords}"
+        );
+    }
 }

@@ -47,9 +47,12 @@ fn mistakes_are_named_with_their_line() {
         ("option a = 'b\n';", "unterminated string"),
         ("option a = '\\u12';", "invalid escape"),
         ("message M {} /*", "unterminated comment"),
-        ("// c\nedition = \"2023\";", "editions are not supported"),
         (
-            "import 'Cargo.toml';",
+            "// c\nedition = \"2099\";",
+            "line 2: edition '2099' is not supported",
+        ),
+        (
+            "import 'Cargo.toml'; message M { optional Package a = 1; }",
             "not found in the schema's references or the built-in files",
         ),
         (
@@ -209,10 +212,10 @@ fn descriptors_that_no_compiler_makes_are_refused() {
     for (file, expected) in [
         (
             FileDescriptorProto {
-                syntax: Some("editions".to_owned()),
+                syntax: Some("proto4".to_owned()),
                 ..file(message.clone())
             },
-            "editions",
+            "unknown syntax",
         ),
         (
             FileDescriptorProto {

@@ -57,7 +57,8 @@ fn fields_and_oneofs_follow_confluents_rules() {
         int32 a = 1; | A a = 1; | FIELD_KIND_CHANGED
         A a = 1; | B a = 1; | FIELD_NAMED_TYPE_CHANGED
         A a = 1; string b = 2; | repeated .A a = 1; repeated bytes b = 2; |
-        repeated int32 a = 1; | int32 a = 1; | FIELD_NUMERIC_LABEL_CHANGED
+        repeated int32 a = 1; | int32 a = 1; |
+        repeated int32 a = 1; | optional int32 a = 1; | FIELD_NUMERIC_LABEL_CHANGED
         map<int32, A> a = 1; | map<int64, A> b = 1; |
         map<int32, A> a = 1; | map<string, A> a = 1; | FIELD_SCALAR_KIND_CHANGED
         map<int32, A> a = 1; | map<int32, B> a = 1; | FIELD_NAMED_TYPE_CHANGED
@@ -70,6 +71,8 @@ fn fields_and_oneofs_follow_confluents_rules() {
         oneof o { int32 a = 1; int32 b = 2; } | oneof p { int32 a = 1; int32 b = 2; } |
         oneof o { int32 a = 1; int32 b = 2; } | int32 a = 1; int32 b = 2; |
         oneof o { int32 a = 1; int32 b = 2; } | oneof o { int32 a = 1; } | ONEOF_FIELD_REMOVED
+        oneof o { int32 a = 1; int32 b = 2; } | oneof p { int32 a = 1; } | ONEOF_FIELD_REMOVED
+        oneof o { int32 a = 1; int32 b = 2; } | oneof o { int32 a = 1; } int32 b = 2; |
         oneof o { int32 a = 1; } | oneof o { string a = 1; } | FIELD_SCALAR_KIND_CHANGED
         int32 a = 1; optional int32 b = 2; | oneof o { int32 a = 1; int32 b = 2; } | MULTIPLE_FIELDS_MOVED_TO_ONEOF
         int32 a = 1; oneof o { int32 b = 2; } | oneof o { int32 a = 1; int32 b = 2; } | FIELD_MOVED_TO_EXISTING_ONEOF";
@@ -85,7 +88,7 @@ fn required_fields_can_neither_come_nor_go() {
     let cases = "
         | required int32 a = 1; | REQUIRED_FIELD_ADDED
         required int32 a = 1; | | REQUIRED_FIELD_REMOVED
-        optional string a = 1; | required string a = 1; | REQUIRED_FIELD_ADDED
+        optional string a = 1; | required string a = 1; |
         required string a = 1; | optional string a = 1; |
         required int32 a = 1; | optional int32 a = 1; | FIELD_NUMERIC_LABEL_CHANGED
         optional group G = 1 {} | optional G g = 1; message G {} | FIELD_KIND_CHANGED";

@@ -1,8 +1,8 @@
 //! What Java's `Matcher` does with a pattern: `matches`, `replaceFirst` and `replaceAll`.
 
 use fancy_regex::{Regex, RegexBuilder};
+use ottla_java_pattern::translate;
 
-use super::java_pattern::translate;
 use super::java_replacement::Replacement;
 
 /// Steps for one name. Names are authenticated, but a rule may be slow for a long name.

@@ -4,7 +4,6 @@
 //!
 //! Reading order: [`NameMapping`] and [`KerberosMapping`], the lists of rules; then a rule's pattern and its replacement.
 
-mod java_pattern;
 mod java_regex;
 mod java_replacement;
 mod kerberos_rules;

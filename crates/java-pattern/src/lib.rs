@@ -19,7 +19,7 @@ const VERTICAL: &str = r"\x{A}-\x{D}\x{85}\x{2028}\x{2029}";
 const NOT_DOT: &str = r"\x{A}\x{D}\x{85}\x{2028}\x{2029}";
 
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub(super) enum PatternError {
+pub enum PatternError {
     #[error("`{0}` is not supported in patterns")]
     Unsupported(String),
     #[error("the capture group name `{0}` is invalid or already used")]
@@ -35,7 +35,7 @@ pub(super) enum PatternError {
 }
 
 /// The same pattern for `fancy-regex`, with the same numbers and names of groups.
-pub(super) fn translate(pattern: &str) -> Result<String, PatternError> {
+pub fn translate(pattern: &str) -> Result<String, PatternError> {
     let mut translator = Translator {
         rest: pattern,
         translated: String::new(),
