@@ -57,14 +57,8 @@ fn a_schema_is_found_by_version_id_guid_and_text_also_after_a_kill() {
     );
     let version = registry.get("/subjects/a%2Fb%20c/versions/1");
     let guid = version["guid"].as_str().unwrap();
-    let schema = json!({"guid": guid, "schemaType": "AVRO", "schema": text});
-    assert_eq!(
-        version,
-        and(
-            schema.clone(),
-            &json!({"subject": "a/b c", "version": 1, "id": id})
-        )
-    );
+    let schema = json!({"guid": guid, "schemaType": "AVRO", "schema": text, "subject": "a/b c", "version": 1});
+    assert_eq!(version, and(schema.clone(), &json!({"id": id})));
     assert_eq!(
         registry.succeed("POST /subjects/a%2Fb%20c", &order(&["a"])),
         version
@@ -136,7 +130,7 @@ fn errors_have_confluents_numbers() {
         ),
         ("POST /subjects/a%0Ab/versions", order(&[]), 42208),
         ("POST /subjects/b/versions", and(order(&[]), &rule), 42210),
-        ("PUT /config", json!({"validateFields": true}), 422),
+        ("PUT /config", json!({"validateRules": true}), 422),
         ("GET /nothing", Value::Null, 404),
         ("PUT /subjects", Value::Null, 405),
     ] {

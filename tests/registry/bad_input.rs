@@ -41,7 +41,7 @@ fn schemas_that_are_huge_deep_circular_or_elsewhere_are_rejected() {
         ),
         (
             "PROTOBUF",
-            r#"syntax = "proto3"; import "Cargo.toml";"#.to_owned(),
+            r#"syntax = "proto3"; import "Cargo.toml"; message A { workspace w = 1; }"#.to_owned(),
             42201,
         ),
     ] {

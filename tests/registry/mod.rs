@@ -4,6 +4,7 @@
 
 mod api;
 mod bad_input;
+mod confluent;
 mod costs;
 mod detours;
 mod failover;
@@ -19,6 +20,7 @@ pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
     api::add(&mut suite);
     bad_input::add(&mut suite);
+    confluent::add(&mut suite);
     costs::add(&mut suite);
     detours::add(&mut suite);
     failover::add(&mut suite);

@@ -54,6 +54,15 @@ impl SchemaService {
         self.parsed.get(registry, context, stored)
     }
 
+    /// Reads a schema as it will be read once it is stored, without the cache. May block.
+    pub fn parse_imported(
+        registry: &RegistryState,
+        context: &str,
+        schema: &StoredSchema,
+    ) -> Result<Schema, InvalidSchema> {
+        parsed::parse(registry, context, schema, Schema::parse_stored).map(|it| it.0)
+    }
+
     /// Reads a schema that a client has sent. If it would only pass as one that is stored already, it comes with the reason.
     /// May block.
     pub fn parse_new(

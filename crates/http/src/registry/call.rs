@@ -60,7 +60,18 @@ impl RegistryCall {
             .iter()
             .map(|(a, b)| (a.to_owned(), b.to_owned()))
             .collect();
-        let Query(query) = Query::try_from_uri(&head.uri).map_err(|_| not_text())?;
+        let Query(query): Query<Vec<(String, String)>> =
+            Query::try_from_uri(&head.uri).map_err(|_| not_text())?;
+        if query
+            .iter()
+            .any(|(name, value)| name == "findTags" && !value.is_empty())
+        {
+            let message = "The parameter findTags is not supported.";
+            return Err(RegistryError::new(
+                RegistryErrorCode::Unprocessable,
+                message,
+            ));
+        }
         let context = match path.iter().find(|(name, _)| name == "context") {
             Some((_, context)) => context_name(context)?,
             None => DEFAULT_CONTEXT.to_owned(),
@@ -120,6 +131,11 @@ impl RegistryCall {
 
     pub(super) fn query(&self, name: &'static str) -> Option<&str> {
         self.queries(name).next()
+    }
+
+    /// Also if its value is empty.
+    pub(super) fn has_query(&self, name: &str) -> bool {
+        self.query.iter().any(|(own, _)| own == name)
     }
 
     /// Python's client writes `True`.
@@ -184,12 +200,21 @@ impl RegistryCall {
         &self,
         registry: &RegistryState,
     ) -> Result<SubjectName, RegistryError> {
-        let subject = self.subject(registry);
+        self.if_readable(registry, self.subject(registry))
+    }
+
+    fn if_readable(
+        &self,
+        registry: &RegistryState,
+        subject: SubjectName,
+    ) -> Result<SubjectName, RegistryError> {
         let is_readable = self
             .rights()
             .is_authorized(SubjectOperation::Read, &subject);
         let mut versions = registry.versions(&subject);
-        let sees_deleted = self.flag("deleted") || self.flag("deletedOnly");
+        let sees_deleted = ["deleted", "deletedOnly", "deletedAsNegative"]
+            .into_iter()
+            .any(|it| self.flag(it));
         if is_readable && versions.any(|it| sees_deleted || !it.is_deleted) {
             Ok(subject)
         } else {
@@ -219,8 +244,33 @@ impl RegistryCall {
         &self,
         registry: &RegistryState,
     ) -> Result<(SubjectName, SubjectVersion), RegistryError> {
+        self.version_in(registry, self.subject(registry))
+    }
+
+    /// The same, but a subject that names no context is also looked for in the other contexts.
+    pub(super) fn version_in_any_context(
+        &self,
+        registry: &RegistryState,
+    ) -> Result<(SubjectName, SubjectVersion), RegistryError> {
+        let subject = self.subject(registry);
+        self.readable_version(registry).or_else(|error| {
+            let contexts = registry
+                .contexts()
+                .filter(|_| subject.context() == DEFAULT_CONTEXT);
+            let mut others = contexts.map(|it| SubjectName::parse(subject.name(), it));
+            others
+                .find_map(|it| self.version_in(registry, it).ok())
+                .ok_or(error)
+        })
+    }
+
+    fn version_in(
+        &self,
+        registry: &RegistryState,
+        subject: SubjectName,
+    ) -> Result<(SubjectName, SubjectVersion), RegistryError> {
         let number = self.version_number()?;
-        let subject = self.readable_subject(registry)?;
+        let subject = self.if_readable(registry, subject)?;
         let is_seen = |it: &SubjectVersion| !it.is_deleted || self.flag("deleted");
         let found = match number {
             Some(number) => registry.version(&subject, number).filter(is_seen),

@@ -14,6 +14,19 @@ use crate::reply::to_json;
 pub(crate) const LEVEL: &str = "compatibilityLevel";
 pub(super) const NORMALIZE: &str = "normalize";
 pub(super) const GROUP: &str = "compatibilityGroup";
+pub(super) const POLICY: &str = "compatibilityPolicy";
+pub(super) const VALIDATE_FIELDS: &str = "validateFields";
+pub(super) const VALIDATE_NEW_SCHEMAS: &str = "validateNewSchemas";
+/// The registry does not execute rules, so this can only be off.
+const VALIDATE_RULES: &str = "validateRules";
+const FLAGS: [&str; 4] = [
+    NORMALIZE,
+    VALIDATE_FIELDS,
+    VALIDATE_NEW_SCHEMAS,
+    VALIDATE_RULES,
+];
+const TEXTS: [&str; 4] = [LEVEL, ALIAS, GROUP, POLICY];
+pub(super) const LENIENT: &str = "LENIENT";
 /// What a new version's own metadata is put over, and what is put over it.
 pub(super) const METADATA: [&str; 2] = ["defaultMetadata", "overrideMetadata"];
 pub(super) const RULES: [&str; 2] = ["defaultRuleSet", "overrideRuleSet"];
@@ -33,9 +46,9 @@ const SETTING_BYTES_MAX: usize = 64 << 10;
 /// What a JSON object has.
 #[derive(Default)]
 pub(crate) struct ConfigFields {
-    /// `None` for an empty text, which removes a setting.
+    /// `None` for null or an empty text, which removes a setting.
     pub(crate) known: BTreeMap<String, Option<String>>,
-    /// The names of others, unless they are off.
+    /// The names of the others, with the value if only that is not supported.
     pub(crate) unsupported: Vec<String>,
 }
 
@@ -52,12 +65,30 @@ impl ConfigFields {
                 let message = format!("{name} is not valid: {}.", shown(&why));
                 RegistryError::new(RegistryErrorCode::Unprocessable, message)
             };
+            let is_known = [&FLAGS[..], &TEXTS, &METADATA, &RULES]
+                .concat()
+                .contains(&&*name);
             let text = match (&*name, value) {
+                (_, Value::Null) if is_known => {
+                    fields.known.entry(name).or_insert(None);
+                    continue;
+                }
                 (_, Value::Null) | ("subject", _) => continue,
                 (LEVEL, value) => level(value.as_str().unwrap_or_default())?.to_owned(),
-                (NORMALIZE, Value::Bool(value)) => value.to_string(),
+                (VALIDATE_RULES, Value::Bool(true)) => {
+                    fields.unsupported.push(format!("{name}=true"));
+                    continue;
+                }
+                (name, Value::Bool(value)) if FLAGS.contains(&name) => value.to_string(),
+                (POLICY, Value::String(text)) => match text.trim().to_ascii_uppercase() {
+                    policy if ["", "STRICT", LENIENT].contains(&&*policy) => policy,
+                    _ => {
+                        fields.unsupported.push(format!("{name}={}", shown(&text)));
+                        continue;
+                    }
+                },
                 (ALIAS | GROUP, Value::String(text)) => text,
-                (NORMALIZE | ALIAS | GROUP, _) => {
+                (name, _) if FLAGS.contains(&name) || TEXTS.contains(&name) => {
                     return Err(wrong("the value has the wrong JSON type".into()));
                 }
                 (name, value) if METADATA.contains(&name) => {
@@ -70,7 +101,6 @@ impl ConfigFields {
                     rules.check()?;
                     to_json(&rules)
                 }
-                (_, Value::Bool(false)) => continue,
                 (name, _) => {
                     fields.unsupported.push(shown(name));
                     continue;
@@ -94,7 +124,7 @@ pub(crate) fn config_json(settings: &Configs) -> Map<String, Value> {
     let config = settings.iter().filter(|(name, _)| *name != MODE);
     let json = |(name, text): (&String, &String)| {
         let value = match &**name {
-            LEVEL | ALIAS | GROUP => Value::from(&**text),
+            name if TEXTS.contains(&name) => Value::from(&**text),
             _ => serde_json::from_str(text).unwrap_or_default(),
         };
         (name.clone(), value)
@@ -111,4 +141,9 @@ fn level(text: &str) -> Result<&'static str, RegistryError> {
                        backward_transitive, forward_transitive, and full_transitive";
         RegistryError::new(RegistryErrorCode::InvalidCompatibility, message)
     })
+}
+
+/// The value of a setting that is true or false, if it is set.
+pub(super) fn flag(settings: &Configs, name: &str) -> Option<bool> {
+    settings.get(name)?.parse().ok()
 }

@@ -52,3 +52,7 @@ pub(super) fn cluster_id(call: &RegistryCall, _: &RegistryState) -> Answer {
 pub(super) fn version(_: &RegistryCall, _: &RegistryState) -> Answer {
     reply::json(&json!({"version": env!("CARGO_PKG_VERSION"), "commitId": ""}))
 }
+
+pub(super) fn deployment(_: &RegistryCall, _: &RegistryState) -> Answer {
+    reply::json(&json!({"attributes": []}))
+}

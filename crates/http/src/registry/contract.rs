@@ -3,12 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_metadata::registry::{RegistryError, RegistryErrorCode, SchemaReference, StoredSchema};
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
 use uuid::Uuid;
 
 use crate::reply::to_json;
 
+/// The property that has the number of the version. It gives an unchanged schema a new ID.
+pub(super) const VERSION_PROPERTY: &str = "confluent:version";
+/// The property that lists names which fields must not have.
+const RESERVED_PROPERTY: &str = "confluent:reserved";
 const MIGRATION_MODES: [&str; 3] = ["UPGRADE", "DOWNGRADE", "UPDOWN"];
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
@@ -89,9 +93,33 @@ pub(crate) struct SchemaFields {
     pub(crate) rule_set: Option<ContractRules>,
     pub(crate) id: Option<i32>,
     pub(crate) version: Option<i32>,
+    #[serde(deserialize_with = "or_default")]
+    schema_tags_to_add: Vec<IgnoredAny>,
+    #[serde(deserialize_with = "or_default")]
+    schema_tags_to_remove: Vec<IgnoredAny>,
+    #[serde(deserialize_with = "or_default")]
+    propagate_schema_tags: bool,
 }
 
 impl ContractMetadata {
+    pub(super) fn of(schema: &StoredSchema) -> ContractMetadata {
+        stored_json(schema.metadata.as_ref())
+    }
+
+    pub(super) fn without_version(mut self) -> ContractMetadata {
+        self.properties.remove(VERSION_PROPERTY);
+        self
+    }
+
+    pub(super) fn reserved_fields(&self) -> BTreeSet<&str> {
+        let names = self.properties.get(RESERVED_PROPERTY).into_iter();
+        names
+            .flat_map(|it| it.split(','))
+            .map(str::trim)
+            .filter(|it| !it.is_empty())
+            .collect()
+    }
+
     /// `over` wins.
     pub(crate) fn merged(mut self, over: ContractMetadata) -> ContractMetadata {
         self.tags.extend(over.tags);
@@ -158,6 +186,10 @@ impl ContractRules {
         Ok(())
     }
 
+    pub(super) fn has_type(&self, rule_type: &str) -> bool {
+        self.rules().any(|it| it.rule_type == rule_type)
+    }
+
     fn rules(&self) -> impl Iterator<Item = &ContractRule> {
         [
             &self.migration_rules,
@@ -191,6 +223,19 @@ impl ContractRules {
 }
 
 impl SchemaFields {
+    /// Rules select fields by their tags, so a tag that is silently missing could leave a field unencrypted.
+    pub(super) fn reject_tag_changes(&self) -> Result<(), RegistryError> {
+        let asked = [
+            ("schemaTagsToAdd", !self.schema_tags_to_add.is_empty()),
+            ("schemaTagsToRemove", !self.schema_tags_to_remove.is_empty()),
+            ("propagateSchemaTags", self.propagate_schema_tags),
+        ];
+        asked.iter().find(|it| it.1).map_or(Ok(()), |(name, _)| {
+            let message = format!("The field {name} is not supported. Write the tags into the schema, or list them under metadata.tags.");
+            Err(RegistryError::new(RegistryErrorCode::Unprocessable, message))
+        })
+    }
+
     /// With the GUID that Confluent's clients compute (`Schema.updateHash`). Empty metadata and rules are none.
     pub(crate) fn into_stored(self) -> StoredSchema {
         let text = self.schema.unwrap_or_default();

@@ -13,7 +13,7 @@ use ottla_metadata::registry::{
 use ottla_schema::SchemaType;
 
 use super::call::{RegistryCall, no_controller};
-use super::compatibility::incompatibilities;
+use super::compatibility::{incompatibilities, valid_as_new};
 use super::lookup::find_version;
 use super::submitted::SubmittedSchema;
 use super::view::SchemaView;
@@ -83,12 +83,18 @@ fn prepare(call: &RegistryCall, registry: &RegistryState) -> Result<Registration
             subject.context(),
         )?));
     }
+    submitted.valid()?;
     // All subjects of a context share its IDs.
     if registry.mode(&subject) == RegistryMode::Import {
         call.authorize_in_cluster(Operation::AlterConfigs)?;
     }
     // The other modes import without comparing, or reject anyway.
-    if registry.mode(&subject) == RegistryMode::ReadWrite {
+    let is_compared = registry.mode(&subject) == RegistryMode::ReadWrite;
+    if is_compared && call.flag("force") {
+        // This has the effect of the compatibility level NONE, so it needs the permission to set that.
+        call.authorize(SubjectOperation::Configure, &subject)?;
+        valid_as_new(&submitted)?;
+    } else if is_compared {
         let versions: Vec<_> = registry.live_versions(&subject).collect();
         let messages = incompatibilities(call, registry, &subject, &submitted, &versions)?;
         if !messages.is_empty() {

@@ -1,20 +1,37 @@
 //! `/schemas`. A client may read a schema if it may read a subject that has it.
 
+use std::collections::BTreeMap;
+
 use ottla_metadata::registry::{
-    DEFAULT_CONTEXT, RegistryError, RegistryErrorCode, RegistryState, SchemaKey, SubjectName,
-    SubjectVersion,
+    ALIAS, DEFAULT_CONTEXT, RegistryError, RegistryErrorCode, RegistryState, SchemaKey,
+    SubjectName, SubjectVersion,
 };
 use ottla_schema::SchemaType;
 use serde_json::json;
 
 use super::call::{RegistryCall, shown};
-use super::subjects::selected;
+use super::contract::{ContractRules, stored_json};
+use super::subjects::selection;
 use super::view::SchemaView;
 use crate::reply::{self, Answer, REGISTRY_JSON, json_array, response};
 
 pub(super) fn list(call: &RegistryCall, registry: &RegistryState) -> Answer {
     let is_latest_only = call.flag("latestOnly");
-    let versions = selected(call, registry, "").flat_map(|subject| {
+    let is_selected = selection(call, "");
+    // A selected alias also selects the subject that it stands for.
+    let mut aliases = BTreeMap::<SubjectName, Vec<SubjectName>>::new();
+    for (scope, settings) in registry.all_settings().filter(|_| call.flag("aliases")) {
+        if settings.contains_key(ALIAS) && is_selected(scope) {
+            aliases
+                .entry(registry.resolve_alias(scope.clone()))
+                .or_default()
+                .push(scope.clone());
+        }
+    }
+    let subjects = registry
+        .subjects()
+        .filter(|it| is_selected(it) || (aliases.contains_key(*it) && call.rights().shows(it)));
+    let versions = subjects.flat_map(|subject| {
         let listed = || {
             registry
                 .versions(subject)
@@ -22,7 +39,16 @@ pub(super) fn list(call: &RegistryCall, registry: &RegistryState) -> Answer {
         };
         let last = listed().next_back();
         let listed = listed().filter(move |it| !is_latest_only || Some(*it) == last);
-        listed.map(move |it| SchemaView::of_version(registry, subject, it))
+        let aliases = aliases.get(subject);
+        listed.map(move |it| {
+            let mut view = SchemaView::of_version(registry, subject, it);
+            view.aliases = aliases.cloned();
+            view
+        })
+    });
+    let versions = versions.filter(|view| {
+        let rules = || stored_json::<ContractRules>(view.schema.rule_set.as_ref());
+        call.query("ruleType").is_none_or(|it| rules().has_type(it))
     });
     json_array(call.page(versions)?.into_iter())
 }
@@ -81,7 +107,15 @@ fn view(
     let schema = registry
         .schema(key)
         .ok_or_else(|| not_found(&key.id.to_string()))?;
-    SchemaView::new(schema).formatted(call, registry, &key.context)
+    let named = SubjectName::parse(call.query("subject").unwrap_or_default(), &call.context);
+    let users = registry
+        .versions_with(key)
+        .filter(|it| call.rights().shows(it.0));
+    let user = users.min_by_key(|(subject, it)| (subject.name() != named.name(), it.is_deleted));
+    let mut view = SchemaView::new(schema);
+    view.version = user.map(|(subject, version)| (subject.clone(), version));
+    view.shows_id = false;
+    view.formatted(call, registry, &key.context)
 }
 
 /// The versions that have the schema of the path, as far as they are listed.

@@ -43,7 +43,7 @@ pub(super) async fn set_config(call: Arc<RegistryCall>) -> Answer {
     if let Some(name) = fields.unsupported.first() {
         return reject(format!("The setting {name} is not supported."));
     }
-    if scope.name().is_empty() && fields.known.contains_key(ALIAS) {
+    if scope.name().is_empty() && fields.known.get(ALIAS).is_some_and(Option::is_some) {
         return reject(
             "An alias can be set only on a subject, not on a context or the whole registry.".into(),
         );
@@ -91,6 +91,10 @@ pub(super) fn mode(call: &RegistryCall, registry: &RegistryState) -> Answer {
 pub(super) async fn set_mode(call: Arc<RegistryCall>) -> Answer {
     let scope = authorized_scope(&call)?;
     let body: Map<String, Value> = call.json()?;
+    if body.get(MODE).is_some_and(|it| it.is_null() || it == "") {
+        alter(&call, scope, [(MODE.into(), None)].into()).await?;
+        return reply::json(&json!({}));
+    }
     let mode = body
         .get(MODE)
         .and_then(Value::as_str)

@@ -10,7 +10,7 @@ use ottla_metadata::registry::{
 };
 
 use super::call::{RegistryCall, no_controller};
-use super::contract::{ContractMetadata, stored_json};
+use super::contract::ContractMetadata;
 use super::view::SchemaView;
 use crate::reply::{Answer, REGISTRY_JSON, json, json_array, response};
 
@@ -29,30 +29,51 @@ pub(super) fn selected<'a>(
     registry: &'a RegistryState,
     default_prefix: &'a str,
 ) -> impl Iterator<Item = &'a SubjectName> {
+    let is_selected = selection(call, default_prefix);
+    registry.subjects().filter(move |it| is_selected(it))
+}
+
+/// Tells whether a name has the request's `subjectPrefix`, and may be read. An empty prefix selects the default context.
+pub(super) fn selection<'a>(
+    call: &'a RegistryCall,
+    default_prefix: &'a str,
+) -> impl Fn(&SubjectName) -> bool + 'a {
+    let default_prefix = if call.has_query("subjectPrefix") {
+        ""
+    } else {
+        default_prefix
+    };
     let prefix = call.query("subjectPrefix").unwrap_or(default_prefix);
     let in_any = prefix.strip_prefix(ANY_CONTEXT);
     let prefix = SubjectName::parse(in_any.unwrap_or(prefix), &call.context);
     let is_any_context = in_any.is_some() && call.context == DEFAULT_CONTEXT;
-    registry.subjects().filter(move |subject| {
+    move |subject| {
         (is_any_context || subject.context() == prefix.context())
             && subject.name().starts_with(prefix.name())
             && call.rights().shows(subject)
-    })
+    }
 }
 
 pub(super) fn versions(call: &RegistryCall, registry: &RegistryState) -> Answer {
     let versions = registry.versions(&call.readable_subject(registry)?);
-    let listed = versions.filter(|it| call.lists(it.is_deleted));
-    json(&call.page(listed.map(|it| it.version))?)
+    let has_signs = call.flag("deletedAsNegative");
+    let listed = versions.filter(|it| has_signs || call.lists(it.is_deleted));
+    json(&call.page(listed.map(|it| {
+        if has_signs && it.is_deleted {
+            -it.version
+        } else {
+            it.version
+        }
+    }))?)
 }
 
 pub(super) fn version(call: &RegistryCall, registry: &RegistryState) -> Answer {
-    let (subject, version) = call.readable_version(registry)?;
+    let (subject, version) = call.version_in_any_context(registry)?;
     json(&view(call, registry, &subject, version)?)
 }
 
 pub(super) fn text(call: &RegistryCall, registry: &RegistryState) -> Answer {
-    let (subject, version) = call.readable_version(registry)?;
+    let (subject, version) = call.version_in_any_context(registry)?;
     let view = view(call, registry, &subject, version)?;
     Ok(response(REGISTRY_JSON, view.text().to_owned()))
 }
@@ -61,8 +82,7 @@ pub(super) fn text(call: &RegistryCall, registry: &RegistryState) -> Answer {
 pub(super) fn by_metadata(call: &RegistryCall, registry: &RegistryState) -> Answer {
     let subject = call.readable_subject(registry)?;
     let has_all = |version: &SubjectVersion| {
-        let metadata = registry.schema_of(&subject, *version).metadata.as_ref();
-        let properties = stored_json::<ContractMetadata>(metadata).properties;
+        let properties = ContractMetadata::of(registry.schema_of(&subject, *version)).properties;
         let mut wanted = call.queries("key").zip(call.queries("value"));
         wanted.all(|(key, value)| properties.get(key).is_some_and(|own| own == value))
     };
@@ -82,7 +102,7 @@ pub(super) fn referrers(call: &RegistryCall, registry: &RegistryState) -> Answer
     let (subject, version) = call.readable_version(registry)?;
     let referrers = registry.referrers(&subject, version.version).filter(|key| {
         let mut versions = registry.versions_with(key);
-        versions.any(|(subject, it)| !it.is_deleted && call.rights().shows(subject))
+        versions.any(|(subject, it)| call.lists(it.is_deleted) && call.rights().shows(subject))
     });
     json(&call.page(referrers.map(|key| key.id))?)
 }

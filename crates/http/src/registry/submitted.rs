@@ -9,12 +9,15 @@ use ottla_metadata::registry::{
 use ottla_schema::{InvalidSchema, Schema, SchemaType, vet_schema_json};
 
 use super::call::{RegistryCall, shown};
-use super::config::{METADATA, NORMALIZE, RULES};
-use super::contract::{ContractMetadata, ContractRules, SchemaFields, stored_json};
+use super::config::{METADATA, NORMALIZE, RULES, flag};
+use super::contract::{
+    ContractMetadata, ContractRules, SchemaFields, VERSION_PROPERTY, stored_json,
+};
 
 pub(super) struct SubmittedSchema {
     pub(super) stored: StoredSchema,
-    pub(super) parsed: Schema,
+    /// An import may have stored a text that cannot be parsed, and its producers still look it up.
+    pub(super) parsed: Result<Schema, InvalidSchema>,
     /// Why it can be looked up and imported, but not be a new version.
     pub(super) flaw: Option<InvalidSchema>,
     /// The subject's effective settings.
@@ -24,6 +27,8 @@ pub(super) struct SubmittedSchema {
     pub(super) has_contract: (bool, bool),
     pub(super) id: Option<i32>,
     pub(super) version: Option<i32>,
+    /// The number that the client has sent in [`VERSION_PROPERTY`].
+    pub(super) version_in_metadata: Option<i32>,
     /// The id of each reference.
     pub(super) referenced_ids: Vec<i32>,
 }
@@ -35,6 +40,7 @@ impl SubmittedSchema {
         subject: &SubjectName,
     ) -> Result<SubmittedSchema, RegistryError> {
         let mut fields: SchemaFields = call.json()?;
+        fields.reject_tag_changes()?;
         let settings = registry.effective_settings(subject);
         let latest = registry
             .latest(subject)
@@ -61,12 +67,27 @@ impl SubmittedSchema {
             .rule_set
             .as_ref()
             .map_or(Ok(()), ContractRules::check)?;
+        let version_in_metadata = fields
+            .metadata
+            .as_ref()
+            .and_then(|it| it.properties.get(VERSION_PROPERTY)?.parse().ok());
         if !is_import {
             complete_contract(&mut fields, latest, &settings);
+            let properties = &mut fields.metadata.get_or_insert_default().properties;
+            if version.is_some() || properties.contains_key(VERSION_PROPERTY) {
+                let last = registry
+                    .versions(subject)
+                    .next_back()
+                    .map_or(0, |it| it.version);
+                properties.insert(
+                    VERSION_PROPERTY.to_owned(),
+                    last.saturating_add(1).to_string(),
+                );
+            }
         }
-        let is_normalized =
-            call.flag(NORMALIZE) || settings.get(NORMALIZE).is_some_and(|it| it == "true");
-        if is_normalized {
+        let is_normalized = call.flag(NORMALIZE) || flag(&settings, NORMALIZE) == Some(true);
+        let is_stored_normalized = is_normalized && !is_import;
+        if is_stored_normalized {
             fields.references.sort();
             fields.references.dedup();
         }
@@ -79,13 +100,17 @@ impl SubmittedSchema {
         if as_sent.schema_type != SchemaType::Protobuf.name() {
             vet_schema_json(&as_sent.text).map_err(RegistryError::invalid_schema)?;
         }
-        let parsed = SchemaService::parse_new(registry, subject.context(), &as_sent);
-        let (parsed, flaw) = parsed.map_err(RegistryError::invalid_schema)?;
-        fields.schema = Some(if is_normalized {
-            parsed.normalized_text()
-        } else {
-            parsed.text()
-        });
+        let (parsed, flaw) = match SchemaService::parse_new(registry, subject.context(), &as_sent) {
+            Ok((parsed, flaw)) => (Ok(parsed), flaw),
+            Err(why) => (Err(why), None),
+        };
+        if let Ok(parsed) = &parsed {
+            fields.schema = Some(if is_stored_normalized {
+                parsed.normalized_text()
+            } else {
+                parsed.text()
+            });
+        }
         let stored = fields.into_stored();
         check_size(call, &stored)?;
         Ok(SubmittedSchema {
@@ -97,8 +122,13 @@ impl SubmittedSchema {
             has_contract,
             id,
             version,
+            version_in_metadata,
             referenced_ids,
         })
+    }
+
+    pub(super) fn valid(&self) -> Result<&Schema, RegistryError> {
+        self.parsed.as_ref().map_err(RegistryError::invalid_schema)
     }
 }
 

@@ -78,13 +78,14 @@ const PATHS: &[(MethodFilter, &str, &str, Served)] = &[
     (PUT, "/mode/{subject}", "SetMode", change!(settings::set_mode)),
     (DELETE, "/mode/{subject}", "DeleteMode", change!(settings::delete_mode)),
     (GET, "/associations/{*resource}", "ListAssociations", Served::ById(contexts::associations)),
+    (GET, "/contexts", "ListContexts", Served::Read(contexts::list)),
+    (GET, "/v1/metadata/deployment", "GetDeployment", Served::ById(contexts::deployment)),
     (GET, "/v1/metadata/id", "GetClusterId", Served::ById(contexts::cluster_id)),
     (GET, "/v1/metadata/version", "GetVersion", Served::ById(contexts::version)),
 ];
 
 #[rustfmt::skip]
 const PATHS_OF_ALL_CONTEXTS: &[(MethodFilter, &str, &str, Served)] = &[
-    (GET, "/contexts", "ListContexts", Served::Read(contexts::list)),
     (DELETE, "/contexts/{context}", "DeleteContext", change!(contexts::delete)),
     (GET, "/_schemas", "ExportSchemas", Served::Read(transfer::export)),
     (POST, "/_schemas", "ImportSchemas", change!(transfer::import)),

@@ -11,12 +11,14 @@
 //! | `CLEAR_SUBJECT` | subject; null for all | soft-deleted versions are removed |
 //! | `NOOP`, `CONTEXT` | | nothing that matters here |
 //!
-//! [`read`] replays such lines, and [`write`] makes them.
+//! [`read`] replays such lines, [`check`] parses their schemas, and [`write`] makes them.
 
+mod check;
 mod read;
 #[cfg(test)]
 mod tests;
 mod write;
 
+pub use check::UnparsableVersion;
 pub use read::SchemasTopic;
 pub(crate) use write::export;

@@ -79,7 +79,7 @@ impl SchemasTopic {
         }
     }
 
-    fn all_versions(&self) -> impl Iterator<Item = &ImportedVersion> {
+    pub(super) fn all_versions(&self) -> impl Iterator<Item = &ImportedVersion> {
         self.versions.values().flat_map(BTreeMap::values)
     }
 

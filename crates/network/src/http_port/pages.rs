@@ -77,6 +77,12 @@ impl Pages {
 
     async fn own_page(&self, request: &Parts, client: &HttpConnection) -> Response<Full<Bytes>> {
         let method = &request.method;
+        // Clients of a schema registry test their connection in this way.
+        if request.uri.path() == "/"
+            && (method == Method::POST || (method == Method::GET && asks_for_json(request)))
+        {
+            return page(StatusCode::OK, "application/json", "{}");
+        }
         if method != Method::GET && method != Method::HEAD {
             let rejection = "this path supports only GET and HEAD\n";
             let mut response = page(StatusCode::METHOD_NOT_ALLOWED, TEXT, rejection);
@@ -113,6 +119,11 @@ impl Pages {
 fn asks_for_html(request: &Parts) -> bool {
     let accepted = request.headers.get(ACCEPT).and_then(|it| it.to_str().ok());
     accepted.is_some_and(|types| types.starts_with("text/html"))
+}
+
+fn asks_for_json(request: &Parts) -> bool {
+    let accepted = request.headers.get(ACCEPT).and_then(|it| it.to_str().ok());
+    accepted.is_some_and(|types| types.contains("json")) && !asks_for_html(request)
 }
 
 fn probe(state: Result<(), String>) -> Response<Full<Bytes>> {

@@ -23,7 +23,8 @@ const PART_BYTES: usize = 512 << 10;
 /// their state. Each line has a key and a value, separated by a tab.
 ///
 /// If an ID or a version is already used by a different schema, the import fails before it changes anything.
-/// Existing schemas are kept, so it is safe to repeat an import.
+/// Existing schemas are kept, so it is safe to repeat an import. The command warns about each schema that it
+/// cannot parse, also with --dry-run.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -67,6 +68,20 @@ impl ImportSchemasArgs {
                 escaped(what)
             );
         }
+        let unparsable = topic.unparsable_versions();
+        for it in &unparsable {
+            let (subject, reason) = (escaped(it.subject.as_str()), escaped(&it.reason));
+            eprintln!(
+                "ottla: warning: version {} of {subject} (ID {}) cannot be parsed: {reason}",
+                it.version, it.id
+            );
+        }
+        if !unparsable.is_empty() {
+            eprintln!(
+                "ottla: clients can fetch and look up these schemas, but full validation rejects their records, and a new version \
+                 cannot be compared with them"
+            );
+        }
         let parts = parts(topic.lines());
         if parts.is_empty() {
             return Err(CommandError::Usage(format!(
@@ -90,7 +105,7 @@ impl ImportSchemasArgs {
         let mut output = Output::new();
         if self.json {
             output.json(
-                &json!({"imported": imported, "unchanged": unchanged, "dry_run": self.dry_run}),
+                &json!({"imported": imported, "unchanged": unchanged, "dry_run": self.dry_run, "unparsable": unparsable}),
             )?
         } else {
             let verb = if self.dry_run {

@@ -198,7 +198,7 @@ impl RegistryConnection {
         let message = response
             .as_ref()
             .and_then(|it| it["message"].as_str())
-            .map(escaped);
+            .map(|it| escaped(&without_old_schema(it)));
         // The registry's own codes have five digits.
         let is_specific = response
             .as_ref()
@@ -254,4 +254,12 @@ impl RegistryConnection {
             ),
         }))
     }
+}
+
+/// The reasons for an incompatibility repeat the text of the old schema, which would bury them.
+fn without_old_schema(message: &str) -> String {
+    let parts = message
+        .split_once(" {oldSchema: '")
+        .and_then(|(before, rest)| Some([before, rest.rsplit_once("'},")?.1]));
+    parts.map_or_else(|| message.to_owned(), |it| it.concat())
 }

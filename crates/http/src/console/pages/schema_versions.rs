@@ -157,7 +157,7 @@ async fn check(visit: &PageRequest, subject: &str) -> Result<Markup, PageError> 
             p.notice.good role="status" { "The schema is valid and compatible." }
         } @else {
             (widgets::problem("The schema is not compatible with the subject's earlier versions."))
-            ul { @for message in messages.take(MESSAGES_MAX) { li { (shown_message(message)) } } }
+            ul { @for message in messages.filter(|it| !it.starts_with("{oldSchema:")).take(MESSAGES_MAX) { li { (shown_message(message)) } } }
         }
         (changes)
         h2 { "Equivalent command" }

@@ -5,10 +5,19 @@ or mode.
 """
 
 from . import client_cases, avro_cases, json_cases, protobuf_cases, validation_cases, gateway_cases
-from . import command_line_cases
+from . import command_line_cases, lookup_cases
 from .lab import REGISTRY_CASES, RegistryLab
 
 # In the order in which the cases are listed.
-MODULES = [client_cases, avro_cases, json_cases, protobuf_cases, validation_cases, gateway_cases, command_line_cases]
+MODULES = [
+    client_cases,
+    avro_cases,
+    json_cases,
+    protobuf_cases,
+    lookup_cases,
+    validation_cases,
+    gateway_cases,
+    command_line_cases,
+]
 
 __all__ = ["REGISTRY_CASES", "RegistryLab"]
