@@ -9,6 +9,7 @@ mod records;
 mod rights;
 mod run;
 mod schemas;
+mod versions;
 
 use ottla_tests::Suite;
 
@@ -21,5 +22,6 @@ pub(crate) fn suite() -> Suite {
     records::add(&mut suite);
     rights::add(&mut suite);
     schemas::add(&mut suite);
+    versions::add(&mut suite);
     suite
 }

@@ -142,7 +142,7 @@ fn a_bad_request_writes_nothing() {
         ("json", r#"{"records":[{},1]}"#, 422),
         ("json", r#"{"records":[{"value":1,"value":2}]}"#, 422),
         ("json", r#"{"records":[{"headers":[]}]}"#, 422),
-        ("json", r#"{"records":[{}],"value_schema_id":1}"#, 422),
+        ("json", r#"{"records":[{}],"schema_id":1}"#, 422),
         ("json", r#"{"records":[{},{"partition":1}]}"#, 40402),
         ("json", r#"{"records":[{"partition":0.5}]}"#, 422),
         ("json", &deep, 422),
@@ -150,9 +150,9 @@ fn a_bad_request_writes_nothing() {
         (
             "binary",
             r#"{"records":[{"value":"AA=="},{"value":"?"}]}"#,
-            422,
+            400,
         ),
-        ("binary", r#"{"records":[{"key":1}]}"#, 422),
+        ("binary", r#"{"records":[{"key":1}]}"#, 400),
         ("xml", r#"{"records":[{}]}"#, 415),
     ] {
         let response = in_format(&http, format).try_send("POST /topics/t", body.as_bytes());
@@ -178,18 +178,20 @@ fn only_what_the_broker_has_taken_is_acknowledged() {
     let report = json.succeed("POST /topics/t", &with_values(values));
     let (offsets, codes) = (
         json!([0, 1, 2, null, null]),
-        json!([null, null, null, 1, 1]),
+        json!([null, null, null, 50002, 50002]),
     );
     assert_eq!(Value::from(each(&report["offsets"], "offset")), offsets);
     assert_eq!(Value::from(each(&report["offsets"], "error_code")), codes);
-    json.fail("POST /topics/t", &with_values([large]), 413);
+    let report = json.succeed("POST /topics/t", &with_values([large]));
+    assert_eq!(each(&report["offsets"], "error_code"), [50002]);
     assert_eq!(kafka.read("t").len(), 3);
     wait_for_metric(&http, "ottla_gateway_produced_records_total", |it| {
         it == 3.0
     });
 
     kafka.create("checked", 1, &[("ottla.value.schema.validation", "id")]);
-    let why = json.fail("POST /topics/checked", &with_values([1]), 40002);
+    let report = json.succeed("POST /topics/checked", &with_values([1]));
+    let why = report["offsets"][0]["error"].to_string();
     assert!(why.contains("the value has no schema ID"), "{why}");
     json.fail("POST /topics/no%20name", &with_values([1]), 40401);
 }

@@ -7,7 +7,7 @@ use ottla_tests::{BrokerKind, BrokerProcess, Suite, Tool, standalone_cases};
 use serde_json::json;
 
 use crate::gateway::run::{
-    HttpConsumer, NO_BODY, PATIENCE, in_format, post, settings, with_values,
+    HttpConsumer, NO_BODY, PATIENCE, cluster_path, in_format, post, settings, with_values,
 };
 
 const ADMIN: &str = "Authorization: Basic YWRtaW46c2VjcmV0"; // admin:secret
@@ -92,8 +92,13 @@ fn topics_and_schemas_need_the_rights_of_any_client() {
     );
     let id = admin.register("secret-value", &json!({"schema": r#""long""#}));
     let with_id = json!({"value_schema_id": id, "records": [{"value": 1}]});
-    avro.fail("POST /topics/orders", &with_id, 40801);
-    in_format(&admin, "avro").succeed("POST /topics/orders", &with_id);
+    avro.fail("POST /topics/orders", &with_id, 42207);
+    let admin = in_format(&admin, "avro");
+    admin.fail("POST /topics/orders", &with_id, 42207);
+    let by_subject = json!({"value": {"subject": "secret-value", "data": 1}});
+    let records = format!("POST {}/topics/orders/records", cluster_path(&admin));
+    assert_eq!(avro.succeed(&records, &by_subject)["error_code"], 42207);
+    assert_eq!(admin.succeed(&records, &by_subject)["error_code"], 200);
     avro.fail(&format!("{read}?offset=2"), NO_BODY, 40801);
 }
 

@@ -66,6 +66,12 @@ pub(crate) fn post(http: &RegistryClient, to: &str, values: impl IntoIterator<It
     assert!(errors.iter().all(Value::is_null), "{report}");
 }
 
+/// The path of the cluster in version 3.
+pub(crate) fn cluster_path(http: &RegistryClient) -> String {
+    let id = &http.get("/v1/metadata/id")["scope"]["clusters"]["kafka-cluster"];
+    format!("/v3/clusters/{}", id.as_str().expect("it has an ID"))
+}
+
 /// This member of each item.
 pub(crate) fn each(items: &Value, member: &str) -> Vec<Value> {
     let items = items.as_array().expect("it is an array");
@@ -167,7 +173,12 @@ impl HttpConsumer {
     #[track_caller]
     pub(crate) fn change(&self, line: &str, body: &Value) {
         let response = self.http.send(&self.line(line), body);
-        assert_eq!(response.status, 204, "{line}: {}", response.body);
+        let status = if line.starts_with("POST /offsets") {
+            200
+        } else {
+            204
+        };
+        assert_eq!(response.status, status, "{line}: {}", response.body);
     }
 
     #[track_caller]

@@ -72,7 +72,7 @@ fn each_language_is_written_as_its_serializers_do_and_read_back() {
             json!({"value_schema_id": id, "records": [{"value": value}, {"value": {"name": 1}}]});
         assert!(
             typed
-                .fail(&line, &wrong, 42203)
+                .fail(&line, &wrong, 400)
                 .starts_with("Record 1: The value")
         );
         assert_eq!(kafka.read(name).len(), 4);
@@ -92,8 +92,8 @@ fn schemas_that_are_missing_invalid_or_incompatible_are_rejected() {
         (with("key_schema_id", json!(1)), 42202),
         (with("value_schema", json!("{")), 42205),
         (with("value_schema", json!({"type": "int"})), 422),
-        (with("value_schema", json!(r#""string""#)), 40801),
-        (with("value_schema_id", json!(99)), 40801),
+        (with("value_schema", json!(r#""string""#)), 42207),
+        (with("value_schema_id", json!(99)), 42207),
     ] {
         avro.fail("POST /topics/t", &body, code);
     }

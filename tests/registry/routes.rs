@@ -24,7 +24,7 @@ struct RouteRule<'a> {
 }
 
 impl<'a> RouteRule<'a> {
-    fn parse(line: &'a str, guid: &str) -> RouteRule<'a> {
+    fn parse(line: &'a str, guid: &str, cluster: &str) -> RouteRule<'a> {
         let mut parts = line.splitn(4, ' ');
         let mut next = || parts.next().unwrap_or_default();
         let (method, mut target, rule, mut body) = (next(), next().to_owned(), next(), next());
@@ -39,6 +39,8 @@ impl<'a> RouteRule<'a> {
             ("{context}", "other"),
             ("{*resource}", "resources"),
             ("{guid}", guid),
+            ("{cluster}", cluster),
+            ("{config}", "compression.type"),
             ("{id}", "3"),
             ("{version}", "1"),
             ("{broker}", "1"),
@@ -157,12 +159,17 @@ fn every_route_of_the_http_port_obeys_its_permission_rule() {
     let schema = admin.get("/schemas/ids/3");
     let guid = schema["guid"].as_str().expect("it has a GUID");
 
+    let clusters = admin.get("/v3/clusters");
+    let cluster = clusters["data"][0]["cluster_id"]
+        .as_str()
+        .expect("it has an ID");
     let before = state(&broker, &admin);
     let lines = RULES
         .lines()
         .filter(|it| !it.is_empty() && !it.starts_with('#'));
-    let problems =
-        Vec::from_iter(lines.flat_map(|line| RouteRule::parse(line, guid).problems(&http)));
+    let problems = Vec::from_iter(
+        lines.flat_map(|line| RouteRule::parse(line, guid, cluster).problems(&http)),
+    );
     assert!(problems.is_empty(), "{}", problems.join("\n"));
     assert_eq!(state(&broker, &admin), before);
 }

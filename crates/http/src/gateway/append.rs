@@ -22,7 +22,9 @@ pub(super) struct NewRecord {
     pub(super) partition: Option<i32>,
     pub(super) key: Option<Vec<u8>>,
     pub(super) value: Option<Vec<u8>>,
-    pub(super) headers: Vec<(String, String)>,
+    pub(super) headers: Vec<(String, Option<Vec<u8>>)>,
+    /// The default is the time of the request.
+    pub(super) timestamp: Option<i64>,
 }
 
 pub(super) type RecordPlacement = Result<(i32, Offset), GatewayError>;
@@ -31,7 +33,8 @@ impl NewRecord {
     pub(super) fn size_bytes(&self) -> usize {
         let parts = self.key.iter().chain(&self.value).map(Vec::len);
         let headers = self.headers.iter();
-        let headers = headers.map(|(name, value)| name.len() + value.len() + OVERHEAD_BYTES);
+        let headers = headers
+            .map(|(name, value)| name.len() + value.as_ref().map_or(0, Vec::len) + OVERHEAD_BYTES);
         OVERHEAD_BYTES + parts.chain(headers).sum::<usize>()
     }
 }
@@ -98,9 +101,9 @@ fn first_batch(records: &[&NewRecord], bytes_max: usize, timestamp: i64) -> (Bat
         }
         size_bytes += record.size_bytes();
         let headers = record.headers.iter();
-        let headers: Vec<_> = headers.map(|it| (&*it.0, Some(it.1.as_bytes()))).collect();
+        let headers: Vec<_> = headers.map(|it| (&*it.0, it.1.as_deref())).collect();
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
-        builder.push(timestamp, key, value, &headers);
+        builder.push(record.timestamp.unwrap_or(timestamp), key, value, &headers);
     }
     (builder, size_bytes)
 }

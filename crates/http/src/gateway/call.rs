@@ -4,16 +4,20 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use axum::extract::{FromRequestParts, Query, RawPathParams, Request};
-use hyper::HeaderMap;
+use hyper::header::HOST;
+use hyper::{HeaderMap, Response, StatusCode};
 use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::schemas::SubjectRights;
 use ottla_client::cluster::TopicMetadata;
 use ottla_client::{Client, TopicPartition};
 use ottla_protocol::ErrorCode;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use super::error::{GatewayError, GatewayErrorCode, GatewayResult};
 use super::format::KAFKA_JSON;
+use super::limits::SMALL_BODY_BYTES_MAX;
 use super::service::GatewayService;
 use crate::body::RequestBody;
 use crate::registry::shown;
@@ -107,6 +111,39 @@ impl GatewayCall {
         Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
     }
 
+    /// The body of a request without records. An empty one is an empty object.
+    pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, GatewayError> {
+        let text = Some(self.text()?.trim_ascii()).filter(|it| !it.is_empty());
+        let text = text.unwrap_or("{}");
+        if text.len() > SMALL_BODY_BYTES_MAX {
+            let message =
+                format!("The request body exceeds the limit of {SMALL_BODY_BYTES_MAX} bytes.");
+            return Err(GatewayErrorCode::TooLarge.because(message));
+        }
+        serde_json::from_str(text).map_err(|error| {
+            let code = if error.is_data() {
+                GatewayErrorCode::Unprocessable
+            } else {
+                GatewayErrorCode::BadRequest
+            };
+            let why = shown(&error.to_string());
+            code.because(format!("Invalid JSON request body: {why}"))
+        })
+    }
+
+    /// The URL of this broker's port.
+    pub(super) fn origin(&self) -> String {
+        if let Some(url) = &self.broker().config.http.gateway_url {
+            return url.clone();
+        }
+        let host = self.headers.get(HOST).and_then(|it| it.to_str().ok());
+        match (host, self.admission.connection.is_encrypted) {
+            (Some(host), true) => format!("https://{host}"),
+            (Some(host), false) => format!("http://{host}"),
+            (None, _) => String::new(),
+        }
+    }
+
     /// From fresh metadata.
     pub(super) async fn topic(&self, name: &str) -> Result<Arc<TopicMetadata>, GatewayError> {
         let described = self.client.admin().describe_topic(name).await;
@@ -145,4 +182,21 @@ fn no_partition(topic: &TopicMetadata, text: &str) -> GatewayError {
 
 pub(super) fn kafka_json(value: &impl Serialize) -> GatewayResult {
     Ok(response(KAFKA_JSON, to_json(value)))
+}
+
+/// As a segment of a path.
+pub(super) fn encoded(text: &str) -> String {
+    // Only the unreserved characters of RFC 3986 stay as they are.
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'~');
+    utf8_percent_encode(text, ENCODED).to_string()
+}
+
+pub(super) fn no_content() -> GatewayResult {
+    let mut response = Response::default();
+    *response.status_mut() = StatusCode::NO_CONTENT;
+    Ok(response)
 }

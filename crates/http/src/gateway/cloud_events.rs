@@ -134,7 +134,8 @@ fn structured(event: JsonSlice<'_>) -> Result<NewRecord, GatewayError> {
         partition: None,
         key: key_of(&attributes),
         value: Some(json.into_bytes()),
-        headers: vec![(CONTENT_TYPE.to_string(), STRUCTURED.to_owned())],
+        headers: vec![(CONTENT_TYPE.to_string(), Some(STRUCTURED.into()))],
+        timestamp: None,
     })
 }
 
@@ -188,14 +189,15 @@ fn binary(headers: &HeaderMap, data: &[u8]) -> Result<NewRecord, GatewayError> {
     check(&attributes)?;
     let key = key_of(&attributes);
     let headers = attributes.into_iter().map(|(name, text)| match &*name {
-        DATA_TYPE => (CONTENT_TYPE.to_string(), text),
-        _ => (format!("ce_{name}"), text),
+        DATA_TYPE => (CONTENT_TYPE.to_string(), Some(text.into_bytes())),
+        _ => (format!("ce_{name}"), Some(text.into_bytes())),
     });
     Ok(NewRecord {
         partition: None,
         key,
         value: (!data.is_empty()).then(|| data.to_vec()),
         headers: headers.collect(),
+        timestamp: None,
     })
 }
 

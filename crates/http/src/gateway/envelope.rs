@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use ottla_records::RecordPart;
 
+use super::encoder::NamedSchema;
 use super::error::{GatewayError, GatewayErrorCode};
 use super::format::EmbeddedFormat;
 use super::json_slices::{JsonSlice, unprocessable};
@@ -15,11 +16,6 @@ pub(super) struct ProduceEnvelope {
     pub(super) key_schema: Option<NamedSchema>,
     pub(super) value_schema: Option<NamedSchema>,
     pub(super) records: Vec<EnvelopedRecord>,
-}
-
-pub(super) enum NamedSchema {
-    Id(i32),
-    Text(String),
 }
 
 /// The ranges are of the body's text; `None` is null.
@@ -45,7 +41,8 @@ impl ProduceEnvelope {
         for (name, value) in &members {
             match &**name {
                 "records" => records = value.items("records")?,
-                name if has_schemas && SCHEMA_MEMBERS.contains(&name) => {}
+                // Clients of the REST Proxy also send them with formats that have no schemas.
+                name if SCHEMA_MEMBERS.contains(&name) => {}
                 name => return Err(unknown_member(name)),
             }
         }
@@ -110,12 +107,12 @@ fn named_schema(
 }
 
 /// Confluent's REST Proxy also takes it in quotes.
-fn number(name: &str, json: JsonSlice<'_>) -> Result<i32, GatewayError> {
+pub(super) fn number(name: &str, json: JsonSlice<'_>) -> Result<i32, GatewayError> {
     let number = json.text().trim_matches('"').parse();
     number.map_err(|_| unprocessable(format!("{name} must be a 32-bit integer.")))
 }
 
-fn unknown_member(name: &str) -> GatewayError {
+pub(super) fn unknown_member(name: &str) -> GatewayError {
     unprocessable(format!(
         "The field '{}' is not supported in this request format.",
         shown(name)
@@ -161,7 +158,7 @@ mod tests {
         #[rustfmt::skip]
         let cases = [
             (JSON, r#"{"records":[]}"#, Unprocessable, "no records"),
-            (JSON, r#"{"value_schema_id":1,"records":[{}]}"#, Unprocessable, "field 'value_schema_id'"),
+            (JSON, r#"{"schema_id":1,"records":[{}]}"#, Unprocessable, "field 'schema_id'"),
             (JSON, r#"{"records":[{},{"topic":"t"}]}"#, Unprocessable, "Record 1: "),
             (JSON, r#"{"records":[{"partition":1.5}]}"#, Unprocessable, "partition must be a 32-bit integer"),
             (AVRO, r#"{"records":[{"key":1}]}"#, KeySchemaMissing, "key_schema_id"),

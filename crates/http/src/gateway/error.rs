@@ -25,6 +25,7 @@ pub(super) struct GatewayError {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum GatewayErrorCode {
     BadRequest = 400,
+    NotFound = 404,
     RequestTimeout = 408,
     TooLarge = 413,
     UnsupportedMediaType = 415,
@@ -35,16 +36,19 @@ pub(super) enum GatewayErrorCode {
     Denied = 40301,
     TopicNotFound = 40401,
     PartitionNotFound = 40402,
+    /// Version 3 has this code for an unknown topic.
     ConsumerNotFound = 40403,
+    GroupNotFound = 40405,
     FormatMismatch = 40601,
     SchemaUnavailable = 40801,
     ConsumerExists = 40902,
     IllegalState = 40903,
     KeySchemaMissing = 42201,
     ValueSchemaMissing = 42202,
-    Conversion = 42203,
     InvalidConsumerConfig = 42204,
     InvalidSchema = 42205,
+    /// The schema of a record to be written is unknown, or cannot be registered.
+    SchemaRejected = 42207,
     Kafka = 50002,
     KafkaRetriable = 50003,
 }
@@ -134,7 +138,8 @@ impl From<RegistryError> for GatewayError {
             413 => GatewayErrorCode::TooLarge,
             503 => GatewayErrorCode::Busy,
             42201 | 42209 => GatewayErrorCode::InvalidSchema,
-            _ => GatewayErrorCode::SchemaUnavailable,
+            50001..=50003 => GatewayErrorCode::KafkaRetriable,
+            _ => GatewayErrorCode::SchemaRejected,
         };
         code.because(error.message)
     }

@@ -23,6 +23,13 @@ pub(super) const APPENDS_AT_ONCE_MAX: usize = 32;
 /// Of an object that is not a key or a value, such as the attributes of an event.
 pub(super) const MEMBERS_MAX: usize = 256;
 
+/// The records of a stream that are written and answered together.
+pub(super) const STREAM_GROUP_RECORDS_MAX: usize = 1000;
+/// How long a group waits for its next record.
+pub(super) const STREAM_LINGER: Duration = Duration::from_millis(1);
+/// A stream ends if its client sends nothing for this long.
+pub(super) const STREAM_IDLE_MAX: Duration = Duration::from_secs(30);
+
 /// What is fetched from a leader at a time, unless one batch is larger.
 pub(super) const FETCH_BYTES_MAX: usize = 1 << 20;
 /// A batch that is read, after decompression.
@@ -36,7 +43,7 @@ pub(super) const READ_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Of a group or a consumer.
 pub(super) const NAME_BYTES_MAX: usize = 255;
-/// The body of a request about a consumer, which limits its topics and partitions.
-pub(super) const CONSUMER_BODY_BYTES_MAX: usize = 256 << 10;
+/// The body of a request without records. This limits the topics and partitions of a consumer.
+pub(super) const SMALL_BODY_BYTES_MAX: usize = 256 << 10;
 /// The longest `topic_pattern`. It is the maximum length of a string in Kafka's protocol.
 pub(super) const PATTERN_BYTES_MAX: usize = i16::MAX as usize;

@@ -1,4 +1,4 @@
-//! The REST gateway: version 2 of the API of Confluent's REST Proxy, and CloudEvents. All that it does are Kafka requests of
+//! The REST gateway: versions 2 and 3 of the API of Confluent's REST Proxy, and CloudEvents. All that it does are Kafka requests of
 //! its caller.
 //!
 //! - [`table`]: the paths; [`call`]: what their functions get; [`error`]: how they reject;
@@ -6,7 +6,8 @@
 //! - [`topics`]: topics, partitions and brokers;
 //! - [`produce`], with [`envelope`], [`encoder`] and [`append`]: writing records;
 //! - [`records`], with [`page`]: reading a partition; [`consumers`]: reading as a member of a group;
-//! - [`format`](mod@format), [`cloud_events`], [`json_slices`]: the forms of records in HTTP.
+//! - [`format`](mod@format), [`cloud_events`], [`json_slices`]: the forms of records in HTTP;
+//! - [`v3`]: version 3, which has its own paths and JSON.
 
 mod append;
 mod call;
@@ -24,6 +25,7 @@ mod records;
 mod service;
 mod table;
 mod topics;
+mod v3;
 
 pub(crate) use service::GatewayService;
 pub(crate) use table::router;

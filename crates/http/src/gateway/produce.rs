@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use hyper::header::CONTENT_TYPE;
+use ottla_broker_state::schemas::subject_of;
 use ottla_client::cluster::TopicMetadata;
 use ottla_client::producer::partition_for_key;
 use ottla_client::{IfMissing, TopicPartition};
@@ -15,16 +16,12 @@ use serde_json::json;
 use super::append::{NewRecord, RecordPlacement, append};
 use super::call::{GatewayCall, kafka_json, partition_of};
 use super::cloud_events::{self, EventMode};
-use super::encoder::PartEncoder;
-use super::envelope::{NamedSchema, ProduceEnvelope};
+use super::encoder::{NamedSchema, PartEncoder, find_schema};
+use super::envelope::ProduceEnvelope;
 use super::error::{GatewayError, GatewayErrorCode, GatewayResult};
 use super::format::{EmbeddedFormat, essence};
 use super::json_slices::unprocessable;
 use super::limits::{PARSED_AT_ONCE_BYTES_MAX, PRODUCED_BYTES_MAX};
-
-/// The `error_code` of a record.
-const NOT_RETRIABLE: u8 = 1;
-const RETRIABLE: u8 = 2;
 
 #[derive(Serialize)]
 struct ProduceReport<'a> {
@@ -37,7 +34,7 @@ struct ProduceReport<'a> {
 struct RecordReport<'a> {
     partition: Option<i32>,
     offset: Option<i64>,
-    error_code: Option<u8>,
+    error_code: Option<u16>,
     error: Option<&'a str>,
 }
 
@@ -80,13 +77,18 @@ pub(super) async fn produce(call: Arc<GatewayCall>) -> GatewayResult {
         key_schema_id,
         value_schema_id,
     };
-    match outcomes.iter().find_map(|it| it.as_ref().err()) {
-        // Senders of events look only at the status.
-        Some(error) if written == 0 || mode.is_some() => Err(GatewayError {
+    // Senders of events look only at the status. The REST Proxy's clients look at each record, unless they lack a permission.
+    let fails_request = |it: &&GatewayError| mode.is_some() || it.code == GatewayErrorCode::Denied;
+    match outcomes
+        .iter()
+        .filter_map(|it| it.as_ref().err())
+        .find(fails_request)
+    {
+        Some(error) => Err(GatewayError {
             details: json!(report),
             ..error.clone()
         }),
-        _ => kafka_json(&report),
+        None => kafka_json(&report),
     }
 }
 
@@ -131,7 +133,7 @@ async fn with_body<T: Send + 'static>(
 }
 
 /// It is created where that of any producer would be.
-async fn topic(call: &GatewayCall) -> Result<Arc<TopicMetadata>, GatewayError> {
+pub(super) async fn topic(call: &GatewayCall) -> Result<Arc<TopicMetadata>, GatewayError> {
     let name = call.segment("topic");
     let missing = match call.topic(name).await {
         Err(error) if error.code == GatewayErrorCode::TopicNotFound => error,
@@ -155,7 +157,13 @@ async fn encoder(
 ) -> Result<PartEncoder, GatewayError> {
     match (format, schema) {
         (EmbeddedFormat::Schema(schema_type), Some(named)) => {
-            PartEncoder::for_schema(call, part, schema_type, named).await
+            let subject = subject_of(
+                call.broker().metadata_cache.current().registry(),
+                call.segment("topic"),
+                part,
+            );
+            let (found, _) = find_schema(call, &subject, Some(schema_type), named).await?;
+            Ok(PartEncoder::Schema(found))
         }
         (EmbeddedFormat::Binary, _) => Ok(PartEncoder::Base64),
         _ => Ok(PartEncoder::Json),
@@ -178,7 +186,7 @@ fn encode(
             partition: record.partition,
             key: encode(keys, RecordPart::Key, &record.key)?,
             value: encode(values, RecordPart::Value, &record.value)?,
-            headers: Vec::new(),
+            ..NewRecord::default()
         };
         // Defaults of a schema can make records larger than their JSON.
         size_bytes += record.size_bytes();
@@ -204,25 +212,41 @@ fn partitions(
         "" => None,
         _ => Some(call.partition(topic)?.partition),
     };
-    let count = topic.partitions.len();
-    let led = (0..count).filter(|&it| topic.partitions[it].leader.is_some());
-    let led: Vec<_> = led.collect();
-    let chance = call.broker().random_uuid().as_u64_pair().1 as usize;
-    let any = led.get(chance % led.len().max(1)).copied().unwrap_or(0);
+    let any = random_partition(call, topic);
     let partition = |record: &NewRecord| match (of_path, record.partition) {
         (Some(one), Some(other)) if one != other => Err(unprocessable(
             "The record's partition does not match the partition in the URL.",
         )),
-        (Some(number), _) | (None, Some(number)) => partition_of(topic, number),
-        (None, None) => {
-            let key = record.key.as_ref();
-            let number = key.map_or(any, |key| partition_for_key(key, count));
-            partition_of(topic, number as i32)
-        }
+        (Some(number), _) => partition_of(topic, number),
+        (None, _) => partition_for(record, topic, any),
     };
     let records = records.iter().enumerate();
     let partitions = records.map(|(at, it)| partition(it).map_err(|why| why.in_record(at)));
     partitions.collect()
+}
+
+/// One that has a leader, if there is any.
+pub(super) fn random_partition(call: &GatewayCall, topic: &TopicMetadata) -> usize {
+    let led = Vec::from_iter(
+        (0..topic.partitions.len()).filter(|&it| topic.partitions[it].leader.is_some()),
+    );
+    let chance = call.broker().random_uuid().as_u64_pair().1 as usize;
+    led.get(chance % led.len().max(1)).copied().unwrap_or(0)
+}
+
+/// The partition that the record names, or that of its key, or `any`.
+pub(super) fn partition_for(
+    record: &NewRecord,
+    topic: &TopicMetadata,
+    any: usize,
+) -> Result<TopicPartition, GatewayError> {
+    let by_key = || {
+        record
+            .key
+            .as_ref()
+            .map_or(any, |key| partition_for_key(key, topic.partitions.len())) as i32
+    };
+    partition_of(topic, record.partition.unwrap_or_else(by_key))
 }
 
 impl RecordReport<'_> {
@@ -232,8 +256,8 @@ impl RecordReport<'_> {
             partition: written.map(|it| it.0),
             offset: written.map(|it| it.1.0),
             error_code: error.map(|it| match it.code {
-                GatewayErrorCode::KafkaRetriable => RETRIABLE,
-                _ => NOT_RETRIABLE,
+                GatewayErrorCode::KafkaRetriable | GatewayErrorCode::Denied => it.code as u16,
+                _ => GatewayErrorCode::Kafka as u16,
             }),
             error: error.map(|it| &*it.message),
         }

@@ -14,17 +14,18 @@ use ottla_metadata::registry::{RegistryError, RegistryErrorCode};
 use super::call::GatewayCall;
 use super::consumers::{paths as consumers, poll};
 use super::error::{GatewayError, GatewayErrorCode, GatewayResult};
-use super::{produce, records, topics};
+use super::{produce, records, topics, v3};
 use crate::reply::rejection;
 use crate::routes::Admission;
 
-type GatewayHandler = fn(Arc<GatewayCall>) -> BoxFuture<'static, GatewayResult>;
+pub(super) type GatewayHandler = fn(Arc<GatewayCall>) -> BoxFuture<'static, GatewayResult>;
 
 macro_rules! by {
     ($function:path) => {
         |call| $function(call).boxed()
     };
 }
+pub(super) use by;
 
 const GET: MethodFilter = MethodFilter::GET;
 const POST: MethodFilter = MethodFilter::POST;
@@ -60,7 +61,7 @@ const PATHS_OF_INSTANCE: &[(MethodFilter, &str, &[&str], GatewayHandler)] = &[
     (POST, "/positions/beginning", &[], by!(consumers::seek_to_beginning)),
     (POST, "/positions/end", &[], by!(consumers::seek_to_end)),
     (GET, "/offsets", &[], by!(consumers::committed)),
-    (POST, "/offsets", &[], by!(consumers::commit)),
+    (POST, "/offsets", &["async"], by!(consumers::commit)),
     (GET, "/records", &["timeout", "max_bytes"], by!(poll::poll)),
 ];
 
@@ -73,13 +74,14 @@ pub(crate) fn routes() -> impl Iterator<Item = (MethodFilter, String)> {
         .iter()
         .map(|it| (it.0, it.1.to_owned()))
         .chain(of_instance)
+        .chain(v3::routes())
 }
 
 pub(crate) fn router() -> Router {
     let own = PATHS.iter().map(|it| ("", it));
     let of_instance = PATHS_OF_INSTANCE.iter().map(|it| (INSTANCE, it));
     own.chain(of_instance).fold(
-        Router::new(),
+        v3::router(),
         |router, (prefix, &(method, path, parameters, handler))| {
             let serving = move |request: Request| serve(request, parameters, handler);
             router.route(&[prefix, path].concat(), on(method, serving))
@@ -87,10 +89,10 @@ pub(crate) fn router() -> Router {
     )
 }
 
-async fn serve(
+pub(super) async fn serve<F: Future<Output = GatewayResult>>(
     mut request: Request,
     parameters: &'static [&'static str],
-    handler: GatewayHandler,
+    handler: impl FnOnce(Arc<GatewayCall>) -> F,
 ) -> Response<Body> {
     // axum would serve it as GET and drop the body, with a consumer's records.
     if request.method() == Method::HEAD {

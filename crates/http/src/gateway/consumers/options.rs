@@ -23,7 +23,17 @@ pub(super) struct ConsumerOptions {
 }
 
 impl ConsumerOptions {
-    pub(super) fn new(settings: BTreeMap<String, Value>) -> Result<Self, GatewayError> {
+    pub(super) fn new(mut settings: BTreeMap<String, Value>) -> Result<Self, GatewayError> {
+        // The REST Proxy still takes these older names.
+        for (older, name) in [
+            ("id", "name"),
+            ("requestWaitMs", "consumer.request.timeout.ms"),
+            ("responseMinBytes", "fetch.min.bytes"),
+        ] {
+            if let Some(value) = settings.remove(older).filter(|it| !it.is_null()) {
+                settings.insert(name.to_owned(), value);
+            }
+        }
         let mut options = ConsumerOptions {
             name: None,
             format: EmbeddedFormat::Binary,

@@ -3,24 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hyper::header::HOST;
-use hyper::{Response, StatusCode};
 use ottla_client::admin::CommittedOffset;
 use ottla_client::membership::GroupSubscription;
 use ottla_client::{OffsetSpec, TopicPartition};
 use ottla_protocol::Offset;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::options::ConsumerOptions;
 use super::state::ConsumerState;
 use super::table::InstanceInUse;
-use crate::gateway::call::{GatewayCall, kafka_json, partition_of};
+use crate::gateway::call::{GatewayCall, encoded, kafka_json, no_content, partition_of};
 use crate::gateway::error::{GatewayError, GatewayErrorCode, GatewayResult};
-use crate::gateway::json_slices::unprocessable;
-use crate::gateway::limits::{CONSUMER_BODY_BYTES_MAX, NAME_BYTES_MAX, PATTERN_BYTES_MAX};
+use crate::gateway::json_slices::{timestamp, unprocessable};
+use crate::gateway::limits::{NAME_BYTES_MAX, PATTERN_BYTES_MAX};
 use crate::registry::shown;
 
 #[derive(Deserialize)]
@@ -51,6 +47,24 @@ struct OffsetsBody {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
+struct PositionsBody {
+    offsets: Option<Vec<OffsetInBody>>,
+    timestamps: Option<Vec<TimestampInBody>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TimestampInBody {
+    topic: String,
+    partition: i32,
+    timestamp: Value,
+    /// Only commits have a use for it.
+    #[serde(rename = "metadata")]
+    _metadata: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct OffsetInBody {
     topic: String,
     partition: i32,
@@ -59,7 +73,7 @@ struct OffsetInBody {
 }
 
 pub(in crate::gateway) async fn create(call: Arc<GatewayCall>) -> GatewayResult {
-    let (group, options) = (call.segment("group"), ConsumerOptions::new(body(&call)?)?);
+    let (group, options) = (call.segment("group"), ConsumerOptions::new(call.json()?)?);
     if group.len() > NAME_BYTES_MAX {
         let message = format!("The group name exceeds the limit of {NAME_BYTES_MAX} bytes.");
         return Err(GatewayErrorCode::InvalidConsumerConfig.because(message));
@@ -70,7 +84,7 @@ pub(in crate::gateway) async fn create(call: Arc<GatewayCall>) -> GatewayResult 
     let name = options.name.clone().unwrap_or_else(random);
     let state = ConsumerState::new(&call, options);
     call.service().consumers.insert(&call, &name, state)?;
-    let (origin, group, segment) = (origin(&call), encoded(group), encoded(&name));
+    let (origin, group, segment) = (call.origin(), encoded(group), encoded(&name));
     let uri = format!("{origin}/consumers/{group}/instances/{segment}");
     kafka_json(&json!({"instance_id": name, "base_uri": uri}))
 }
@@ -96,7 +110,7 @@ pub(in crate::gateway) async fn subscription(call: Arc<GatewayCall>) -> GatewayR
 
 pub(in crate::gateway) async fn subscribe(call: Arc<GatewayCall>) -> GatewayResult {
     let instance = InstanceInUse::of(&call)?;
-    let sent: SubscriptionBody = body(&call)?;
+    let sent: SubscriptionBody = call.json()?;
     let too_long = |what, bytes_max| {
         Err(GatewayErrorCode::Unprocessable
             .because(format!("{what} must not be longer than {bytes_max} bytes.")))
@@ -155,12 +169,41 @@ pub(in crate::gateway) async fn assign(call: Arc<GatewayCall>) -> GatewayResult 
 
 pub(in crate::gateway) async fn seek(call: Arc<GatewayCall>) -> GatewayResult {
     let instance = InstanceInUse::of(&call)?;
-    let offsets =
-        offsets(&call, 0)?.ok_or_else(|| unprocessable("The request body contains no offsets."))?;
+    let sent: PositionsBody = call.json()?;
+    if sent.offsets.is_none() && sent.timestamps.is_none() {
+        return Err(unprocessable(
+            "The request body contains neither offsets nor timestamps.",
+        ));
+    }
+    let offsets = offsets(sent.offsets.unwrap_or_default(), 0)?;
+    let mut positions = BTreeMap::from_iter(
+        offsets
+            .into_iter()
+            .map(|(partition, it)| (partition, it.offset)),
+    );
+    let mut by_time = BTreeMap::<i64, Vec<TopicPartition>>::new();
+    for it in sent.timestamps.unwrap_or_default() {
+        let partitions = by_time
+            .entry(timestamp(&it.timestamp.to_string())?)
+            .or_default();
+        partitions.push(TopicPartition::new(it.topic, it.partition));
+    }
     let mut state = instance.lock().await?;
-    check_assigned(&state, offsets.keys())?;
-    for (partition, to) in offsets {
-        state.positions.move_to(partition, to.offset);
+    check_assigned(&state, positions.keys().chain(by_time.values().flatten()))?;
+    for (time, partitions) in by_time {
+        // If no record is that late, the consumer continues at the end as it was before the search.
+        positions.extend(
+            state
+                .look_up(partitions.clone(), OffsetSpec::Latest)
+                .await?,
+        );
+        let found = state
+            .look_up(partitions, OffsetSpec::Timestamp(time))
+            .await?;
+        positions.extend(found.into_iter().filter(|(_, offset)| offset.0 >= 0));
+    }
+    for (partition, offset) in positions {
+        state.positions.move_to(partition, offset);
     }
     no_content()
 }
@@ -209,9 +252,11 @@ pub(in crate::gateway) async fn committed(call: Arc<GatewayCall>) -> GatewayResu
 }
 
 /// The body names the last records that were read, so the group's offsets are one higher. Without it, all that were read.
+/// The response waits for the commit also with `async`.
 pub(in crate::gateway) async fn commit(call: Arc<GatewayCall>) -> GatewayResult {
     let instance = InstanceInUse::of(&call)?;
-    if let Some(offsets) = offsets(&call, 1)? {
+    if let Some(sent) = call.json::<OffsetsBody>()?.offsets {
+        let offsets = offsets(sent, 1)?;
         // The client would wait for a partition that is not known yet.
         check_existence(&call, &offsets.keys().cloned().collect()).await?;
         instance.lock().await?.commit(offsets).await?;
@@ -220,31 +265,11 @@ pub(in crate::gateway) async fn commit(call: Arc<GatewayCall>) -> GatewayResult 
         let all = state.positions.known();
         state.commit_offsets(all).await?;
     }
-    no_content()
-}
-
-/// An empty one is an empty object.
-fn body<T: DeserializeOwned>(call: &GatewayCall) -> Result<T, GatewayError> {
-    let text = Some(call.text()?.trim_ascii()).filter(|it| !it.is_empty());
-    let text = text.unwrap_or("{}");
-    if text.len() > CONSUMER_BODY_BYTES_MAX {
-        let message =
-            format!("The request body exceeds the limit of {CONSUMER_BODY_BYTES_MAX} bytes.");
-        return Err(GatewayErrorCode::TooLarge.because(message));
-    }
-    serde_json::from_str(text).map_err(|error| {
-        let code = if error.is_data() {
-            GatewayErrorCode::Unprocessable
-        } else {
-            GatewayErrorCode::BadRequest
-        };
-        let why = shown(&error.to_string());
-        code.because(format!("Invalid JSON request body: {why}"))
-    })
+    kafka_json(&json!([]))
 }
 
 fn partitions(call: &GatewayCall) -> Result<BTreeSet<TopicPartition>, GatewayError> {
-    let sent = body::<PartitionsBody>(call)?.partitions.into_iter();
+    let sent = call.json::<PartitionsBody>()?.partitions.into_iter();
     Ok(sent
         .map(|it| TopicPartition::new(it.topic, it.partition))
         .collect())
@@ -252,9 +277,9 @@ fn partitions(call: &GatewayCall) -> Result<BTreeSet<TopicPartition>, GatewayErr
 
 /// Each with `added` more than the body says.
 fn offsets(
-    call: &GatewayCall,
+    sent: Vec<OffsetInBody>,
     added: i64,
-) -> Result<Option<BTreeMap<TopicPartition, CommittedOffset>>, GatewayError> {
+) -> Result<BTreeMap<TopicPartition, CommittedOffset>, GatewayError> {
     let read = |sent: OffsetInBody| {
         let offset = sent.offset.checked_add(added).filter(|it| *it >= 0);
         let offset = offset.ok_or_else(|| unprocessable("An offset is negative or too large."))?;
@@ -264,9 +289,7 @@ fn offsets(
         };
         Ok((TopicPartition::new(sent.topic, sent.partition), committed))
     };
-    let sent = body::<OffsetsBody>(call)?.offsets;
-    sent.map(|it| it.into_iter().map(read).collect())
-        .transpose()
+    sent.into_iter().map(read).collect()
 }
 
 async fn check_existence(
@@ -295,34 +318,4 @@ fn check_assigned<'a>(
             shown(&other.to_string())
         ))),
     }
-}
-
-/// The URL of this broker's port.
-fn origin(call: &GatewayCall) -> String {
-    if let Some(url) = &call.broker().config.http.gateway_url {
-        return url.clone();
-    }
-    let host = call.headers.get(HOST).and_then(|it| it.to_str().ok());
-    match (host, call.admission.connection.is_encrypted) {
-        (Some(host), true) => format!("https://{host}"),
-        (Some(host), false) => format!("http://{host}"),
-        (None, _) => String::new(),
-    }
-}
-
-/// As a segment of a path.
-fn encoded(text: &str) -> String {
-    // Only the unreserved characters of RFC 3986 stay as they are.
-    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
-        .remove(b'-')
-        .remove(b'.')
-        .remove(b'_')
-        .remove(b'~');
-    utf8_percent_encode(text, ENCODED).to_string()
-}
-
-fn no_content() -> GatewayResult {
-    let mut response = Response::default();
-    *response.status_mut() = StatusCode::NO_CONTENT;
-    Ok(response)
 }
