@@ -97,10 +97,15 @@ impl SubmittedSchema {
         let as_sent = fields.clone().into_stored();
         check_type(&as_sent)?;
         check_size(call, &as_sent)?;
-        if as_sent.schema_type != SchemaType::Protobuf.name() {
-            vet_schema_json(&as_sent.text).map_err(RegistryError::invalid_schema)?;
-        }
-        let (parsed, flaw) = match SchemaService::parse_new(registry, subject.context(), &as_sent) {
+        let is_json = as_sent.schema_type != SchemaType::Protobuf.name();
+        let vetted = if is_json {
+            vet_schema_json(&as_sent.text).map_err(InvalidSchema)
+        } else {
+            Ok(())
+        };
+        let (parsed, flaw) = match vetted
+            .and_then(|()| SchemaService::parse_new(registry, subject.context(), &as_sent))
+        {
             Ok((parsed, flaw)) => (Ok(parsed), flaw),
             Err(why) => (Err(why), None),
         };

@@ -91,7 +91,8 @@ def protobuf_with_imports_is_checked_and_read_as_it_was_written(lab: RegistryLab
     equal([(imported, 1)], [(one.subject, one.version) for one in latest.references], "references")
     for line in [
         f'import "{imported}";',
-        "map<string, int32> counts = 4;",
+        # As in Confluent's registry, the entry is written out, so that it counts in the indexes of messages.
+        "message CountsEntry {",
         "optional bool gift = 7;",
     ]:
         holds(line in latest.schema_str, f"{line} is in {latest.schema_str}")
