@@ -182,16 +182,14 @@ fn only_what_the_broker_has_taken_is_acknowledged() {
     );
     assert_eq!(Value::from(each(&report["offsets"], "offset")), offsets);
     assert_eq!(Value::from(each(&report["offsets"], "error_code")), codes);
-    let report = json.succeed("POST /topics/t", &with_values([large]));
-    assert_eq!(each(&report["offsets"], "error_code"), [50002]);
+    json.fail("POST /topics/t", &with_values([large]), 413);
     assert_eq!(kafka.read("t").len(), 3);
     wait_for_metric(&http, "ottla_gateway_produced_records_total", |it| {
         it == 3.0
     });
 
     kafka.create("checked", 1, &[("ottla.value.schema.validation", "id")]);
-    let report = json.succeed("POST /topics/checked", &with_values([1]));
-    let why = report["offsets"][0]["error"].to_string();
+    let why = json.fail("POST /topics/checked", &with_values([1]), 40002);
     assert!(why.contains("the value has no schema ID"), "{why}");
     json.fail("POST /topics/no%20name", &with_values([1]), 40401);
 }

@@ -173,12 +173,7 @@ impl HttpConsumer {
     #[track_caller]
     pub(crate) fn change(&self, line: &str, body: &Value) {
         let response = self.http.send(&self.line(line), body);
-        let status = if line.starts_with("POST /offsets") {
-            200
-        } else {
-            204
-        };
-        assert_eq!(response.status, status, "{line}: {}", response.body);
+        assert_eq!(response.status, 204, "{line}: {}", response.body);
     }
 
     #[track_caller]

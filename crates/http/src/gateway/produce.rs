@@ -77,8 +77,9 @@ pub(super) async fn produce(call: Arc<GatewayCall>) -> GatewayResult {
         key_schema_id,
         value_schema_id,
     };
-    // Senders of events look only at the status. The REST Proxy's clients look at each record, unless they lack a permission.
-    let fails_request = |it: &&GatewayError| mode.is_some() || it.code == GatewayErrorCode::Denied;
+    // Senders of events look only at the status. So may senders of one record, for whom the REST Proxy's 200 would hide a loss.
+    let fails_request =
+        |it: &&GatewayError| written == 0 || mode.is_some() || it.code == GatewayErrorCode::Denied;
     match outcomes
         .iter()
         .filter_map(|it| it.as_ref().err())

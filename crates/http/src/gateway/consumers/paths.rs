@@ -265,7 +265,8 @@ pub(in crate::gateway) async fn commit(call: Arc<GatewayCall>) -> GatewayResult 
         let all = state.positions.known();
         state.commit_offsets(all).await?;
     }
-    kafka_json(&json!([]))
+    // The REST Proxy returns 200, but this status has been released.
+    no_content()
 }
 
 fn partitions(call: &GatewayCall) -> Result<BTreeSet<TopicPartition>, GatewayError> {
