@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 
+use ottla_client::text::timestamps::parse_timestamp;
 use ottla_records::RecordPart;
 
 use super::encoder::NamedSchema;
@@ -110,6 +111,22 @@ fn named_schema(
 pub(super) fn number(name: &str, json: JsonSlice<'_>) -> Result<i32, GatewayError> {
     let number = json.text().trim_matches('"').parse();
     number.map_err(|_| unprocessable(format!("{name} must be a 32-bit integer.")))
+}
+
+/// Milliseconds since the epoch, from a JSON string with a date and a time, or from a number of seconds as Java writes it.
+pub(super) fn timestamp(json: &str) -> Result<i64, GatewayError> {
+    /// The year 10,000. A larger number is probably meant as milliseconds.
+    const SECONDS_MAX: f64 = 253_402_300_800.0;
+    let ms = match (json.parse::<f64>(), serde_json::from_str::<String>(json)) {
+        (Ok(seconds), _) => (seconds < SECONDS_MAX).then(|| (seconds * 1000.0).round() as i64),
+        (_, Ok(text)) if text.contains(':') && !text.starts_with('-') => {
+            parse_timestamp(&text, 0).ok()
+        }
+        _ => None,
+    };
+    ms.filter(|it| *it >= 0).ok_or_else(|| {
+        unprocessable("A timestamp must be a string such as \"2026-11-23T10:00:00Z\", or a number of seconds since 1970.")
+    })
 }
 
 pub(super) fn unknown_member(name: &str) -> GatewayError {

@@ -14,8 +14,9 @@ use super::options::ConsumerOptions;
 use super::state::ConsumerState;
 use super::table::InstanceInUse;
 use crate::gateway::call::{GatewayCall, encoded, kafka_json, no_content, partition_of};
+use crate::gateway::envelope::timestamp;
 use crate::gateway::error::{GatewayError, GatewayErrorCode, GatewayResult};
-use crate::gateway::json_slices::{timestamp, unprocessable};
+use crate::gateway::json_slices::unprocessable;
 use crate::gateway::limits::{NAME_BYTES_MAX, PATTERN_BYTES_MAX};
 use crate::registry::shown;
 

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use crate::gateway::append::NewRecord;
 use crate::gateway::call::GatewayCall;
 use crate::gateway::encoder::{NamedSchema, PartEncoder, find_schema, from_base64, parse_schema};
-use crate::gateway::envelope::{number, unknown_member};
+use crate::gateway::envelope::{number, timestamp, unknown_member};
 use crate::gateway::error::{GatewayError, GatewayErrorCode};
-use crate::gateway::json_slices::{JsonSlice, timestamp, unprocessable};
+use crate::gateway::json_slices::{JsonSlice, unprocessable};
 use crate::gateway::limits::PARSED_AT_ONCE_BYTES_MAX;
 
 const PARTS: [RecordPart; 2] = [RecordPart::Key, RecordPart::Value];
