@@ -32,12 +32,15 @@ fn later_records_replace_delete_and_remove_earlier_ones() {
 #[test]
 fn what_has_no_meaning_here_is_named() {
     let topic = SchemasTopic::read(
-        "{\"keytype\":\"ASSOC\"} {}\n{\"keytype\":\"CONFIG\"} {\"validateFields\":true,\"validateRules\":false}",
+        "{\"keytype\":\"ASSOC\"} {}\n{\"keytype\":\"CONFIG\"} {\"validateFields\":true,\"validateRules\":true}",
     );
     let ignored = Vec::from_iter(topic.unwrap().ignored().clone());
     assert_eq!(
         ignored,
-        ["records of the type ASSOC", "the setting validateFields"]
+        [
+            "records of the type ASSOC",
+            "the setting validateRules=true"
+        ]
     );
 }
 
