@@ -263,7 +263,8 @@ fn any_record() -> impl Strategy<Value = Value> {
     })
 }
 
-/// With types wherever a keyword needs one, and without `oneOf` and defaults: there Confluent's rules are lenient.
+/// With types wherever a keyword needs one, and without `oneOf`, defaults and required properties that allow any value: there
+/// Confluent's rules are lenient.
 fn any_schema() -> impl Strategy<Value = Value> {
     let leaf = prop::sample::select(vec![
         json!(true),
@@ -280,6 +281,7 @@ fn any_schema() -> impl Strategy<Value = Value> {
             1 => json!({"allOf": [one, other]}),
             2 => json!({"not": one}),
             3 => json!({"type": "object", "properties": {"a": one}, "additionalProperties": other}),
+            4 if one == true => json!({"type": "object", "properties": {"b": one}}),
             4 => json!({"type": "object", "properties": {"b": one}, "required": ["b"]}),
             5 => json!({"type": "array", "items": [one], "additionalItems": other}),
             _ => json!({"type": "array", "items": one}),
