@@ -41,11 +41,7 @@ pub(super) async fn append(
     contents: &BackupContents,
     progress: &RestoreProgress,
 ) -> Result<(), CommandError> {
-    let total: i64 = contents.partitions.values().map(|it| it.records).sum();
-    let mut countdown = Countdown::start(
-        "restoring",
-        (total - progress.records.values().sum::<i64>()) as u64,
-    );
+    let mut countdown = Countdown::start("restoring", progress.records_left(contents));
     let mut pending = BTreeMap::new();
     for partition in contents
         .partitions

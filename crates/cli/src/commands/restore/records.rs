@@ -29,11 +29,7 @@ pub(super) async fn produce(
     contents: &BackupContents,
     progress: &RestoreProgress,
 ) -> Result<(), CommandError> {
-    let total: i64 = contents.partitions.values().map(|it| it.records).sum();
-    let mut countdown = Countdown::start(
-        "restoring",
-        (total - progress.records.values().sum::<i64>()) as u64,
-    );
+    let mut countdown = Countdown::start("restoring", progress.records_left(contents));
     let mut reader = source.batches()?;
     let mut counts: BTreeMap<TopicPartition, i64> = BTreeMap::new();
     let mut loader: Option<TopicLoader> = None;

@@ -30,6 +30,11 @@ pub(super) struct RestoreProgress {
 }
 
 impl RestoreProgress {
+    pub(super) fn records_left(&self, contents: &BackupContents) -> u64 {
+        let total: i64 = contents.partitions.values().map(|it| it.records).sum();
+        (total - self.records.values().sum::<i64>()) as u64
+    }
+
     pub(super) fn end_of(&self, partition: &TopicPartition) -> i64 {
         self.ranges.get(partition).map_or(0, |it| it.end.0)
     }
