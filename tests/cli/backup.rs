@@ -277,7 +277,7 @@ fn gaps(shared: &BrokerProcess) {
         2
     );
     new.run("produce gaps --value f");
-    new.run("consume gaps --from 9 --exit-at-end")
+    new.run("consume gaps --offset 9 --exit-at-end")
         .expect_lines(&["f"]);
 
     let restored = ottla_line(target, "restore --renumber")
