@@ -6,13 +6,15 @@ use ottla_tests::broker::ottla_program;
 use ottla_tests::compat::python_program;
 use ottla_tests::{Requirement, Suite, Tool, folders};
 
-const EXAMPLES: [&str; 6] = [
+const EXAMPLES: [&str; 8] = [
     "event-sourcing",
     "cqrs",
     "saga",
     "work-queue",
     "delivery-guarantees",
     "schema-evolution",
+    "functions",
+    "webhooks",
 ];
 /// The exit status of an example whose result is wrong.
 const CHECK_FAILED: i32 = 3;

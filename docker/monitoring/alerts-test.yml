@@ -243,6 +243,27 @@ tests:
               runbook: docs/alerts.md#ottlajobstalled
   - interval: 1m
     input_series:
+      - { series: 'ottla_function_records_total{instance="a", outcome="expired"}', values: 0+0x10 5+0x20 }
+      - { series: 'ottla_push_requests_total{instance="a", outcome="rejected"}', values: 0+0x10 1+0x20 }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: OttlaFunctionMissedRecords }
+      - { eval_time: 5m, alertname: OttlaJobDeadLetters }
+      - eval_time: 15m
+        alertname: OttlaFunctionMissedRecords
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, outcome: expired }
+            exp_annotations:
+              summary: "Records on a were deleted before a function had read them."
+              runbook: docs/alerts.md#ottlafunctionmissedrecords
+      - eval_time: 15m
+        alertname: OttlaJobDeadLetters
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "A function has failed on some records, or a webhook has rejected some."
+              runbook: docs/alerts.md#ottlajobdeadletters
+  - interval: 1m
+    input_series:
       - { series: 'ottla_link_partitions{link="a", state="waiting"}', values: 1+0x30 }
       - { series: 'ottla_link_partitions{link="b", state="following"}', values: 1+0x30 }
       - { series: 'ottla_link_lag_seconds{link="b"}', values: 1+0x30 }

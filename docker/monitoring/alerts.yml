@@ -119,6 +119,20 @@ groups:
         annotations:
           summary: "Job {{ $labels.job_name }} is not delivering its records."
           runbook: docs/alerts.md#ottlajobstalled
+      - alert: OttlaFunctionMissedRecords
+        expr: increase(ottla_function_records_total{outcome="expired"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Records on {{ $labels.instance }} were deleted before a function had read them."
+          runbook: docs/alerts.md#ottlafunctionmissedrecords
+      - alert: OttlaJobDeadLetters
+        expr: >-
+          sum by (job) (increase(ottla_function_records_total{outcome="dead_letter"}[15m])) > 0
+          or sum by (job) (increase(ottla_push_requests_total{outcome="rejected"}[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A function has failed on some records, or a webhook has rejected some."
+          runbook: docs/alerts.md#ottlajobdeadletters
       - alert: OttlaLinkBehind
         expr: >-
           max by (job, link) (ottla_link_partitions{state=~"waiting|stopped"}) > 0

@@ -17,6 +17,10 @@ mod dev;
 mod diagnosis;
 mod dump;
 mod files;
+mod function_broker;
+mod function_programs;
+mod function_seams;
+mod functions;
 mod groups;
 mod health;
 mod job_backups;
@@ -34,6 +38,8 @@ mod partitions;
 mod perf;
 mod plan;
 mod profiles;
+mod push;
+mod push_endpoint;
 mod records;
 mod recovery;
 mod recovery_with_store;
@@ -107,5 +113,9 @@ pub(crate) fn suite() -> Suite {
     link_seams::add(&mut suite);
     retries::add(&mut suite);
     job_backups::add(&mut suite);
+    functions::add(&mut suite);
+    function_programs::add(&mut suite);
+    function_seams::add(&mut suite);
+    push::add(&mut suite);
     suite
 }

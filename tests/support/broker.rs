@@ -375,6 +375,14 @@ impl BrokerProcess {
         data_directory(self.directory.path(), &self.settings)
     }
 
+    /// The process IDs of the workers of functions.
+    pub fn children(&self) -> Vec<u32> {
+        self.process
+            .as_ref()
+            .map(ChildProcess::children)
+            .unwrap_or_default()
+    }
+
     /// The CPU time and memory that the process uses.
     pub fn usage(&self) -> Result<ResourceUsage, String> {
         let process = self.process.as_ref().ok_or("the broker is not running")?;

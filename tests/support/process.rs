@@ -139,6 +139,16 @@ impl ChildProcess {
         Ok(prlimit(Pid::from_raw(id), Resource::Nofile, limit).map(drop)?)
     }
 
+    /// The IDs of its child processes.
+    pub fn children(&self) -> Vec<u32> {
+        let line = format!("\nPPid:\t{}\n", self.id());
+        let all = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+        let children = all.filter(|it| {
+            std::fs::read_to_string(it.path().join("status")).is_ok_and(|it| it.contains(&line))
+        });
+        Vec::from_iter(children.filter_map(|it| it.file_name().to_str()?.parse().ok()))
+    }
+
     /// The resource usage so far.
     pub fn usage(&self) -> io::Result<ResourceUsage> {
         ResourceUsage::of(self.child.id())

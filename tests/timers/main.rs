@@ -1,4 +1,4 @@
-//! Measures delayed delivery and expected offsets on three brokers with three replicas. Run manually, not by CI.
+//! Measures jobs and expected offsets on three brokers with three replicas. Run manually, not by CI.
 #![allow(
     clippy::print_stdout,
     reason = "a command line tool talks to its terminal"
@@ -6,6 +6,7 @@
 
 mod conditional;
 mod delays;
+mod functions;
 
 use clap::Parser;
 use ottla_client::admin::NewTopic;
@@ -16,7 +17,7 @@ use ottla_tests::client::connect_to;
 use ottla_tests::process::kill_all_on_panic;
 use ottla_tests::{BrokerSettings, ClusterProcesses};
 
-/// Measures delayed delivery and expected offsets.
+/// Measures jobs and expected offsets.
 #[derive(Parser)]
 enum Measurement {
     /// How late records arrive when 1,000 are due each second
@@ -29,20 +30,37 @@ enum Measurement {
     },
     /// Appends with an expected offset, beside appends to an ordinary topic
     Conditional,
+    /// The CPU time for filtering JSON with a function, and with Kafka Streams on Apache Kafka
+    Filter {
+        /// How many records of 1 KiB are filtered
+        #[arg(long, default_value_t = 2_000_000)]
+        records: u64,
+    },
+    /// The latency through a function at 1,000 records a second, and that of producers while a function loops
+    Function,
+    /// The requests per second of a push subscription
+    Push,
 }
 
 #[tokio::main]
 async fn main() {
     kill_all_on_panic();
-    let measurement = Measurement::parse();
-    let start =
-        || ClusterProcesses::start(3, BrokerSettings::default()).expect("the brokers start");
-    let mut cluster = tokio::task::block_in_place(start);
-    let client = connect_to(&cluster.bootstrap()).await;
-    match measurement {
-        Measurement::Lateness => delays::lateness(&client).await,
-        Measurement::Pending { records } => delays::pending(&mut cluster, &client, records).await,
-        Measurement::Conditional => conditional::measure(&client).await,
+    let start = async || {
+        let starting =
+            || ClusterProcesses::start(3, BrokerSettings::default()).expect("the brokers start");
+        let cluster = tokio::task::block_in_place(starting);
+        (connect_to(&cluster.bootstrap()).await, cluster)
+    };
+    match Measurement::parse() {
+        Measurement::Lateness => delays::lateness(&start().await.0).await,
+        Measurement::Pending { records } => {
+            let (client, mut cluster) = start().await;
+            delays::pending(&mut cluster, &client, records).await;
+        }
+        Measurement::Conditional => conditional::measure(&start().await.0).await,
+        Measurement::Filter { records } => Box::pin(functions::filter(records)).await,
+        Measurement::Function => Box::pin(functions::latency()).await,
+        Measurement::Push => Box::pin(functions::push(300_000)).await,
     }
 }
 

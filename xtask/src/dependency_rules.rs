@@ -31,7 +31,14 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         &["ottla-statemachine", "ottla-protocol"],
     ),
     ("ottla-share", &["ottla-statemachine", "ottla-protocol"]),
-    ("ottla-jobs", &["ottla-share", "ottla-protocol"]),
+    (
+        "ottla-jobs",
+        &["ottla-schema", "ottla-share", "ottla-protocol"],
+    ),
+    (
+        "ottla-function-worker",
+        &["ottla-jobs", "ottla-platform", "ottla-protocol"],
+    ),
     ("ottla-storage", &["ottla-platform", "ottla-protocol"]),
     (
         "ottla-replication",
@@ -137,7 +144,11 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-broker-state",
             "ottla-network",
             "ottla-metadata",
+            "ottla-config",
             "ottla-jobs",
+            "ottla-schema",
+            "ottla-security",
+            "ottla-http-client",
             "ottla-client",
             "ottla-replication",
             "ottla-storage",
@@ -191,6 +202,10 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("ottla-http", &["ottla-cli"]),
     ("ottla-job-runner", &["ottla-cli", "ottla-sim"]),
     ("ottla-links", &["ottla-cli", "ottla-sim"]),
+    // Users' code is parsed and run only in a process of its own.
+    ("ottla-function-worker", &["ottla-cli"]),
+    ("jaq-core", &["ottla-function-worker"]),
+    ("wasmi", &["ottla-function-worker"]),
     ("openraft", &["ottla-replication"]),
     ("openraft-rt", &["ottla-replication"]),
     ("openraft-rt-tokio", &["ottla-replication"]),

@@ -8,9 +8,9 @@ use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
-    acl, apply, backup, cluster, completions, config, consume, dev, doctor, dump, group, health,
-    job, link, man, partition, perf, plan, produce, profile, quota, recover, restore, role, schema,
-    serve, store, token, topic, transaction, user,
+    acl, apply, backup, cluster, completions, config, consume, dev, doctor, dump, function, group,
+    health, job, link, man, partition, perf, plan, produce, profile, push, quota, recover, restore,
+    role, schema, serve, store, token, topic, transaction, user,
 };
 use crate::sourced::{Sourced, SourcedParser};
 use crate::version::version;
@@ -56,6 +56,16 @@ pub(crate) enum OttlaCommand {
     Job(job::JobCommand),
     #[command(subcommand)]
     Retry(job::RetryCommand),
+    #[command(subcommand)]
+    Function(function::FunctionCommand),
+    /// Run the program of a function; only brokers and `ottla function test` use this command
+    #[command(hide = true)]
+    FunctionWorker {
+        /// The name of the function, for the list of processes
+        name: String,
+    },
+    #[command(subcommand)]
+    Push(push::PushCommand),
     #[command(subcommand)]
     Link(link::LinkCommand),
     #[command(subcommand)]

@@ -101,6 +101,7 @@ impl Config {
             lost_dirs: settings.items("ottla.lost.log.dirs"),
             places_witnesses: settings.boolean("ottla.witness.enable"),
             balance: super::balance::balance(&settings),
+            jobs: super::jobs::job_limits(&settings, &mut report),
             observability,
             tiering,
             http,

@@ -34,6 +34,7 @@ mod image;
 mod initial;
 mod internal_topics;
 mod jaas_file;
+mod jobs;
 mod kafka;
 mod kerberos;
 mod key;
@@ -84,6 +85,7 @@ pub use founding::FoundingUserSettings;
 pub use http::{HTTP_LISTENER, HttpAccessSetting, HttpAddress, HttpSettings};
 pub use initial::{InitialResources, InitialTopic};
 pub use internal_topics::InternalTopicSettings;
+pub use jobs::JobLimits;
 pub use kafka::is_known_setting;
 pub use key::{
     SettingDefinition, SettingScope, SettingType, SettingValidator, SettingValue, SettingValueError,

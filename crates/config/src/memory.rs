@@ -14,6 +14,7 @@ const FULL_BYTES: u64 = 2048 * MIB;
 /// The budgets do not shrink further below this limit.
 const SMALLEST_BYTES: u64 = 256 * MIB;
 const REQUESTS: &str = "queued.max.request.bytes";
+const WORKERS: &str = "ottla.functions.workers.max";
 const BUDGETS: [&str; 4] = [
     REQUESTS,
     "log.cleaner.dedupe.buffer.size",
@@ -62,6 +63,24 @@ pub(super) fn fit_budgets(
         if !settings.is_explicit(name) {
             settings.derive(name, &bytes.to_string(), &SettingSource::MemoryLimit);
         }
+    }
+    let workers = settings.number(WORKERS).unsigned_abs();
+    if !settings.is_explicit(WORKERS) {
+        settings.derive(
+            WORKERS,
+            &(workers * limit.0 / FULL_BYTES).to_string(),
+            &SettingSource::MemoryLimit,
+        );
+    } else if workers.saturating_mul(
+        settings
+            .number("ottla.functions.memory.bytes")
+            .unsigned_abs(),
+    ) > bytes / 2
+    {
+        report.warn(format!(
+            "The workers of functions may use more than half of the memory limit of {mib} MiB. Lower {WORKERS} or \
+             ottla.functions.memory.bytes"
+        ));
     }
     report.note(format!(
         "Buffers and caches without an explicit setting are reduced to fit the memory limit of {mib} MiB"

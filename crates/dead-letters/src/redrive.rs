@@ -160,7 +160,7 @@ impl<'a> Redrive<'a> {
         self.trusted.extend(
             sources
                 .iter()
-                .flat_map(|it| [it.name.to_string(), it.target().to_owned()]),
+                .flat_map(|it| [it.topic.to_string(), it.target().to_owned()]),
         );
         !sources.is_empty()
     }

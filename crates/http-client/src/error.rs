@@ -27,6 +27,6 @@ pub enum HttpError {
     Redirect(String),
     #[error("the response is incomplete or exceeds {BODY_BYTES_MAX} bytes")]
     Body,
-    #[error("the server did not respond within {} s", .0.as_secs())]
+    #[error("the server did not respond within {} s", .0.as_secs_f32())]
     TimedOut(Duration),
 }

@@ -38,6 +38,13 @@ pub struct AuthorizationRequest {
     pub form: Option<String>,
 }
 
+/// What matters of the response of a webhook.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct WebhookResponse {
+    pub status: u16,
+    pub retry_after_ms: Option<u64>,
+}
+
 /// How a request reaches its server.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(crate) enum Route {

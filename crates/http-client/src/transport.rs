@@ -62,6 +62,13 @@ fn client(builder: ClientBuilder, tls: Option<&ClientConfig>) -> reqwest::Result
         .tcp_keepalive_retries(None);
     #[cfg(target_os = "linux")]
     let builder = builder.tcp_user_timeout(None);
+    with_tls(builder, tls)
+}
+
+pub(crate) fn with_tls(
+    builder: ClientBuilder,
+    tls: Option<&ClientConfig>,
+) -> reqwest::Result<Client> {
     match tls {
         Some(tls) => builder.tls_backend_preconfigured(tls.clone()).build(),
         // By default reqwest loads the system's CA certificates even for plain HTTP, and fails if there are none.
@@ -70,7 +77,7 @@ fn client(builder: ClientBuilder, tls: Option<&ClientConfig>) -> reqwest::Result
 }
 
 /// Uses only the causes of the error, because its own message has the URL, whose query may be a secret.
-fn translate(error: reqwest::Error) -> HttpError {
+pub(crate) fn translate(error: reqwest::Error) -> HttpError {
     if error.is_redirect() {
         return HttpError::Redirect(root_cause(&error));
     }
@@ -92,7 +99,7 @@ fn find_cause<T: Error + 'static>(error: &reqwest::Error) -> Option<&T> {
     causes(error).find_map(|cause| cause.downcast_ref())
 }
 
-fn root_cause(error: &reqwest::Error) -> String {
+pub(crate) fn root_cause(error: &reqwest::Error) -> String {
     causes(error)
         .last()
         .map_or_else(|| "the cause is unknown".to_owned(), ToString::to_string)

@@ -57,6 +57,12 @@ impl ClientPool {
         if let Some(at) = idle.iter().rposition(|it| it.0 == *principal) {
             return idle.remove(at).1;
         }
+        drop(idle);
+        self.connect(principal)
+    }
+
+    /// Returns a client that is not shared.
+    pub(crate) fn connect(&self, principal: &JobPrincipal) -> Client {
         self.relay
             .configured_client_for(&principal.peer(), |config| ClientConfig {
                 client_id: CLIENT_ID.to_owned(),

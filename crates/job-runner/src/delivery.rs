@@ -279,6 +279,20 @@ impl Delivery {
     }
 }
 
+/// Fails at once for a partition without a leader, so that the job does not hold its turn while it waits for one.
+pub(crate) fn check_leader(job: &Instance, partition: &TopicPartition) -> Result<(), String> {
+    let (broker, image) = (
+        &job.runner.broker,
+        job.runner.broker.metadata_cache.current(),
+    );
+    let leader = image
+        .topic(&partition.topic)
+        .and_then(|it| find_leader(broker, it, partition.partition));
+    leader
+        .map(drop)
+        .ok_or_else(|| format!("{partition} has no leader"))
+}
+
 fn rejects_old_records(job: &Instance, topic: &str) -> bool {
     let broker = &job.runner.broker;
     broker
@@ -295,16 +309,11 @@ fn rejects_old_records(job: &Instance, topic: &str) -> bool {
         })
 }
 
-/// Fails at once for a partition without a leader, so that the job does not hold its turn while it waits for one.
 fn build(job: &Instance, session: &Session, output: Output) -> Result<Vec<SentBatch>, String> {
-    let (broker, mut batches) = (&job.runner.broker, Vec::new());
-    let image = broker.metadata_cache.current();
+    let mut batches = Vec::new();
     for ((topic, number), it) in output.batches {
         let partition = TopicPartition::new(topic, number as i32);
-        let leader = image
-            .topic(&partition.topic)
-            .and_then(|it| find_leader(broker, it, partition.partition));
-        leader.ok_or_else(|| format!("{partition} has no leader"))?;
+        check_leader(job, &partition)?;
         let batch = it
             .builder
             .with_producer(session.producer.stamp())

@@ -1,24 +1,35 @@
-//! Runs jobs inside the broker. The leader of each partition of a waiting topic forwards that partition's records.
+//! Runs jobs inside the broker. The leader of each partition runs the jobs that read that partition.
 //!
-//! A job reads its partition directly, and writes as a Kafka client with the permissions of its principal. The rules are
-//! in `ottla-jobs`. The modules, in reading order:
+//! A job acts as a Kafka client with the permissions of its principal. The rules are in `ottla-jobs`. The modules, in
+//! reading order:
 //!
-//! - [`service`] starts a task for each replica of a waiting topic, and has what these tasks share.
-//! - [`settings`] reads what the metadata says about one job.
-//! - [`instance`] is the loop of a leader, and [`session`] its producer and position between two errors.
+//! - [`service`] starts the tasks of all jobs, and has what these tasks share. [`host`] is their way out of the broker.
+//! - [`instance`] is one job in one partition that this broker leads, and [`status`] says what it is doing.
+//! - [`settings`] reads what the metadata says about a job that forwards, and [`defined`] does so for the other jobs.
+//! - [`forwarding`] is the loop for a waiting topic, and [`session`] its producer and position between two errors.
 //! - [`mover`] finds the records that are due.
 //! - [`delivery`] sends them in a transaction, and finds out which ones the target rejects.
 //! - [`cleanup`] tells each replica which records it may delete.
+//! - [`function`] runs functions, and [`push`] runs push subscriptions.
 //! - [`clients`] lends connections, and [`metrics`] reports on all of this.
 
 mod cleanup;
 mod clients;
+mod defined;
 mod delivery;
+mod forwarding;
+pub mod function;
+mod host;
 mod instance;
 mod metrics;
 mod mover;
+mod push;
 mod service;
 mod session;
 mod settings;
+mod status;
 
+#[cfg(not(ottla_sim))]
+pub use host::SystemHost;
+pub use host::{JobHost, PushEndpoint};
 pub use service::JobService;

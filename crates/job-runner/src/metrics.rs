@@ -11,6 +11,10 @@ use crate::service::{JobRunner, TRANSACTIONS_MAX};
 /// Further jobs have no series of their own. Those that are waiting are listed first.
 const LISTED_JOBS_MAX: usize = 1000;
 
+/// In the order of `ChildEnd`.
+const WORKER_ENDS: [&str; 3] = ["cpu_time", "crash", "killed"];
+const PUSH_OUTCOMES: [&str; 4] = ["accepted", "rejected", "failed", "unavailable"];
+
 #[derive(Default)]
 pub(crate) struct JobMetrics {
     pub(crate) forwarded: Counter,
@@ -20,6 +24,16 @@ pub(crate) struct JobMetrics {
     pub(crate) commits: Counter,
     pub(crate) failures: Counter,
     pub(crate) timers: AtomicUsize,
+    pub(crate) function_processed: Counter,
+    pub(crate) function_dead_letters: Counter,
+    pub(crate) function_skipped: Counter,
+    pub(crate) function_expired: Counter,
+    pub(crate) function_results: Counter,
+    /// In the order of [`WORKER_ENDS`].
+    pub(crate) worker_ends: [Counter; 3],
+    /// In the order of [`PUSH_OUTCOMES`].
+    pub(crate) push_requests: [Counter; 4],
+    pub(crate) push_held: AtomicUsize,
 }
 
 #[derive(Default)]
@@ -62,6 +76,7 @@ impl JobRunner {
             TRANSACTIONS_MAX - self.transactions.available_permits(),
         );
         page.sample("ottla_job_timers", all.timers.load(Ordering::Relaxed));
+        self.write_function_and_push_metrics(page);
         let image = self.broker.metadata_cache.current();
         let partitions = image
             .job_topics()
@@ -77,6 +92,37 @@ impl JobRunner {
         page.sample(
             "ottla_unexpected_offsets_total",
             self.broker.jobs.unexpected_offsets.get(),
+        );
+    }
+
+    fn write_function_and_push_metrics(&self, page: &mut MetricsPage) {
+        let (all, (workers, waiting)) = (&self.metrics, self.workers.counts());
+        page.family("ottla_function_records_total")
+            .sample(&[("outcome", "processed")], all.function_processed.get())
+            .sample(
+                &[("outcome", "dead_letter")],
+                all.function_dead_letters.get(),
+            )
+            .sample(&[("outcome", "skipped")], all.function_skipped.get())
+            .sample(&[("outcome", "expired")], all.function_expired.get());
+        page.sample("ottla_function_results_total", all.function_results.get());
+        page.sample("ottla_function_workers", workers);
+        page.sample("ottla_function_worker_queue", waiting);
+        let mut family = page.family("ottla_function_worker_failures_total");
+        for (cause, count) in WORKER_ENDS.iter().zip(&all.worker_ends) {
+            family.sample(&[("cause", cause)], count.get());
+        }
+        let mut family = page.family("ottla_push_requests_total");
+        for (outcome, count) in PUSH_OUTCOMES.iter().zip(&all.push_requests) {
+            family.sample(&[("outcome", outcome)], count.get());
+        }
+        page.sample(
+            "ottla_push_held_records",
+            all.push_held.load(Ordering::Relaxed),
+        );
+        page.sample(
+            "ottla_push_failure_reasons",
+            self.broker.jobs.push_failure_count(),
         );
     }
 

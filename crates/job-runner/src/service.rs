@@ -1,4 +1,5 @@
-//! Hosts the jobs: a task for each replica of a waiting topic, which runs the job while that replica leads.
+//! Hosts the jobs. Each replica of a waiting topic has a task, which runs the job while that replica leads. A function has
+//! a task for each partition that this broker leads, and a push subscription has one for all of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,14 +12,18 @@ use ottla_broker_state::partitions::OpenReplica;
 use ottla_metadata::config::forwarding_targets;
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_protocol::TopicId;
+use ottla_protocol::jobs::forwarding_group;
 use ottla_replication::PartitionWaiter;
 use ottla_service::{Service, ServiceContext, StopService};
-use tokio::sync::Semaphore;
+use tokio::sync::{RwLock, Semaphore};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::cleanup::allow_deletion;
 use crate::clients::ClientPool;
+use crate::defined::{self, DefinedJobs};
+use crate::function::WorkerPool;
+use crate::host::JobHost;
 use crate::instance::Instance;
 use crate::metrics::JobMetrics;
 
@@ -32,7 +37,7 @@ const FOLLOWER_PAUSE: Duration = Duration::from_millis(20);
 /// How long a shutdown waits for transactions to end.
 const STOP_WAIT_MAX: Duration = Duration::from_secs(1);
 
-pub struct JobService;
+pub struct JobService(pub Arc<dyn JobHost>);
 
 /// What all jobs on this broker share.
 pub(crate) struct JobRunner {
@@ -40,6 +45,10 @@ pub(crate) struct JobRunner {
     pub(crate) clients: ClientPool,
     pub(crate) transactions: Semaphore,
     pub(crate) metrics: JobMetrics,
+    pub(crate) host: Arc<dyn JobHost>,
+    pub(crate) workers: WorkerPool,
+    /// Each push subscription holds a read lock while it has records to acknowledge.
+    pub(crate) pushing: RwLock<()>,
     is_stopping: AtomicBool,
 }
 
@@ -51,6 +60,9 @@ impl Service for JobService {
     fn start(&self, context: ServiceContext) -> StopService {
         let runner = Arc::new(JobRunner {
             clients: ClientPool::new(context.relay),
+            host: Arc::clone(&self.0),
+            workers: WorkerPool::new(context.broker.config.jobs.workers_max),
+            pushing: RwLock::new(()),
             broker: context.broker,
             transactions: Semaphore::new(TRANSACTIONS_MAX),
             metrics: JobMetrics::default(),
@@ -64,6 +76,12 @@ impl Service for JobService {
                 .into_iter()
                 .for_each(|it| it.write_metrics(page))
         });
+        let checking = Arc::downgrade(&runner);
+        runner.broker.jobs.definition_check.get_or_init(|| {
+            Box::new(move |group, configs| {
+                defined::check(checking.upgrade(), group, configs).boxed()
+            })
+        });
         // Dropping the set ends all tasks.
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(&runner).host_all());
@@ -71,11 +89,13 @@ impl Service for JobService {
         async move {
             runner.is_stopping.store(true, Ordering::Relaxed);
             // An open transaction would hold back the consumers of its target until the next leader aborts it.
-            let _ = timeout(
-                STOP_WAIT_MAX,
-                runner.transactions.acquire_many(TRANSACTIONS_MAX as u32),
-            )
-            .await;
+            let ending = async {
+                tokio::join!(
+                    runner.transactions.acquire_many(TRANSACTIONS_MAX as u32),
+                    runner.pushing.write()
+                )
+            };
+            let _ = timeout(STOP_WAIT_MAX, ending).await;
             tasks.shutdown().await;
         }
         .boxed()
@@ -91,16 +111,21 @@ pub(crate) fn waiting_topics(image: &MetadataImage) -> impl Iterator<Item = &Arc
 impl JobRunner {
     /// The replica of a waiting partition on this broker.
     pub(crate) fn replica(&self, topic_id: TopicId, partition: i32) -> Option<OpenReplica> {
-        let replica = self.broker.partitions.find(topic_id, partition).ok();
-        replica.filter(|it| {
-            it.settings.forwarding().is_some() && !self.is_stopping.load(Ordering::Relaxed)
-        })
+        self.open_replica(topic_id, partition)
+            .filter(|it| it.settings.forwarding().is_some())
     }
 
-    /// It sleeps while the cluster has no waiting topic.
+    /// The replica of any partition on this broker, unless the broker is stopping.
+    pub(crate) fn open_replica(&self, topic_id: TopicId, partition: i32) -> Option<OpenReplica> {
+        let replica = self.broker.partitions.find(topic_id, partition).ok();
+        replica.filter(|_| !self.is_stopping.load(Ordering::Relaxed))
+    }
+
+    /// It sleeps while the cluster has no job.
     async fn host_all(self: Arc<Self>) {
         let (mut changes, mut tasks) = (self.broker.metadata_cache.subscribe(), JoinSet::new());
         let mut hosted = BTreeMap::<(TopicId, i32), AbortHandle>::new();
+        let mut defined = DefinedJobs::default();
         let mut compared_at: Option<Instant> = None;
         loop {
             changes.mark_unchanged();
@@ -108,8 +133,9 @@ impl JobRunner {
             let all = waiting_topics(&image)
                 .flat_map(|topic| (0..).take(topic.partitions.len()).map(|it| (topic.id, it)));
             let all = BTreeSet::from_iter(all);
+            let has_defined = defined.host(&self, &image);
             drop(image);
-            if all.is_empty() {
+            if all.is_empty() && !has_defined {
                 self.clients.close_idle(Duration::ZERO);
                 if changes.changed().await.is_err() {
                     return;
@@ -117,7 +143,9 @@ impl JobRunner {
                 continue;
             }
             if compared_at.is_none_or(|it| it.elapsed() >= CLOCK_INTERVAL) {
-                self.broker.compare_clocks().await;
+                if !all.is_empty() {
+                    self.broker.compare_clocks().await;
+                }
                 self.clients.close_idle(ClientPool::IDLE_MAX);
                 compared_at = Some(Instant::now());
             }
@@ -142,8 +170,8 @@ impl JobRunner {
         while let Some(OpenReplica { partition, .. }) = self.replica(topic_id, number) {
             let waiter = PartitionWaiter::new();
             let _registration = partition.register_waiter(&waiter);
-            match Instance::new(&self, (topic_id, number), partition) {
-                Some(instance) => Box::pin(instance.run(&waiter)).await,
+            match Instance::new(&self, (topic_id, number), partition, forwarding_group) {
+                Some(instance) => Box::pin(instance.forward(&waiter)).await,
                 None => _ = timeout(POLL_INTERVAL * 2, waiter.wait_for_progress()).await,
             }
             sleep(FOLLOWER_PAUSE).await;

@@ -5,12 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use ottla_broker_state::jobs::JobPrincipal;
-use ottla_client::ClientError;
 use ottla_client::admin::CommittedOffset;
 use ottla_client::transaction::TransactionalProducer;
 use ottla_jobs::position::Position;
-use ottla_jobs::saved::{SavedPosition, position_in};
+use ottla_jobs::saved::position_in;
 use ottla_platform::work::blocking;
 use ottla_protocol::{LeaderEpoch, Offset, TopicId};
 use ottla_replication::{Partition, PartitionWaiter};
@@ -21,8 +19,6 @@ use crate::instance::Instance;
 use crate::mover::Mover;
 use crate::service::JobRunner;
 
-/// If the job's partition has lost its majority, its open transaction holds back the target's consumers for this long.
-const TRANSACTION_TIMEOUT_MS: i32 = 20_000;
 const COMMIT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 pub(crate) struct Session {
@@ -63,32 +59,9 @@ pub(crate) fn position_of(
 
 impl Session {
     pub(crate) async fn open(job: &Instance, is_paused: bool) -> Result<Session, String> {
-        let Instance {
-            runner,
-            group,
-            name,
-            ..
-        } = job;
-        let _turn = runner.transactions.acquire().await;
-        // A former leader must not fence its successor again and again.
-        job.confirm_leadership().await?;
-        let timeout_ms = TRANSACTION_TIMEOUT_MS
-            .min(runner.broker.config.transactions.coordinator.max_timeout_ms);
-        let id = format!("{group}.{}", name.partition);
-        let principal = JobPrincipal::administrator();
-        let opening = runner.clients.with(&principal, async |client| {
-            let producer = TransactionalProducer::init(client, &id, group, timeout_ms).await?;
-            Ok::<_, ClientError>((producer, client.admin().stable_offset(group, name).await?))
-        });
-        let (producer, committed) = opening.await.map_err(|it| it.to_string())?;
-        // Only then does this log have all records that the position refers to.
-        job.confirm_leadership().await?;
-        let position = position_of(job.partition.log(), job.topic_id, committed.as_ref());
-        let position = position.ok_or_else(|| {
-            format!("the offset of group {group} has unknown metadata: pause the job, and reset or delete its offsets")
-        })?;
+        let (producer, position, committed) = job.open_producer().await?;
         Ok(Session {
-            runner: Arc::clone(runner),
+            runner: Arc::clone(&job.runner),
             producer,
             is_paused,
             timers: 0,
@@ -147,21 +120,7 @@ impl Session {
 
     /// The position, for the next transaction to commit.
     pub(crate) fn offset_to_commit(&self, job: &Instance) -> CommittedOffset {
-        let (stamp, position) = (self.producer.stamp(), self.position().clone());
-        let offset = position.seen();
-        let saved = SavedPosition {
-            topic_id: job.topic_id.to_string(),
-            transaction: (stamp.producer_id, stamp.producer_epoch),
-            position,
-        };
-        CommittedOffset {
-            offset,
-            leader_epoch: job
-                .partition
-                .log()
-                .epoch_for_offset(offset.saturating_add(-1)),
-            metadata: saved.encode(),
-        }
+        job.offset_to_commit(&self.producer, self.position().clone())
     }
 
     pub(crate) fn note_saved(&mut self) {

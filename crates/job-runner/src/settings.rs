@@ -8,7 +8,7 @@ use ottla_broker_state::topic_settings::TopicSettings;
 use ottla_broker_state::transactions::{EPOCH_PER_TRANSACTION, transaction_version};
 use ottla_jobs::output::{RoutedTopic, Routes};
 use ottla_metadata::config::Forwarding;
-use ottla_metadata::image::{MetadataImage, TopicImage};
+use ottla_metadata::image::{Configs, MetadataImage, TopicImage};
 use ottla_protocol::jobs::{SKIP, forwarding_group, parse_partition_offset};
 use ottla_protocol::{Offset, TopicId};
 
@@ -41,12 +41,6 @@ impl JobSettings {
             forwarding_group(&topic.name),
             JobPrincipal::decode(&forwarding.principal),
         );
-        let skipped = job_configs(&image, &group)
-            .and_then(|it| it.get(SKIP))
-            .into_iter();
-        let skipped = skipped
-            .flat_map(|it| it.split(','))
-            .filter_map(parse_partition_offset);
         let name = principal.as_ref().map(|it| it.peer().principal.to_string());
         let work = checked(broker, topic, forwarding, principal).and_then(|principal| {
             let routes = Routes {
@@ -62,10 +56,7 @@ impl JobSettings {
                 group: forwarding.group.clone().unwrap_or_else(|| group.clone()),
                 retry: settings.retry_policy(),
             };
-            let skipped = skipped
-                .filter(|it| it.0 == partition)
-                .map(|it| it.1)
-                .collect();
+            let skipped = skipped_offsets(job_configs(&image, &group), partition);
             Ok(JobWork {
                 routes,
                 principal,
@@ -81,22 +72,39 @@ impl JobSettings {
     }
 }
 
+pub(crate) fn skipped_offsets(configs: Option<&Configs>, partition: i32) -> BTreeSet<Offset> {
+    let items = configs
+        .and_then(|it| it.get(SKIP))
+        .into_iter()
+        .flat_map(|it| it.split(','));
+    items
+        .filter_map(parse_partition_offset)
+        .filter(|it| it.0 == partition)
+        .map(|it| it.1)
+        .collect()
+}
+
+pub(crate) fn check_transactions(broker: &BrokerContext) -> Result<(), String> {
+    if transaction_version(broker) < EPOCH_PER_TRANSACTION {
+        return Err("jobs need the feature transaction.version at level 2: raise it with `ottla cluster set-feature`".to_owned());
+    }
+    Ok(())
+}
+
 fn checked(
     broker: &BrokerContext,
     topic: &TopicImage,
     forwarding: &Forwarding,
     principal: Option<JobPrincipal>,
 ) -> Result<JobPrincipal, String> {
-    if transaction_version(broker) < EPOCH_PER_TRANSACTION {
-        return Err("jobs need the feature transaction.version at level 2: raise it with `ottla cluster set-feature`".to_owned());
-    }
+    check_transactions(broker)?;
     let principal = principal.ok_or("the job has no principal: set ottla.forward.to again")?;
     let targets = [&forwarding.to]
         .into_iter()
         .chain(&forwarding.dead_to)
         .map(String::as_str);
     principal
-        .obstacle(broker, &topic.name, targets)
+        .obstacle(broker, [&*topic.name], targets)
         .map_or(Ok(principal), Err)
 }
 

@@ -1,4 +1,4 @@
-//! The rules of delayed delivery and retries. This crate is pure; `ottla-job-runner` carries its decisions out.
+//! The rules of jobs. This crate is pure; `ottla-job-runner` carries its decisions out.
 //!
 //! A *waiting topic* holds records until they are due, which is at their timestamp. A job then copies each to the topic's
 //! target, in a transaction that also commits the job's position. The modules, in reading order:
@@ -8,10 +8,13 @@
 //! - [`position`] tells which records have been delivered, and [`saved`] stores that with a committed offset.
 //! - [`output`] builds the batches of one transaction.
 //! - [`clock`] derives the cluster's time from the clocks of the brokers.
+//! - [`function`] and [`push`] have the rules of functions and of push subscriptions.
 
 pub mod clock;
+pub mod function;
 pub mod intake;
 pub mod output;
 pub mod position;
+pub mod push;
 pub mod retry;
 pub mod saved;

@@ -74,6 +74,10 @@ pub enum PlantedBug {
     EpochsNotForgotten,
     /// A link commits the offsets of groups before it has copied the records.
     OffsetsCopiedAtOnce,
+    /// The results that a function has produced for a record are written although the record has failed.
+    FailedResultsKept,
+    /// A pushed record is accepted before the endpoint has responded.
+    AcceptedBeforeResponse,
 }
 
 impl PlantedBug {
@@ -96,7 +100,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 34] = [
+        pub const ALL: [PlantedBug; 36] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -131,6 +135,8 @@ mod sim {
             PlantedBug::NoAbortAtPromotion,
             PlantedBug::EpochsNotForgotten,
             PlantedBug::OffsetsCopiedAtOnce,
+            PlantedBug::FailedResultsKept,
+            PlantedBug::AcceptedBeforeResponse,
         ];
 
         /// Whether it is active.
@@ -180,6 +186,8 @@ mod sim {
                 PlantedBug::NoAbortAtPromotion => "no-abort-at-promotion",
                 PlantedBug::EpochsNotForgotten => "epochs-not-forgotten",
                 PlantedBug::OffsetsCopiedAtOnce => "offsets-copied-at-once",
+                PlantedBug::FailedResultsKept => "failed-results-kept",
+                PlantedBug::AcceptedBeforeResponse => "accepted-before-response",
             }
         }
     }

@@ -1,7 +1,8 @@
 //! What brokers and tools agree on about jobs: their names, configs, producer IDs and status.
 //!
 //! A job is work that the brokers do as a consumer group. The job `forward.orders.later` forwards the records of the
-//! topic `orders.later`, and its group is `ottla.job.forward.orders.later`.
+//! topic `orders.later`, and its group is `ottla.job.forward.orders.later`. Jobs with other names are
+//! [functions and push subscriptions](crate::job_definition).
 
 use serde::{Deserialize, Serialize};
 
@@ -52,11 +53,14 @@ pub struct JobStatus {
     pub state: JobState,
     /// Why it is waiting.
     pub reason: Option<String>,
-    /// The record that the target rejects, if that is the reason.
+    /// More about the reason. It can quote a record, so it is never logged, and only readers of the source receive it.
+    #[serde(skip)]
+    pub detail: Option<String>,
+    /// The record that has failed or that the target rejects, if that is the reason.
     pub rejected_offset: Option<Offset>,
     /// Whose permissions it has.
     pub principal: String,
-    /// About this many records are still to be forwarded. Canceled records count until they are due.
+    /// About this many records are still to be processed. Canceled records count until they are due.
     pub pending_records: Option<u64>,
     /// When the first of them is due, in milliseconds since 1970.
     pub next_due_ms: Option<i64>,

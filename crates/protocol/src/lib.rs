@@ -32,6 +32,7 @@ pub mod frame_part;
 mod frame_writer;
 pub mod generation;
 pub mod header;
+pub mod job_definition;
 pub mod jobs;
 pub mod limits;
 pub mod links;

@@ -102,13 +102,7 @@ pub fn schema_reference(record: &Record, part: RecordPart) -> Option<(SchemaName
         .headers
         .iter()
         .rfind(|it| it.key == part.header().as_bytes());
-    match header.and_then(|it| it.value.as_deref()) {
-        None => SchemaName::read(data).map(|(name, rest)| (name, rest.into())),
-        // Protobuf's message indexes are in the header then.
-        Some(header) => {
-            SchemaName::read(header).map(|(name, rest)| (name, [rest, data].concat().into()))
-        }
-    }
+    SchemaName::of(data, header.and_then(|it| it.value.as_deref()))
 }
 
 /// The key or the value as JSON without white space. May block.

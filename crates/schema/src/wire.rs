@@ -7,6 +7,7 @@
 //!
 //! These bytes are in the header `__key_schema_id` or `__value_schema_id`, or else in front of the data.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use uuid::Uuid;
@@ -55,6 +56,18 @@ impl SchemaName {
                 Some((SchemaName::Guid(Uuid::from_bytes(*guid)), rest))
             }
             _ => None,
+        }
+    }
+
+    /// The schema that data seems to refer to, and the bytes that the schema describes. `header` is the value of the
+    /// record's last [header](RecordPart::header) for this part.
+    pub fn of<'a>(data: &'a [u8], header: Option<&[u8]>) -> Option<(SchemaName, Cow<'a, [u8]>)> {
+        match header {
+            None => SchemaName::read(data).map(|(name, rest)| (name, rest.into())),
+            // Protobuf's message indexes are in the header then.
+            Some(header) => {
+                SchemaName::read(header).map(|(name, rest)| (name, [rest, data].concat().into()))
+            }
         }
     }
 

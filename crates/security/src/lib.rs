@@ -12,8 +12,10 @@
 //! - [`http_basic`] implements HTTP Basic authentication.
 //! - [`cluster_key`] derives keys from the secret that all brokers share.
 //! - [`session_token`] defines the tokens for console sessions.
+//! - [`destinations`] limits where records are pushed, and [`webhooks`] signs those requests.
 
 pub mod cluster_key;
+pub mod destinations;
 pub mod distinguished_name;
 pub mod http_basic;
 pub mod jaas;
@@ -27,3 +29,4 @@ pub mod sasl_settings;
 pub mod secret;
 pub mod session_token;
 pub mod tls;
+pub mod webhooks;

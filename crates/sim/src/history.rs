@@ -6,7 +6,7 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::job_history::JobHistory;
+use crate::job_history::{FunctionHistory, JobHistory};
 use crate::link_history::LinkHistory;
 use crate::queue_history::QueueEvent;
 use crate::recovery_history::RecoveryHistory;
@@ -308,6 +308,7 @@ pub struct CompactedReplica {
 pub struct RunHistory {
     pub tiering: TieringHistory,
     pub jobs: JobHistory,
+    pub functions: FunctionHistory,
     pub links: LinkHistory,
     pub recovery: RecoveryHistory,
     /// What clients observed, in order.

@@ -1,4 +1,4 @@
-//! What a run with delayed records, retries and expected offsets has observed. Times are those of the clients' clock.
+//! What a run with jobs or expected offsets has observed. Times are those of the clients' clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,4 +35,50 @@ pub struct JobHistory {
     pub rejected: BTreeSet<RecordValue>,
     /// The log of these writes at the end. Each has its key and the count that its writer has computed from what it read.
     pub counts: Vec<(RecordValue, u64, u64)>,
+}
+
+pub const FUNCTION_TARGETS: [&str; 2] = ["cooked", "side"];
+pub const FUNCTION_DEAD_LETTERS: &str = "dlq.function";
+
+/// A function and a push subscription read the same records.
+#[derive(Debug, Clone, Default)]
+pub struct FunctionHistory {
+    /// The records that their topic has acknowledged.
+    pub inputs: BTreeSet<RecordValue>,
+    /// By the name of an isolation level and by record, the topics from which a result or a dead letter has arrived.
+    pub outputs: BTreeMap<&'static str, BTreeMap<RecordValue, Vec<String>>>,
+    /// The records that the endpoint has accepted, and the dead letters of the push subscription.
+    pub pushed: BTreeSet<RecordValue>,
+    pub push_dead_letters: BTreeSet<RecordValue>,
+}
+
+/// What the simulated program does with a record.
+#[derive(Debug, Clone, Copy, Eq, PartialEq)]
+pub enum ProgramAction {
+    Write(&'static [&'static str]),
+    /// Its second result is for a topic that is not a target.
+    Misroute,
+    Fail,
+    Crash,
+}
+
+impl ProgramAction {
+    pub fn of(value: RecordValue) -> ProgramAction {
+        match value % 7 {
+            _ if value % 53 == 52 => ProgramAction::Crash,
+            0 => ProgramAction::Fail,
+            1 => ProgramAction::Misroute,
+            2 => ProgramAction::Write(&[]),
+            3 => ProgramAction::Write(&["cooked", "cooked", "side"]),
+            _ => ProgramAction::Write(&["cooked"]),
+        }
+    }
+
+    /// The topics that get a record, in alphabetical order.
+    pub fn topics(self) -> &'static [&'static str] {
+        match self {
+            ProgramAction::Write(topics) => topics,
+            _ => &[FUNCTION_DEAD_LETTERS],
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! Delayed records and expected offsets with the Java client and librdkafka, while brokers are killed.
+//! Delayed records, functions and expected offsets with the Java client and librdkafka, while brokers are killed.
 //!
 //! `JobClient.java` and `job_client.py` have the same commands, and print a word and two numbers for each event:
 //!
@@ -14,10 +14,13 @@ use std::time::Duration;
 
 use ottla_tests::compat::python_program;
 use ottla_tests::wait::until;
-use ottla_tests::{BrokerKind, ClusterProcesses, Tool, ToolOutput};
+use ottla_tests::{BrokerKind, BrokerProcess, ClusterProcesses, Tool, ToolOutput};
+use rustix::process::{Pid, Signal, kill_process};
 
 use super::broker_kills::{self, BROKERS};
-use crate::cli::run::{SETTLED_WITHIN, json_lines, ottla_at, partitions_of, wait_for_in_sync};
+use crate::cli::run::{
+    SETTLED_WITHIN, json_lines, ottla_at, partitions_of, produce_numbers, wait_for_in_sync,
+};
 
 const PARTITIONS: usize = 3;
 const CLIENTS: [&str; 2] = ["Java", "librdkafka"];
@@ -56,9 +59,20 @@ fn kill_leaders(
     topics: &[&str],
     clients: &[ScopedJoinHandle<'_, ToolOutput>],
 ) -> usize {
+    kill_leaders_and(cluster, topics, clients, |_| {})
+}
+
+/// It also calls `disturb` before and after each kill.
+fn kill_leaders_and(
+    cluster: &mut ClusterProcesses,
+    topics: &[&str],
+    clients: &[ScopedJoinHandle<'_, ToolOutput>],
+    mut disturb: impl FnMut(&mut ClusterProcesses),
+) -> usize {
     let (bootstrap, mut kills) = (cluster.bootstrap(), 0);
     sleep(PAUSE * 2);
     while clients.iter().any(|it| !it.is_finished()) {
+        disturb(cluster);
         let topic = topics[kills % topics.len()];
         let leader = partitions_of(&bootstrap, topic)
             .get(kills % PARTITIONS)
@@ -68,6 +82,7 @@ fn kill_leaders(
         sleep(PAUSE);
         broker.start_again().unwrap();
         wait_for_in_sync(&bootstrap, topic, BROKERS);
+        disturb(cluster);
         sleep(PAUSE);
         kills += 1;
     }
@@ -155,6 +170,81 @@ pub(super) fn delayed_records() {
         );
         assert_eq!(faults, [0; 4], "{name}, {level}");
     }
+}
+
+/// Each record has two results. `OTTLA_FUNCTION_RESULTS` sets their total.
+pub(super) fn function_results() {
+    const ROUNDS: u32 = 50;
+    let total =
+        std::env::var("OTTLA_FUNCTION_RESULTS").map_or(10_000, |it| it.parse::<u32>().unwrap());
+    let mut cluster = broker_kills::start(BrokerKind::Ottla);
+    let bootstrap = &cluster.bootstrap();
+    let run = |line: &str| ottla_at(bootstrap, line).succeed();
+    run(&format!("topic create raw now -p {PARTITIONS} -r 3"));
+    let program = r#".value = "\((.value | tonumber) * 2 + (0, 1)) 0" | .key = .value"#;
+    ottla_at(
+        bootstrap,
+        "function create doubling --topic raw --to now --value text --jq",
+    )
+    .arg(program)
+    .succeed();
+    let (each, pause) = (
+        total / 2 / ROUNDS,
+        Duration::from_micros(12 * u64::from(total)).max(Duration::from_millis(200)),
+    );
+    std::thread::scope(|scope| {
+        let readers = ["read_committed", "read_uncommitted"].map(|it| {
+            (
+                it,
+                scope.spawn(move || client("Java", "receive", bootstrap, it).succeed()),
+            )
+        });
+        let writer = scope.spawn(|| {
+            for round in 0..ROUNDS {
+                produce_numbers(bootstrap, "raw", round * each..(round + 1) * each);
+                sleep(pause);
+            }
+            run("topic list")
+        });
+        let (writers, mut workers) = ([writer], 0);
+        let kills = kill_leaders_and(&mut cluster, &["raw", "now"], &writers, |cluster| {
+            workers += kill_workers(cluster)
+        });
+        until("nothing is pending", SETTLED_WITHIN, || {
+            json_lines(&run("job list --json"))
+                .pop()
+                .filter(|it| it["pending_records"] == 0)
+        });
+        (0..PARTITIONS).for_each(|it| _ = run(&format!("produce now --value end -p {it}")));
+        eprintln!("{kills} brokers and {workers} workers killed");
+        assert!(kills > 0 && workers > 0);
+        for (level, reader) in readers {
+            let arrived = events(&reader.join().unwrap(), "arrived");
+            let numbers = BTreeSet::from_iter(arrived.iter().map(|it| it.0));
+            let (repeated, lost) = (
+                arrived.len() - numbers.len(),
+                (0..total.into()).filter(|it| !numbers.contains(it)).count(),
+            );
+            eprintln!(
+                "Java, {level}: {} of {total} results arrived, {repeated} repeated, {lost} lost",
+                arrived.len()
+            );
+            assert_eq!(
+                (arrived.len(), repeated, lost),
+                (total as usize, 0, 0),
+                "{level}"
+            );
+        }
+    });
+}
+
+/// Kills the children of the brokers, and returns their number.
+fn kill_workers(cluster: &mut ClusterProcesses) -> usize {
+    let children = cluster.brokers().iter().flat_map(BrokerProcess::children);
+    children
+        .filter_map(|it| Pid::from_raw(it as i32))
+        .filter(|it| kill_process(*it, Signal::KILL).is_ok())
+        .count()
 }
 
 pub(super) fn competing_writers() {

@@ -43,6 +43,11 @@ pub(crate) fn suite() -> Suite {
         jobs::delayed_records,
     );
     suite.standalone_needing(
+        &[Requirement::JavaSuites],
+        "results_of_a_function_arrive_once",
+        jobs::function_results,
+    );
+    suite.standalone_needing(
         &needs,
         "writers_with_expected_offsets_lose_no_update",
         jobs::competing_writers,

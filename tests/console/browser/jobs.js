@@ -18,7 +18,7 @@ scenario("a job shows its pending records and why it waits, and is paused and re
   await visitor.signIn();
   await visitor.open("/ui/");
   await visitor.goTo("Jobs");
-  assert.match(await visitor.text(), /forward\.later\s+Waiting/);
+  assert.match(await visitor.text(), /forward\.later\s+forward\s+Waiting/);
   await visitor.look("jobs");
   await visitor.follow("forward.later");
   assert.match(await visitor.text(), /the record at offset 1 of later-0 is rejected by topic now/);
@@ -33,4 +33,20 @@ scenario("a job shows its pending records and why it waits, and is paused and re
   await until("state", "waiting");
   shell(command);
   assert.equal(job().state, "paused");
+});
+
+scenario("a function shows its program and its output as text", async (visitor) => {
+  ottla("topic", "create", "raw", "clean");
+  ottla("function", "create", "tidy", "--topic", "raw", "--to", "clean", "--value", "text", "--jq", '.value |= debug + "<i>"');
+  ottla("produce", "raw", "--value", "<script>alert(1)</script>");
+  ottla("consume", "clean", "--from", "earliest", "--count", "1");
+  await visitor.signIn();
+  await visitor.open("/ui/topics/raw");
+  await visitor.follow("Show the job");
+  assert.match(await visitor.text(), /debug \+ "<i>"[^]*Output on broker 1[^]*<script>alert/);
+  await visitor.look("function");
+  await visitor.follow("Pause");
+  await visitor.press("Pause job");
+  await visitor.goTo("Jobs");
+  assert.match(await visitor.text(), /tidy\s+function/);
 });

@@ -1,13 +1,16 @@
 //! The cluster's time, and the status of the jobs on this broker.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::OnceLock;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use ottla_jobs::clock::{ClockReading, ClusterClock};
+use ottla_metadata::image::Configs;
 use ottla_network::metrics::Counter;
-use ottla_protocol::NodeId;
+use ottla_protocol::job_definition::TEXT_BYTES_MAX;
 use ottla_protocol::jobs::JobStatus;
+use ottla_protocol::{NodeId, Offset};
 use ottla_replication::transport::PeerRequestKind;
 use parking_lot::Mutex;
 use tokio::time::timeout;
@@ -24,6 +27,69 @@ pub struct JobBoard {
     /// By group and partition.
     pub statuses: Mutex<BTreeMap<(String, i32), JobStatus>>,
     pub unexpected_offsets: Counter,
+    /// The job runner sets it when it starts.
+    pub definition_check: OnceLock<DefinitionCheck>,
+    /// The end of what each function's workers have printed, by group.
+    pub worker_logs: Mutex<BTreeMap<String, VecDeque<u8>>>,
+    /// Why the last request for a pushed record has failed, by group, partition and offset.
+    push_failures: Mutex<BTreeMap<(String, i32, Offset), String>>,
+}
+
+/// Checks what only a broker can check of a function or a push subscription with these configs, such as its program.
+pub type DefinitionCheck =
+    Box<dyn Fn(String, Configs) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
+
+/// Beyond this number, a dead letter may lack the status of its last request.
+const PUSH_FAILURES_MAX: usize = 10_000;
+
+impl JobBoard {
+    pub fn add_worker_output(&self, group: &str, output: &[u8]) {
+        let mut logs = self.worker_logs.lock();
+        let log = logs.entry(group.to_owned()).or_default();
+        let output = &output[output.len().saturating_sub(TEXT_BYTES_MAX)..];
+        log.drain(..(log.len() + output.len()).saturating_sub(TEXT_BYTES_MAX));
+        log.extend(output);
+    }
+
+    /// Remembers the reason for the dead letter that the record may become.
+    pub fn note_push_failure(&self, record: (String, i32, Offset), reason: String) {
+        let mut failures = self.push_failures.lock();
+        if failures.len() >= PUSH_FAILURES_MAX {
+            failures.pop_first();
+        }
+        failures.insert(record, reason);
+    }
+
+    pub fn push_failure_count(&self) -> usize {
+        self.push_failures.lock().len()
+    }
+
+    pub(crate) fn push_failures_of(&self, group: &str, partition: i32) -> BTreeMap<Offset, String> {
+        let (key, failures) = (
+            |offset| (group.to_owned(), partition, offset),
+            self.push_failures.lock(),
+        );
+        failures
+            .range(key(Offset::ZERO)..key(Offset::MAX))
+            .map(|(key, reason)| (key.2, reason.clone()))
+            .collect()
+    }
+
+    /// Forgets the reasons for records that are finished.
+    pub fn forget_push_failures(
+        &self,
+        group: &str,
+        partition: i32,
+        offsets: std::ops::Range<Offset>,
+    ) {
+        let mut failures = self.push_failures.lock();
+        if !failures.is_empty() && !offsets.is_empty() {
+            let key = |offset| (group.to_owned(), partition, offset);
+            failures
+                .extract_if(key(offsets.start)..key(offsets.end), |_, _| true)
+                .for_each(drop);
+        }
+    }
 }
 
 impl BrokerContext {

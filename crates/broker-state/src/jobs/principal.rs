@@ -1,13 +1,16 @@
-//! A job has the permissions of whoever has last chosen its targets, and the sole use of its group and transactional IDs.
+//! A job has the permissions of whoever has last changed what it reads, runs or writes, and the sole use of its group and transactional IDs.
 
 use std::net::IpAddr;
 
-use ottla_metadata::config::{JOB_PRINCIPAL, forwarding_targets};
+use ottla_metadata::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, forwarding_targets};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
-use ottla_metadata::operations::{MetadataError, check_brokers_run_jobs};
+use ottla_metadata::operations::{
+    MetadataError, check_brokers_run_functions, check_brokers_run_jobs,
+};
 use ottla_network::http_port::http_peer;
 use ottla_network::server::ClientPeer;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::job_definition::{FUNCTION_WASM, MODULES_TOPIC, job_source, job_targets};
 use ottla_protocol::jobs::{ID_PREFIX, PAUSED, forwarded_topic};
 use ottla_security::principal::Principal;
 use serde::{Deserialize, Serialize};
@@ -15,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::authorizer::{AclResource, Operation};
 use crate::context::{BrokerContext, RequestContext};
 
-/// It is stored as JSON in the topic config [`JOB_PRINCIPAL`]. The groups of an access token expire, so they do not count.
+/// It is stored as JSON in the config [`JOB_PRINCIPAL`]. The groups of an access token expire, so they do not count.
 #[derive(Clone, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 pub struct JobPrincipal {
     kind: String,
@@ -54,22 +57,33 @@ impl JobPrincipal {
         }
     }
 
-    /// Why a job of this user cannot forward the records of a topic to these others now.
+    /// Why this user's function or push subscription with these configs cannot run now.
+    pub fn obstacle_to(&self, broker: &BrokerContext, configs: &Configs) -> Option<String> {
+        let modules = configs.contains_key(FUNCTION_WASM).then_some(MODULES_TOPIC);
+        self.obstacle(
+            broker,
+            job_source(configs).into_iter().chain(modules),
+            job_targets(configs),
+        )
+    }
+
+    /// Why a job of this user cannot read and write these topics now.
     pub fn obstacle<'a>(
         &self,
         broker: &BrokerContext,
-        topic: &'a str,
+        sources: impl IntoIterator<Item = &'a str>,
         targets: impl Iterator<Item = &'a str>,
     ) -> Option<String> {
         let (peer, image) = (self.peer(), broker.metadata_cache.current());
         let user = &peer.principal;
         if self.is_stored && image.scram_user(&self.name).is_none() {
             return Some(format!(
-                "the user {user} has been deleted: set ottla.forward.to again as another user"
+                "the user {user} has been deleted: as another user, update the job or set its target again"
             ));
         }
-        let mut needed = [(Operation::Read, "READ", topic)]
+        let mut needed = sources
             .into_iter()
+            .map(|it| (Operation::Read, "READ", it))
             .chain(targets.map(|it| (Operation::Write, "WRITE", it)));
         let is_allowed = |operation, topic| {
             broker.authorizer.is_trial()
@@ -102,21 +116,49 @@ impl RequestContext<'_> {
         if !sets_targets || forwarding_targets(next).next().is_none() {
             return Ok(None);
         }
+        self.claim(&[topic], &Vec::from_iter(forwarding_targets(next)))
+            .map(Some)
+    }
+
+    /// Makes the client the principal of the function or push subscription with these configs. Returns the value for
+    /// [`JOB_PRINCIPAL`].
+    ///
+    /// # Errors
+    /// The client lacks a permission that the job needs, or a broker is too old.
+    pub fn claim_defined_job(&self, next: &Configs) -> Result<String, MetadataError> {
+        let Some(source) = job_source(next) else {
+            return self.claim(&[], &[]);
+        };
+        check_brokers_run_functions(&self.metadata_image())?;
+        let sources = Vec::from_iter(
+            [source]
+                .into_iter()
+                .chain(next.contains_key(FUNCTION_WASM).then_some(MODULES_TOPIC)),
+        );
+        self.claim(&sources, &Vec::from_iter(job_targets(next)))
+    }
+
+    fn claim(&self, sources: &[&str], targets: &[&str]) -> Result<String, MetadataError> {
         let (Principal { kind, name }, host) =
             (self.peer.principal.clone(), self.peer.address.ip());
         let principal = JobPrincipal {
-            is_stored: kind == "User" && image.scram_user(&name).is_some(),
+            is_stored: kind == "User" && self.metadata_image().scram_user(&name).is_some(),
             kind,
             name,
             host,
         };
-        let is_allowed = self.is_authorized(Operation::Read, AclResource::Topic(topic))
-            && forwarding_targets(next)
-                .all(|it| self.is_authorized(Operation::Write, AclResource::Topic(it)));
-        match principal.obstacle(self.broker, topic, forwarding_targets(next)) {
-            None => Ok(Some(
-                serde_json::to_string(&principal).expect("it has only text"),
-            )),
+        let may_all = |operation, topics: &[&str]| {
+            topics
+                .iter()
+                .all(|it| self.is_authorized(operation, AclResource::Topic(it)))
+        };
+        let is_allowed = may_all(Operation::Read, sources) && may_all(Operation::Write, targets);
+        match principal.obstacle(
+            self.broker,
+            sources.iter().copied(),
+            targets.iter().copied(),
+        ) {
+            None => Ok(serde_json::to_string(&principal).expect("it has only text")),
             Some(missing) => {
                 let note = if is_allowed {
                     ", and the groups of an access token do not count for a job"
@@ -124,7 +166,7 @@ impl RequestContext<'_> {
                     ""
                 };
                 let text = format!(
-                    "records are forwarded with the permissions of whoever configures it, but {missing}{note}"
+                    "a job runs with the permissions of whoever configures it, but {missing}{note}"
                 );
                 Err(MetadataError::new(
                     ErrorCode::TopicAuthorizationFailed,
@@ -135,15 +177,18 @@ impl RequestContext<'_> {
     }
 
     /// # Errors
-    /// A client has named the config that only brokers set.
+    /// A client has named a config that only brokers set.
     pub fn check_config_names<'k>(
         &self,
         mut names: impl Iterator<Item = &'k String>,
     ) -> Result<(), MetadataError> {
-        if names.any(|it| it == JOB_PRINCIPAL) {
-            let text = format!(
-                "{JOB_PRINCIPAL} cannot be set: a job has the permissions of whoever sets ottla.forward.to"
-            );
+        if let Some(name) = names.find(|it| BROKER_JOB_CONFIGS.contains(&it.as_str())) {
+            let why = if name == JOB_PRINCIPAL {
+                "a job has the permissions of whoever configures it"
+            } else {
+                "it is read-only"
+            };
+            let text = format!("{name} cannot be set: {why}");
             return Err(MetadataError::new(ErrorCode::InvalidConfig, text));
         }
         Ok(())
@@ -159,8 +204,9 @@ impl RequestContext<'_> {
         let is_running = || {
             let image = self.metadata_image();
             let topic = forwarded_topic(id).and_then(|it| image.topic(it));
-            topic.is_some_and(|it| forwarding_targets(&it.configs).next().is_some())
-                && !is_paused(&image, id)
+            let exists = topic.is_some_and(|it| forwarding_targets(&it.configs).next().is_some())
+                || job_configs(&image, id).and_then(job_source).is_some();
+            exists && !is_paused(&image, id)
         };
         match (resource, operation) {
             _ if self.peer.is_job => Some(true),

@@ -1,6 +1,7 @@
 //! Dead letters (KIP-1191): first it is saved that a record is given up, then its letter is committed, then the
 //! record is archived. A crash in between repeats the letter. A letter that cannot be written waits, for however long.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -51,6 +52,8 @@ struct LetterWriter {
     group: String,
     source: String,
     copies_records: bool,
+    /// For a push subscription, why the last request for each record has failed.
+    push_failures: BTreeMap<Offset, String>,
     /// Of a batch in the dead-letter topic.
     bytes_max: usize,
     now_ms: i64,
@@ -75,8 +78,16 @@ pub(super) async fn write_all(
         match Box::pin(write(broker, hosted, dead, created_ms)).await {
             Ok(end) => {
                 let written = offsets.into_iter().filter(|it| it.start < end);
+                let written = Vec::from_iter(written.map(|it| it.start..it.end.min(end)));
+                for offsets in &written {
+                    broker.jobs.forget_push_failures(
+                        &hosted.key.group_id,
+                        hosted.key.partition,
+                        offsets.clone(),
+                    );
+                }
                 hosted.change(|partition, _| {
-                    written.for_each(|it| partition.archive(it.start..it.end.min(end)))
+                    written.into_iter().for_each(|it| partition.archive(it))
                 });
                 (pause, logged) = (SHARE_RETRY_BACKOFF, String::new());
             }
@@ -134,6 +145,7 @@ async fn write(
         group: key.group_id.clone(),
         source: format!("{}:{created_ms}", key.topic_id),
         copies_records: config.copies_records,
+        push_failures: broker.jobs.push_failures_of(&key.group_id, key.partition),
         bytes_max,
         now_ms: broker.clock.now_ms(),
         read,
@@ -271,7 +283,11 @@ impl LetterWriter {
         offset: Offset,
         dead: &DeadRecords,
     ) -> std::io::Result<bool> {
-        let own_bytes = [&self.topic, &self.group, &self.source, &dead.reason].map(String::len);
+        let reason = match self.push_failures.get(&offset) {
+            Some(failure) => format!("{} The last attempt failed because {failure}.", dead.reason),
+            None => dead.reason.clone(),
+        };
+        let own_bytes = [&self.topic, &self.group, &self.source, &reason].map(String::len);
         let own_bytes = own_bytes.iter().sum::<usize>() + HEADERS.len() * 2 * FRAME_BYTES;
         let room = self.bytes_max.saturating_sub(HEADER_LEN + own_bytes);
         let (record, remark) = if self.copies_records {
@@ -305,7 +321,7 @@ impl LetterWriter {
             &dead.delivery_count.to_string(),
             message,
             dead.cause.name(),
-            &format!("{}{remark}", dead.reason),
+            &format!("{reason}{remark}"),
             &self.source,
         ];
         let copied = record.iter().flat_map(|it| &it.headers);

@@ -139,7 +139,16 @@ impl HostedSharePartition {
         kind: FailureKind,
     ) -> Option<StateVersion> {
         self.change(|partition, now| {
-            partition.release_all(holder, kind, now);
+            // A push subscription ends its session when it is paused, or when a leader changes.
+            if self
+                .key
+                .group_id
+                .starts_with(ottla_protocol::jobs::ID_PREFIX)
+            {
+                partition.give_back_all(holder);
+            } else {
+                partition.release_all(holder, kind, now);
+            }
             partition.version()
         })
     }

@@ -12,9 +12,11 @@ use ottla_coordinator::record::{
     self as group_record, GroupRecord, OffsetCommitKey, OffsetCommitValue,
 };
 use ottla_metadata::config::TopicConfigDefaults;
-use ottla_metadata::image::MetadataImage;
-use ottla_metadata::record::{self, MetadataRecord};
+use ottla_metadata::image::{MetadataImage, ResourceType};
+use ottla_metadata::record::{self, ConfigRecord, MetadataRecord};
 use ottla_protocol::LeaderEpoch;
+use ottla_protocol::job_definition::is_job_secret;
+use ottla_protocol::jobs::PAUSED;
 use ottla_protocol::links::{LINK_RESOURCE, is_mirror_config};
 use ottla_storage::codec::{
     MalformedData, decode_envelope, encode_envelope, get_bytes, get_list, put_bytes, put_list,
@@ -37,7 +39,9 @@ pub(super) async fn write_metadata(
     let is_left_out = |it: &MetadataRecord| {
         // Links have passwords. Without its link, a mirror is restored as an ordinary topic.
         if let MetadataRecord::Config(config) = it {
-            return config.resource_type == LINK_RESOURCE || is_mirror_config(&config.name);
+            return config.resource_type == LINK_RESOURCE
+                || is_mirror_config(&config.name)
+                || is_job_secret(&config.name);
         }
         matches!(
             it,
@@ -46,9 +50,19 @@ pub(super) async fn write_metadata(
                 | MetadataRecord::StoreOwnership(_)
         )
     };
+    // After a restore, someone has to decide whether a job repeats what it did after this checkpoint.
+    let pauses = image.defined_jobs().map(|(group, _)| {
+        MetadataRecord::Config(ConfigRecord {
+            resource_type: ResourceType::Group.code(),
+            resource_name: group.to_owned(),
+            name: PAUSED.to_owned(),
+            value: Some("true".to_owned()),
+        })
+    });
     let records = image
         .to_records()
         .filter(|it| !is_left_out(it))
+        .chain(pauses)
         .chain(saved_defaults(defaults))
         .map(|it| record::encode(&it))
         .collect();

@@ -254,7 +254,9 @@ impl Setup {
             authorizer,
             services: vec![
                 Box::new(HttpService),
-                Box::new(ottla_job_runner::JobService),
+                Box::new(ottla_job_runner::JobService(Arc::new(
+                    ottla_job_runner::SystemHost,
+                ))),
                 Box::new(ottla_links::LinkService {
                     parse_schemas: |_| Err("this test broker cannot import schemas".to_owned()),
                 }),

@@ -25,6 +25,11 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Partition(partition) => as_client(partition.run()),
         OttlaCommand::Transaction(transaction) => as_client(transaction.run()),
         OttlaCommand::Job(job) => as_client(job.run()),
+        OttlaCommand::Function(function) => as_client(Box::pin(function.run())),
+        OttlaCommand::FunctionWorker { .. } => {
+            ottla_function_worker::run().map_err(CommandError::failed)
+        }
+        OttlaCommand::Push(push) => as_client(push.run()),
         OttlaCommand::Link(link) => as_client(link.run()),
         OttlaCommand::Retry(retry) => as_client(retry.run()),
         OttlaCommand::Group(group) => as_client(group.run()),

@@ -193,11 +193,23 @@ impl Admin<'_> {
         resource: &ConfigResource,
         synonyms: bool,
     ) -> Result<Vec<ConfigEntry>, ClientError> {
+        self.describe_named_configs(broker, resource, None, synonyms)
+            .await
+    }
+
+    /// Without `key`, it describes all configs.
+    pub(super) async fn describe_named_configs(
+        &self,
+        broker: Option<NodeId>,
+        resource: &ConfigResource,
+        key: Option<&str>,
+        synonyms: bool,
+    ) -> Result<Vec<ConfigEntry>, ClientError> {
         let (kind, name) = resource.kind_and_name();
         let asked = DescribeConfigsResource::default()
             .with_resource_type(kind)
             .with_resource_name(str_bytes(&name))
-            .with_configuration_keys(None);
+            .with_configuration_keys(key.map(|it| vec![str_bytes(it)]));
         let build = |_| {
             DescribeConfigsRequest::default()
                 .with_resources(vec![asked.clone()])

@@ -5,31 +5,45 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use ottla_protocol::job_definition::{
+    DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_TOPIC, PUSH_URL, WORKER_LOG, is_job_secret, job_source,
+};
 use ottla_protocol::jobs::{
-    FORWARD_DEAD_TO, FORWARD_PREFIX, FORWARD_TO, JOB_CONFIGS, JobState, JobStatus, PAUSED,
-    STATUS_PREFIX, forwarding_group, is_job_config,
+    FORWARD_DEAD_TO, FORWARD_PREFIX, FORWARD_TO, ID_PREFIX, JOB_CONFIGS, JobState, JobStatus,
+    PAUSED, STATUS_PREFIX,
 };
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
 
 use super::{Admin, AlterConfigOp, ConfigEntry, ConfigOperation, ConfigResource, ConfigSource};
 use crate::error::ClientError;
+use crate::partition::TopicPartition;
 
 /// A leader that is down must not hide the other partitions.
 const STATUS_WAIT_MAX: Duration = Duration::from_secs(3);
 const TOPICS_AT_ONCE_MAX: usize = 500;
 
-/// A topic that forwards its records.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum JobKind {
+    Forward,
+    Function,
+    Push,
+}
+
+/// A job as its configs define it.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct WaitingTopic {
-    pub name: Arc<str>,
-    /// The configs of its job that are set.
+pub struct Job {
+    pub name: String,
+    pub kind: JobKind,
+    /// The topic that it reads.
+    pub topic: Arc<str>,
+    /// The configs that are set: on the topic for forwarding, and otherwise on the group. Secrets are left out.
     pub configs: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct JobDescription {
-    pub source: WaitingTopic,
+    pub job: Job,
     /// By partition.
     pub partitions: Vec<JobPartition>,
 }
@@ -40,50 +54,114 @@ pub struct JobPartition {
     pub status: JobStatus,
 }
 
-impl WaitingTopic {
-    fn with(name: &str, entries: Vec<ConfigEntry>) -> Option<WaitingTopic> {
-        let own = entries
-            .into_iter()
-            .filter(|it| it.source == ConfigSource::Topic && is_job_config(&it.name));
-        let configs = own
-            .filter_map(|it| Some((it.name, it.value?.trim().to_owned())))
-            .collect();
-        Some(WaitingTopic {
-            name: name.into(),
-            configs,
-        })
-        .filter(|it| !it.target().is_empty())
+impl JobKind {
+    pub fn name(self) -> &'static str {
+        match self {
+            JobKind::Forward => "forward",
+            JobKind::Function => "function",
+            JobKind::Push => "push",
+        }
+    }
+}
+
+impl Job {
+    /// Returns `None` if a topic with these configs does not forward its records.
+    pub fn of_topic(topic: &str, configs: &BTreeMap<String, String>) -> Option<Job> {
+        let own = configs
+            .iter()
+            .filter(|it| JOB_CONFIGS.contains(&it.0.as_str()));
+        let job = Job {
+            name: format!("{FORWARD_PREFIX}{topic}"),
+            kind: JobKind::Forward,
+            topic: topic.into(),
+            configs: own
+                .map(|(name, value)| (name.clone(), value.trim().to_owned()))
+                .collect(),
+        };
+        Some(job).filter(|it| !it.target().is_empty())
     }
 
-    pub fn job_name(&self) -> String {
-        format!("{FORWARD_PREFIX}{}", self.name)
+    /// Returns `None` if a group with these configs is neither a function nor a push subscription.
+    pub fn of_group(group: &str, configs: &BTreeMap<String, String>) -> Option<Job> {
+        let own = configs
+            .iter()
+            .filter(|it| !it.0.starts_with(ID_PREFIX) && !is_job_secret(it.0));
+        Some(Job {
+            name: group.strip_prefix(ID_PREFIX)?.to_owned(),
+            kind: if configs.contains_key(PUSH_TOPIC) {
+                JobKind::Push
+            } else {
+                JobKind::Function
+            },
+            topic: job_source(configs)?.into(),
+            configs: own
+                .map(|(name, value)| (name.clone(), value.clone()))
+                .collect(),
+        })
     }
 
     pub fn group(&self) -> String {
-        forwarding_group(&self.name)
+        format!("{ID_PREFIX}{}", self.name)
     }
 
+    /// A topic, a list of topics, or a URL.
     pub fn target(&self) -> &str {
-        self.configs.get(FORWARD_TO).map_or("", String::as_str)
+        let name = match self.kind {
+            JobKind::Forward => FORWARD_TO,
+            JobKind::Function => FUNCTION_TO,
+            JobKind::Push => PUSH_URL,
+        };
+        self.configs.get(name).map_or("", |it| it.trim())
+    }
+
+    pub fn target_topics(&self) -> impl Iterator<Item = &str> {
+        self.target()
+            .split(',')
+            .map(str::trim)
+            .filter(|_| self.kind != JobKind::Push)
     }
 
     pub fn dead_letter_topic(&self) -> Option<&str> {
+        let name = if self.kind == JobKind::Forward {
+            FORWARD_DEAD_TO
+        } else {
+            DEAD_LETTER_TOPIC
+        };
         self.configs
-            .get(FORWARD_DEAD_TO)
-            .map(String::as_str)
+            .get(name)
+            .map(|it| it.trim())
             .filter(|it| !it.is_empty())
     }
+
+    /// Its targets and its dead-letter topic.
+    pub fn written_topics(&self) -> impl Iterator<Item = &str> {
+        self.target_topics().chain(self.dead_letter_topic())
+    }
+}
+
+fn values_of(entries: Vec<ConfigEntry>, source: ConfigSource) -> BTreeMap<String, String> {
+    let own = entries.into_iter().filter(|it| it.source == source);
+    own.filter_map(|it| Some((it.name, it.value?))).collect()
 }
 
 impl JobDescription {
     /// The state of the partition that needs the most attention.
     pub fn state(&self) -> JobState {
-        self.statuses().map(|it| it.state).max().unwrap_or_default()
+        self.statuses()
+            .map(|it| it.state)
+            .max()
+            .unwrap_or(JobState::Waiting)
     }
 
     /// Why the first waiting partition waits.
     pub fn reason(&self) -> Option<&str> {
-        self.statuses().find_map(|it| it.reason.as_deref())
+        let of_job = self
+            .partitions
+            .is_empty()
+            .then_some("its topic has been deleted: create the topic again, or delete the job");
+        self.statuses()
+            .find_map(|it| it.reason.as_deref())
+            .or(of_job)
     }
 
     /// Returns `None` if the number is unknown for a partition.
@@ -110,38 +188,106 @@ impl JobDescription {
 
 impl Admin<'_> {
     /// Returns `None` if the topic does not forward its records.
-    pub async fn waiting_topic(&self, name: &str) -> Result<Option<WaitingTopic>, ClientError> {
+    pub async fn waiting_topic(&self, name: &str) -> Result<Option<Job>, ClientError> {
         // The request for configs would wait for a topic that does not exist.
         self.describe_topic(name).await?;
         let entries = self
             .describe_configs(&ConfigResource::Topic(name.to_owned()), false)
             .await?;
-        Ok(WaitingTopic::with(name, entries))
+        Ok(Job::of_topic(
+            name,
+            &values_of(entries, ConfigSource::Topic),
+        ))
     }
 
-    /// Looks at all topics whose configs this user may describe.
-    pub async fn waiting_topics(&self) -> Result<Vec<WaitingTopic>, ClientError> {
+    /// Returns `None` if there is no job with this name.
+    pub async fn job(&self, name: &str) -> Result<Option<Job>, ClientError> {
+        if let Some(topic) = name.strip_prefix(FORWARD_PREFIX) {
+            let is_missing = |it| {
+                matches!(
+                    it,
+                    ErrorCode::UnknownTopicOrPartition | ErrorCode::InvalidTopicException
+                )
+            };
+            return match self.waiting_topic(topic).await {
+                Err(error) if error.code().is_some_and(is_missing) => Ok(None),
+                found => found,
+            };
+        }
+        let group = format!("{ID_PREFIX}{name}");
+        let entries = self
+            .describe_configs(&ConfigResource::Group(group.clone()), false)
+            .await?;
+        Ok(Job::of_group(
+            &group,
+            &values_of(entries, ConfigSource::Group),
+        ))
+    }
+
+    /// All jobs whose configs this user may describe, by name.
+    pub async fn jobs(&self) -> Result<Vec<Job>, ClientError> {
+        let mut groups = match self.list_config_resources().await {
+            Ok(resources) => resources,
+            // This list needs no permission on the cluster, but lacks a job that has no offsets yet.
+            Err(_) => Vec::from_iter(
+                self.list_groups(&[])
+                    .await?
+                    .into_iter()
+                    .map(|it| ConfigResource::Group(it.id)),
+            ),
+        };
+        groups.retain(|it| matches!(it, ConfigResource::Group(id) if id.starts_with(ID_PREFIX)));
+        let mut jobs = self.waiting_topics().await?;
+        let add = |group: &ConfigResource, entries: Result<_, _>| {
+            if let (ConfigResource::Group(id), Ok(entries)) = (group, entries) {
+                jobs.extend(Job::of_group(id, &values_of(entries, ConfigSource::Group)));
+            }
+        };
+        self.describe_each_configs(&groups, add).await;
+        jobs.sort_by(|one, other| one.name.cmp(&other.name));
+        Ok(jobs)
+    }
+
+    /// The recent output of a function's worker on one broker.
+    pub async fn worker_log(&self, job: &Job, broker: NodeId) -> Result<String, ClientError> {
+        let group = ConfigResource::Group(job.group());
+        let entries = self
+            .describe_named_configs(Some(broker), &group, Some(WORKER_LOG), false)
+            .await?;
+        Ok(entries
+            .into_iter()
+            .find_map(|it| it.value)
+            .unwrap_or_default())
+    }
+
+    /// The jobs that forward records. It looks at all topics whose configs this user may describe.
+    pub async fn waiting_topics(&self) -> Result<Vec<Job>, ClientError> {
         let topics = self.list_topics().await?;
         let topics = topics.iter().filter(|it| !it.is_internal);
         let names = Vec::from_iter(topics.map(|it| &*it.name));
         let mut found = Vec::new();
         for some in names.chunks(TOPICS_AT_ONCE_MAX) {
             let described = self.describe_topic_configs(some, &JOB_CONFIGS).await?;
-            found.extend(
-                described
-                    .into_iter()
-                    .filter_map(|(name, entries)| WaitingTopic::with(&name, entries)),
-            );
+            found.extend(described.into_iter().filter_map(|(name, entries)| {
+                Job::of_topic(&name, &values_of(entries, ConfigSource::Topic))
+            }));
         }
         Ok(found)
     }
 
     /// Asks the leader of each partition what the job is doing there.
-    pub async fn describe_job(&self, source: WaitingTopic) -> Result<JobDescription, ClientError> {
-        let (topic, group) = (
-            self.describe_topic(&source.name).await?,
-            ConfigResource::Group(source.group()),
-        );
+    pub async fn describe_job(&self, job: Job) -> Result<JobDescription, ClientError> {
+        let group = ConfigResource::Group(job.group());
+        let topic = match self.describe_topic(&job.topic).await {
+            // A function or a push subscription outlasts its topic.
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
+                return Ok(JobDescription {
+                    job,
+                    partitions: Vec::new(),
+                });
+            }
+            topic => topic?,
+        };
         let leaders = BTreeSet::from_iter(topic.partitions.iter().filter_map(|it| it.leader));
         let asked = leaders.iter().map(|it| {
             timeout(
@@ -169,25 +315,31 @@ impl Admin<'_> {
                 Some((_, Some(of_leader))) => of_leader.remove(&number).unwrap_or_default(),
                 Some((leader, None)) => waiting(format!(
                     "broker {leader}, which leads {}-{number}, does not respond",
-                    source.name
+                    job.topic
                 )),
-                None => waiting(format!("{}-{number} has no leader", source.name)),
+                None => waiting(format!("{}-{number} has no leader", job.topic)),
             };
             JobPartition {
                 leader: it.leader,
                 status,
             }
         });
-        Ok(JobDescription {
-            partitions: partitions.collect(),
-            source,
-        })
+        let mut partitions = Vec::from_iter(partitions);
+        if job.kind == JobKind::Push {
+            let offsets = timeout(STATUS_WAIT_MAX, self.share_offsets(&job.group())).await;
+            let offsets = offsets.ok().and_then(Result::ok).unwrap_or_default();
+            for (number, partition) in (0..).zip(&mut partitions) {
+                let offset = offsets.get(&TopicPartition::new(job.topic.clone(), number));
+                partition.status.pending_records = offset.and_then(|it| it.lag?.try_into().ok());
+            }
+        }
+        Ok(JobDescription { job, partitions })
     }
 
-    /// The job of this topic notices the change shortly afterward.
+    /// The job notices the change shortly afterward.
     pub async fn set_job_paused(
         &self,
-        topic: &str,
+        group: &str,
         is_paused: bool,
         validate_only: bool,
     ) -> Result<(), ClientError> {
@@ -201,7 +353,7 @@ impl Admin<'_> {
             operation,
         };
         self.alter_configs(
-            &ConfigResource::Group(forwarding_group(topic)),
+            &ConfigResource::Group(group.to_owned()),
             &[change],
             validate_only,
         )

@@ -31,5 +31,5 @@ pub use error::ConsumerError;
 pub use fetched::{FetchedRecords, FetchedRecordsIter};
 pub use group::{GroupConsumer, GroupConsumerError};
 pub use handle::Consumer;
-pub use share::{AcknowledgeType, AcquiredRecords, ShareConsumer};
+pub use share::{AcknowledgeType, AcquiredPartition, AcquiredRecords, ShareConsumer};
 pub use single_fetch::{FetchOutcome, PartitionFetch};

@@ -29,8 +29,7 @@ use crate::wire::str_bytes;
 const JOIN_EPOCH: i32 = 0;
 /// It leaves the group, or closes a session.
 const LAST_EPOCH: i32 = -1;
-/// The acknowledgement of an offset that has no record.
-const GAP: i8 = 0;
+const GAP: i8 = AcknowledgeType::Gap as i8;
 const RECORD_LIMIT_MODE: i8 = 1;
 const RECORDS_MAX: u64 = 500;
 const FETCH_BYTES_MAX: i32 = 8 << 20;
@@ -41,25 +40,32 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The numbers are those on the wire.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum AcknowledgeType {
+    /// The offset has no record.
+    Gap = 0,
     Accept = 1,
     Release = 2,
     Reject = 3,
+    Renew = 4,
 }
 
 /// The records that one leader has locked for this member.
 #[derive(Debug)]
 pub struct AcquiredRecords {
     leader: NodeId,
-    partitions: Vec<AcquiredPartition>,
+    pub partitions: Vec<AcquiredPartition>,
+    /// How long the locks last unless they are renewed.
+    pub lock_duration: Duration,
 }
 
 #[derive(Debug)]
-struct AcquiredPartition {
-    name: TopicPartition,
+pub struct AcquiredPartition {
+    pub name: TopicPartition,
     topic_id: TopicId,
     /// First and last offsets, ascending.
-    ranges: Vec<(i64, i64)>,
-    records: Vec<Record>,
+    pub ranges: Vec<(i64, i64)>,
+    /// One for each range.
+    pub delivery_counts: Vec<i16>,
+    pub records: Vec<Record>,
 }
 
 type AssignedPartitions = BTreeSet<(TopicId, i32)>;
@@ -157,14 +163,41 @@ impl ShareConsumer {
                 acknowledgements(&it.ranges, offsets),
             )
         });
-        let topics = request_topics(partitions);
-        let session = self.sessions.entry(acquired.leader).or_default();
+        self.send_acknowledgements(acquired.leader, request_topics(partitions))
+            .await
+    }
+
+    /// Answers for ranges of offsets, each given by its partition and its first and last offset. They must not overlap.
+    pub async fn acknowledge_ranges(
+        &mut self,
+        (leader, topic_id): (NodeId, TopicId),
+        answers: &BTreeMap<(i32, i64), (i64, AcknowledgeType)>,
+    ) -> Result<(), ClientError> {
+        let mut partitions = BTreeMap::<_, Vec<_>>::new();
+        for (&(number, first), &(last, answer)) in answers {
+            add_range(
+                partitions.entry((topic_id, number)).or_default(),
+                first,
+                last,
+                answer as i8,
+            );
+        }
+        self.send_acknowledgements(leader, request_topics(partitions.into_iter()))
+            .await
+    }
+
+    async fn send_acknowledgements(
+        &mut self,
+        leader: NodeId,
+        topics: Vec<AcknowledgeTopic>,
+    ) -> Result<(), ClientError> {
+        let session = self.sessions.entry(leader).or_default();
         let epoch = session.0;
         session.0 = next_epoch(epoch);
         let request = self.acknowledge_request(epoch, topics);
         let response = self
             .client
-            .send_to_node(acquired.leader, |_| request.clone())
+            .send_to_node(leader, |_| request.clone())
             .await?;
         self.check(response.error_code, response.error_message.as_ref())?;
         let mut partitions = response.responses.iter().flat_map(|it| &it.partitions);
@@ -185,6 +218,12 @@ impl ShareConsumer {
             self.send_heartbeat(LAST_EPOCH).await?;
         }
         Ok(())
+    }
+
+    /// Sends the next heartbeat when it is due. This is for a member that [fetches](Self::fetch) by itself.
+    pub async fn keep_membership(&mut self) -> Result<(), ClientError> {
+        sleep_until(self.heartbeat_at).await;
+        self.heartbeat().await
     }
 
     async fn heartbeat(&mut self) -> Result<(), ClientError> {
@@ -262,13 +301,15 @@ impl ShareConsumer {
         led
     }
 
-    async fn fetch(
+    /// Asks one leader for records of these partitions, whether or not they are assigned to this member. The client must
+    /// know their topic.
+    pub async fn fetch(
         &mut self,
         leader: NodeId,
-        partitions: AssignedPartitions,
+        partitions: BTreeSet<(TopicId, i32)>,
         (max_records, max_wait_ms): (i32, i32),
     ) -> Result<AcquiredRecords, ClientError> {
-        // It holds no records now, so it can open a new session for other partitions.
+        // Other partitions need a new session, so the caller must hold no records then.
         let session = self.sessions.get(&leader).filter(|it| it.1 == partitions);
         let epoch = session.map_or(0, |it| it.0);
         let request = ShareFetchRequest {
@@ -309,7 +350,13 @@ impl ShareConsumer {
         if partitions.is_empty() {
             outcome?;
         }
-        Ok(AcquiredRecords { leader, partitions })
+        let lock_duration =
+            Duration::from_millis(response.acquisition_lock_timeout_ms.unsigned_abs().into());
+        Ok(AcquiredRecords {
+            leader,
+            partitions,
+            lock_duration,
+        })
     }
 
     fn acknowledge_request(
@@ -317,7 +364,12 @@ impl ShareConsumer {
         epoch: i32,
         topics: Vec<AcknowledgeTopic>,
     ) -> ShareAcknowledgeRequest {
+        let mut batches = topics
+            .iter()
+            .flat_map(|it| &it.partitions)
+            .flat_map(|it| &it.acknowledgement_batches);
         ShareAcknowledgeRequest {
+            is_renew_ack: batches.any(|it| it.acknowledge_types == [AcknowledgeType::Renew as i8]),
             group_id: Some(str_bytes(&self.group)),
             member_id: Some(self.member_id.clone()),
             share_session_epoch: epoch,
@@ -354,13 +406,9 @@ fn acquired_partition(
             Some(&why.to_string()),
         )
     };
-    let mut ranges = Vec::from_iter(
-        fetched
-            .acquired_records
-            .iter()
-            .map(|it| (it.first_offset, it.last_offset)),
-    );
-    ranges.sort_unstable();
+    let mut acquired = fetched.acquired_records;
+    acquired.sort_unstable_by_key(|it| it.first_offset);
+    let ranges = Vec::from_iter(acquired.iter().map(|it| (it.first_offset, it.last_offset)));
     let is_acquired = |offset: i64| {
         ranges
             .get(ranges.partition_point(|it| it.1 < offset))
@@ -387,6 +435,7 @@ fn acquired_partition(
         name,
         topic_id,
         ranges,
+        delivery_counts: acquired.iter().map(|it| it.delivery_count).collect(),
         records,
     })
 }
@@ -397,7 +446,25 @@ fn acknowledgements(
     answers: impl Iterator<Item = (i64, AcknowledgeType)>,
 ) -> Vec<AcknowledgementBatch> {
     let (mut batches, mut answers) = (Vec::<AcknowledgementBatch>::new(), answers.peekable());
-    let mut add = |first_offset: i64, last_offset: i64, code: i8| match batches.last_mut() {
+    let mut add = |first, last, code| add_range(&mut batches, first, last, code);
+    for &(mut next, last) in ranges {
+        while let Some((offset, answer)) = answers.next_if(|it| it.0 <= last) {
+            add(next, offset - 1, GAP);
+            add(offset, offset, answer as i8);
+            next = offset + 1;
+        }
+        add(next, last, GAP);
+    }
+    batches
+}
+
+fn add_range(
+    batches: &mut Vec<AcknowledgementBatch>,
+    first_offset: i64,
+    last_offset: i64,
+    code: i8,
+) {
+    match batches.last_mut() {
         _ if first_offset > last_offset => {}
         Some(last) if last.last_offset + 1 == first_offset && last.acknowledge_types == [code] => {
             last.last_offset = last_offset;
@@ -408,16 +475,7 @@ fn acknowledgements(
             acknowledge_types: vec![code],
             ..AcknowledgementBatch::default()
         }),
-    };
-    for &(mut next, last) in ranges {
-        while let Some((offset, answer)) = answers.next_if(|it| it.0 <= last) {
-            add(next, offset - 1, GAP);
-            add(offset, offset, answer as i8);
-            next = offset + 1;
-        }
-        add(next, last, GAP);
     }
-    batches
 }
 
 fn request_topics(

@@ -1,6 +1,7 @@
 //! The settings that this broker supports, by area. Every one of them has an effect.
 
 mod groups;
+mod jobs;
 mod log;
 mod network;
 mod node;

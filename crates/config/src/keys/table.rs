@@ -1,6 +1,6 @@
 //! All supported settings in one table.
 
-use super::{groups, log, network, node, security, share, tiering, topics, transactions};
+use super::{groups, jobs, log, network, node, security, share, tiering, topics, transactions};
 use crate::key::SettingDefinition;
 
 /// All supported settings, by area.
@@ -15,6 +15,7 @@ pub fn all() -> impl Iterator<Item = &'static SettingDefinition> {
         transactions::KEYS,
         log::KEYS,
         tiering::KEYS,
+        jobs::KEYS,
     ]
     .into_iter()
     .flatten()

@@ -49,6 +49,11 @@ pub(super) fn job(name: &str) -> String {
     below(JOBS, name)
 }
 
+/// The list of jobs, filtered by the name of a topic, which needs no encoding.
+pub(super) fn jobs_matching(topic: &str) -> String {
+    format!("{JOBS}?q={topic}")
+}
+
 pub(super) fn dead_letters(group: &str) -> String {
     below(DEAD_LETTERS, group)
 }

@@ -270,7 +270,9 @@ impl TopicChanges {
             );
         }
         for topic in &self.paused {
-            admin.set_job_paused(topic, true, false).await?;
+            admin
+                .set_job_paused(&ottla_protocol::jobs::forwarding_group(topic), true, false)
+                .await?;
         }
         errors.extend(admin.alter_topic_configs(&self.altered).await?);
         round

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeSet;
 
+use ottla_protocol::job_definition::{FUNCTION_JQ, is_job_secret};
 use ottla_protocol::jobs::parse_partition_offset;
 
 use super::group_table::{GROUP_KEYS, GroupKey, GroupValueRule};
-use super::job_table::JOB_KEYS;
+use super::job_table::{BROKER_JOB_CONFIGS, JOB_KEYS, push_default};
 use super::share_table::SHARE_KEYS;
 use super::{
     ConfigType, ConfigValidator, ConfigValue, ConfigValueSource, DescribedConfig, DescribedSynonym,
@@ -87,7 +88,9 @@ impl GroupConfigDefaults {
 
     /// Validates the whole configuration of a group.
     pub fn validate(&self, configs: &Configs) -> Result<(), InvalidGroupConfig> {
-        for (name, text) in configs {
+        // Secrets must not appear in an error. The brokers check them.
+        let is_checked = |name: &str| !BROKER_JOB_CONFIGS.contains(&name) && !is_job_secret(name);
+        for (name, text) in configs.iter().filter(|it| is_checked(it.0)) {
             let key = find_key(name)?;
             self.check(key, text)
                 .map_err(|reason| InvalidGroupConfig::Value {
@@ -121,7 +124,8 @@ impl GroupConfigDefaults {
     pub fn number(&self, configs: &Configs, name: &str) -> i64 {
         let key = find_key(name).expect("the key is in the table");
         let (min, max) = self.bounds(key);
-        let own = configs.get(name).and_then(|text| number(text));
+        let own = configs.get(name).map(String::as_str);
+        let own = own.or_else(|| push_default(configs, name)).and_then(number);
         let default = || self.defaults(key).find_map(|it| number(&it.value));
         own.map(|own| own.min(max).max(min))
             .or_else(default)
@@ -167,16 +171,18 @@ impl GroupConfigDefaults {
         is_shown: impl Fn(&GroupKey) -> bool,
     ) -> Vec<DescribedConfig> {
         let entries = all_keys().filter(|key| is_shown(key)).map(|key| {
-            let synonyms = self.synonyms(key, configs);
+            let (mut synonyms, sensitive) = (self.synonyms(key, configs), is_job_secret(key.name));
+            let source = synonyms
+                .first()
+                .map_or(ConfigValueSource::Default, |it| it.source);
+            synonyms.retain(|_| !sensitive);
             DescribedConfig {
                 name: key.name,
-                value: Some(self.text(configs, key.name)),
-                source: synonyms
-                    .first()
-                    .map_or(ConfigValueSource::Default, |it| it.source),
+                value: (!sensitive).then(|| self.text(configs, key.name)),
+                source,
                 kind: key.kind,
                 read_only: false,
-                sensitive: false,
+                sensitive,
                 synonyms,
                 documentation: key.documentation,
             }
@@ -191,6 +197,8 @@ impl GroupConfigDefaults {
         let own = configs.get(key.name).map(|text| DescribedSynonym {
             name: key.name,
             value: match ConfigValue::parse(key.kind, text) {
+                // `ottla apply` compares a program with its file, including the last line break.
+                _ if key.name == FUNCTION_JQ => text.clone(),
                 Ok(
                     value @ (ConfigValue::String(_)
                     | ConfigValue::List(_)
@@ -206,8 +214,14 @@ impl GroupConfigDefaults {
             value: key.default.to_owned(),
             source: ConfigValueSource::Default,
         });
+        let of_push = push_default(configs, key.name).map(|value| DescribedSynonym {
+            name: key.name,
+            value: value.to_owned(),
+            source: ConfigValueSource::Default,
+        });
+        let default = default.filter(|_| of_push.is_none());
         let defaults = self.defaults(key).chain(default);
-        own.into_iter().chain(defaults).collect()
+        own.into_iter().chain(of_push).chain(defaults).collect()
     }
 
     fn defaults(&self, key: &GroupKey) -> impl Iterator<Item = DescribedSynonym> {

@@ -1,32 +1,102 @@
 //! The keys of the configurations of jobs, which are groups.
 
+use ottla_protocol::job_definition::{
+    DEFAULT_FORMAT, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TO,
+    FUNCTION_TOMBSTONES, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT, FUNCTION_WASM, PUSH_CONCURRENCY,
+    PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOPIC, PUSH_URL,
+    PUSH_VALUE_FORMAT, PartFormat, TARGET_SCHEMAS,
+};
 use ottla_protocol::jobs::{PAUSED, SKIP};
 
-use super::ConfigType;
 use super::group_table::{GroupKey, GroupValueRule};
+use super::{ConfigType, JOB_PRINCIPAL};
+use crate::image::Configs;
+
+/// The configs of a job's group that only brokers set.
+pub const BROKER_JOB_CONFIGS: [&str; 3] = [JOB_PRINCIPAL, DEFAULT_FORMAT, TARGET_SCHEMAS];
+
+/// The defaults of a push subscription that differ from those of other share groups.
+const PUSH_DEFAULTS: [(&str, &str); 5] = [
+    ("errors.deadletterqueue.copy.record.enable", "true"),
+    ("ottla.share.backoff.ms", "1000"),
+    ("ottla.share.breaker.percent", "90"),
+    ("share.auto.offset.reset", "earliest"),
+    ("share.isolation.level", "read_committed"),
+];
+
+const FORMAT: GroupValueRule = GroupValueRule::OneOf(&PartFormat::NAMES);
 
 /// Ordered by name.
+#[rustfmt::skip]
 pub(super) const JOB_KEYS: &[GroupKey] = &[
-    GroupKey {
-        name: PAUSED,
-        kind: ConfigType::Boolean,
-        setting: None,
-        default: "false",
-        min: None,
-        max: None,
-        rule: GroupValueRule::ByType,
-        is_internal: true,
-        documentation: "Whether the job that uses this group is paused. Its records keep waiting meanwhile.",
-    },
-    GroupKey {
-        name: SKIP,
-        kind: ConfigType::List,
-        setting: None,
-        default: "",
-        min: None,
-        max: None,
-        rule: GroupValueRule::PartitionOffsets,
-        is_internal: true,
-        documentation: "The records that the job drops if their target rejects them, as a list of partition:offset pairs.",
-    },
+    text(FUNCTION_ENV, "The environment variables of the function, as a JSON object. Anyone who can describe the group's \
+        configs can read them."),
+    text(FUNCTION_JQ, "The jq program of the function, of at most 32,000 bytes."),
+    key((FUNCTION_KEY_FORMAT, ConfigType::String, "text", FORMAT), "How a jq program sees keys: json, text, bytes (in \
+        base64) or schema."),
+    key((FUNCTION_TO, ConfigType::List, "", GroupValueRule::ByType), "The topics that the function can write to. A result \
+        that names no topic goes to the first one."),
+    key((FUNCTION_TOMBSTONES, ConfigType::String, "forward", GroupValueRule::OneOf(&["forward", "run"])), "What happens to \
+        a record with a null value. With forward, it goes to all targets unchanged. With run, the program receives it."),
+    text(FUNCTION_TOPIC, "The topic that the function reads. It cannot be changed."),
+    key((FUNCTION_VALUE_FORMAT, ConfigType::String, "", FORMAT), "How a jq program sees values: json, text, bytes (in \
+        base64) or schema. The default is schema if the topic had a subject when the job was created, and otherwise json."),
+    text(FUNCTION_WASM, "The SHA-256 hash of the function's WebAssembly module."),
+    key((PAUSED, ConfigType::Boolean, "false", GroupValueRule::ByType), "Whether the job that uses this group is paused. \
+        Its records keep waiting meanwhile."),
+    key((SKIP, ConfigType::List, "", GroupValueRule::PartitionOffsets), "The records that the job drops if they fail or \
+        their target rejects them, as a list of partition:offset pairs."),
+    key((PUSH_CONCURRENCY, ConfigType::Int, "16", GroupValueRule::Within(1, 256)), "The maximum number of requests that \
+        each broker sends to the endpoint at the same time, from 1 to 256."),
+    secret(PUSH_HEADERS, "Additional headers for each request, with one Name: value on each line. They are removed when \
+        the URL changes."),
+    secret(PUSH_PREVIOUS_SECRET, "The secret that ottla.push.secret has replaced. Requests have a second signature until \
+        you remove this config."),
+    secret(PUSH_SECRET, "The secret that signs the requests: whsec_ followed by 24 to 64 bytes in base64."),
+    key((PUSH_TIMEOUT, ConfigType::Long, "15000", GroupValueRule::Within(100, 600_000)), "How long the endpoint has to \
+        respond to a request, from 100 ms to 10 minutes."),
+    text(PUSH_TOPIC, "The topic whose records are pushed. It cannot be changed."),
+    text(PUSH_URL, "The URL of the endpoint. The broker setting ottla.push.allowed.urls must allow it."),
+    key((PUSH_VALUE_FORMAT, ConfigType::String, "", FORMAT), "The format of the values: json, text, bytes or schema. It \
+        sets the Content-Type header, and with schema, values are converted to JSON. The default is schema if the topic had \
+        a subject when the job was created, and otherwise json."),
 ];
+
+const fn key(
+    (name, kind, default, rule): (&'static str, ConfigType, &'static str, GroupValueRule),
+    documentation: &'static str,
+) -> GroupKey {
+    GroupKey {
+        name,
+        kind,
+        setting: None,
+        default,
+        min: None,
+        max: None,
+        rule,
+        is_internal: true,
+        documentation,
+    }
+}
+
+const fn text(name: &'static str, documentation: &'static str) -> GroupKey {
+    key(
+        (name, ConfigType::String, "", GroupValueRule::ByType),
+        documentation,
+    )
+}
+
+const fn secret(name: &'static str, documentation: &'static str) -> GroupKey {
+    key(
+        (name, ConfigType::String, "", GroupValueRule::ByType),
+        documentation,
+    )
+}
+
+/// The default of a key, if these are the configs of a push subscription and it has its own.
+pub(super) fn push_default(configs: &Configs, name: &str) -> Option<&'static str> {
+    let found = PUSH_DEFAULTS.iter().find(|it| it.0 == name);
+    found
+        .filter(|_| configs.contains_key(PUSH_TOPIC))
+        .map(|it| it.1)
+}

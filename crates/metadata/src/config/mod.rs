@@ -36,6 +36,7 @@ pub(crate) use forwarding::needs_jobs_level;
 pub use forwarding::{Forwarding, JOB_PRINCIPAL, forwarding_targets};
 pub(crate) use group::is_group_list;
 pub use group::{GroupConfigDefaults, InvalidGroupConfig};
+pub use job_table::BROKER_JOB_CONFIGS;
 pub use key::{ConfigType, ConfigVisibility, Synonym, TopicConfigKey, Unit};
 pub use mirror::{MIRROR_HISTORY, MirrorConfig};
 pub use offset_reset::ShareOffsetReset;

@@ -22,8 +22,8 @@ use super::{
 use crate::acl::AclEntry;
 use crate::quota::QuotaTable;
 use crate::record::{
-    ClusterSecret, JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL, RecoveryRecord,
-    SECURITY_LEVEL, StoreOwnershipRecord, StoreState, TIERING_LEVEL,
+    ClusterSecret, FUNCTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL,
+    RecoveryRecord, SECURITY_LEVEL, StoreOwnershipRecord, StoreState, TIERING_LEVEL,
 };
 use crate::registry::RegistryState;
 use crate::topic_name::collision_form;
@@ -338,6 +338,7 @@ impl MetadataImage {
     /// The newest level of the records in the metadata log.
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
+            _ if self.defined_jobs().next().is_some() => FUNCTIONS_LEVEL,
             _ if self.uses_links() => LINKS_LEVEL,
             _ if !self.job_topics.is_empty() => JOBS_LEVEL,
             _ if self.recovery.is_some() || self.store_ownership.is_some() => RECOVERY_LEVEL,

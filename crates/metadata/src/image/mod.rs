@@ -3,6 +3,7 @@
 
 mod apply;
 mod broker;
+mod defined_jobs;
 mod delegation_token;
 mod delta;
 #[expect(

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_protocol::error::ErrorCode;
-use ottla_protocol::jobs::ID_PREFIX;
 use ottla_protocol::types::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::defined_jobs::settle_job;
 use super::forwarding::ForwardingPlan;
 use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::links::{keep_mirror, move_producer_ids, settle_link, settle_mirror};
@@ -118,7 +118,15 @@ impl AlterConfigs {
                 forwarding.add(&resource.name, &next)?;
             }
             ResourceType::Broker => self.check_broker(image, &resource.name, &current, &next)?,
-            ResourceType::Group => check_group(&self.defaults.groups, &resource.name, &next)?,
+            ResourceType::Group => {
+                check_group(&self.defaults.groups, &resource.name, &next)?;
+                settle_job(
+                    image,
+                    (&resource.name, change),
+                    (&current, &mut next),
+                    forwarding,
+                )?;
+            }
             ResourceType::ClientMetrics => check_subscription(image, resource, &next)?,
             ResourceType::Link => {
                 settle_link(image, &resource.name, change, (&current, &mut next))?
@@ -223,15 +231,6 @@ fn check_group(
         return Err(invalid(
             "a group ID is required, because group configs have no cluster-wide default",
         ));
-    }
-    if let Some(key) = next
-        .keys()
-        .find(|it| it.starts_with(ID_PREFIX) && !name.starts_with(ID_PREFIX))
-    {
-        let text = format!(
-            "{key} can be set only for the group of a job, whose ID begins with {ID_PREFIX}"
-        );
-        return Err(MetadataError::new(ErrorCode::InvalidConfig, text));
     }
     defaults
         .validate(next)

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::ErrorCode;
+use ottla_protocol::job_definition::{job_source, job_targets};
 use ottla_protocol::jobs::{EXPECTED_OFFSETS, FORWARD_BY_KEY};
 
 use super::MetadataError;
@@ -16,6 +17,8 @@ pub(super) struct ForwardingPlan<'a> {
     image: &'a MetadataImage,
     /// The targets of the topics that the request creates or changes.
     planned: BTreeMap<String, Vec<String>>,
+    /// The source and a target of each function or push subscription that the request creates or changes.
+    planned_jobs: Vec<(String, String)>,
 }
 
 /// An error if these configs need brokers that are newer than a registered one.
@@ -58,6 +61,7 @@ impl<'a> ForwardingPlan<'a> {
         ForwardingPlan {
             image,
             planned: BTreeMap::new(),
+            planned_jobs: Vec::new(),
         }
     }
 
@@ -101,6 +105,27 @@ impl<'a> ForwardingPlan<'a> {
         Ok(())
     }
 
+    /// Adds a function or a push subscription to the plan.
+    pub(super) fn add_job<'t>(
+        &mut self,
+        source: &str,
+        targets: impl Iterator<Item = &'t str>,
+    ) -> Result<(), MetadataError> {
+        let targets = Vec::from_iter(targets);
+        if let Some(target) = targets.iter().find(|it| self.leads_to(it, source)) {
+            let text = format!(
+                "the job cannot write to {target}, because its records would come back to {source}"
+            );
+            return Err(MetadataError::new(ErrorCode::InvalidConfig, text));
+        }
+        self.planned_jobs.extend(
+            targets
+                .iter()
+                .map(|it| (source.to_owned(), (*it).to_owned())),
+        );
+        Ok(())
+    }
+
     fn targets_of(&self, topic: &str) -> Vec<&str> {
         match (self.planned.get(topic), self.image.topic(topic)) {
             (Some(targets), _) => targets.iter().map(String::as_str).collect(),
@@ -111,9 +136,20 @@ impl<'a> ForwardingPlan<'a> {
 
     fn leads_to(&self, from: &str, to: &str) -> bool {
         let (mut pending, mut seen) = (vec![from], BTreeSet::new());
+        let mut of_jobs = BTreeMap::<&str, Vec<&str>>::new();
+        for (_, configs) in self.image.defined_jobs() {
+            of_jobs
+                .entry(job_source(configs).unwrap_or_default())
+                .or_default()
+                .extend(job_targets(configs));
+        }
+        for (source, target) in &self.planned_jobs {
+            of_jobs.entry(source).or_default().push(target);
+        }
         while let Some(topic) = pending.pop() {
             if seen.insert(topic) {
                 pending.extend(self.targets_of(topic));
+                pending.extend(of_jobs.remove(topic).unwrap_or_default());
             }
         }
         seen.contains(to)

@@ -10,6 +10,7 @@ mod clones;
 mod cluster_secret;
 mod create_partitions;
 mod create_topics;
+mod defined_jobs;
 mod delegation_tokens;
 mod delete_topics;
 mod duplicates;
@@ -41,6 +42,7 @@ pub use create_partitions::{CreatePartitions, CreatePartitionsOutcome, Partition
 pub use create_topics::{
     CreateTopicOutcome, CreateTopics, CreatedTopicDescription, ManualAssignment, TopicSpec,
 };
+pub use defined_jobs::check_brokers_run_functions;
 pub use delegation_tokens::{CreateDelegationToken, DeleteExpiredTokens, ExpireDelegationToken};
 pub use delete_topics::{DeleteTopicOutcome, DeleteTopics, TopicReference};
 pub use error::MetadataError;

@@ -21,5 +21,7 @@ pub use send_file::{poll_send_file, set_cork};
 #[cfg(ottla_sim)]
 pub use simulated::{BoundAddress, Listener, Socket, connect, may_keep_connection, poll_readable};
 #[cfg(not(ottla_sim))]
-pub use tcp::{BoundAddress, Listener, Socket, connect, may_keep_connection, poll_readable};
+pub use tcp::{
+    BoundAddress, Listener, Socket, connect, may_keep_connection, poll_readable, resolve,
+};
 pub use vectored::write_all;

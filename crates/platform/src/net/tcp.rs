@@ -102,6 +102,14 @@ fn prepare(socket: &TcpStream) -> io::Result<()> {
     Ok(sockopt::set_socket_keepalive(socket, true)?)
 }
 
+/// Looks up the addresses of a host. Their port is 0.
+///
+/// # Errors
+/// The name is not known.
+pub async fn resolve(host: &str) -> io::Result<Vec<std::net::SocketAddr>> {
+    Ok(lookup_host((host, 0)).await?.collect())
+}
+
 /// An address that is bound but not listened on yet: connections are refused, so that clients may try
 /// another broker.
 #[derive(Debug)]

@@ -32,4 +32,5 @@ pub use header::{BatchHeader, HEADER_LEN, MAGIC, NO_PRODUCER_ID, NO_SEQUENCE};
 pub use marker::EndTransactionMarker;
 pub use record::{Record, RecordBytes, RecordHeader, RecordIter};
 pub use retain::{RawRecord, RawRecords};
+pub use varint::{read_varlong, write_varlong};
 pub use view::RecordView;

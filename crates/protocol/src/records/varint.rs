@@ -6,7 +6,7 @@ use std::io::{self, BufRead};
 ///
 /// # Errors
 /// The source ends or fails, or the number is longer than 64 bits.
-pub(super) fn read_varlong(from: &mut impl BufRead) -> io::Result<i64> {
+pub fn read_varlong(from: &mut impl BufRead) -> io::Result<i64> {
     let (mut value, mut shift) = (0u64, 0);
     loop {
         let byte = read_u8(from)?;
@@ -30,7 +30,7 @@ pub(super) fn read_varint(from: &mut impl BufRead) -> io::Result<i32> {
 }
 
 /// Appends a zig-zag varint.
-pub(super) fn write_varlong(to: &mut Vec<u8>, value: i64) {
+pub fn write_varlong(to: &mut Vec<u8>, value: i64) {
     let mut left = ((value << 1) ^ (value >> 63)) as u64;
     while left >= 0x80 {
         to.push((left as u8) | 0x80);

@@ -194,6 +194,21 @@ impl SharePartition {
         self.fail(held, kind, now);
     }
 
+    /// The session of a consumer has ended for a reason that has nothing to do with its records, so their deliveries do
+    /// not count.
+    pub fn give_back_all(&mut self, holder: &LockHolder) {
+        let is_own = |run: &RecordRun| run.holder().is_some_and(|it| it.is(holder));
+        for run in self.runs.take(Offset::ZERO..Offset::MAX, is_own) {
+            self.give_back(run);
+        }
+    }
+
+    fn give_back(&mut self, mut run: RecordRun) {
+        run.delivery_count -= 1;
+        run.status = RunStatus::Available;
+        self.runs.insert(run);
+    }
+
     /// Ends deliveries that were not accepted. The breaker counts a consumer that hangs or dies once,
     /// however much it held, and one that leaves not at all: neither says much about the others.
     pub(super) fn fail(&mut self, runs: Vec<RecordRun>, kind: FailureKind, now: Timestamp) {
@@ -213,9 +228,7 @@ impl SharePartition {
             let is_rejected = kind == FailureKind::Rejected;
             // An outage does not count against a record.
             if !is_rejected && (!was_closed || is_last && !self.breaker.is_closed()) {
-                run.delivery_count -= 1;
-                run.status = RunStatus::Available;
-                self.runs.insert(run);
+                self.give_back(run);
                 continue;
             }
             run.failure = Some(Arc::new(FailedDelivery {

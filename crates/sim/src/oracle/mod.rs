@@ -4,6 +4,7 @@
 mod acked_never_lost;
 mod commits_stay;
 mod everything_progresses_after_heal;
+pub(crate) mod functions;
 mod group_one_owner;
 mod hw_monotone;
 mod jobs;

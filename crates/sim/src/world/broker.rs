@@ -141,6 +141,15 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     if swarm.has_jobs {
         set.push("log.retention.check.interval.ms=1000".to_owned());
     }
+    if swarm.has_functions {
+        set.extend(
+            [
+                "ottla.push.allowed.urls=http://hooks.example",
+                "share.coordinator.state.topic.num.partitions=2",
+            ]
+            .map(str::to_owned),
+        );
+    }
     if swarm.modern_group.is_some() {
         set.extend(workload::broker_settings());
     }
@@ -169,8 +178,10 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     let config = config_of(broker, &host_name(broker), &seeds(broker, swarm), set);
     NodeOptions {
         object_store: Some(store_for(&handle.store, broker)),
-        services: if swarm.has_jobs {
-            vec![Box::new(JobService)]
+        services: if swarm.has_jobs || swarm.has_functions {
+            vec![Box::new(JobService(std::sync::Arc::new(
+                super::job_host::SimulatedHost,
+            )))]
         } else {
             Vec::new()
         },

@@ -6,6 +6,7 @@
 //! - `sequences`: which records a log may duplicate or reorder;
 //! - [`broker`]: a host with a node and its disk;
 //! - `store`: the object store;
+//! - `job_host`: the workers of functions, and the endpoint of a push subscription;
 //! - [`workload`]: the clients, each on a host of its own;
 //! - [`nemesis`]: the injected faults and their schedule;
 //! - `recovery`: the runs with copies, moves and recoveries;
@@ -19,6 +20,7 @@
 mod broker;
 mod evidence;
 mod group_counts;
+mod job_host;
 mod links;
 mod nemesis;
 mod queue_counts;

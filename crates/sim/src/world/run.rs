@@ -82,6 +82,8 @@ pub enum RunFocus {
     Power,
     /// Delayed records, retries and expected offsets alone, in a short run.
     Jobs,
+    /// A function and a push subscription alone, in a short run.
+    Functions,
     /// Two linked clusters, with a failover or switchovers.
     Links,
 }
@@ -98,6 +100,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Tiered => RunConfig::with_tiering(seed),
             RunFocus::Queue => RunConfig::with_only_queue(seed),
             RunFocus::Jobs => RunConfig::with_jobs(seed),
+            RunFocus::Functions => RunConfig::with_functions(seed),
             RunFocus::Links => return links::run(seed),
             RunFocus::Recovery => return recovery::run(seed),
             RunFocus::Power => return recovery::run_power_cuts(seed),
@@ -342,4 +345,5 @@ fn acknowledged(history: &RunHistory) -> usize {
         + tiered
         + history.jobs.scheduled.len()
         + history.jobs.accepted.len()
+        + history.functions.inputs.len()
 }

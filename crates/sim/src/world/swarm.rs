@@ -97,6 +97,7 @@ pub(super) struct RunConfig {
     pub(super) is_tiered: bool,
     /// Whether the only clients use delayed records, retries and expected offsets.
     pub(super) has_jobs: bool,
+    pub(super) has_functions: bool,
     /// Whether the disks can sync a whole file system at once, as some can.
     pub(super) has_whole_sync: bool,
     /// The size of the write-ahead log; 0 if there is none.
@@ -167,6 +168,7 @@ impl RunConfig {
             has_witnesses: false,
             is_tiered: false,
             has_jobs: false,
+            has_functions: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
             bankers: match random.below(3) {
@@ -235,6 +237,7 @@ impl RunConfig {
             has_witnesses: false,
             is_tiered: false,
             has_jobs: false,
+            has_functions: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
         }
@@ -258,6 +261,15 @@ impl RunConfig {
         RunConfig {
             modern_group: None,
             has_jobs: true,
+            ..RunConfig::with_only_group(seed)
+        }
+    }
+
+    /// The same with a function and a push subscription.
+    pub(super) fn with_functions(seed: u64) -> RunConfig {
+        RunConfig {
+            modern_group: None,
+            has_functions: true,
             ..RunConfig::with_only_group(seed)
         }
     }

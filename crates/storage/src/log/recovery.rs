@@ -287,8 +287,8 @@ impl LogRecovery<'_> {
         {
             return Ok(None);
         }
-        let fits =
-            heads[last].first_index == end.first_index && candidates[last].len == end.len.into();
+        let fits = heads[last].first_index == end.first_index
+            && candidates[last].len == u64::from(end.len);
         if !fits
             || !(0..last).all(is_complete)
             || end.snapshot.next_index() < self.saved.durable_index

@@ -13,7 +13,7 @@ use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::limits::ALTER_CONFIGS_TIMEOUT;
 use ottla_config::{CORDON_RULE, Config};
 use ottla_metadata::config::CORDONED_LOG_DIRS;
-use ottla_metadata::image::{ConfigResourceId, ResourceType};
+use ottla_metadata::image::{ConfigResourceId, Configs, ResourceType};
 use ottla_metadata::operations::{AlterConfigs, ConfigAlteration, KeyChange, ResourceChange};
 use ottla_protocol::ErrorCode;
 use tokio::time::timeout;
@@ -125,11 +125,16 @@ pub(super) fn apply_changes(
                 }
                 change = jobs::with_principal(call, &name, change)?;
             }
+            let mut job = None;
+            if kind == ResourceType::Group {
+                job = jobs::claim_group(call, &name, &mut change)?;
+            }
             let resource = ConfigResourceId { kind, name };
             changes.push(PendingChange {
                 position,
                 change: ResourceChange { resource, change },
                 key_stores,
+                job,
             });
             Ok(())
         }));
@@ -138,12 +143,15 @@ pub(super) fn apply_changes(
         return Either::Left(std::future::ready(outcomes));
     }
     let broker = Arc::clone(call.broker);
-    // Unless key stores have to be checked first, changes reach the controller in the order of their requests.
-    let storing = if changes.iter().all(|it| it.key_stores.is_none()) {
+    // Unless key stores or jobs have to be checked first, changes reach the controller in the order of their requests.
+    let storing = if changes
+        .iter()
+        .all(|it| it.key_stores.is_none() && it.job.is_none())
+    {
         Either::Left(store(&broker, changes, outcomes, validate_only))
     } else {
         Either::Right(async move {
-            let changes = check_key_stores(&broker, changes, &mut outcomes, validate_only).await;
+            let changes = check_locally(&broker, changes, &mut outcomes, validate_only).await;
             store(&broker, changes, outcomes, validate_only).await
         })
     };
@@ -157,10 +165,12 @@ struct PendingChange {
     change: ResourceChange,
     /// This broker's next configuration, if the change concerns key stores.
     key_stores: Option<Box<Config>>,
+    /// The next configs of a function or a push subscription, if the change concerns its definition.
+    job: Option<Configs>,
 }
 
-/// Returns the changes whose key stores are usable, and records why the others fail.
-async fn check_key_stores(
+/// Returns the changes whose key stores and jobs are usable, and records why the others fail.
+async fn check_locally(
     broker: &BrokerContext,
     changes: Vec<PendingChange>,
     outcomes: &mut [AlterationResult],
@@ -177,6 +187,16 @@ async fn check_key_stores(
                     Ok(checked) => checked.map_err(ConfigFailure::invalid),
                     Err(_elapsed) => Err(ErrorCode::RequestTimedOut.into()),
                 };
+        }
+        if let (Some(configs), Some(check)) =
+            (pending.job.take(), broker.jobs.definition_check.get())
+        {
+            let checking = check(pending.change.resource.name.clone(), configs);
+            outcomes[pending.position] = match timeout(ALTER_CONFIGS_TIMEOUT, checking).await {
+                Ok(checked) => checked
+                    .map_err(|why| ConfigFailure::with_message(ErrorCode::InvalidConfig, why)),
+                Err(_elapsed) => Err(ErrorCode::RequestTimedOut.into()),
+            };
         }
         if outcomes[pending.position].is_ok() {
             usable.push(pending);

@@ -8,6 +8,7 @@ use ottla_metadata::config::{ConfigValueSource, MetricsSubscription};
 use ottla_metadata::image::{ConfigResourceId, Configs, ResourceType};
 use ottla_metadata::topic_name::TopicName;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::job_definition::WORKER_LOG;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use ottla_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
@@ -38,7 +39,18 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeConfigsRequest) 
     });
     let results = resources.map(|((resource, kind), allowed)| {
         let name = &*resource.resource_name;
-        let entries = allowed.and_then(|()| describe(call, kind, name, shown));
+        let wants_log = resource
+            .configuration_keys
+            .iter()
+            .flatten()
+            .any(|it| **it == *WORKER_LOG);
+        let entries = allowed.and_then(|()| {
+            let mut entries = describe(call, kind, name, shown)?;
+            if wants_log && kind == ConfigurableResource::Group {
+                entries.extend(super::jobs::log_entry(call, name)?);
+            }
+            Ok(entries)
+        });
         result_of(resource, entries)
     });
     access.now(response.with_results(results.collect()))
@@ -146,7 +158,7 @@ fn describe(
             let configs = of_resource(call, ResourceType::Group, name);
             let defaults = call.broker.dynamic_config.topic_defaults();
             let mut all = entries::of_resource(defaults.groups.describe(&configs), shown);
-            all.extend(super::jobs::status_entries(call, name));
+            all.extend(super::jobs::status_entries(call, name, &configs));
             Ok(all)
         }
     }

@@ -1,14 +1,21 @@
 //! What changing and describing configs has to do with jobs.
 
+use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::jobs::job_configs;
 use ottla_metadata::config::{ConfigType, ConfigValueSource, JOB_PRINCIPAL, forwarding_targets};
-use ottla_metadata::image::ResourceType;
+use ottla_metadata::image::{Configs, ResourceType};
 use ottla_metadata::operations::{ConfigAlteration, KeyChange, MetadataError};
-use ottla_protocol::jobs::{FORWARD_DEAD_TO, FORWARD_TO, STATUS_PREFIX};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::job_definition::{
+    DEFAULT_FORMAT, TARGET_SCHEMAS, TEXT_BYTES_MAX, WORKER_LOG, defines_job, job_source,
+};
+use ottla_protocol::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, STATUS_PREFIX};
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use super::entries::ConfigEntries;
+use super::resource::ConfigFailure;
 
 /// Adds the principal of the topic's job to a change that sets its targets.
 pub(super) fn with_principal(
@@ -48,22 +55,103 @@ pub(super) fn with_principal(
     Ok(change)
 }
 
-/// The status of a job in the partitions that this broker leads; nothing for other groups.
-pub(super) fn status_entries(call: RequestContext<'_>, group: &str) -> ConfigEntries {
+/// Adds the principal to a change of a function or a push subscription. Returns the job's next configs in that case.
+pub(super) fn claim_group(
+    call: RequestContext<'_>,
+    group: &str,
+    change: &mut ConfigAlteration,
+) -> Result<Option<Configs>, MetadataError> {
+    match change {
+        ConfigAlteration::Replace(configs) => call.check_config_names(configs.keys())?,
+        ConfigAlteration::Update(changes) => call.check_config_names(changes.keys())?,
+    }
+    if !group.starts_with(ID_PREFIX) || !change.concerns(defines_job) {
+        return Ok(None);
+    }
+    let current = job_configs(&call.metadata_image(), group)
+        .cloned()
+        .unwrap_or_default();
+    let mut next = change.applied_to(&current, ResourceType::Group)?;
+    // This broker may not know of the job yet, so the principal is set in any case.
+    let (name, principal) = (JOB_PRINCIPAL.to_owned(), call.claim_defined_job(&next)?);
+    next.insert(name.clone(), principal.clone());
+    match change {
+        ConfigAlteration::Replace(configs) => _ = configs.insert(name, principal),
+        ConfigAlteration::Update(changes) => _ = changes.insert(name, KeyChange::Set(principal)),
+    }
+    Ok(job_source(&next).is_some().then_some(next))
+}
+
+/// The status of a job in the partitions that this broker leads, and what the controller has chosen for it. It is empty for
+/// other groups.
+pub(super) fn status_entries(
+    call: RequestContext<'_>,
+    group: &str,
+    configs: &Configs,
+) -> ConfigEntries {
+    let may_read =
+        job_source(configs).is_some_and(|it| call.may(Operation::Read, AclResource::Topic(it)));
+    let chosen = [DEFAULT_FORMAT, TARGET_SCHEMAS].into_iter();
+    let chosen =
+        chosen.filter_map(|name| Some(read_only(name.to_owned(), configs.get(name)?.clone())));
     let statuses = call.broker.jobs.statuses.lock();
     let of_group = statuses.range((group.to_owned(), 0)..=(group.to_owned(), i32::MAX));
     let entries = of_group.map(|((_, partition), status)| {
-        DescribeConfigsResourceResult::default()
-            .with_name(StrBytes::from_string(format!("{STATUS_PREFIX}{partition}")))
-            .with_value(
-                serde_json::to_string(status)
-                    .ok()
-                    .map(StrBytes::from_string),
-            )
-            .with_read_only(true)
-            .with_config_source(ConfigValueSource::Default.code())
-            .with_config_type(ConfigType::String.code())
-            .with_documentation(None)
+        let mut status = status.clone();
+        if let (Some(reason), Some(detail)) = (
+            &mut status.reason,
+            status.detail.as_ref().filter(|_| may_read),
+        ) {
+            *reason = format!("{reason}. The error is: {detail}");
+        }
+        read_only(
+            format!("{STATUS_PREFIX}{partition}"),
+            serde_json::to_string(&status).unwrap_or_default(),
+        )
     });
-    entries.collect()
+    chosen.chain(entries).collect()
+}
+
+/// The output of a function's workers on this broker. It can quote the records of the source.
+pub(super) fn log_entry(
+    call: RequestContext<'_>,
+    group: &str,
+) -> Result<ConfigEntries, ConfigFailure> {
+    let image = call.metadata_image();
+    let Some(source) = job_configs(&image, group).and_then(job_source) else {
+        return Ok(Vec::new());
+    };
+    if !call.is_authorized(Operation::Read, AclResource::Topic(source)) {
+        let text =
+            format!("the output of a function requires the READ permission on topic {source}");
+        return Err(ConfigFailure::with_message(
+            ErrorCode::TopicAuthorizationFailed,
+            text,
+        ));
+    }
+    let log = Vec::from(
+        call.broker
+            .jobs
+            .worker_logs
+            .lock()
+            .get(group)
+            .cloned()
+            .unwrap_or_default(),
+    );
+    let log = String::from_utf8_lossy(&log);
+    let start = log.ceil_char_boundary(log.len().saturating_sub(TEXT_BYTES_MAX));
+    Ok(vec![read_only(
+        WORKER_LOG.to_owned(),
+        log[start..].to_owned(),
+    )])
+}
+
+fn read_only(name: String, value: String) -> DescribeConfigsResourceResult {
+    DescribeConfigsResourceResult::default()
+        .with_name(StrBytes::from_string(name))
+        .with_value(Some(StrBytes::from_string(value)))
+        .with_read_only(true)
+        .with_config_source(ConfigValueSource::Default.code())
+        .with_config_type(ConfigType::String.code())
+        .with_documentation(None)
 }

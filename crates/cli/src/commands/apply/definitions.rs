@@ -7,6 +7,8 @@ use ottla_client::admin::{ConfigResource, ConfigSource, QuotaEntityParts};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::job_definition::job_source;
+use ottla_protocol::jobs::{PAUSED, SKIP};
 
 use super::schemas::SchemaDefinition;
 use crate::commands::acl::bindings;
@@ -100,7 +102,18 @@ impl ClusterDefinitions {
                 .admin()
                 .describe_configs(&ConfigResource::Group(name.clone()), false)
                 .await?;
-            let configs = values_from(&entries, ConfigSource::Group);
+            let mut configs = values_from(&entries, ConfigSource::Group);
+            if job_source(&configs).is_some() {
+                // `ottla job` sets these, and applying the files again must not undo that.
+                let is_in_files = |key: &str| {
+                    wanted
+                        .groups
+                        .get(&name)
+                        .is_some_and(|it| it.contains_key(key))
+                };
+                configs
+                    .retain(|key, _| ![PAUSED, SKIP].contains(&key.as_str()) || is_in_files(key));
+            }
             if !configs.is_empty() {
                 self.groups.insert(name, configs);
             }

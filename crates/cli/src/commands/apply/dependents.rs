@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use ottla_client::{Client, ClientError};
 use ottla_dead_letters::ledger_topic;
+use ottla_protocol::job_definition::{MODULES_TOPIC, dead_letter_topic, job_source};
 
 use super::definitions::ClusterDefinitions;
 
@@ -31,7 +32,17 @@ pub(super) async fn dependent_topics(
         Vec::new()
     };
     let groups: Vec<&str> = groups.iter().map(|it| it.id.as_str()).collect();
-    Ok(owners(&undefined, &defined, &groups))
+    let mut found = owners(&undefined, &defined, &groups);
+    for (group, configs) in wanted.groups.iter().filter(|it| job_source(it.1).is_some()) {
+        let dead = dead_letter_topic(configs)
+            .into_iter()
+            .flat_map(|it| [it.to_owned(), ledger_topic(it)]);
+        found.extend(
+            dead.filter(|it| undefined.contains(&it.as_str()))
+                .map(|it| (it, format!("group {group}"))),
+        );
+    }
+    Ok(found)
 }
 
 fn owners(undefined: &[&str], defined: &[&str], groups: &[&str]) -> BTreeMap<String, String> {
@@ -41,6 +52,8 @@ fn owners(undefined: &[&str], defined: &[&str], groups: &[&str]) -> BTreeMap<Str
     for &name in undefined {
         if let Some(topic) = ledgers.get(name) {
             found.insert(name.to_owned(), format!("topic {topic}"));
+        } else if name == MODULES_TOPIC {
+            found.insert(name.to_owned(), "the WebAssembly functions".to_owned());
         } else if has_streams_suffix(name)
             && let Some(group) = groups.iter().find(|group| has_group_prefix(name, group))
         {

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use ottla_client::admin::{ConfigResource, NewPartitions, NewTopic, QuotaChange};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
-use ottla_protocol::jobs::{FORWARD_DEAD_TO, FORWARD_TO, is_job_config};
+use ottla_protocol::job_definition::{job_source, job_targets};
+use ottla_protocol::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, is_job_config};
 
 use super::diff::PlannedChange;
 use crate::commands::acl::change as acl_change;
@@ -21,15 +22,33 @@ pub(super) async fn check(client: &Client, changes: &[PlannedChange]) -> Vec<Str
         if let PlannedChange::CreateTopic(name, _) = change {
             created.insert(name.as_str());
         }
-        rejections.extend(
-            send(client, &checkable(change, &created), true)
-                .await
-                .err()
-                .map(|error| error.to_string()),
-        );
+        if !needs_new_topic(change, &created) {
+            rejections.extend(
+                send(client, &checkable(change, &created), true)
+                    .await
+                    .err()
+                    .map(|error| error.to_string()),
+            );
+        }
         countdown.add(1);
     }
     rejections
+}
+
+/// The cluster cannot check a function or a push subscription before its topics exist.
+fn needs_new_topic(change: &PlannedChange, created: &BTreeSet<&str>) -> bool {
+    let PlannedChange::AlterGroup(group, configs) = change else {
+        return false;
+    };
+    let new = configs
+        .iter()
+        .filter_map(|it| Some((it.0.clone(), it.2.clone()?)))
+        .collect();
+    group.starts_with(ID_PREFIX)
+        && job_source(&new)
+            .into_iter()
+            .chain(job_targets(&new))
+            .any(|it| created.contains(it))
 }
 
 /// The cluster cannot check the configs of a job whose target is still to be created, so they are left out.

@@ -10,6 +10,7 @@ use ottla_config::text::decode;
 use ottla_metadata::acl::{AclEntry, AclHost, Permission};
 use ottla_metadata::quota::{EntityType, QuotaKey};
 use ottla_platform::files::read_limited;
+use ottla_protocol::job_definition::is_job_secret;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -142,7 +143,11 @@ fn add_file(
     let count = with_free_names + file.topic.len();
     for GroupSection { name, config } in file.group {
         let configs = flattened(config).map_err(|error| format!("group {name:?}: {error}"))?;
-        if definitions.groups.insert(name.clone(), configs).is_some() {
+        if let Some(secret) = configs.keys().find(|it| is_job_secret(it)) {
+            return Err(format!(
+                "group {name:?}: {secret} is a secret: set it with `ottla push rotate-secret` or `ottla push update`"
+            ));
+        } else if definitions.groups.insert(name.clone(), configs).is_some() {
             return Err(format!("group {name:?} is defined twice"));
         }
     }

@@ -21,12 +21,16 @@ use crate::failure::CommandError;
 const PENDING_FILE: &str = ".initial_resources_pending";
 /// How long the other brokers may take to start, if a topic needs them.
 const WAIT_MAX: Duration = Duration::from_secs(60);
+/// A founder may be down, or may be only a controller.
+const FOUNDERS_WAIT_MAX: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// What `ottla.initial.topics` and `ottla.initial.definitions` ask for.
 pub(crate) struct InitialDefinitions {
     wanted: ClusterDefinitions,
     pending_file: PathBuf,
+    /// How many brokers a topic with the default replication factor should find.
+    brokers_expected: usize,
 }
 
 impl InitialDefinitions {
@@ -67,6 +71,7 @@ impl InitialDefinitions {
         Ok(InitialDefinitions {
             wanted,
             pending_file,
+            brokers_expected: config.peers.seeds.len().min(3),
         })
     }
 
@@ -94,7 +99,27 @@ impl InitialDefinitions {
         Ok(())
     }
 
+    /// The default replication factor depends on the number of brokers, and the other founders may not have registered yet.
+    async fn wait_for_brokers(&self, client: &Client) {
+        let deadline = Instant::now() + FOUNDERS_WAIT_MAX;
+        while self
+            .wanted
+            .topics
+            .values()
+            .any(|it| it.replication_factor.is_none())
+            && Instant::now() < deadline
+            && client
+                .admin()
+                .describe_cluster()
+                .await
+                .is_ok_and(|it| it.brokers.len() < self.brokers_expected)
+        {
+            sleep(RETRY_INTERVAL).await;
+        }
+    }
+
     async fn converge(&self, client: &Client) -> Result<(), String> {
+        self.wait_for_brokers(client).await;
         let (deadline, mut has_warned) = (Instant::now() + WAIT_MAX, false);
         loop {
             let present = ClusterDefinitions::of_cluster(client, &self.wanted, &[]).await;

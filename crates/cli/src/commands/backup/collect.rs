@@ -5,6 +5,9 @@ use ottla_client::admin::{ConfigEntry, ConfigResource, ConfigSource, GroupListin
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_platform::clock::{Clock, SystemClock};
+use ottla_protocol::job_definition::{
+    DEFAULT_FORMAT, FUNCTION_JQ, FUNCTION_VALUE_FORMAT, PUSH_TOPIC, PUSH_VALUE_FORMAT,
+};
 use ottla_protocol::{ErrorCode, Offset};
 
 use super::manifest::{
@@ -187,6 +190,26 @@ pub(in crate::commands) async fn offsets_of(
         .collect()
 }
 
+/// The format of a job's values is stated, because another cluster could choose another default.
+fn group_configs(entries: &[ConfigEntry]) -> ConfigValues {
+    let mut configs = values_from(entries, ConfigSource::Group);
+    let default = entries
+        .iter()
+        .find(|it| it.name == DEFAULT_FORMAT)
+        .and_then(|it| it.value.as_ref());
+    for (kind, format) in [
+        (FUNCTION_JQ, FUNCTION_VALUE_FORMAT),
+        (PUSH_TOPIC, PUSH_VALUE_FORMAT),
+    ] {
+        if let Some(default) = default.filter(|_| configs.contains_key(kind)) {
+            configs
+                .entry(format.to_owned())
+                .or_insert_with(|| default.clone());
+        }
+    }
+    configs
+}
+
 async fn add_configs(client: &Client, manifest: &mut BackupManifest) -> Result<(), ClientError> {
     let mut resources = match client.admin().list_config_resources().await {
         Err(error) if is_unsupported(&error) => Vec::new(),
@@ -201,7 +224,7 @@ async fn add_configs(client: &Client, manifest: &mut BackupManifest) -> Result<(
         (ConfigResource::Group(name), Ok(entries)) => {
             manifest
                 .group_configs
-                .insert(name.clone(), values_from(&entries, ConfigSource::Group));
+                .insert(name.clone(), group_configs(&entries));
         }
         (ConfigResource::ClientMetrics(name), Ok(entries)) => {
             manifest.client_metrics.insert(

@@ -8,26 +8,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt};
-use ottla_client::admin::{ActiveProducer, CommittedOffset};
+use ottla_client::admin::{ActiveProducer, CommittedOffset, Job, JobKind};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_jobs::saved::SavedPosition;
-use ottla_metadata::config::forwarding_targets;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::jobs::{forwarded_topic, forwarding_group, is_job_producer};
+use ottla_protocol::jobs::{ID_PREFIX, is_job_producer};
 use ottla_protocol::records::BatchHeader;
 use tokio::time::{Instant, sleep};
 
-use super::manifest::{BackedUpGroup, BackedUpOffset, BackedUpTopic, BackupManifest};
+use super::collect::offsets_of;
+use super::manifest::{BackedUpGroup, BackedUpOffset, BackupManifest};
 use super::ranges;
 use crate::failure::CommandError;
 use crate::scan::{self, OffsetRanges};
-use crate::topic_configs::forwarding_steps;
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-type Positions = BTreeMap<TopicPartition, CommittedOffset>;
+/// By group and partition.
+type Positions = BTreeMap<(String, TopicPartition), CommittedOffset>;
 
 /// For the producer of each job, the last epoch whose batches belong in the backup.
 #[derive(Debug, Default)]
@@ -64,25 +64,42 @@ pub(super) async fn choose_ranges(
     client: &Client,
     manifest: &mut BackupManifest,
 ) -> Result<(OffsetRanges, LastTransactions), CommandError> {
-    let topics = manifest.topics.clone();
-    let configs = BTreeMap::from_iter(topics.iter().map(|it| (it.name.as_str(), &it.configs)));
-    let mut sources = Vec::from_iter(
-        topics
-            .iter()
-            .filter(|it| forwarding_targets(&it.configs).next().is_some()),
-    );
+    let (pushes, mut jobs): (Vec<_>, Vec<_>) = manifest
+        .jobs()
+        .into_iter()
+        .partition(|it| it.kind == JobKind::Push);
+    // A position is part of its topic's data, so it is stored even if the offsets of groups are skipped.
+    manifest.groups.retain(|it| !it.id.starts_with(ID_PREFIX));
     // A job must not have seen records that an earlier job in a chain is going to deliver again.
-    sources.sort_by_cached_key(|it| forwarding_steps(&it.name, |name| configs.get(name).copied()));
-    let targets = BTreeSet::from_iter(
-        sources
+    for id in pushes.iter().map(Job::group) {
+        match offsets_of(client, &id, true).await {
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
+            offsets => manifest.groups.push(BackedUpGroup {
+                offsets: offsets?,
+                id,
+                is_share: true,
+            }),
+        }
+    }
+    sort_downstream_first(&mut jobs);
+    let counts = BTreeMap::from_iter(
+        manifest
+            .topics
             .iter()
-            .flat_map(|it| forwarding_targets(&it.configs)),
+            .map(|it| (it.name.as_str(), it.partitions)),
     );
-    let targets = topics
-        .iter()
-        .filter(|it| targets.contains(it.name.as_str()));
-    let targets =
-        BTreeSet::from_iter(targets.flat_map(|it| scan::partitions_of(&it.name, it.partitions)));
+    let partitions_of = |topic: &str| {
+        Vec::from_iter(scan::partitions_of(
+            topic,
+            counts.get(topic).copied().unwrap_or(0),
+        ))
+    };
+    let sources = Vec::from_iter(jobs.iter().map(|it| (it.group(), partitions_of(&it.topic))));
+    let targets = BTreeSet::from_iter(
+        jobs.iter()
+            .flat_map(Job::written_topics)
+            .flat_map(partitions_of),
+    );
     let deadline = Instant::now() + WAIT_MAX;
     loop {
         let positions = read_positions(client, &sources).await?;
@@ -94,7 +111,7 @@ pub(super) async fn choose_ranges(
         // The batches of a job that has got a new producer ID meanwhile could not be recognized.
         let later = LastTransactions::of(&read_positions(client, &sources).await?);
         if later.0.keys().all(|it| last.0.contains_key(it)) {
-            store(manifest, &sources, positions);
+            store(manifest, positions);
             return Ok((ranges, last));
         }
         pause(deadline).await?;
@@ -111,29 +128,42 @@ async fn pause(deadline: Instant) -> Result<(), CommandError> {
     Ok(())
 }
 
+/// Each job comes before those that write to its topic. The cluster rejects cycles.
+fn sort_downstream_first(jobs: &mut Vec<Job>) {
+    let mut left = std::mem::take(jobs);
+    while !left.is_empty() {
+        let sources = BTreeSet::from_iter(left.iter().map(|it| it.topic.clone()));
+        let count = jobs.len();
+        jobs.extend(left.extract_if(.., |job| {
+            job.written_topics().all(|it| !sources.contains(it))
+        }));
+        if jobs.len() == count {
+            jobs.append(&mut left);
+        }
+    }
+}
+
 async fn read_positions(
     client: &Client,
-    sources: &[&BackedUpTopic],
+    sources: &[(String, Vec<TopicPartition>)],
 ) -> Result<Positions, CommandError> {
     let mut positions = Positions::new();
-    for source in sources {
-        let group = &forwarding_group(&source.name);
-        let read =
-            scan::partitions_of(&source.name, source.partitions).map(|partition| async move {
-                match client.admin().stable_offset(group, &partition).await {
-                    Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(None),
-                    committed => Ok::<_, ClientError>(committed?.map(|it| (partition, it))),
+    for (group, partitions) in sources {
+        let read = partitions.iter().cloned().map(|partition| async move {
+            match client.admin().stable_offset(group, &partition).await {
+                Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(None),
+                committed => {
+                    Ok::<_, ClientError>(committed?.map(|it| ((group.clone(), partition), it)))
                 }
-            });
+            }
+        });
         let read: Result<Vec<_>, _> = futures::stream::iter(read)
             .buffered(GROUPS_IN_FLIGHT_MAX)
             .try_collect()
             .await;
+        let name = group.strip_prefix(ID_PREFIX).unwrap_or(group);
         let read = read.map_err(|error| {
-            CommandError::failed(format!(
-                "cannot read the position of the job that forwards {}: {error}",
-                source.name
-            ))
+            CommandError::failed(format!("cannot read the position of job {name}: {error}"))
         })?;
         positions.extend(read.into_iter().flatten());
     }
@@ -157,30 +187,21 @@ async fn has_open_transaction(
     Ok(producers?.iter().flatten().any(|it| last.is_open(it)))
 }
 
-/// A position is part of its topic's data, so it is stored even if the offsets of groups are skipped.
-fn store(manifest: &mut BackupManifest, sources: &[&BackedUpTopic], positions: Positions) {
-    let names = BTreeSet::from_iter(sources.iter().map(|it| it.name.as_str()));
-    manifest
-        .groups
-        .retain(|it| forwarded_topic(&it.id).is_none_or(|topic| !names.contains(topic)));
+fn store(manifest: &mut BackupManifest, positions: Positions) {
     let mut groups: BTreeMap<String, Vec<BackedUpOffset>> = BTreeMap::new();
     for (
-        TopicPartition { topic, partition },
+        (group, TopicPartition { topic, partition }),
         CommittedOffset {
             offset, metadata, ..
         },
     ) in positions
     {
-        let offset = BackedUpOffset {
+        groups.entry(group).or_default().push(BackedUpOffset {
             topic: topic.to_string(),
             partition,
             offset: offset.0,
             metadata,
-        };
-        groups
-            .entry(forwarding_group(&topic))
-            .or_default()
-            .push(offset);
+        });
     }
     manifest
         .groups
@@ -189,4 +210,27 @@ fn store(manifest: &mut BackupManifest, sources: &[&BackedUpTopic], positions: P
             is_share: false,
             offsets,
         }));
+    manifest.retain_topics(|_| true);
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_protocol::job_definition::{FUNCTION_TO, FUNCTION_TOPIC};
+
+    use super::*;
+
+    #[test]
+    fn a_job_comes_before_those_that_write_to_its_topic() {
+        let job = |(from, to): (&str, &str)| {
+            let configs = [(FUNCTION_TOPIC, from), (FUNCTION_TO, to)]
+                .map(|it| (it.0.to_owned(), it.1.to_owned()));
+            Job::of_group(&format!("{ID_PREFIX}{from}"), &configs.into()).unwrap()
+        };
+        let mut jobs = Vec::from([("a", "b,d"), ("c", "d"), ("b", "c")].map(job));
+        sort_downstream_first(&mut jobs);
+        assert_eq!(
+            Vec::from_iter(jobs.iter().map(|it| &*it.name)),
+            ["c", "b", "a"]
+        );
+    }
 }

@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 
 use clap::ValueEnum;
+use ottla_client::admin::Job;
+use ottla_protocol::jobs::ID_PREFIX;
 use serde::{Deserialize, Serialize};
 
 use crate::quantities::counted;
@@ -114,6 +116,22 @@ impl BackupPart {
 }
 
 impl BackupManifest {
+    /// The jobs whose topic is in the backup.
+    pub(in crate::commands) fn jobs(&self) -> Vec<Job> {
+        let forwarding = self
+            .topics
+            .iter()
+            .filter_map(|it| Job::of_topic(&it.name, &it.configs));
+        let defined = self
+            .group_configs
+            .iter()
+            .filter_map(|(group, configs)| Job::of_group(group, configs));
+        Vec::from_iter(
+            forwarding
+                .chain(defined.filter(|job| self.topics.iter().any(|it| *it.name == *job.topic))),
+        )
+    }
+
     /// Keeps these topics, and the groups' offsets in them.
     pub(in crate::commands) fn retain_topics(&mut self, is_kept: impl Fn(&str) -> bool) {
         self.topics.retain(|topic| is_kept(&topic.name));
@@ -135,9 +153,7 @@ impl BackupManifest {
     pub(in crate::commands) fn remove(&mut self, part: BackupPart) {
         match part {
             // Without its position, a job would deliver all records again.
-            BackupPart::Groups => self
-                .groups
-                .retain(|it| ottla_protocol::jobs::forwarded_topic(&it.id).is_some()),
+            BackupPart::Groups => self.groups.retain(|it| it.id.starts_with(ID_PREFIX)),
             BackupPart::Acls => self.acls.clear(),
             BackupPart::Users => self.users.clear(),
             BackupPart::Quotas => self.quotas.clear(),

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use ottla_client::Client;
 use ottla_metadata::acl::Operation;
-use ottla_protocol::jobs::forwarded_topic;
+use ottla_protocol::jobs::ID_PREFIX;
 use serde_json::json;
 
 use super::brokers::ClusterBrokers;
@@ -100,9 +100,7 @@ impl BackupArgs {
         let (ranges, last) = if self.data {
             Box::pin(jobs::choose_ranges(&client, &mut manifest)).await?
         } else {
-            manifest
-                .groups
-                .retain(|it| forwarded_topic(&it.id).is_none());
+            manifest.groups.retain(|it| !it.id.starts_with(ID_PREFIX));
             Default::default()
         };
         require_readable(&client, &ranges).await?;

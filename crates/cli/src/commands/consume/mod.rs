@@ -14,6 +14,6 @@ mod last;
 mod printer;
 mod ranges;
 mod run;
-mod start;
+pub(super) mod start;
 
 pub(crate) use run::ConsumeArgs;

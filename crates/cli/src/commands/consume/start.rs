@@ -4,14 +4,14 @@ use crate::times::{TimeArg, parse_time};
 
 /// The value of `--from`.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) enum ConsumeStart {
+pub(in crate::commands) enum ConsumeStart {
     Earliest,
     Latest,
     Moment(TimeArg),
 }
 
 /// Parses the value of `--from`.
-pub(super) fn parse_from(text: &str) -> Result<ConsumeStart, String> {
+pub(in crate::commands) fn parse_from(text: &str) -> Result<ConsumeStart, String> {
     match text {
         "earliest" | "beginning" | "start" => Ok(ConsumeStart::Earliest),
         "latest" | "end" => Ok(ConsumeStart::Latest),

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use clap::Args;
-use ottla_client::Client;
-use ottla_client::admin::{ConfigResource, JobDescription, JobPartition};
+use ottla_client::admin::{ConfigResource, JobDescription, JobKind, JobPartition};
+use ottla_client::{Client, ClientError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::Offset;
 use ottla_protocol::jobs::{JobState, PAUSED, SKIP, parse_partition_offset};
@@ -21,9 +21,10 @@ use crate::topic_configs::alteration;
 const WAIT_MAX: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Drop a record that the job's target rejects, so that the job can continue
+/// Drop a record that has failed or that the job's target rejects, so that the job can continue
 ///
-/// To keep rejected records instead, set ottla.forward.dead.to on the job's topic.
+/// To keep such records instead, give the job a dead-letter topic: use `ottla function update --dead-letters`, or set
+/// ottla.forward.dead.to on a topic that forwards records.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -41,10 +42,11 @@ pub(crate) struct SkipRecordArgs {
     confirm: ConfirmArgs,
 }
 
-/// Delete a job with its position; its topic becomes an ordinary topic
+/// Delete a job with its position; its topics and their records are kept
 ///
-/// Pending records are not forwarded, and the topic's retention applies to them. If you set ottla.forward.to again,
-/// the new job forwards all records that the topic still has. To stop a job for a while, use `ottla job pause`.
+/// Pending records are not delivered. A topic that forwarded records becomes an ordinary topic, and its retention applies
+/// to them. If you set ottla.forward.to again, the new job forwards all records that the topic still has. To stop a job
+/// for a while, use `ottla job pause`.
 #[derive(Args, Debug)]
 pub(crate) struct DeleteJobArgs {
     #[command(flatten)]
@@ -64,23 +66,32 @@ pub(super) async fn pause(job: JobArgs) -> Result<(), CommandError> {
     let job = stop(&client, job).await?;
     eprintln!(
         "paused job {} with {}",
-        job.source.job_name(),
+        job.job.name.clone(),
         pending(job.pending_records())
     );
     Ok(())
 }
 
 pub(super) async fn resume(job: JobArgs) -> Result<(), CommandError> {
-    let (client, job) = job.find().await?;
+    let (client, mut job) = job.find().await?;
+    // Any change of its configs makes a function try again, and ends a streak of dead letters.
+    if job.job.kind == JobKind::Function
+        && job
+            .partitions
+            .iter()
+            .any(|it| it.status.rejected_offset.is_some())
+    {
+        job = stop(&client, job).await?;
+    }
     client
         .admin()
-        .set_job_paused(&job.source.name, false, false)
+        .set_job_paused(&job.job.group(), false, false)
         .await?;
     let job = wait_for(&client, job, "resumed", |_, it| {
         it.status.state != JobState::Paused
     })
     .await?;
-    eprintln!("resumed job {}", job.source.job_name());
+    eprintln!("resumed job {}", job.job.name.clone());
     job.reason()
         .iter()
         .for_each(|it| eprintln!("it is waiting: {}", escaped(it)));
@@ -91,7 +102,7 @@ pub(super) async fn resume(job: JobArgs) -> Result<(), CommandError> {
 async fn stop(client: &Client, job: JobDescription) -> Result<JobDescription, CommandError> {
     client
         .admin()
-        .set_job_paused(&job.source.name, true, false)
+        .set_job_paused(&job.job.group(), true, false)
         .await?;
     wait_for(client, job, "paused", |_, it| {
         it.status.state == JobState::Paused
@@ -108,7 +119,7 @@ async fn wait_for(
 ) -> Result<JobDescription, CommandError> {
     let deadline = Instant::now() + WAIT_MAX;
     loop {
-        job = client.admin().describe_job(job.source).await?;
+        job = client.admin().describe_job(job.job).await?;
         let Some((number, late)) = (0..)
             .zip(&job.partitions)
             .find(|(number, it)| !is_done(*number, it))
@@ -136,7 +147,7 @@ impl SkipRecordArgs {
         let rejected = (0..)
             .zip(&job.partitions)
             .filter_map(|(number, it)| Some((number, it.status.rejected_offset?)));
-        let (mut chosen, name) = (Vec::from_iter(rejected), job.source.job_name());
+        let (mut chosen, name) = (Vec::from_iter(rejected), job.job.name.clone());
         if let Some((partition, offset)) = self.records.iter().find(|it| !chosen.contains(it)) {
             return Err(CommandError::Failed(format!(
                 "job {name} is not waiting at {partition}:{offset}: see `ottla job describe {name}`"
@@ -161,11 +172,11 @@ impl SkipRecordArgs {
             } else {
                 "records"
             },
-            job.source.name
+            job.job.topic
         );
         self.confirm
-            .ask_on_cluster(&client, &format!("drop {what} without forwarding"))?;
-        let group = ConfigResource::Group(job.source.group());
+            .ask_on_cluster(&client, &format!("drop {what} without delivering"))?;
+        let group = ConfigResource::Group(job.job.group());
         client
             .admin()
             .alter_configs(&group, &[alteration(SKIP, Some(&list))], false)
@@ -184,25 +195,25 @@ impl SkipRecordArgs {
 impl DeleteJobArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let (client, job) = self.job.find().await?;
-        let (admin, name, group) = (client.admin(), job.source.job_name(), job.source.group());
-        let topic = ConfigResource::Topic(job.source.name.to_string());
-        let removals = Vec::from_iter(job.source.configs.keys().map(|it| alteration(it, None)));
-        admin.alter_configs(&topic, &removals, true).await?;
+        let (admin, name, group) = (client.admin(), job.job.name.clone(), job.job.group());
+        let defining = match job.job.kind {
+            JobKind::Forward => ConfigResource::Topic(job.job.topic.to_string()),
+            JobKind::Function | JobKind::Push => ConfigResource::Group(group.clone()),
+        };
+        let removals = Vec::from_iter(job.job.configs.keys().map(|it| alteration(it, None)));
+        admin.alter_configs(&defining, &removals, true).await?;
         self.confirm.ask_on_cluster(
             &client,
             &format!("delete job {name} with {}", pending(job.pending_records())),
         )?;
         // A last transaction could otherwise commit a position after the group is deleted.
         stop(&client, job).await?;
-        admin.alter_configs(&topic, &removals, false).await?;
-        match admin.delete_group(&group).await {
-            Err(error) if error.code() != Some(ErrorCode::GroupIdNotFound) => {
-                return Err(CommandError::Failed(format!(
-                    "the job has stopped, but its position is not deleted: {error}"
-                )));
-            }
-            _ => {}
-        }
+        admin.alter_configs(&defining, &removals, false).await?;
+        delete_position(&client, &group).await.map_err(|error| {
+            CommandError::Failed(format!(
+                "the job has stopped, but its position is not deleted: {error}"
+            ))
+        })?;
         admin
             .alter_configs(
                 &ConfigResource::Group(group),
@@ -212,5 +223,21 @@ impl DeleteJobArgs {
             .await?;
         eprintln!("deleted job {name}");
         Ok(())
+    }
+}
+
+/// The brokers may still be leaving the group of a push subscription.
+pub(super) async fn delete_position(client: &Client, group: &str) -> Result<(), ClientError> {
+    let deadline = Instant::now() + WAIT_MAX;
+    loop {
+        match client.admin().delete_group(group).await {
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => return Ok(()),
+            Err(error)
+                if error.code() == Some(ErrorCode::NonEmptyGroup) && Instant::now() < deadline =>
+            {
+                sleep(CHECK_INTERVAL).await
+            }
+            deleted => return deleted,
+        }
     }
 }

@@ -3,13 +3,17 @@
 //! - `run`: the subcommands of `ottla job`, and finding a job by its name;
 //! - `show`: list and describe;
 //! - `change`: pause, resume, skip and delete;
+//! - `logs`: the output of a function;
+//! - `definition`: what creating a function and creating a push subscription have in common;
 //! - `retry`: create the topics for the retries of a group.
 
 mod change;
+pub(super) mod definition;
+mod logs;
 mod retry;
 mod run;
 mod show;
 
 pub(crate) use retry::RetryCommand;
-pub(crate) use run::JobCommand;
+pub(crate) use run::{JobArgs, JobCommand};
 pub(crate) use show::{stopped_jobs, warn_of_pending_records};

@@ -2,27 +2,29 @@
 
 use clap::{Args, Subcommand};
 use ottla_client::Client;
-use ottla_client::admin::JobDescription;
-use ottla_protocol::ErrorCode;
+use ottla_client::admin::{Job, JobDescription, JobKind};
 use ottla_protocol::jobs::{FORWARD_PREFIX, ID_PREFIX};
 
-use super::{change, show};
+use super::{change, logs, show};
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 
-/// List, describe, pause and delete the jobs that deliver delayed records and retries
+/// List, describe, pause and delete jobs: delayed records, retries, functions and push subscriptions
 ///
-/// A topic with the config ottla.forward.to has a job named forward.TOPIC. The brokers run it.
+/// The brokers run all jobs. A topic with the config ottla.forward.to has a job named forward.TOPIC. To create other jobs,
+/// use `ottla function create` and `ottla push create`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum JobCommand {
     List(show::ListJobsArgs),
     Describe(show::DescribeJobArgs),
-    /// Stop forwarding; the records keep waiting
+    /// Stop a job; its records keep waiting
     Pause(JobArgs),
-    /// Continue forwarding after a pause or a restore
+    /// Continue after a pause or a restore, or make a function try a failed record again
     Resume(JobArgs),
     Skip(change::SkipRecordArgs),
+    /// Print the recent output of a function's program on each broker
+    Logs(JobArgs),
     Delete(change::DeleteJobArgs),
 }
 
@@ -45,35 +47,51 @@ impl JobCommand {
             JobCommand::Pause(job) => change::pause(job).await,
             JobCommand::Resume(job) => change::resume(job).await,
             JobCommand::Skip(command) => command.run().await,
+            JobCommand::Logs(job) => logs::print(job).await,
             JobCommand::Delete(command) => command.run().await,
         }
     }
 }
 
 impl JobArgs {
-    /// The ID of the job's group is accepted as its name too.
     pub(super) async fn find(&self) -> Result<(Client, JobDescription), CommandError> {
+        let (client, job) = self.open().await?;
+        let described = client.admin().describe_job(job).await?;
+        Ok((client, described))
+    }
+
+    /// Fails if the job is of another kind.
+    pub(in crate::commands) async fn open_as(
+        &self,
+        kind: JobKind,
+    ) -> Result<(Client, Job), CommandError> {
+        let (client, job) = self.open().await?;
+        if job.kind == kind {
+            return Ok((client, job));
+        }
+        let what = |kind| match kind {
+            JobKind::Forward => "a job that forwards delayed records",
+            JobKind::Function => "a function",
+            JobKind::Push => "a push subscription",
+        };
+        Err(CommandError::Failed(format!(
+            "{} is {}, not {}",
+            job.name,
+            what(job.kind),
+            what(kind)
+        )))
+    }
+
+    /// The ID of the job's group is accepted as its name too.
+    async fn open(&self) -> Result<(Client, Job), CommandError> {
         let client = self.connect.client_without_settings().await?;
         let name = self.name.strip_prefix(ID_PREFIX).unwrap_or(&self.name);
-        let topic = name.strip_prefix(FORWARD_PREFIX);
-        let source = match client.admin().waiting_topic(topic.unwrap_or(name)).await {
-            Err(error)
-                if matches!(
-                    error.code(),
-                    Some(ErrorCode::UnknownTopicOrPartition | ErrorCode::InvalidTopicException)
-                ) =>
-            {
-                None
-            }
-            found => found?,
-        };
-        let advice = match source {
-            Some(source) if topic.is_some() => {
-                let job = client.admin().describe_job(source).await?;
-                return Ok((client, job));
-            }
-            Some(source) => format!("did you mean {}?", source.job_name()),
-            None => "run `ottla job list` to see all jobs".to_owned(),
+        if let Some(job) = client.admin().job(name).await? {
+            return Ok((client, job));
+        }
+        let advice = match client.admin().job(&format!("{FORWARD_PREFIX}{name}")).await {
+            Ok(Some(similar)) => format!("did you mean {}?", similar.name),
+            _ => "run `ottla job list` to see all jobs".to_owned(),
         };
         Err(CommandError::Failed(format!(
             "job {} does not exist: {advice}",

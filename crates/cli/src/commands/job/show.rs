@@ -2,7 +2,7 @@
 
 use clap::Args;
 use futures::StreamExt;
-use ottla_client::admin::JobDescription;
+use ottla_client::admin::{JobDescription, JobKind};
 use ottla_client::{Client, ClientError};
 use ottla_platform::clock;
 use ottla_protocol::jobs::JobState;
@@ -54,11 +54,8 @@ impl ListJobsArgs {
             if self.json {
                 return Ok(output.json(&to_json(&job))?);
             }
-            let (name, state, target) = (
-                job.source.job_name(),
-                job.state().name(),
-                job.source.target(),
-            );
+            let (name, state, target) =
+                (job.job.name.clone(), job.state().name(), job.job.target());
             reasons.extend(
                 job.reason()
                     .map(|it| format!("{name} is waiting: {}", escaped(it))),
@@ -87,14 +84,15 @@ impl DescribeJobArgs {
             return Ok(output.finish()?);
         }
         let facts = [
-            ("job", job.source.job_name()),
+            ("job", job.job.name.clone()),
+            ("kind", job.job.kind.name().to_owned()),
             ("state", job.state().name().to_owned()),
-            ("source", job.source.name.to_string()),
-            ("group", job.source.group()),
+            ("source", job.job.topic.to_string()),
+            ("group", job.job.group()),
             ("principal", or_dash(job.principal())),
         ];
         let configs = job
-            .source
+            .job
             .configs
             .iter()
             .map(|(name, value)| ("config", format!("{name}={value}")));
@@ -131,29 +129,30 @@ impl DescribeJobArgs {
 
 /// Says which jobs lose records or stop if these topics are deleted. Errors are left to the deletion that follows.
 pub(crate) async fn warn_of_pending_records(client: &Client, topics: &[&str]) {
-    for source in client.admin().waiting_topics().await.unwrap_or_default() {
-        let (topic, target) = (source.name.clone(), escaped(source.target()));
+    for job in client.admin().jobs().await.unwrap_or_default() {
+        let (name, topic, target) = (job.name.clone(), job.topic.clone(), escaped(job.target()));
         if topics.contains(&&*topic) {
+            let is_forwarding = job.kind == JobKind::Forward;
             let count = client
                 .admin()
-                .describe_job(source)
+                .describe_job(job)
                 .await
                 .ok()
                 .and_then(|it| it.pending_records());
-            if count != Some(0) {
+            if !is_forwarding {
+                eprintln!(
+                    "job {name} reads {topic} and has {}; it will wait until that topic exists again",
+                    pending(count)
+                );
+            } else if count != Some(0) {
                 eprintln!(
                     "{topic} has {} that will not be forwarded to {target}",
                     pending(count)
                 );
             }
-        } else if let Some(needed) = [source.target()]
-            .into_iter()
-            .chain(source.dead_letter_topic())
-            .find(|it| topics.contains(it))
-        {
+        } else if let Some(needed) = job.written_topics().find(|it| topics.contains(it)) {
             eprintln!(
-                "job {} writes to {}, and will wait until that topic exists again",
-                source.job_name(),
+                "job {name} writes to {}, and will wait until that topic exists again",
                 escaped(needed)
             );
         }
@@ -164,7 +163,7 @@ pub(crate) async fn warn_of_pending_records(client: &Client, topics: &[&str]) {
 pub(crate) async fn stopped_jobs(client: &Client) -> Result<Option<CheckFinding>, ClientError> {
     let jobs = describe_all(client).await?.into_iter().flatten();
     let stopped = jobs.filter(|it| matches!(it.state(), JobState::Waiting | JobState::Paused));
-    let names = Vec::from_iter(stopped.map(|it| it.source.job_name()));
+    let names = Vec::from_iter(stopped.map(|it| it.job.name.clone()));
     let reason = format!(
         "these jobs are not delivering their records: {}",
         some_of(&names)
@@ -178,8 +177,7 @@ async fn describe_all(
     client: &Client,
 ) -> Result<Vec<Result<JobDescription, ClientError>>, ClientError> {
     let admin = client.admin();
-    let jobs =
-        futures::stream::iter(admin.waiting_topics().await?).map(|it| admin.describe_job(it));
+    let jobs = futures::stream::iter(admin.jobs().await?).map(|it| admin.describe_job(it));
     Ok(jobs.buffered(JOBS_IN_FLIGHT_MAX).collect().await)
 }
 
@@ -206,8 +204,8 @@ fn to_json(job: &JobDescription) -> Value {
         })
     });
     json!({
-        "name": job.source.job_name(), "state": job.state(), "source": &*job.source.name, "target": job.source.target(),
-        "group": job.source.group(), "principal": job.principal(), "configs": job.source.configs,
+        "name": job.job.name.clone(), "kind": job.job.kind.name(), "state": job.state(), "source": &*job.job.group(), "target": job.job.target(),
+        "group": job.job.group(), "principal": job.principal(), "configs": job.job.configs,
         "pending_records": job.pending_records(), "next_due_ms": job.next_due_ms(), "partitions": Vec::from_iter(partitions),
     })
 }

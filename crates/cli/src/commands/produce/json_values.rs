@@ -20,7 +20,7 @@ struct JsonSplitter {
     is_escaped: bool,
 }
 
-pub(super) fn read(source: impl Read + Send + 'static) -> InputBatches {
+pub(in crate::commands) fn read(source: impl Read + Send + 'static) -> InputBatches {
     let (mut source, mut buffer) = (Utf8Reader::new(source), vec![0; READ_BYTES]);
     let (mut splitter, mut has_ended) = (JsonSplitter::default(), false);
     read_with(move || {

@@ -16,21 +16,21 @@ pub(super) const READ_BYTES: usize = 256 * 1024;
 /// Batches of lines read ahead.
 const BATCHES_MAX: usize = 4;
 
-pub(super) type InputBatches = mpsc::Receiver<io::Result<LineBatch>>;
+pub(in crate::commands) type InputBatches = mpsc::Receiver<io::Result<LineBatch>>;
 
 /// Several lines in one buffer.
 #[derive(Debug, Default, Eq, PartialEq)]
-pub(super) struct LineBatch {
+pub(in crate::commands) struct LineBatch {
     bytes: Vec<u8>,
     /// Where each line ends in `bytes`; the next begins there.
     ends: Vec<usize>,
     /// If these are JSON values, the line of the input on which each begins.
-    pub(super) numbers: Vec<u64>,
+    pub(in crate::commands) numbers: Vec<u64>,
 }
 
 impl LineBatch {
     /// The lines, without line endings.
-    pub(super) fn lines(&self) -> impl Iterator<Item = &[u8]> {
+    pub(in crate::commands) fn lines(&self) -> impl Iterator<Item = &[u8]> {
         let starts = std::iter::once(0).chain(self.ends.iter().copied());
         starts
             .zip(&self.ends)

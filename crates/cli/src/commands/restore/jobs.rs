@@ -1,32 +1,49 @@
 //! Restores jobs. They come back paused, because the old cluster may have delivered more records after the backup.
 
+use ottla_client::admin::{Job, JobKind};
 use ottla_client::{Client, ClientError};
 use ottla_jobs::position::Position;
 use ottla_jobs::saved::SavedPosition;
-use ottla_metadata::config::forwarding_targets;
-use ottla_protocol::jobs::{EXPECTED_OFFSETS, forwarded_topic, is_job_config};
+use ottla_protocol::job_definition::job_source;
+use ottla_protocol::jobs::{EXPECTED_OFFSETS, ID_PREFIX, PAUSED, SKIP, is_job_config};
 use ottla_protocol::{Offset, ProducerEpoch};
 
-use crate::commands::backup::manifest::{
-    BackedUpGroup, BackedUpOffset, BackedUpTopic, BackupManifest,
-};
+use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset, BackupManifest};
+use crate::escape::escaped;
 
 /// Whether a topic config would change or reject the records that are restored.
 pub(super) fn acts_on_records(name: &str) -> bool {
     is_job_config(name) || name == EXPECTED_OFFSETS
 }
 
-/// The topics that have a job.
-pub(super) fn sources(manifest: &BackupManifest) -> impl Iterator<Item = &BackedUpTopic> {
+/// Keeps the configs of a job's group only if they define a job whose topic is restored, and makes that job paused.
+pub(super) fn select(manifest: &mut BackupManifest) {
+    let groups = Vec::from_iter(manifest.jobs().iter().map(Job::group));
     manifest
-        .topics
-        .iter()
-        .filter(|it| forwarding_targets(&it.configs).next().is_some())
+        .groups
+        .retain(|it| !it.id.starts_with(ID_PREFIX) || groups.contains(&it.id));
+    manifest.group_configs.retain(|id, configs| {
+        if !id.starts_with(ID_PREFIX) {
+            return true;
+        }
+        // The offsets that it was to skip may change.
+        configs.remove(SKIP);
+        configs.insert(PAUSED.to_owned(), "true".to_owned());
+        let source = job_source(configs);
+        if let Some(topic) = source.filter(|_| !groups.contains(id)) {
+            eprintln!(
+                "ottla: job {} is not restored, because its topic {} is not in the backup",
+                escaped(&id[ID_PREFIX.len()..]),
+                escaped(topic)
+            );
+        }
+        source.is_some() && groups.contains(id)
+    });
 }
 
 /// The position in an offset of this group, if it is that of a job.
 pub(super) fn position_in(group: &str, committed: &BackedUpOffset) -> Option<Position> {
-    forwarded_topic(group)?;
+    group.strip_prefix(ID_PREFIX)?;
     SavedPosition::decode(Offset(committed.offset), &committed.metadata).map(|it| it.position)
 }
 
@@ -46,10 +63,12 @@ pub(super) async fn with_topic_id(
     group: &BackedUpGroup,
 ) -> Result<BackedUpGroup, ClientError> {
     let mut group = group.clone();
-    if let Some(topic) = forwarded_topic(&group.id)
-        .filter(|it| group.offsets.iter().any(|offset| offset.topic == *it))
+    if let Some(first) = group
+        .offsets
+        .iter()
+        .find(|it| position_in(&group.id, it).is_some())
     {
-        let id = client.admin().describe_topic(topic).await?.id;
+        let id = client.admin().describe_topic(&first.topic).await?.id;
         for committed in &mut group.offsets {
             if let Some(position) = position_in(&group.id, committed) {
                 committed.metadata = metadata_of(position, id.to_string());
@@ -62,17 +81,24 @@ pub(super) async fn with_topic_id(
 /// Returns why the cluster would reject the jobs.
 pub(super) async fn check(client: &Client, manifest: &BackupManifest) -> Vec<String> {
     let mut rejections = Vec::new();
-    for source in sources(manifest) {
-        let pausing = client
-            .admin()
-            .set_job_paused(&source.name, true, true)
-            .await;
-        rejections.extend(pausing.err().map(|it| it.to_string()));
-        for target in forwarding_targets(&source.configs)
+    for job in manifest.jobs() {
+        rejections.extend(
+            client
+                .admin()
+                .set_job_paused(&job.group(), true, true)
+                .await
+                .err()
+                .map(|it| it.to_string()),
+        );
+        for target in job
+            .written_topics()
             .filter(|name| manifest.topics.iter().all(|it| it.name != *name))
         {
             if let Err(error) = client.admin().describe_topic(target).await {
-                rejections.push(format!("topic {} forwards its records to {target}, so create or restore that topic too: {error}", source.name));
+                rejections.push(match job.kind {
+                    JobKind::Forward => format!("topic {} forwards its records to {target}, so create or restore that topic too: {error}", job.topic),
+                    JobKind::Function | JobKind::Push => format!("job {} writes to {target}, so create that topic first: {error}", job.name),
+                });
             }
         }
     }
@@ -83,10 +109,10 @@ pub(super) async fn pause_all(
     client: &Client,
     manifest: &BackupManifest,
 ) -> Result<(), ClientError> {
-    for source in sources(manifest) {
+    for job in manifest.jobs() {
         client
             .admin()
-            .set_job_paused(&source.name, true, false)
+            .set_job_paused(&job.group(), true, false)
             .await?;
     }
     Ok(())

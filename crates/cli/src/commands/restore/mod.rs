@@ -10,7 +10,7 @@
 //! - `topics`: creating topics;
 //! - `batches`: writing their records with the offsets that they had;
 //! - `records`: producing their records with new offsets;
-//! - `jobs`: the jobs of waiting topics, and their positions;
+//! - `jobs`: the jobs, and their positions;
 //! - `rest`: groups' offsets, configs, users, quotas and ACLs;
 //! - `report`: the warnings and the result.
 

@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::Client;
+use ottla_client::admin::Job;
 use ottla_metadata::acl::Operation;
-use ottla_metadata::config::forwarding_targets;
 use ottla_protocol::ErrorCode;
 use ottla_security::secret::Secret;
 
@@ -49,7 +49,7 @@ impl RestorePlan {
         rejections.extend(jobs::check(client, manifest).await);
         let acls = client.admin().describe_acls().await.err();
         if acls.as_ref().and_then(|it| it.code()) != Some(ErrorCode::SecurityDisabled) {
-            let missing = denied(client, self.permissions()).await;
+            let missing = denied(client, self.permissions(&manifest.jobs())).await;
             if !missing.is_empty() {
                 rejections.push(format!("permission denied: you need {}", some_of(&missing)));
             }
@@ -61,7 +61,7 @@ impl RestorePlan {
     }
 
     /// The permissions for the requests that the cluster cannot validate in advance.
-    fn permissions(&self) -> Vec<(Operation, NeededResource<'_>)> {
+    fn permissions<'a>(&'a self, jobs: &'a [Job]) -> Vec<(Operation, NeededResource<'a>)> {
         let mut needed = Vec::new();
         if !self.manifest.acls.is_empty() || !self.passwords.is_empty() {
             needed.push((Operation::Alter, NeededResource::Cluster));
@@ -71,10 +71,10 @@ impl RestorePlan {
             needed.extend([(Operation::Write, topic), (Operation::AlterConfigs, topic)]);
         }
         let mut consumed = BTreeSet::new();
-        for source in jobs::sources(&self.manifest) {
-            consumed.insert(source.name.as_str());
+        for job in jobs {
+            consumed.insert(&*job.topic);
             needed.extend(
-                forwarding_targets(&source.configs)
+                job.written_topics()
                     .map(|it| (Operation::Write, NeededResource::Topic(it))),
             );
         }

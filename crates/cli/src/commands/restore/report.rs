@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use ottla_protocol::jobs::FORWARD_PREFIX;
+use ottla_client::admin::JobKind;
 use serde_json::json;
 
-use super::jobs;
 use super::plan::RestorePlan;
 use super::settings::TopicSettings;
 use crate::commands::backup::manifest::OMITTED_RECORDS;
@@ -44,6 +43,17 @@ pub(super) fn warnings(plan: &RestorePlan) {
         (
             "these jobs are restored paused, with your permissions; start each with `ottla job resume`",
             &paused_jobs(plan),
+        ),
+        (
+            "the secrets and secret headers of these push subscriptions are not in the backup; set them with \
+             `ottla push rotate-secret` and `ottla push update`",
+            &Vec::from_iter(
+                manifest
+                    .jobs()
+                    .into_iter()
+                    .filter(|it| it.kind == JobKind::Push)
+                    .map(|it| it.name),
+            ),
         ),
         (OMITTED_RECORDS, &manifest.omitted_partitions()),
         (
@@ -135,9 +145,7 @@ pub(super) fn result(
 }
 
 fn paused_jobs(plan: &RestorePlan) -> Vec<String> {
-    jobs::sources(&plan.manifest)
-        .map(|it| format!("{FORWARD_PREFIX}{}", it.name))
-        .collect()
+    plan.manifest.jobs().into_iter().map(|it| it.name).collect()
 }
 
 fn renumbered(plan: &RestorePlan) -> Vec<String> {

@@ -46,6 +46,8 @@ pub(super) async fn configs_and_quotas(
     let groups = manifest
         .group_configs
         .iter()
+        // The cluster cannot check a job before its topics exist.
+        .filter(|it| !validate_only || ottla_protocol::job_definition::job_source(it.1).is_none())
         .map(|(id, it)| (ConfigResource::Group(id.clone()), it));
     let subscriptions = manifest
         .client_metrics

@@ -7,7 +7,7 @@ use clap::Args;
 use ottla_client::Client;
 use ottla_metadata::topic_name::{TopicName, is_internal};
 use ottla_platform::clock::{Clock, SystemClock};
-use ottla_protocol::jobs::{forwarded_topic, is_job_config};
+use ottla_protocol::jobs::is_job_config;
 use ottla_security::secret::Secret;
 
 use super::plan::RestorePlan;
@@ -297,13 +297,10 @@ impl RestoreArgs {
                 );
             }
         }
-        // Jobs are paused anyway, and the offsets that they were to skip may change.
-        manifest
-            .group_configs
-            .retain(|id, _| forwarded_topic(id).is_none());
         for part in BackupPart::skipped(&self.skip, &self.topic) {
             manifest.remove(part);
         }
+        super::jobs::select(manifest);
         for topic in &mut manifest.topics {
             topic.replication_factor = self.replication_factor.unwrap_or(topic.replication_factor);
         }

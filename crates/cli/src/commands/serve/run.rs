@@ -9,7 +9,7 @@ use ottla_broker::node::{Node, NodeOptions};
 use ottla_broker_state::loggers::Loggers;
 use ottla_config::{BuiltConfig, template};
 use ottla_http::HttpService;
-use ottla_job_runner::JobService;
+use ottla_job_runner::{JobService, SystemHost};
 use ottla_links::LinkService;
 use ottla_platform::disk;
 use tokio::runtime::Builder;
@@ -154,7 +154,9 @@ async fn serve(built: BuiltConfig, loggers: Loggers, serving: ServeOptions) -> R
     // A controller has no listeners, whose security the console, the registry and the gateway would follow.
     if is_broker {
         options.services.push(Box::new(HttpService));
-        options.services.push(Box::new(JobService));
+        options
+            .services
+            .push(Box::new(JobService(Arc::new(SystemHost))));
         options.services.push(Box::new(LinkService {
             parse_schemas: crate::commands::schema::imports_in_parts,
         }));

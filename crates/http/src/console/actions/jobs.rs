@@ -26,13 +26,13 @@ impl<const PAUSES: bool> ConsoleAction for PauseJobAction<PAUSES> {
         visit
             .client()
             .admin()
-            .set_job_paused(&source.name, PAUSES, true)
+            .set_job_paused(&source.group(), PAUSES, true)
             .await?;
         Ok(html! {
             @if PAUSES {
-                p { "The job " (named(&self.0)) " will stop forwarding records. They keep waiting until you resume it." }
+                p { "The job " (named(&self.0)) " will stop delivering records. They keep waiting until you resume it." }
             } @else {
-                p { "The job " (named(&self.0)) " will forward all records that are due to " (named(source.target())) "." }
+                p { "The job " (named(&self.0)) " will deliver all records that are due to " (named(source.target())) "." }
             }
         })
     }
@@ -53,7 +53,7 @@ impl<const PAUSES: bool> ConsoleAction for PauseJobAction<PAUSES> {
         visit
             .client()
             .admin()
-            .set_job_paused(&visible_job(visit, &self.0)?.name, PAUSES, false)
+            .set_job_paused(&visible_job(visit, &self.0)?.group(), PAUSES, false)
             .await?;
         Ok(paths::job(&self.0))
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_client::admin::JobKind;
 use ottla_dead_letters::LetterState::{
     self, Discarded, Open, Pending, Redriven, Repeated, Uncertain,
 };
@@ -20,7 +21,7 @@ use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection};
 use crate::console::listing::{ListColumn, Listing};
 use crate::console::messages::record::{SHOWN_BYTES_MAX, ShownRecord};
-use crate::console::pages::jobs::visible_sources;
+use crate::console::pages::jobs::visible_jobs;
 use crate::console::paths;
 use crate::console::shell_command::ShellCommand;
 use crate::console::stream::{PageStream, WORK_TIME_MAX, streamed};
@@ -53,7 +54,8 @@ pub(in crate::console) async fn of_all_groups(visit: &PageRequest) -> PageResult
     let rows = rows.filter(|(group, topic)| {
         !topic.is_empty() && visit.may(Operation::DescribeConfigs, AclResource::Group(group))
     });
-    let jobs = visible_sources(visit).filter(|it| !it.configs.contains_key(RETRY_GROUP));
+    let jobs = visible_jobs(visit)
+        .filter(|it| it.kind == JobKind::Forward && !it.configs.contains_key(RETRY_GROUP));
     let jobs = Vec::from_iter(
         jobs.filter_map(|it| Some((it.group(), it.dead_letter_topic()?.to_owned()))),
     );

@@ -1,12 +1,18 @@
 //! The jobs, and the partitions of one.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use futures::StreamExt;
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_client::admin::{JobDescription, JobPartition, WaitingTopic};
+use ottla_client::admin::{Job, JobDescription, JobKind, JobPartition};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
-use ottla_metadata::image::TopicImage;
-use ottla_protocol::jobs::{FORWARD_PREFIX, FORWARD_TO, JobState, RETRY_GROUP, is_job_config};
+use ottla_client::text::escape::escaped_lines;
+use ottla_protocol::NodeId;
+use ottla_protocol::job_definition::{FUNCTION_JQ, FUNCTION_WASM};
+use ottla_protocol::jobs::{FORWARD_TO, JobState, RETRY_GROUP};
+use tokio::time::timeout;
 
 use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection};
@@ -17,55 +23,42 @@ use crate::console::text::{DASH, number_or_dash, shown, shown_message};
 use crate::console::visit::PageRequest;
 use crate::console::widgets::{Tone, badge, command, fact, link, time};
 
-/// The jobs whose topic and group configs the visitor may describe.
-pub(in crate::console) fn visible_sources(
-    visit: &PageRequest,
-) -> impl Iterator<Item = WaitingTopic> {
-    visit
+const LOG_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The jobs whose topic and configs the visitor may describe.
+pub(in crate::console) fn visible_jobs(visit: &PageRequest) -> impl Iterator<Item = Job> {
+    let forwarding = visit
         .image
         .job_topics()
-        .filter_map(|it| visible_source(visit, it))
+        .filter_map(|it| Job::of_topic(&it.name, &it.configs));
+    let defined = visit
+        .image
+        .defined_jobs()
+        .filter_map(|(group, configs)| Job::of_group(group, configs));
+    forwarding.chain(defined).filter(|job| {
+        let topic = AclResource::Topic(&job.topic);
+        visit.may(Operation::Describe, topic)
+            && visit.may(Operation::DescribeConfigs, AclResource::Group(&job.group()))
+            && (job.kind != JobKind::Forward || visit.may(Operation::DescribeConfigs, topic))
+    })
 }
 
-pub(super) fn visible_source(visit: &PageRequest, topic: &TopicImage) -> Option<WaitingTopic> {
-    let configs = topic
-        .configs
-        .iter()
-        .filter(|it| is_job_config(it.0) && it.0 != ottla_metadata::config::JOB_PRINCIPAL);
-    let configs = configs.map(|(name, value)| (name.clone(), value.trim().to_owned()));
-    let source = WaitingTopic {
-        name: topic.name.clone(),
-        configs: configs.collect(),
-    };
-    let group = source.group();
-    let is_visible = visit.may(Operation::Describe, AclResource::Topic(&topic.name))
-        && [AclResource::Topic(&topic.name), AclResource::Group(&group)]
-            .into_iter()
-            .all(|it| visit.may(Operation::DescribeConfigs, it));
-    (is_visible && !source.target().is_empty()).then_some(source)
-}
-
-pub(in crate::console) fn visible_job(
-    visit: &PageRequest,
-    name: &str,
-) -> Result<WaitingTopic, PageError> {
-    let topic = name
-        .strip_prefix(FORWARD_PREFIX)
-        .and_then(|it| visit.image.topic(it));
-    topic
-        .and_then(|it| visible_source(visit, it))
+pub(in crate::console) fn visible_job(visit: &PageRequest, name: &str) -> Result<Job, PageError> {
+    visible_jobs(visit)
+        .find(|it| it.name == name)
         .ok_or_else(|| PageError::not_found("job", name))
 }
 
 pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
     let admin = visit.client().admin();
-    let described = Vec::from_iter(visible_sources(visit).map(|it| admin.describe_job(it)));
+    let described = Vec::from_iter(visible_jobs(visit).map(|it| admin.describe_job(it)));
     let described: Vec<_> = futures::stream::iter(described)
         .buffered(GROUPS_IN_FLIGHT_MAX)
         .collect()
         .await;
     let columns: Vec<ListColumn<JobDescription>> = vec![
-        ListColumn::text("Job").sorted(|a, b| a.source.name.cmp(&b.source.name)),
+        ListColumn::text("Job").sorted(|a, b| a.job.name.cmp(&b.job.name)),
+        ListColumn::text("Kind").sorted(|a, b| a.job.kind.name().cmp(b.job.kind.name())),
         ListColumn::text("State").sorted(|a, b| b.state().cmp(&a.state())),
         ListColumn::number("Pending").sorted(|a, b| a.pending_records().cmp(&b.pending_records())),
         ListColumn::text("Next due"),
@@ -73,21 +66,26 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
     ];
     let jobs = described.into_iter().collect::<Result<Vec<_>, _>>()?;
     let listing = Listing::new(visit, columns, jobs, |it, fits| {
-        fits(&it.source.job_name()) || fits(it.source.target())
+        fits(&it.job.name) || fits(&it.job.topic) || fits(it.job.target())
     });
     let example = ShellCommand::new("ottla topic create")
         .name("TOPIC.later")
         .option("--config", format!("{FORWARD_TO}=TOPIC"));
     let body = html! {
         (listing.render("job", html! {}, |job| html! {
-            td { (link(&paths::job(&job.source.job_name()), &job.source.job_name())) }
+            td { (link(&paths::job(&job.job.name), &job.job.name)) }
+            td { (job.job.kind.name()) }
             td { (state_badge(job.state())) }
             td.number { (number_or_dash(job.pending_records())) }
             td.whole { (time(job.next_due_ms().unwrap_or(-1))) }
-            td { (link(&paths::topic(job.source.target()), job.source.target())) }
+            td { (targets(&job.job)) }
         }))
-        p.footnote { "A job delivers delayed records or retries. To delay records, create a topic that forwards them:" }
+        p.footnote { "The brokers run jobs. To delay records, create a topic that forwards them:" }
         (command(&example))
+        p.footnote { "To filter or change records, create a function:" }
+        (command(&ShellCommand::new("ottla function create").name("NAME").option("--topic", "TOPIC").option("--to", "TARGET").option("--jq", "PROGRAM")))
+        p.footnote { "To send records to a webhook, create a push subscription:" }
+        (command(&ShellCommand::new("ottla push create").name("NAME").option("--topic", "TOPIC").option("--url", "URL")))
     };
     Ok(ConsolePage {
         is_live: true,
@@ -103,7 +101,8 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         .admin()
         .describe_job(visible_job(visit, name)?)
         .await?;
-    let (source, group) = (&job.source, job.source.group());
+    let (source, group) = (&job.job, job.job.group());
+    let logs = worker_logs(visit, &job).await;
     let columns: Vec<ListColumn<(usize, &JobPartition)>> = vec![
         ListColumn::number("Partition").sorted(|a, b| a.0.cmp(&b.0)),
         ListColumn::text("State").sorted(|a, b| b.1.status.state.cmp(&a.1.status.state)),
@@ -122,8 +121,8 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
     let body = html! {
         @if let Some(reason) = job.reason() { p.notice.warning { "The job is waiting: " @for (index, part) in shown_message(reason).split('`').enumerate() { @if index % 2 == 1 { code { (part) } } @else { (part) } } } }
         dl.facts {
-            (fact("Source", link(&paths::topic(&source.name), &source.name)))
-            (fact("Target", link(&paths::topic(source.target()), source.target())))
+            (fact("Source", link(&paths::topic(&source.topic), &source.topic)))
+            (fact("Target", targets(source)))
             @if let Some(topic) = source.dead_letter_topic() {
                 (fact("Dead letters", link(&paths::dead_letters(source.configs.get(RETRY_GROUP).unwrap_or(&group)), topic)))
             }
@@ -136,9 +135,12 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
             td.whole { (time(status.next_due_ms.unwrap_or(-1))) }
             td.number { (number_or_dash(leader.map(|it| it.0))) }
             td.number {
-                @if let Some(offset) = status.rejected_offset { a href=(paths::record(&source.name, *number as i32, offset)) { (offset.0) } } @else { (DASH) }
+                @if let Some(offset) = status.rejected_offset { a href=(paths::record(&source.topic, *number as i32, offset)) { (offset.0) } } @else { (DASH) }
             }
         }))
+        @if let Some(program) = source.configs.get(FUNCTION_JQ) { h2 { "Program" } pre { (escaped_lines(program)) } }
+        @if let Some(hash) = source.configs.get(FUNCTION_WASM) { h2 { "WebAssembly module" } pre { (shown(hash)) } }
+        @for (broker, log) in &logs { h2 { "Output on broker " (broker.0) } pre { (escaped_lines(log)) } }
         @if let Some(principal) = job.principal() { p.footnote { "The job has the permissions of " (shown(principal)) "." } }
     };
     let is_paused = ottla_broker_state::jobs::is_paused(&visit.image, &group);
@@ -157,6 +159,37 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         ..ConsolePage::new(ConsoleSection::Jobs, name, body)
     };
     Ok(page.respond(visit))
+}
+
+/// The recent output of a function on the leaders that respond, if the visitor may read its source.
+async fn worker_logs(visit: &PageRequest, job: &JobDescription) -> Vec<(NodeId, String)> {
+    if job.job.kind != JobKind::Function
+        || !visit.may(Operation::Read, AclResource::Topic(&job.job.topic))
+    {
+        return Vec::new();
+    }
+    let (admin, leaders) = (
+        visit.client().admin(),
+        BTreeSet::from_iter(job.partitions.iter().filter_map(|it| it.leader)),
+    );
+    let asked = Vec::from_iter(
+        leaders
+            .iter()
+            .map(|it| timeout(LOG_WAIT_MAX, admin.worker_log(&job.job, *it))),
+    );
+    let logs = leaders.iter().zip(futures::future::join_all(asked).await);
+    Vec::from_iter(
+        logs.filter_map(|(broker, log)| {
+            Some((*broker, log.ok()?.ok().filter(|it| !it.is_empty())?))
+        }),
+    )
+}
+
+fn targets(job: &Job) -> Markup {
+    html! {
+        @if job.kind == JobKind::Push { (shown(job.target())) }
+        @for (index, topic) in job.target_topics().enumerate() { @if index > 0 { ", " } (link(&paths::topic(topic), topic)) }
+    }
 }
 
 fn state_badge(state: JobState) -> Markup {

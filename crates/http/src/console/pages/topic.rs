@@ -56,7 +56,11 @@ pub(in crate::console) fn topic_page(
         is_detail: true,
         badges: PartitionHealth::of_topic(visit, topic).badge(),
         buttons: html! {
-            @if let Some(source) = super::jobs::visible_source(visit, topic) { a.button href=(paths::job(&source.job_name())) { "Show the job" } }
+            @match &Vec::from_iter(super::jobs::visible_jobs(visit).filter(|it| it.topic == topic.name))[..] {
+                [] => {}
+                [job] => a.button href=(paths::job(&job.name)) { "Show the job" },
+                _ => a.button href=(paths::jobs_matching(&topic.name)) { "Show the jobs" },
+            }
             @if may(Operation::Write) && !is_internal(&topic.name) { a.button href={ (paths::topic(&topic.name)) "/produce" } { "Produce" } }
             @if may(Operation::Alter) { a.button href=(action("add-partitions")) { "Add partitions" } }
             @if may(Operation::Delete) && !is_internal(&topic.name) { a.button.danger href=(action("delete-topic")) { "Delete topic" } }

@@ -11,8 +11,8 @@ pub(super) const JOBS: &[MetricDefinition] = &[
     .by(&["job_name", "state"]),
     gauge(
         "ottla_job_pending_records",
-        "Records that a job has yet to forward in the partitions that this broker leads. Canceled records count until they \
-         are due.",
+        "Records that a job has yet to process in the partitions that this broker leads. Canceled records count until they \
+         are due. For a push subscription, see ottla_group_lag_records instead.",
     )
     .by(&["job_name"]),
     gauge("ottla_job_late_seconds", "How long the oldest due record of a job has been waiting on this broker.").by(&["job_name"]),
@@ -27,6 +27,28 @@ pub(super) const JOBS: &[MetricDefinition] = &[
         "ottla_job_timers",
         "Pending records that jobs keep in memory until they are in an index file (limit 65,536 for each partition).",
     ),
+    counter(
+        "ottla_function_records_total",
+        "Records in the sources of functions, by outcome: processed, dead_letter, skipped, or expired (offsets that were \
+         deleted before the function had read them).",
+    )
+    .by(&["outcome"]),
+    counter("ottla_function_results_total", "Results that functions have written."),
+    gauge("ottla_function_workers", "Worker processes of functions (limit ottla.functions.workers.max)."),
+    gauge("ottla_function_worker_queue", "Functions that are waiting for a worker process."),
+    counter(
+        "ottla_function_worker_failures_total",
+        "Worker processes that have ended unexpectedly, by cause: cpu_time, crash (including the memory limit) or killed.",
+    )
+    .by(&["cause"]),
+    counter(
+        "ottla_push_requests_total",
+        "Requests of push subscriptions, by outcome: accepted, rejected (a dead letter), failed (a delivery attempt is \
+         used up) or unavailable.",
+    )
+    .by(&["outcome"]),
+    gauge("ottla_push_held_records", "Records that are being pushed or are about to be (limit 1,024 for each subscription)."),
+    gauge("ottla_push_failure_reasons", "Reasons of failed requests that are kept for possible dead letters (limit 10,000)."),
     gauge(
         "ottla_key_index_keys",
         "Keys that leaders keep in memory until they are in an index file (limit 1,048,576 for each partition).",

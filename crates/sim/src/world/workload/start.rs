@@ -35,6 +35,13 @@ pub(in crate::world) fn start_clients(
         sim.client(name("jobs".to_owned()), jobs::run_jobs(shared.clone()));
         return names;
     }
+    if swarm.has_functions {
+        sim.client(
+            name("functions".to_owned()),
+            jobs::run_functions(shared.clone()),
+        );
+        return names;
+    }
     if swarm.queue.is_some() {
         sim.client(name("queue".to_owned()), queue::run_queue(shared.clone()));
         return names;

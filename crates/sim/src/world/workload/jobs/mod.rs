@@ -4,14 +4,17 @@
 //! - `link`: how they write and read;
 //! - `scheduler`: schedules, replaces and cancels records, and receives them;
 //! - `failing`: a consumer that fails at every attempt;
-//! - `counters`: writers that compete for a few keys.
+//! - `counters`: writers that compete for a few keys;
+//! - `functions`: a run of its own, with a function and a push subscription.
 
 mod counters;
 mod failing;
+mod functions;
 mod link;
 mod run;
 mod scheduler;
 
+pub(super) use functions::run_functions;
 pub(super) use run::run_jobs;
 
 pub(in crate::world) const WAITING_TOPICS: [&str; 2] = [scheduler::WAITING, failing::RETRY];

@@ -8,6 +8,7 @@ use ottla_client::{Client, IfMissing, IsolationLevel};
 use tokio::time::{sleep, timeout};
 
 use super::{counters, failing, scheduler};
+use crate::history::RunHistory;
 use crate::job_history::JobHistory;
 use crate::world::shared::{RunPhase, RunState};
 use crate::world::workload::connect::{RETRY_DELAY, connect};
@@ -33,7 +34,7 @@ const TOPICS: [(&str, i32, &str); 6] = [
 
 pub(in crate::world::workload) async fn run_jobs(shared: RunState) -> turmoil::Result {
     let client = connect(&shared).await;
-    create_topics(&client).await;
+    create_topics(&client, &TOPICS).await;
     shared.enter(RunPhase::Faulty);
     let shared = &shared;
     let reading = async {
@@ -41,7 +42,7 @@ pub(in crate::world::workload) async fn run_jobs(shared: RunState) -> turmoil::R
             scheduler::receive(shared, IsolationLevel::ReadCommitted),
             scheduler::receive(shared, IsolationLevel::ReadUncommitted),
             failing::receive(shared),
-            aim_faults(shared, &client),
+            aim_faults(shared, &client, &TOPICS),
         )
     };
     let writing = async {
@@ -51,30 +52,36 @@ pub(in crate::world::workload) async fn run_jobs(shared: RunState) -> turmoil::R
         tokio::join!(schedulers, counters, failing::fail(shared));
         counters::read_all(shared).await;
     };
-    let ending = async {
-        let healed = async {
-            while shared.phase() != RunPhase::Healed {
-                sleep(CHECK_INTERVAL).await;
-            }
-            must_succeed_after_heal(
-                shared,
-                "writing to the topics of jobs",
-                std::future::pending::<()>(),
-            )
-            .await
-        };
-        tokio::select! { biased; () = writing => {}, _ = healed => return }
-        let arrival = async {
-            while !shared.with_history(|it| has_all_arrived(&it.jobs)) {
-                sleep(CHECK_INTERVAL).await;
-            }
-        };
-        // The oracle reports what is missing.
-        let _ = timeout(AFTER_HEAL_MAX, arrival).await;
-        sleep(AFTERMATH).await;
-    };
-    tokio::select! { biased; _ = reading => {}, () = ending => {} }
+    tokio::select! { biased; _ = reading => {}, () = finish(shared, writing, |it| has_all_arrived(&it.jobs)) => {} }
     Ok(())
+}
+
+/// Waits for the writers, and then for their records to arrive.
+pub(super) async fn finish(
+    shared: &RunState,
+    writing: impl Future<Output = ()>,
+    has_all_arrived: fn(&RunHistory) -> bool,
+) {
+    let healed = async {
+        while shared.phase() != RunPhase::Healed {
+            sleep(CHECK_INTERVAL).await;
+        }
+        must_succeed_after_heal(
+            shared,
+            "writing to the topics of jobs",
+            std::future::pending::<()>(),
+        )
+        .await
+    };
+    tokio::select! { biased; () = writing => {}, _ = healed => return }
+    let arrival = async {
+        while !shared.with_history(|it| has_all_arrived(it)) {
+            sleep(CHECK_INTERVAL).await;
+        }
+    };
+    // The oracle reports what is missing.
+    let _ = timeout(AFTER_HEAL_MAX, arrival).await;
+    sleep(AFTERMATH).await;
 }
 
 fn has_all_arrived(jobs: &JobHistory) -> bool {
@@ -93,8 +100,8 @@ fn has_all_arrived(jobs: &JobHistory) -> bool {
             .all(|it| it.len() >= jobs.expected_retries.len())
 }
 
-async fn create_topics(client: &Client) {
-    for (name, partitions, configs) in TOPICS {
+pub(super) async fn create_topics(client: &Client, topics: &[(&str, i32, &str)]) {
+    for &(name, partitions, configs) in topics {
         let configs = configs
             .split_whitespace()
             .filter_map(|it| it.split_once('='));
@@ -122,9 +129,9 @@ async fn create_topics(client: &Client) {
 }
 
 /// Points the faults at the leader of one of the partitions.
-async fn aim_faults(shared: &RunState, client: &Client) {
+pub(super) async fn aim_faults(shared: &RunState, client: &Client, topics: &[(&str, i32, &str)]) {
     loop {
-        let (name, partitions, _) = TOPICS[random_below(TOPICS.len() as u64) as usize];
+        let (name, partitions, _) = topics[random_below(topics.len() as u64) as usize];
         if let Ok(topic) = client.admin().describe_topic(name).await {
             let partition = topic
                 .partitions

@@ -1,0 +1,14 @@
+//! `ottla function`.
+//!
+//! - `run`: the subcommands, and creating and updating a function;
+//! - `program`: the options that say what a function does;
+//! - `modules`: uploading, listing and deleting WebAssembly modules;
+//! - `trial`: `ottla function test`, which gets its records from `samples`.
+
+mod modules;
+mod program;
+mod run;
+mod samples;
+mod trial;
+
+pub(crate) use run::FunctionCommand;

@@ -1,0 +1,134 @@
+//! The options that say what a function does.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use clap::Args;
+use ottla_job_runner::function::modules::module_hash;
+use ottla_platform::files::read_limited;
+use ottla_protocol::job_definition::{
+    FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TOMBSTONES, FUNCTION_VALUE_FORMAT,
+    FUNCTION_WASM, MODULE_BYTES_MAX, PartFormat, is_module_hash,
+};
+
+use crate::commands::job::definition::{JobChanges, read_text};
+use crate::failure::CommandError;
+
+#[derive(Args, Debug)]
+pub(super) struct ProgramArgs {
+    /// A jq program; its input and its results are objects with key, value, headers and timestamp
+    #[arg(
+        long,
+        value_name = "PROGRAM",
+        group = "code",
+        allow_hyphen_values = true
+    )]
+    jq: Option<String>,
+
+    /// A file with a jq program
+    #[arg(long, value_name = "FILE", group = "code")]
+    jq_file: Option<PathBuf>,
+
+    /// A WebAssembly module that is built with Redpanda's transform SDK, or the hash of an uploaded one
+    #[arg(long, value_name = "FILE", group = "code", conflicts_with_all = ["key", "value"])]
+    wasm: Option<PathBuf>,
+
+    /// An environment variable of the program; repeat the option for each variable
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable)]
+    env: Vec<(String, String)>,
+
+    /// How a jq program sees keys: json, text, bytes (in base64) or schema [default: text]
+    #[arg(long, value_name = "FORMAT")]
+    key: Option<PartFormat>,
+
+    /// How a jq program sees values [default: schema if the topic has a subject, otherwise json]
+    #[arg(long, value_name = "FORMAT")]
+    value: Option<PartFormat>,
+
+    /// Whether a record with a null value goes to all targets unchanged, or to the program [default: forward]
+    #[arg(long, value_name = "ACTION", value_parser = ["forward", "run"])]
+    tombstones: Option<String>,
+}
+
+fn parse_variable(text: &str) -> Result<(String, String), String> {
+    let pair = text.split_once('=').filter(|it| !it.0.is_empty());
+    pair.map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .ok_or_else(|| "expected NAME=VALUE".to_owned())
+}
+
+pub(super) fn read_module(path: &Path) -> Result<Bytes, CommandError> {
+    let invalid =
+        |why: &dyn std::fmt::Display| CommandError::Usage(format!("{}: {why}", path.display()));
+    let code = read_limited(path, MODULE_BYTES_MAX as u64).map_err(|it| invalid(&it))?;
+    if !code.starts_with(b"\0asm") {
+        return Err(invalid(
+            &"the file is not a WebAssembly module: build it for the target wasm32-wasip1",
+        ));
+    }
+    Ok(code.into())
+}
+
+impl ProgramArgs {
+    /// Returns the configs of the options that are given, and the module if it is in a file.
+    pub(super) fn read(&self) -> Result<(JobChanges, Option<Bytes>), CommandError> {
+        let uploaded = self
+            .wasm
+            .as_deref()
+            .and_then(Path::to_str)
+            .filter(|it| is_module_hash(it));
+        let module = self
+            .wasm
+            .as_deref()
+            .filter(|_| uploaded.is_none())
+            .map(read_module)
+            .transpose()?;
+        let env = BTreeMap::from_iter(self.env.iter().cloned());
+        let configs = [
+            (
+                FUNCTION_JQ,
+                self.jq_file
+                    .as_deref()
+                    .map(read_text)
+                    .transpose()?
+                    .or_else(|| self.jq.clone()),
+            ),
+            (
+                FUNCTION_WASM,
+                module
+                    .as_deref()
+                    .map(module_hash)
+                    .or(uploaded.map(str::to_owned)),
+            ),
+            (
+                FUNCTION_ENV,
+                (!env.is_empty()).then(|| serde_json::json!(env).to_string()),
+            ),
+            (FUNCTION_KEY_FORMAT, self.key.map(|it| it.name().to_owned())),
+            (
+                FUNCTION_VALUE_FORMAT,
+                self.value.map(|it| it.name().to_owned()),
+            ),
+            (FUNCTION_TOMBSTONES, self.tombstones.clone()),
+        ];
+        if configs[0].1.as_ref().is_some_and(|it| it.trim().is_empty()) {
+            return Err(CommandError::Usage(
+                "the jq program is empty: to copy all records, use the program .".to_owned(),
+            ));
+        }
+        Ok((
+            configs.into_iter().filter(|it| it.1.is_some()).collect(),
+            module,
+        ))
+    }
+
+    /// Fails if no program is given.
+    pub(super) fn read_required(&self) -> Result<(JobChanges, Option<Bytes>), CommandError> {
+        if self.jq.is_none() && self.jq_file.is_none() && self.wasm.is_none() {
+            return Err(CommandError::Usage(
+                "a function needs a program: use --jq, --jq-file or --wasm".to_owned(),
+            ));
+        }
+        self.read()
+    }
+}

@@ -1,0 +1,144 @@
+//! The subcommands of `ottla function`.
+
+use clap::{Args, Subcommand};
+use ottla_client::admin::JobKind;
+use ottla_protocol::job_definition::{
+    DEAD_LETTER_TOPIC, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TO, FUNCTION_TOPIC,
+    FUNCTION_VALUE_FORMAT, FUNCTION_WASM,
+};
+
+use super::modules::{ModuleCommand, upload};
+use super::program::ProgramArgs;
+use super::trial::TestFunctionArgs;
+use crate::commands::job::JobArgs;
+use crate::commands::job::definition::{NewJobArgs, update};
+use crate::failure::CommandError;
+
+/// Filter, change and route the records of a topic with a jq program or a WebAssembly module
+///
+/// The brokers run a function as a job, so `ottla job` lists, describes, pauses and deletes it.
+#[derive(Debug, Subcommand)]
+pub(crate) enum FunctionCommand {
+    Create(CreateFunctionArgs),
+    Update(UpdateFunctionArgs),
+    Test(TestFunctionArgs),
+    #[command(subcommand)]
+    Module(ModuleCommand),
+}
+
+/// Create a function, which writes each of its results exactly once
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla function create big --topic orders --to orders.big --jq 'select(.value.total > 100) | del(.value.card)'
+  ottla function create route --topic orders --to orders.eu,orders.us --jq '.topic = \"orders.\" + .value.region'
+  ottla function create redact --topic raw --to clean --wasm redact.wasm --env FIELD=ssn")]
+pub(crate) struct CreateFunctionArgs {
+    #[command(flatten)]
+    job: NewJobArgs,
+
+    /// The topics that the function can write to; a result that names no topic goes to the first one
+    #[arg(long, value_name = "TOPIC,…", value_delimiter = ',', required = true)]
+    to: Vec<String>,
+
+    #[command(flatten)]
+    program: ProgramArgs,
+
+    /// Copy records that fail to this topic, which is created if necessary [default: the partition waits]
+    #[arg(long, value_name = "TOPIC")]
+    dead_letters: Option<String>,
+}
+
+/// Change a function; it keeps its position and the settings that you do not name
+///
+/// The function then runs with your permissions, and encodes its results with the latest schemas of its targets.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla function update big --jq-file big.jq
+  ottla function update big --dead-letters dlq.big")]
+pub(crate) struct UpdateFunctionArgs {
+    #[command(flatten)]
+    job: JobArgs,
+
+    /// The topics that the function can write to
+    #[arg(long, value_name = "TOPIC,…", value_delimiter = ',')]
+    to: Vec<String>,
+
+    #[command(flatten)]
+    program: ProgramArgs,
+
+    /// Remove all environment variables
+    #[arg(long, conflicts_with = "env")]
+    no_env: bool,
+
+    /// Copy records that fail to this topic, which is created if necessary
+    #[arg(long, value_name = "TOPIC")]
+    dead_letters: Option<String>,
+
+    /// Make a partition wait at a record that fails
+    #[arg(long, conflicts_with = "dead_letters")]
+    no_dead_letters: bool,
+}
+
+impl FunctionCommand {
+    pub(crate) async fn run(self) -> Result<(), CommandError> {
+        match self {
+            FunctionCommand::Create(command) => command.run().await,
+            FunctionCommand::Update(command) => command.run().await,
+            FunctionCommand::Test(command) => command.run().await,
+            FunctionCommand::Module(command) => command.run().await,
+        }
+    }
+}
+
+impl CreateFunctionArgs {
+    async fn run(self) -> Result<(), CommandError> {
+        let (mut configs, module) = self.program.read_required()?;
+        let client = self.job.connect().await?;
+        if let Some(code) = module {
+            upload(&client, &code).await?;
+        }
+        configs.extend([
+            (FUNCTION_TOPIC, Some(self.job.topic.clone())),
+            (FUNCTION_TO, Some(self.to.join(","))),
+            (DEAD_LETTER_TOPIC, self.dead_letters),
+        ]);
+        self.job.create(&client, JobKind::Function, configs).await?;
+        eprintln!("created function {}", self.job.name);
+        Ok(())
+    }
+}
+
+impl UpdateFunctionArgs {
+    async fn run(self) -> Result<(), CommandError> {
+        let (mut changes, module) = self.program.read()?;
+        let (client, job) = self.job.open_as(JobKind::Function).await?;
+        if let Some(code) = module {
+            upload(&client, &code).await?;
+        }
+        if changes.contains_key(FUNCTION_WASM) {
+            changes.extend(
+                [FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_VALUE_FORMAT].map(|it| (it, None)),
+            );
+        } else if changes.contains_key(FUNCTION_JQ) {
+            changes.insert(FUNCTION_WASM, None);
+        }
+        // Setting the targets makes the cluster look up their schemas again.
+        changes.insert(
+            FUNCTION_TO,
+            Some(if self.to.is_empty() {
+                job.target().to_owned()
+            } else {
+                self.to.join(",")
+            }),
+        );
+        changes.extend(self.no_env.then_some((FUNCTION_ENV, None)));
+        if self.no_dead_letters || self.dead_letters.is_some() {
+            changes.insert(DEAD_LETTER_TOPIC, self.dead_letters);
+        }
+        update(&client, &job, &changes).await?;
+        eprintln!("updated function {}", job.name);
+        Ok(())
+    }
+}

@@ -1,0 +1,385 @@
+//! `ottla function test`. It runs the program in a worker process, as a broker does.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use clap::Args;
+use ottla_client::Client;
+use ottla_job_runner::SystemHost;
+use ottla_job_runner::function::modules::read_module;
+use ottla_job_runner::function::{FunctionWorker, WorkerEvents, worker_start};
+use ottla_jobs::function::codec::{FunctionCodec, SchemaLookup, as_json};
+use ottla_platform::clock;
+use ottla_protocol::Offset;
+use ottla_protocol::job_definition::{
+    DEFAULT_FORMAT, FUNCTION_TO, FUNCTION_TOPIC, FunctionDefinition, FunctionProgram,
+    JobDefinition, PartFormat,
+};
+use ottla_protocol::records::Record;
+use ottla_records::decode::{data_of, schema_reference};
+use ottla_records::{RecordPart, SchemaName, SchemaSource};
+use ottla_schema::compact_json;
+use serde_json::{Value, json};
+
+use super::program::ProgramArgs;
+use super::samples::{last_records, parse_record};
+use crate::commands::produce::json_values;
+use crate::commands::schema::cache::SchemaCache;
+use crate::commands::schema::registry::RegistryUrlArg;
+use crate::connect::ConnectArgs;
+use crate::escape::{escaped, escaped_lines};
+use crate::failure::CommandError;
+use crate::output::Output;
+use crate::quantities::counted;
+
+/// The defaults of `ottla.functions.memory.bytes` and `ottla.functions.record.cpu.ms`.
+const MEMORY_BYTES: u64 = 128 << 20;
+const RECORD_CPU: Duration = Duration::from_secs(1);
+/// It stands for a topic that the options do not name.
+const NO_TOPIC: &str = "-";
+const PARTS: [RecordPart; 2] = [RecordPart::Key, RecordPart::Value];
+
+/// Run a program on sample records and print its results, without writing to a topic
+///
+/// Without --topic, the command needs no cluster. It then reads JSON objects with key, value, headers and timestamp from
+/// standard input. The exit status is 1 if a record fails.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla function test --jq-file big.jq --topic orders --last 20
+  echo '{\"key\": \"a\", \"value\": {\"total\": 150}}' | ottla function test --jq '.value.total *= 2'")]
+pub(crate) struct TestFunctionArgs {
+    #[command(flatten)]
+    program: ProgramArgs,
+
+    /// Use the newest records of this topic
+    #[arg(short, long, value_name = "TOPIC")]
+    topic: Option<String>,
+
+    /// How many records of the topic to use [default: 10]
+    #[arg(long, value_name = "COUNT", requires = "topic", value_parser = clap::value_parser!(u32).range(1..))]
+    last: Option<u32>,
+
+    /// Check that each result is for one of these topics, and with --topic, that it matches that topic's schema
+    #[arg(long, value_name = "TOPIC,…", value_delimiter = ',')]
+    to: Vec<String>,
+
+    #[command(flatten)]
+    registry: RegistryUrlArg,
+
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+struct FunctionTrial {
+    function: FunctionDefinition,
+    source: String,
+    /// Without --to, a result can name any topic.
+    has_targets: bool,
+    schemas: Option<SchemaCache>,
+    worker: FunctionWorker,
+    output: Output,
+    records: u64,
+    results: usize,
+    failures: u64,
+}
+
+struct ProgramOutput;
+
+impl WorkerEvents for ProgramOutput {
+    fn printed(&self, output: &[u8]) {
+        eprint!("{}", escaped_lines(&String::from_utf8_lossy(output)));
+    }
+}
+
+impl TestFunctionArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let (mut trial, client) = self.start().await?;
+        if let (Some(client), Some(topic)) = (client, &self.topic) {
+            for (partition, record) in
+                last_records(&client, topic, self.last.unwrap_or(10) as usize).await?
+            {
+                let place = format!("{topic}-{partition} at offset {}", record.offset);
+                trial.process(&place, Ok((partition, record))).await?;
+            }
+        } else {
+            let (mut batches, now_ms) = (json_values::read(io::stdin()), clock::system().now_ms());
+            while let Some(batch) = batches.recv().await {
+                let batch = batch.map_err(CommandError::failed)?;
+                for (json, line) in batch.lines().zip(&batch.numbers) {
+                    trial
+                        .process(
+                            &format!("line {line}"),
+                            parse_record(json, Offset(trial.records as i64), now_ms),
+                        )
+                        .await?;
+                }
+                trial.output.flush()?;
+            }
+        }
+        trial.output.finish()?;
+        trial.worker.finish().await;
+        let summary = format!(
+            "{} gave {}",
+            counted(trial.records, "record"),
+            counted(trial.results, "result")
+        );
+        if trial.failures > 0 {
+            return Err(CommandError::Failed(format!(
+                "{summary}, and {} failed",
+                trial.failures
+            )));
+        }
+        eprintln!("{summary}");
+        Ok(())
+    }
+
+    async fn start(&self) -> Result<(FunctionTrial, Option<Client>), CommandError> {
+        let (configs, mut module) = self.program.read_required()?;
+        let mut configs = BTreeMap::from_iter(
+            configs
+                .into_iter()
+                .filter_map(|it| Some((it.0.to_owned(), it.1?))),
+        );
+        let source = self.topic.as_deref().unwrap_or(NO_TOPIC);
+        let targets = if self.to.is_empty() {
+            NO_TOPIC.to_owned()
+        } else {
+            self.to.join(",")
+        };
+        configs.extend([
+            (FUNCTION_TOPIC.to_owned(), source.to_owned()),
+            (FUNCTION_TO.to_owned(), targets),
+        ]);
+        let (mut client, mut schemas, mut target_schemas) = (None, None, BTreeMap::new());
+        if self.topic.is_some() {
+            let cache = SchemaCache::new(
+                client.insert(self.connect.client_without_settings().await?),
+                &self.connect,
+                &self.registry,
+            );
+            let cache = schemas.insert(cache);
+            if latest_id(cache, &format!("{source}-value"))
+                .await?
+                .is_some()
+            {
+                configs.insert(
+                    DEFAULT_FORMAT.to_owned(),
+                    PartFormat::Schema.name().to_owned(),
+                );
+            }
+            for subject in self
+                .to
+                .iter()
+                .flat_map(|topic| PARTS.map(|it| format!("{}-{}", topic.trim(), it.name())))
+            {
+                target_schemas.extend(latest_id(cache, &subject).await?.map(|it| (subject, it)));
+            }
+        }
+        let Some(JobDefinition::Function(function)) =
+            JobDefinition::parse(&configs).map_err(CommandError::Usage)?
+        else {
+            unreachable!("the configs are those of a function");
+        };
+        let function = FunctionDefinition {
+            target_schemas,
+            ..function
+        };
+        if let (FunctionProgram::Wasm(hash), None) = (&function.program, &module) {
+            module = Some(
+                read_module(&self.connect.client_without_settings().await?, hash)
+                    .await
+                    .map_err(CommandError::Failed)?,
+            );
+        }
+        let start = worker_start(&function, module, MEMORY_BYTES, RECORD_CPU);
+        let mut worker =
+            FunctionWorker::new(Arc::new(SystemHost), "test", start, Arc::new(ProgramOutput));
+        worker
+            .start()
+            .await
+            .map_err(|it| CommandError::Failed(escaped(&it.to_string())))?;
+        let (source, has_targets, output) = (source.to_owned(), !self.to.is_empty(), Output::new());
+        Ok((
+            FunctionTrial {
+                function,
+                source,
+                has_targets,
+                schemas,
+                worker,
+                output,
+                records: 0,
+                results: 0,
+                failures: 0,
+            },
+            client,
+        ))
+    }
+}
+
+/// A cluster without a registry has no subjects.
+async fn latest_id(schemas: &mut SchemaCache, subject: &str) -> Result<Option<i32>, CommandError> {
+    match schemas.named(subject).await {
+        Ok(found) => Ok(found.and_then(|it| {
+            if let SchemaName::Id(id) = it.name {
+                Some(id)
+            } else {
+                None
+            }
+        })),
+        Err(error) if schemas.has_url() => Err(error),
+        Err(_) => Ok(None),
+    }
+}
+
+impl FunctionTrial {
+    async fn process(
+        &mut self,
+        place: &str,
+        sample: Result<(i32, Record), String>,
+    ) -> Result<(), CommandError> {
+        self.records += 1;
+        match async { self.results_of(sample?).await }.await {
+            Ok(lines) => {
+                self.results += lines.len();
+                Ok(self.output.lines(&lines)?)
+            }
+            Err(reason) => {
+                self.failures += 1;
+                self.output.flush()?;
+                eprintln!("ottla: {place}: {}", escaped(&reason));
+                Ok(())
+            }
+        }
+    }
+
+    async fn results_of(
+        &mut self,
+        (partition, record): (i32, Record),
+    ) -> Result<Vec<String>, String> {
+        self.load_schemas(&record).await;
+        let (cache, source) = (self.schemas.as_ref(), self.source.as_str());
+        let schemas = |topic: &str, part, name| {
+            let cache = cache.ok_or("a record with a schema can be decoded only with --topic")?;
+            // A part that the program has left unchanged has a schema of the source.
+            cache
+                .find(topic, part, name)
+                .or_else(|_| cache.find(source, part, name))
+                .map(|it| it.schema)
+                .map_err(|it| it.to_string())
+        };
+        let mut function = self.function.clone();
+        let codec = FunctionCodec {
+            function: &function,
+            source,
+            schemas: &schemas,
+        };
+        if codec.bypasses_program(&record) {
+            return Ok(function
+                .targets
+                .iter()
+                .map(|it| shown(&function, &schemas, it, &record))
+                .collect());
+        }
+        let input = [codec.input(&record)?];
+        let mut lines = Vec::new();
+        for result in self
+            .worker
+            .run((source, partition), &input)
+            .await
+            .map_err(|it| it.to_string())?
+            .swap_remove(0)?
+        {
+            if !self.has_targets {
+                function.targets =
+                    vec![result.topic.clone().unwrap_or_else(|| NO_TOPIC.to_owned())];
+            }
+            let (target, written) = FunctionCodec {
+                function: &function,
+                source,
+                schemas: &schemas,
+            }
+            .output(&record, result)?;
+            lines.push(shown(
+                &function,
+                &schemas,
+                &function.targets[target],
+                &written,
+            ));
+        }
+        Ok(lines)
+    }
+
+    async fn load_schemas(&mut self, record: &Record) {
+        let Some(cache) = &mut self.schemas else {
+            return;
+        };
+        cache.make_room();
+        for (part, format) in PARTS
+            .into_iter()
+            .zip([self.function.key_format, self.function.value_format])
+        {
+            if let Some((name, _)) =
+                schema_reference(record, part).filter(|_| format == PartFormat::Schema)
+            {
+                cache.load(&self.source, part, name).await;
+            }
+            for target in &self.function.targets {
+                if let Some(id) = self
+                    .function
+                    .target_schemas
+                    .get(&format!("{target}-{}", part.name()))
+                {
+                    cache.load(target, part, SchemaName::Id(*id)).await;
+                }
+            }
+        }
+    }
+}
+
+/// Returns a result in the form in which a jq program sees a record.
+fn shown(
+    function: &FunctionDefinition,
+    schemas: SchemaLookup<'_>,
+    target: &str,
+    record: &Record,
+) -> String {
+    let text = |bytes: &[u8]| Value::from(String::from_utf8_lossy(bytes));
+    let mut members =
+        Vec::from_iter((target != NO_TOPIC).then(|| format!("\"topic\":{}", json!(target))));
+    for (part, format) in PARTS
+        .into_iter()
+        .zip([function.key_format, function.value_format])
+    {
+        let decoded = as_json(schemas, target, record, part).ok().flatten();
+        let (suffix, json) = match (decoded.as_deref().or(data_of(record, part)), format) {
+            (None, _) => ("", "null".to_owned()),
+            (Some(data), PartFormat::Bytes) if decoded.is_none() => {
+                ("", json!(BASE64_STANDARD.encode(data)).to_string())
+            }
+            (Some(data), _) => match compact_json(data) {
+                Ok(json) if format != PartFormat::Text || decoded.is_some() => ("", json),
+                _ if str::from_utf8(data).is_ok() => ("", text(data).to_string()),
+                _ => ("_base64", json!(BASE64_STANDARD.encode(data)).to_string()),
+            },
+        };
+        members.push(format!("\"{}{suffix}\":{json}", part.name()));
+    }
+    let headers = record.headers.iter().map(|it| {
+        format!(
+            "{}:{}",
+            text(&it.key),
+            it.value.as_deref().map_or(Value::Null, text)
+        )
+    });
+    format!(
+        "{{{},\"headers\":{{{}}},\"timestamp\":{}}}",
+        members.join(","),
+        Vec::from_iter(headers).join(","),
+        record.timestamp
+    )
+}

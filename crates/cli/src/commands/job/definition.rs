@@ -1,0 +1,248 @@
+//! Creates and updates functions and push subscriptions.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use clap::Args;
+use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job, JobKind, NewTopic};
+use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_config::text::decode;
+use ottla_platform::files::read_limited;
+use ottla_protocol::job_definition::{DEAD_LETTER_TOPIC, TEXT_BYTES_MAX, check_job_name};
+use ottla_protocol::jobs::{ID_PREFIX, PAUSED, SKIP};
+use ottla_protocol::{ErrorCode, Offset};
+
+use super::change::delete_position;
+use crate::commands::consume::start::{ConsumeStart, parse_from};
+use crate::connect::ConnectArgs;
+use crate::failure::CommandError;
+use crate::scan;
+use crate::topic_configs::alteration;
+use crate::topic_names::explained;
+
+const SIZE_LIMIT: &str = "max.message.bytes";
+/// Room for the headers that a dead letter gets.
+const HEADER_BYTES: i32 = 8 << 10;
+
+/// By name, the new value of a config. `None` removes it.
+pub(in crate::commands) type JobChanges = BTreeMap<&'static str, Option<String>>;
+
+#[derive(Args, Debug)]
+pub(in crate::commands) struct NewJobArgs {
+    /// The name of the new job
+    #[arg(value_name = "NAME", value_parser = parse_name)]
+    pub(in crate::commands) name: String,
+
+    /// The topic to read
+    #[arg(short, long, value_name = "TOPIC")]
+    pub(in crate::commands) topic: String,
+
+    /// Where to start: latest, earliest, or a time such as -2h or 2027-01-04T09:00:00Z
+    #[arg(long, value_name = "START", default_value = "latest", value_parser = parse_from, allow_hyphen_values = true)]
+    from: ConsumeStart,
+
+    #[command(flatten)]
+    connect: ConnectArgs,
+}
+
+fn parse_name(text: &str) -> Result<String, String> {
+    check_job_name(text).map(|()| text.to_owned())
+}
+
+/// Reads a file for the value of a config.
+pub(in crate::commands) fn read_text(path: &Path) -> Result<String, CommandError> {
+    let invalid =
+        |why: &dyn std::fmt::Display| CommandError::Usage(format!("{}: {why}", path.display()));
+    // UTF-16 has two bytes for most characters.
+    let bytes = read_limited(path, 2 * TEXT_BYTES_MAX as u64 + 2).map_err(|it| invalid(&it))?;
+    let decoded = decode(&bytes).map_err(|it| invalid(&it))?;
+    if decoded.is_guessed {
+        eprintln!(
+            "warning: {} is not UTF-8, so it is read as Latin-1",
+            path.display()
+        );
+    }
+    Ok(decoded.text.replace("\r\n", "\n"))
+}
+
+impl NewJobArgs {
+    /// Fails if the job exists.
+    pub(in crate::commands) async fn connect(&self) -> Result<Client, CommandError> {
+        let client = self.connect.client_without_settings().await?;
+        match client.admin().job(&self.name).await? {
+            None => Ok(client),
+            Some(Job { name, kind, .. }) => Err(CommandError::Failed(format!(
+                "job {name} already exists: change it with `ottla {} update`, or choose another name",
+                kind.name()
+            ))),
+        }
+    }
+
+    /// The start offsets are stored first, because a job without them starts at the beginning of its topic.
+    pub(in crate::commands) async fn create(
+        &self,
+        client: &Client,
+        kind: JobKind,
+        mut configs: JobChanges,
+    ) -> Result<(), CommandError> {
+        let (admin, group) = (client.admin(), format!("{ID_PREFIX}{}", self.name));
+        let starts = self.start_offsets(client).await?;
+        configs.extend([(PAUSED, None), (SKIP, None)]);
+        prepare(client, (&group, &self.topic), &configs).await?;
+        let stored = async {
+            if admin
+                .list_groups(&[])
+                .await?
+                .iter()
+                .any(|it| it.id == group)
+            {
+                // An earlier job with this name may have had another topic, or another type of group.
+                delete_position(client, &group).await?;
+            }
+            let outcomes = if kind == JobKind::Push {
+                admin.set_share_offsets(&group, &starts).await?
+            } else {
+                let offsets = starts
+                    .iter()
+                    .map(|it| (it.0.clone(), CommittedOffset::new(*it.1)));
+                admin
+                    .commit_group_offsets(&group, &offsets.collect())
+                    .await?
+            };
+            outcomes.into_values().collect::<Result<(), _>>()
+        };
+        stored.await.map_err(|error| {
+            CommandError::Failed(format!(
+                "cannot store the start offsets of the job: {error}"
+            ))
+        })?;
+        Ok(admin
+            .alter_configs(&ConfigResource::Group(group), &operations(&configs), false)
+            .await?)
+    }
+
+    async fn start_offsets(
+        &self,
+        client: &Client,
+    ) -> Result<BTreeMap<TopicPartition, Offset>, CommandError> {
+        let count = match client.admin().describe_topic(&self.topic).await {
+            Ok(topic) => topic.partitions.len(),
+            Err(error) => return Err(explained(client, &self.topic, error).await.into()),
+        };
+        let partitions = Vec::from_iter(scan::partitions_of(&self.topic, count as i32));
+        let offsets = async |spec| {
+            scan::offsets(client, &partitions, spec, IsolationLevel::ReadCommitted).await
+        };
+        Ok(match &self.from {
+            ConsumeStart::Earliest => offsets(OffsetSpec::Earliest).await?,
+            ConsumeStart::Latest => offsets(OffsetSpec::Latest).await?,
+            ConsumeStart::Moment(time) => {
+                let mut starts = offsets(OffsetSpec::Latest).await?;
+                let found = offsets(OffsetSpec::Timestamp(time.announced("--from"))).await?;
+                starts.extend(found.into_iter().filter(|it| it.1 >= Offset::ZERO));
+                starts
+            }
+        })
+    }
+}
+
+pub(in crate::commands) async fn update(
+    client: &Client,
+    job: &Job,
+    changes: &JobChanges,
+) -> Result<(), CommandError> {
+    if matches!(changes.get(DEAD_LETTER_TOPIC), Some(Some(_))) {
+        prepare(client, (&job.group(), &job.topic), changes).await?;
+    }
+    Ok(client
+        .admin()
+        .alter_configs(
+            &ConfigResource::Group(job.group()),
+            &operations(changes),
+            false,
+        )
+        .await?)
+}
+
+fn operations(changes: &JobChanges) -> Vec<AlterConfigOp> {
+    Vec::from_iter(
+        changes
+            .iter()
+            .map(|(name, value)| alteration(name, value.as_ref())),
+    )
+}
+
+/// Has the cluster check the changes. The dead-letter topic must exist for that, so a new one is deleted again after an error.
+async fn prepare(
+    client: &Client,
+    (group, source): (&str, &str),
+    changes: &JobChanges,
+) -> Result<(), CommandError> {
+    let (admin, mut created) = (client.admin(), None);
+    if let Some(Some(name)) = changes.get(DEAD_LETTER_TOPIC) {
+        created = create_dead_letter_topic(client, name, source)
+            .await?
+            .then_some(name);
+    }
+    let checked = admin
+        .alter_configs(
+            &ConfigResource::Group(group.to_owned()),
+            &operations(changes),
+            true,
+        )
+        .await;
+    match created {
+        Some(name) if checked.is_err() => _ = admin.delete_topics(&[name]).await,
+        Some(name) => eprintln!("created topic {name}"),
+        None => {}
+    }
+    Ok(checked?)
+}
+
+/// Returns whether the topic is new. It accepts the records of the source, and has as many partitions and replicas.
+async fn create_dead_letter_topic(
+    client: &Client,
+    name: &str,
+    source: &str,
+) -> Result<bool, CommandError> {
+    let admin = client.admin();
+    if admin.describe_topic(name).await.is_ok() {
+        return Ok(false);
+    }
+    let partitions = &admin.describe_topic(source).await?.partitions;
+    // Without permission to read the limit, the topic gets the default.
+    let configs = admin
+        .describe_configs(&ConfigResource::Topic(source.to_owned()), false)
+        .await
+        .unwrap_or_default();
+    let limit = configs
+        .into_iter()
+        .find(|it| it.name == SIZE_LIMIT)
+        .and_then(|it| it.value?.parse::<i32>().ok());
+    let limit = limit.map(|it| {
+        (
+            SIZE_LIMIT.to_owned(),
+            it.saturating_add(HEADER_BYTES).to_string(),
+        )
+    });
+    let topic = NewTopic {
+        name: name.to_owned(),
+        partitions: partitions.len().try_into().ok(),
+        replication_factor: partitions
+            .iter()
+            .filter_map(|it| it.replicas.len().try_into().ok())
+            .min(),
+        assignments: Vec::new(),
+        configs: [(
+            "errors.deadletterqueue.group.enable".to_owned(),
+            "true".to_owned(),
+        )]
+        .into_iter()
+        .chain(limit)
+        .collect(),
+    };
+    match admin.create_topics(&[topic], false).await?.remove(0) {
+        Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => Ok(false),
+        created => Ok(created.map(|_| true)?),
+    }
+}

@@ -1,0 +1,144 @@
+//! The worker's side of the pipes. A program takes one record at a time, and a record is finished when it takes the next.
+
+use std::io::{self, Read, Write};
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_jobs::function::frames::{
+    FunctionResult, ITEM_BYTES, RESPONSE_BYTES, RecordOutcome, WorkerBatch, check_results, frame,
+    outcomes_frame, shortened,
+};
+use ottla_platform::child::{CpuLimit, Stopwatch};
+use ottla_protocol::records::Record;
+
+/// A slow program responds to a part of the batch, so that its results are not held back and others get their turn.
+const BATCH_TIME_MAX: Duration = Duration::from_millis(200);
+
+pub(crate) struct Channel {
+    input: Box<dyn Read + Send>,
+    output: Box<dyn Write + Send>,
+    cpu: CpuLimit,
+    is_ready: bool,
+    pub(crate) batch: WorkerBatch,
+    begun: Stopwatch,
+    /// The last is that of the current record.
+    outcomes: Vec<RecordOutcome>,
+    response_bytes: usize,
+    record_bytes: usize,
+}
+
+/// Returns `None` at the end of the input.
+pub(crate) fn read_frame(input: &mut dyn Read) -> io::Result<Option<Bytes>> {
+    let mut length = [0; 4];
+    match input.read_exact(&mut length) {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+        read => read?,
+    }
+    let length = u32::from_be_bytes(length);
+    let mut body = Vec::with_capacity((length as usize).min(2 * RESPONSE_BYTES));
+    input.take(length.into()).read_to_end(&mut body)?;
+    Ok((body.len() == length as usize).then(|| body.into()))
+}
+
+impl Channel {
+    pub(crate) fn new(
+        input: Box<dyn Read + Send>,
+        output: Box<dyn Write + Send>,
+        record_cpu: Duration,
+    ) -> Channel {
+        Channel {
+            input,
+            output,
+            cpu: CpuLimit::new(record_cpu),
+            is_ready: false,
+            batch: WorkerBatch::default(),
+            begun: Stopwatch::start(),
+            outcomes: Vec::new(),
+            response_bytes: 0,
+            record_bytes: 0,
+        }
+    }
+
+    /// Whether the program has asked for its first record.
+    pub(crate) fn is_ready(&self) -> bool {
+        self.is_ready
+    }
+
+    /// Tells the broker that the program cannot start.
+    pub(crate) fn reject_program(&mut self, reason: &str) -> io::Result<()> {
+        self.send(&frame(0, |to| to.extend(shortened(reason).bytes())))
+    }
+
+    /// Finishes the current record and waits for the next. Returns false at the end of the input.
+    pub(crate) fn advance(&mut self) -> io::Result<bool> {
+        self.cpu.restart();
+        self.response_bytes += std::mem::take(&mut self.record_bytes);
+        let is_complete = self.outcomes.len() == self.batch.records.len()
+            || self.response_bytes >= RESPONSE_BYTES
+            || self.begun.elapsed() >= BATCH_TIME_MAX;
+        if is_complete {
+            let response = if self.is_ready {
+                outcomes_frame(&self.outcomes)
+            } else {
+                frame(0, |_| {})
+            };
+            (
+                self.is_ready,
+                self.batch,
+                self.outcomes,
+                self.response_bytes,
+            ) = (true, WorkerBatch::default(), Vec::new(), 0);
+            self.send(&response)?;
+            let Some(body) = read_frame(&mut self.input)? else {
+                return Ok(false);
+            };
+            let batch = WorkerBatch::decode(body).filter(|it| !it.records.is_empty());
+            self.batch = batch.ok_or_else(|| io::Error::other("the batch is malformed"))?;
+            self.begun = Stopwatch::start();
+            self.cpu.restart();
+        }
+        self.outcomes.push(Ok(Vec::new()));
+        Ok(true)
+    }
+
+    /// Returns `None` before the first record.
+    pub(crate) fn record(&self) -> Option<&Record> {
+        self.batch.records.get(self.outcomes.len().checked_sub(1)?)
+    }
+
+    /// Adds a result to the current record.
+    ///
+    /// # Errors
+    /// The record has too many results, or too large ones.
+    pub(crate) fn emit(&mut self, result: FunctionResult) -> Result<(), String> {
+        let Some(Ok(results)) = self.outcomes.last_mut() else {
+            return Err("the program has written a record before it has read one".to_owned());
+        };
+        self.record_bytes += result.size_bytes();
+        check_results(results.len() + 1, self.record_bytes)?;
+        results.push(result);
+        Ok(())
+    }
+
+    /// Discards the results of the current record, so that the program can try again.
+    pub(crate) fn discard_results(&mut self) {
+        self.replace_outcome(Ok(Vec::new()), 0);
+    }
+
+    pub(crate) fn fail(&mut self, reason: &str) {
+        let reason = shortened(reason);
+        let bytes = ITEM_BYTES + reason.len();
+        self.replace_outcome(Err(reason), bytes);
+    }
+
+    fn replace_outcome(&mut self, outcome: RecordOutcome, bytes: usize) {
+        if let Some(last) = self.outcomes.last_mut() {
+            (*last, self.record_bytes) = (outcome, bytes);
+        }
+    }
+
+    fn send(&mut self, frame: &[u8]) -> io::Result<()> {
+        self.output.write_all(frame)?;
+        self.output.flush()
+    }
+}

@@ -1,0 +1,13 @@
+//! jq programs.
+//!
+//! - [`program`] compiles a program and runs it on each record.
+//! - [`builtins`] adds, replaces and removes some of jaq's functions.
+//! - [`record`] converts a record to the program's input, and its outputs to results.
+//! - [`json`] writes values as standard JSON.
+
+mod builtins;
+mod json;
+mod program;
+mod record;
+
+pub(crate) use program::run;

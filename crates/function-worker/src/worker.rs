@@ -1,0 +1,35 @@
+//! The life of the process.
+
+use std::io::{self, BufWriter};
+use std::time::Duration;
+
+use ottla_jobs::function::frames::WorkerStart;
+use ottla_platform::child::{CpuLimit, confine};
+
+use crate::channel::{Channel, read_frame};
+use crate::{jq, wasm};
+
+/// Compiling and starting a program may take as much CPU time as this many records.
+const START_RECORDS: u32 = 10;
+
+/// Returns when the standard input ends, or after it has reported that the program is invalid.
+///
+/// # Errors
+/// The process cannot be confined, or its standard streams are not those of a broker.
+pub fn run() -> io::Result<()> {
+    let start = read_frame(&mut io::stdin())?.and_then(WorkerStart::decode);
+    let start = start.ok_or_else(|| io::Error::other("only a broker can run this command"))?;
+    confine(start.memory_bytes)?;
+    let record_cpu = Duration::from_millis(start.record_cpu_ms);
+    CpuLimit::new(record_cpu * START_RECORDS).restart();
+    let channel = Channel::new(
+        Box::new(io::stdin()),
+        Box::new(BufWriter::new(io::stdout())),
+        record_cpu,
+    );
+    if start.is_module {
+        wasm::run(&start, channel)
+    } else {
+        jq::run(&start, channel)
+    }
+}

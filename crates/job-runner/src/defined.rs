@@ -1,0 +1,266 @@
+//! What functions and push subscriptions have in common: their tasks, their settings, and the check of a new definition.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ottla_broker_state::context::BrokerContext;
+use ottla_broker_state::jobs::{JobPrincipal, is_paused};
+use ottla_broker_state::schemas::{SubjectRights, readable_schema_key};
+use ottla_jobs::function::codec::SchemaLookup;
+use ottla_metadata::config::JOB_PRINCIPAL;
+use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
+use ottla_network::server::ClientPeer;
+use ottla_platform::work::blocking;
+use ottla_protocol::job_definition::{JobDefinition, PUSH_TOPIC, job_source};
+use ottla_protocol::jobs::PAUSED;
+use ottla_schema::{RecordPart, SchemaName};
+use tokio::task::{AbortHandle, JoinSet};
+
+use crate::function::{self, WorkerError};
+use crate::instance::Instance;
+use crate::push;
+use crate::service::JobRunner;
+
+/// The tasks, by group and partition. Each ends by itself.
+#[derive(Default)]
+pub(crate) struct DefinedJobs {
+    tasks: JoinSet<()>,
+    hosted: BTreeMap<(String, Option<i32>), AbortHandle>,
+}
+
+/// What the metadata says about a job. It is read again before each step.
+pub(crate) struct DefinedSettings {
+    pub(crate) configs: Arc<Configs>,
+    pub(crate) is_paused: bool,
+    /// For people.
+    pub(crate) principal: String,
+    /// The error says why the job has to wait.
+    pub(crate) work: Result<(JobPrincipal, JobDefinition), String>,
+}
+
+impl DefinedJobs {
+    /// Starts the tasks that are missing. Returns whether there are jobs or tasks.
+    pub(crate) fn host(&mut self, runner: &Arc<JobRunner>, image: &MetadataImage) -> bool {
+        while self.tasks.try_join_next().is_some() {}
+        self.hosted.retain(|_, task| !task.is_finished());
+        let mut groups = BTreeSet::new();
+        for (group, configs) in image.defined_jobs() {
+            groups.insert(group);
+            let Some(topic) = job_source(configs).and_then(|it| image.topic(it)) else {
+                continue;
+            };
+            for number in (0..).take(topic.partitions.len()) {
+                let replica = runner.open_replica(topic.id, number);
+                let Some(led) = replica.filter(|it| it.partition.leading_epoch().is_some()) else {
+                    continue;
+                };
+                let key = (
+                    group.to_owned(),
+                    (!configs.contains_key(PUSH_TOPIC)).then_some(number),
+                );
+                if self.hosted.contains_key(&key) {
+                    continue;
+                } else if key.1.is_none() {
+                    self.hosted.insert(
+                        key,
+                        self.tasks
+                            .spawn(Box::pin(push::run(Arc::clone(runner), group.to_owned()))),
+                    );
+                } else if let Some(job) =
+                    Instance::new(runner, (topic.id, number), led.partition, |_| {
+                        group.to_owned()
+                    })
+                {
+                    self.hosted
+                        .insert(key, self.tasks.spawn(Box::pin(function::run(job))));
+                }
+            }
+        }
+        runner.workers.end_idle(&groups);
+        runner
+            .broker
+            .jobs
+            .worker_logs
+            .lock()
+            .retain(|group, _| groups.contains(group.as_str()));
+        !groups.is_empty() || !self.hosted.is_empty()
+    }
+}
+
+impl DefinedSettings {
+    /// Returns `None` if the job is deleted.
+    pub(crate) fn read(broker: &BrokerContext, group: &str) -> Option<DefinedSettings> {
+        let image = broker.metadata_cache.current();
+        let configs = Arc::clone(image.config(&ConfigResourceId {
+            kind: ResourceType::Group,
+            name: group.to_owned(),
+        })?);
+        let (definition, principal) = (
+            JobDefinition::parse(&configs).transpose()?,
+            principal_of(&configs),
+        );
+        Some(DefinedSettings {
+            is_paused: is_paused(&image, group),
+            principal: principal
+                .as_ref()
+                .map(|it| it.peer().principal.to_string())
+                .unwrap_or_default(),
+            work: principal.and_then(|it| {
+                it.obstacle_to(broker, &configs)
+                    .map_or(Ok((it, definition?)), Err)
+            }),
+            configs,
+        })
+    }
+}
+
+fn principal_of(configs: &Configs) -> Result<JobPrincipal, String> {
+    let principal = configs
+        .get(JOB_PRINCIPAL)
+        .and_then(|it| JobPrincipal::decode(it));
+    principal.ok_or_else(|| "the job has no principal: update it".to_owned())
+}
+
+/// Checks the next configs of a job before they are stored. A paused job need not be able to run yet, because a restore
+/// creates such jobs.
+pub(crate) async fn check(
+    runner: Option<Arc<JobRunner>>,
+    group: String,
+    configs: Configs,
+) -> Result<(), String> {
+    let runner = runner.ok_or("the broker is stopping")?;
+    let is_paused = configs
+        .get(PAUSED)
+        .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
+    match JobDefinition::parse(&configs)? {
+        Some(JobDefinition::Function(definition)) => {
+            match Box::pin(runner.workers.check(
+                &runner,
+                &group,
+                (&definition, &principal_of(&configs)?),
+            ))
+            .await
+            {
+                Err(WorkerError::Unavailable(_)) if is_paused => Ok(()),
+                checked => checked.map_err(|it| it.to_string()),
+            }
+        }
+        Some(JobDefinition::Push(definition)) => {
+            push::check(&runner.broker, &definition, &configs, is_paused)
+        }
+        None => Ok(()),
+    }
+}
+
+/// Runs work that decodes or encodes records on a blocking thread, with the schemas that the principal may read.
+///
+/// # Errors
+/// The job has to wait, because a schema is not readable for a reason that is no fault of a record.
+pub(crate) async fn with_schemas<T: Send + 'static>(
+    broker: &Arc<BrokerContext>,
+    principal: &JobPrincipal,
+    work: impl Fn(SchemaLookup<'_>) -> T + Send + Sync + 'static,
+) -> Result<T, String> {
+    let work = Arc::new(work);
+    let mut is_current = false;
+    loop {
+        let (work, context, peer) = (Arc::clone(&work), Arc::clone(broker), principal.peer());
+        let worked = blocking(move || {
+            let finder = SchemaFinder {
+                broker: &context,
+                peer,
+                found: RefCell::default(),
+                missed: RefCell::default(),
+            };
+            (
+                work(&|topic, part, name| finder.find(topic, part, name)),
+                finder.missed.into_inner(),
+            )
+        });
+        match worked.await.map_err(|it| it.to_string())? {
+            (_, Some(MissedSchema::Denied(reason))) => return Err(reason),
+            // The schema may have been registered a moment ago.
+            (_, Some(MissedSchema::Unknown)) if !is_current => {
+                is_current = broker.catch_up_with_registry().await;
+                is_current
+                    .then_some(())
+                    .ok_or("the controller does not respond, so a schema cannot be looked up")?;
+            }
+            (result, _) => return Ok(result),
+        }
+    }
+}
+
+enum MissedSchema {
+    Unknown,
+    Denied(String),
+}
+
+type FoundSchemas = Vec<(String, RecordPart, SchemaName, Arc<ottla_schema::Schema>)>;
+
+struct SchemaFinder<'a> {
+    broker: &'a BrokerContext,
+    peer: ClientPeer,
+    /// The last few, which spares most records the check of the permissions.
+    found: RefCell<FoundSchemas>,
+    missed: RefCell<Option<MissedSchema>>,
+}
+
+impl SchemaFinder<'_> {
+    const FOUND_MAX: usize = 16;
+
+    fn find(
+        &self,
+        topic: &str,
+        part: RecordPart,
+        name: SchemaName,
+    ) -> Result<Arc<ottla_schema::Schema>, String> {
+        let mut found = self.found.borrow_mut();
+        if let Some(known) = found
+            .iter()
+            .find(|it| (it.1, it.2, &*it.0) == (part, name, topic))
+        {
+            return Ok(Arc::clone(&known.3));
+        }
+        let (broker, image) = (self.broker, self.broker.metadata_cache.current());
+        let stored_for = |peer| {
+            let key = readable_schema_key(
+                SubjectRights {
+                    broker,
+                    peer,
+                    api: "Job",
+                },
+                image.registry(),
+                topic,
+                part,
+                name,
+            )?;
+            Some((image.registry().schema(&key)?, key))
+        };
+        let Some((stored, key)) = stored_for(&self.peer) else {
+            let (administrator, mut missed) = (
+                JobPrincipal::administrator().peer(),
+                self.missed.borrow_mut(),
+            );
+            if stored_for(&administrator).is_some() {
+                *missed = Some(MissedSchema::Denied(format!(
+                    "{} does not have permission to read {name}",
+                    self.peer.principal
+                )));
+            }
+            missed.get_or_insert(MissedSchema::Unknown);
+            return Err(format!(
+                "the {} needs {name}, which is not registered",
+                part.name()
+            ));
+        };
+        let schema = broker
+            .schemas
+            .parse_stored(image.registry(), &key.context, stored);
+        let schema = schema.map_err(|why| format!("{name} cannot be read: {}", why.0))?;
+        found.truncate(Self::FOUND_MAX);
+        found.insert(0, (topic.to_owned(), part, name, Arc::clone(&schema)));
+        Ok(schema)
+    }
+}

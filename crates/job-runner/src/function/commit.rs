@@ -1,0 +1,177 @@
+//! Writes the output of a step and the function's position in one transaction.
+
+use std::collections::BTreeMap;
+
+use futures::future::join_all;
+use ottla_broker_state::jobs::JobPrincipal;
+use ottla_client::admin::AppendFailure;
+use ottla_client::transaction::TransactionalProducer;
+use ottla_client::{Client, TopicPartition};
+use ottla_jobs::function::batches::{FunctionOutput, FunctionRoutes};
+use ottla_jobs::function::frames::shortened;
+use ottla_jobs::position::Position;
+use ottla_platform::work::blocking;
+use ottla_protocol::records::{Batch, ProducerStamp};
+use ottla_protocol::{ErrorCode, Offset};
+
+use super::step::Rejection;
+use crate::delivery::check_leader;
+use crate::instance::Instance;
+
+/// Either error ends the producer.
+pub(super) enum CommitError {
+    /// A topic rejects what these records have caused. It is empty if the topic has not named a record.
+    Rejected(BTreeMap<Offset, Rejection>),
+    Failed(String),
+}
+
+/// The batches for one partition, each with the source offsets of its records.
+struct PartitionOutput {
+    partition: TopicPartition,
+    is_of_dead_letters: bool,
+    batches: Vec<(Batch, Vec<Offset>)>,
+}
+
+impl From<String> for CommitError {
+    fn from(error: String) -> CommitError {
+        CommitError::Failed(error)
+    }
+}
+
+pub(super) async fn commit(
+    job: &Instance,
+    (producer, principal): (&mut TransactionalProducer, &JobPrincipal),
+    (output, routes): (FunctionOutput, &FunctionRoutes),
+    next: Offset,
+) -> Result<(), CommitError> {
+    let (stamp, routes) = (producer.stamp(), routes.clone());
+    let built = blocking(move || build(output, &routes, stamp))
+        .await
+        .flatten()
+        .map_err(|it| it.to_string())?;
+    built
+        .iter()
+        .try_for_each(|it| check_leader(job, &it.partition))?;
+    let position = job.offset_to_commit(producer, Position::starting_at(next));
+    let sending = job.runner.clients.with(principal, async |client| {
+        let writing = async {
+            // The position is sent first, so that the targets' consumers wait as briefly as possible.
+            producer
+                .send_offset(client, &job.name, &position)
+                .await
+                .map_err(|it| it.to_string())?;
+            let results = join_all(Vec::from_iter(
+                built.iter().map(|it| append(client, producer, it)),
+            ))
+            .await;
+            results
+                .into_iter()
+                .filter_map(Result::err)
+                .reduce(joined)
+                .map_or(Ok(()), Err)
+        };
+        let written = writing.await;
+        let ended = producer.end(client, written.is_ok()).await;
+        written.and(ended.map_err(|it| it.to_string().into()))
+    });
+    let (sent, metrics) = (sending.await, &job.runner.metrics);
+    if sent.is_ok() {
+        &metrics.commits
+    } else {
+        &metrics.failures
+    }
+    .increment();
+    sent
+}
+
+fn build(
+    output: FunctionOutput,
+    routes: &FunctionRoutes,
+    stamp: ProducerStamp,
+) -> std::io::Result<Vec<PartitionOutput>> {
+    let mut all = Vec::new();
+    for ((target, number), unbuilt) in output.batches {
+        let (mut stamp, mut batches) = (stamp, Vec::new());
+        for it in unbuilt {
+            batches.push((it.builder.with_producer(stamp).build()?, it.offsets));
+            stamp.base_sequence += batches.last().map_or(0, |it| it.0.header.record_count);
+        }
+        let partition = TopicPartition::new(&*routes.topic(target).name, number as i32);
+        all.push(PartitionOutput {
+            partition,
+            is_of_dead_letters: target.is_none(),
+            batches,
+        });
+    }
+    Ok(all)
+}
+
+async fn append(
+    client: &Client,
+    producer: &TransactionalProducer,
+    output: &PartitionOutput,
+) -> Result<(), CommitError> {
+    for (batch, offsets) in &output.batches {
+        producer
+            .append(client, &output.partition, batch)
+            .await
+            .map_err(|it| explained(it, output, offsets))?;
+    }
+    Ok(())
+}
+
+fn explained(failure: AppendFailure, output: &PartitionOutput, offsets: &[Offset]) -> CommitError {
+    use ErrorCode::{
+        InvalidRecord, InvalidTimestamp, InvalidUpdateVersion, MessageTooLarge, RecordListTooLarge,
+    };
+    if !matches!(
+        failure.error.code(),
+        Some(
+            InvalidRecord
+                | InvalidTimestamp
+                | InvalidUpdateVersion
+                | MessageTooLarge
+                | RecordListTooLarge
+        )
+    ) {
+        return CommitError::Failed(failure.error.to_string());
+    }
+    let named = failure.records.into_iter();
+    let mut rejected = Vec::from_iter(named.filter_map(|it| {
+        Some((
+            *offsets.get(usize::try_from(it.batch_index).ok()?)?,
+            it.message,
+        ))
+    }));
+    if rejected.is_empty() && offsets.first() == offsets.last() {
+        rejected.push((
+            offsets[0],
+            failure.detail.unwrap_or_else(|| failure.error.to_string()),
+        ));
+    }
+    let what = if output.is_of_dead_letters {
+        "the dead letter"
+    } else {
+        "a result"
+    };
+    let rejection = |message: &str| Rejection {
+        reason: format!(
+            "topic {} rejects {what}: {}",
+            output.partition.topic,
+            shortened(message)
+        ),
+        is_of_dead_letter: output.is_of_dead_letters,
+    };
+    CommitError::Rejected(rejected.iter().map(|it| (it.0, rejection(&it.1))).collect())
+}
+
+/// A failure is reported even if another batch was rejected.
+fn joined(one: CommitError, other: CommitError) -> CommitError {
+    match (one, other) {
+        (CommitError::Rejected(mut all), CommitError::Rejected(more)) => {
+            all.extend(more);
+            CommitError::Rejected(all)
+        }
+        (failed @ CommitError::Failed(_), _) | (_, failed) => failed,
+    }
+}

@@ -1,0 +1,17 @@
+//! Runs functions. A step fetches records, has the worker process them, and commits the results with the position.
+//!
+//! - `task` is the loop of one partition.
+//! - `step` turns fetched records into the output of a transaction, and `commit` writes it.
+//! - `pool` gives each function a worker in turn, and `worker` talks to one process and replaces it when it ends.
+//! - [`modules`] stores WebAssembly modules in a topic.
+
+mod commit;
+pub mod modules;
+mod pool;
+mod step;
+mod task;
+mod worker;
+
+pub(crate) use pool::WorkerPool;
+pub(crate) use task::run;
+pub use worker::{FunctionWorker, WorkerError, WorkerEvents, worker_start};

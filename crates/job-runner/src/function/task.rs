@@ -1,0 +1,407 @@
+//! The loop of a function in one partition.
+//!
+//! After any error the session is dropped, and the next one begins at the committed position. A step that a target rejects
+//! is repeated, and the records that have caused the rejection then fail.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_broker_state::jobs::JobPrincipal;
+use ottla_client::consumer::{FetchOutcome, FetchedRecords};
+use ottla_client::transaction::TransactionalProducer;
+use ottla_client::{ConsumerConfig, IfMissing, IsolationLevel};
+use ottla_jobs::function::batches::{FunctionOutput, FunctionRoutes, OutputTopic};
+use ottla_jobs::function::failures::{DEAD_LETTERS_IN_A_ROW_MAX, FailureAction, FailureStreak};
+use ottla_metadata::image::Configs;
+use ottla_protocol::Offset;
+use ottla_protocol::job_definition::{
+    FunctionDefinition, JobDefinition, dead_letter_topic, job_source,
+};
+use ottla_protocol::jobs::JobStatus;
+use ottla_replication::PartitionWaiter;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::commit::{CommitError, commit};
+use super::step::{BlockedRecord, Rejection, StepOutput, StepPlan};
+use crate::defined::{DefinedSettings, with_schemas};
+use crate::instance::{Instance, SAVE_INTERVAL};
+use crate::service::POLL_INTERVAL;
+use crate::settings::{check_transactions, skipped_offsets};
+use crate::status::{Failing, RETRY_DELAY_MIN};
+
+/// A record that blocks its partition is tried again this often, if a schema or the config of a topic is the cause.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// The results of a fetch of this size usually fit in one batch for each target.
+const FETCH_BYTES: i32 = 900 << 10;
+
+struct FunctionSession {
+    producer: TransactionalProducer,
+    is_paused: bool,
+    next: Offset,
+    /// It is `None` if the function has never committed a position.
+    saved: Option<Offset>,
+    saved_at: Instant,
+}
+
+/// What outlasts a session.
+#[derive(Default)]
+struct Progress {
+    /// Any change of them gives a failed record another attempt.
+    configs: Arc<Configs>,
+    rejections: BTreeMap<Offset, Rejection>,
+    /// Steps have one record each up to this offset.
+    single_below: Offset,
+    streak: FailureStreak,
+    /// With the time of the next attempt, if there is to be one.
+    blocked: Option<(BlockedRecord, Option<Instant>)>,
+}
+
+struct FunctionWork<'a> {
+    principal: &'a JobPrincipal,
+    function: &'a FunctionDefinition,
+    configs: &'a Configs,
+}
+
+pub(crate) async fn run(job: Instance) {
+    let waiter = PartitionWaiter::new();
+    let _registration = job.partition.register_waiter(&waiter);
+    let (mut session, mut progress, mut failing) = (None, Progress::default(), Failing::default());
+    while let Some(settings) = settings_of(&job) {
+        progress.follow(&settings);
+        match advance(&job, &settings, &mut session, &mut progress).await {
+            Ok(has_more) => {
+                failing.end();
+                publish(&job, &settings, (session.as_ref(), &progress), None);
+                if progress.blocked.is_some() || settings.is_paused || settings.work.is_err() {
+                    sleep(POLL_INTERVAL).await;
+                } else if !has_more {
+                    let _ = timeout(POLL_INTERVAL, waiter.wait_for_progress()).await;
+                }
+            }
+            Err(CommitError::Rejected(_)) => sleep(RETRY_DELAY_MIN).await,
+            Err(CommitError::Failed(error)) => {
+                tracing::debug!(partition = %job.name, group = job.group, %error, "A function has failed, and starts again");
+                let delay = failing.note();
+                if failing.is_lasting() {
+                    publish(&job, &settings, (None, &progress), Some(error));
+                }
+                sleep(delay).await;
+            }
+        }
+    }
+}
+
+/// Returns `None` if the function must stop here.
+fn settings_of(job: &Instance) -> Option<DefinedSettings> {
+    let mut settings = job
+        .replica()
+        .and_then(|_| DefinedSettings::read(&job.runner.broker, &job.group))?;
+    settings.work = settings
+        .work
+        .and_then(|it| check_transactions(&job.runner.broker).map(|()| it));
+    let is_other_job = job_source(&settings.configs) != Some(&job.name.topic)
+        || matches!(settings.work, Ok((_, JobDefinition::Push(_))));
+    (!is_other_job).then_some(settings)
+}
+
+impl Progress {
+    fn follow(&mut self, settings: &DefinedSettings) {
+        if !Arc::ptr_eq(&self.configs, &settings.configs) {
+            let blocked = self.blocked.take().map(|it| (it.0, Some(Instant::now())));
+            *self = Progress {
+                configs: Arc::clone(&settings.configs),
+                blocked,
+                ..Progress::default()
+            };
+        }
+    }
+}
+
+/// Returns whether more records may be waiting. After an error, `kept` is `None`.
+async fn advance(
+    job: &Instance,
+    settings: &DefinedSettings,
+    kept: &mut Option<FunctionSession>,
+    progress: &mut Progress,
+) -> Result<bool, CommitError> {
+    // The offsets can be reset while the job is paused.
+    let mut session = match kept.take().filter(|it| it.is_paused == settings.is_paused) {
+        Some(session) => session,
+        None => {
+            let (producer, position, committed) = job.open_producer().await?;
+            let (next, is_paused) = (position.seen(), settings.is_paused);
+            FunctionSession {
+                producer,
+                is_paused,
+                next,
+                saved: committed.map(|_| next),
+                saved_at: Instant::now(),
+            }
+        }
+    };
+    let mut has_more = false;
+    if let (Ok((principal, JobDefinition::Function(function))), false) =
+        (&settings.work, settings.is_paused)
+    {
+        let work = FunctionWork {
+            principal,
+            function,
+            configs: &settings.configs,
+        };
+        has_more = Box::pin(step(job, &work, &mut session, progress)).await?;
+    }
+    *kept = Some(session);
+    Ok(has_more)
+}
+
+async fn step(
+    job: &Instance,
+    work: &FunctionWork<'_>,
+    session: &mut FunctionSession,
+    progress: &mut Progress,
+) -> Result<bool, CommitError> {
+    let watermarks = job.partition.watermarks();
+    skip_deleted(job, session, watermarks.log_start_offset);
+    progress.blocked.take_if(|it| it.0.offset < session.next);
+    let is_blocked = progress.blocked.as_ref().is_some_and(|(record, retry_at)| {
+        record.offset == session.next && retry_at.is_none_or(|it| Instant::now() < it)
+    });
+    let must_save =
+        session.saved != Some(session.next) && session.saved_at.elapsed() >= SAVE_INTERVAL;
+    let has_records = !is_blocked && session.next < watermarks.last_stable_offset;
+    if !has_records && !must_save {
+        return Ok(false);
+    }
+    let plan = Arc::new(plan(job, work, session, progress)?);
+    let (step, _turn) = if has_records {
+        let (step, turn) = process(job, work, &plan, session.next).await?;
+        (Some(step), Some(turn))
+    } else {
+        (None, job.runner.transactions.acquire().await.ok())
+    };
+    let (next, output, step) = match step {
+        Some(mut step) => (step.next, std::mem::take(&mut step.output), Some(step)),
+        None => (session.next, FunctionOutput::default(), None),
+    };
+    if must_save
+        || !output.batches.is_empty()
+        || step.as_ref().is_some_and(|it| !it.skipped.is_empty())
+    {
+        let mut committed = commit(
+            job,
+            (&mut session.producer, work.principal),
+            (output, &plan.routes),
+            next,
+        )
+        .await;
+        if let Err(CommitError::Rejected(rejections)) = &mut committed {
+            if rejections.is_empty() {
+                progress.single_below = next;
+            }
+            progress.rejections.append(rejections);
+        }
+        committed?;
+        (session.saved, session.saved_at) = (Some(next), Instant::now());
+    }
+    session.next = next;
+    Ok(step.is_some_and(|it| finish(job, it, progress)))
+}
+
+/// Retention does not wait for a function.
+fn skip_deleted(job: &Instance, session: &mut FunctionSession, log_start: Offset) {
+    let lost = log_start.saturating_sub(session.next);
+    if lost > 0 && session.saved.is_some() {
+        job.runner.metrics.function_expired.add(lost.unsigned_abs());
+        tracing::warn!(
+            partition = %job.name, group = job.group, offsets = lost,
+            "Records were deleted before a function had processed them; it continues at the log start offset"
+        );
+    }
+    session.next = session.next.max(log_start);
+}
+
+fn plan(
+    job: &Instance,
+    work: &FunctionWork<'_>,
+    session: &FunctionSession,
+    progress: &Progress,
+) -> Result<StepPlan, String> {
+    let broker = &job.runner.broker;
+    let (image, defaults) = (
+        broker.metadata_cache.current(),
+        broker.dynamic_config.topic_defaults(),
+    );
+    let topic = |name: &str| {
+        let topic = image.topic(name).ok_or_else(|| {
+            format!("topic {name} does not exist: create it, or update the function")
+        })?;
+        let config = defaults.configs.resolve(&topic.configs);
+        let batch_bytes_max =
+            usize::try_from(config.max_message_bytes.min(config.segment_bytes)).unwrap_or(0);
+        Ok::<_, String>(OutputTopic {
+            name: name.to_owned(),
+            partitions: topic.partitions.len(),
+            batch_bytes_max,
+        })
+    };
+    let routes = FunctionRoutes {
+        group: job.group.clone(),
+        source: job.name.topic.to_string(),
+        source_id: job.topic_id.to_string(),
+        source_partitions: image
+            .topic_by_id(job.topic_id)
+            .map_or(0, |it| it.partitions.len()),
+        partition: job.name.partition as usize,
+        targets: work
+            .function
+            .targets
+            .iter()
+            .map(|it| topic(it))
+            .collect::<Result<_, _>>()?,
+        dead: dead_letter_topic(work.configs).map(topic).transpose()?,
+    };
+    Ok(StepPlan {
+        function: work.function.clone(),
+        routes,
+        skipped: skipped_offsets(Some(work.configs), job.name.partition),
+        rejections: progress.rejections.clone(),
+        is_single: session.next < progress.single_below,
+        streak: progress.streak,
+        now_ms: broker.clock.now_ms(),
+    })
+}
+
+/// Records are in memory only during a turn of the worker or of a transaction, which limits their total size.
+async fn process<'a>(
+    job: &'a Instance,
+    work: &FunctionWork<'_>,
+    plan: &Arc<StepPlan>,
+    from: Offset,
+) -> Result<(StepOutput, tokio::sync::SemaphorePermit<'a>), String> {
+    let (runner, text) = (&job.runner, |error: super::WorkerError| error.to_string());
+    let mut turn = Box::pin(runner.workers.turn(
+        runner,
+        &job.group,
+        (work.function, work.principal),
+    ))
+    .await
+    .map_err(text)?;
+    let (fetched, shared) = (fetch(job, work.principal, from).await?, Arc::clone(plan));
+    let input = with_schemas(&runner.broker, work.principal, move |schemas| {
+        shared.input(schemas, &fetched)
+    })
+    .await??;
+    let outcomes = turn
+        .worker()
+        .run((&job.name.topic, job.name.partition), &input.for_worker)
+        .await
+        .map_err(text)?;
+    let transaction = runner
+        .transactions
+        .acquire()
+        .await
+        .map_err(|it| it.to_string())?;
+    drop(turn);
+    let plan = Arc::clone(plan);
+    let step = with_schemas(&runner.broker, work.principal, move |schemas| {
+        plan.output(schemas, &input, &outcomes)
+    })
+    .await?;
+    Ok((step, transaction))
+}
+
+/// It fetches as a client does, so that permissions, quotas and the object store work as they do for a consumer.
+async fn fetch(
+    job: &Instance,
+    principal: &JobPrincipal,
+    from: Offset,
+) -> Result<FetchedRecords, String> {
+    let config = ConsumerConfig {
+        isolation: IsolationLevel::ReadCommitted,
+        partition_bytes_max: FETCH_BYTES,
+        max_wait: Duration::from_secs(3),
+        ..ConsumerConfig::default()
+    };
+    let fetching = job.runner.clients.with(principal, async |client| {
+        let topic = client
+            .topic(&job.name.topic, IfMissing::Fail)
+            .await
+            .map_err(|it| it.to_string())?;
+        let fetched = client
+            .fetch_once(
+                Some(job.runner.broker.node_id),
+                &config,
+                vec![(job.name.clone(), from)],
+            )
+            .await;
+        match fetched.into_iter().next().map(|it| it.outcome) {
+            Some(FetchOutcome::Records(records)) if topic.id == job.topic_id => Ok(records),
+            Some(FetchOutcome::Failed(error)) => Err(error.to_string()),
+            _ => Err(format!("{} cannot be read at offset {from}", job.name)),
+        }
+    });
+    fetching.await
+}
+
+/// Notes a step that is committed. Returns whether the partition can continue.
+fn finish(job: &Instance, step: StepOutput, progress: &mut Progress) -> bool {
+    let metrics = &job.runner.metrics;
+    metrics.function_processed.add(step.processed);
+    metrics.function_results.add(step.results);
+    metrics.function_dead_letters.add(step.dead_letters);
+    metrics.function_skipped.add(step.skipped.len() as u64);
+    for offset in step.skipped {
+        tracing::warn!(partition = %job.name, group = job.group, offset = offset.0, "Dropped a failed record, as ottla.job.skip asks");
+    }
+    progress.rejections = progress.rejections.split_off(&step.next);
+    progress.streak = step.streak;
+    progress.blocked = step.blocked.map(|record| {
+        // The next attempt finds out whether the topics still reject it.
+        progress.rejections.clear();
+        let retry_at = record.may_pass.then(|| Instant::now() + RETRY_INTERVAL);
+        (record, retry_at)
+    });
+    progress.blocked.is_none()
+}
+
+fn publish(
+    job: &Instance,
+    settings: &DefinedSettings,
+    (session, progress): (Option<&FunctionSession>, &Progress),
+    error: Option<String>,
+) {
+    let obstacle = settings.work.as_ref().err().cloned().or(error);
+    let blocked = progress
+        .blocked
+        .as_ref()
+        .map(|it| &it.0)
+        .filter(|_| obstacle.is_none());
+    let reason = blocked.map(|BlockedRecord { offset, action, .. }| {
+        let remedy = if *action == FailureAction::WaitAfterStreak {
+            format!(", and the {DEAD_LETTERS_IN_A_ROW_MAX} records before it became dead letters: update the function, or continue with `ottla job resume`")
+        } else {
+            ": update the function, or drop the record with `ottla job skip`".to_owned()
+        };
+        format!("the record at offset {offset} of {} has failed{remedy}", job.name)
+    });
+    let watermarks = job.partition.watermarks();
+    let pending = |it: &FunctionSession| {
+        watermarks
+            .last_stable_offset
+            .saturating_sub(it.next.max(watermarks.log_start_offset))
+            .max(0)
+            .unsigned_abs()
+    };
+    let status = JobStatus {
+        reason: obstacle.or(reason),
+        detail: blocked.map(|it| it.error.clone()),
+        rejected_offset: blocked.map(|it| it.offset),
+        principal: settings.principal.clone(),
+        pending_records: session.map(pending),
+        ..JobStatus::default()
+    };
+    // It counts as paused only when its last transaction has ended.
+    job.status
+        .publish(settings.is_paused && session.is_some(), status);
+}

@@ -1,0 +1,417 @@
+//! One share session with this broker. One loop acquires and acknowledges records, while another runs the requests.
+//!
+//! When a session ends, the records that it still holds are delivered again without losing an attempt.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use ottla_client::consumer::{AcknowledgeType, AcquiredPartition, ShareConsumer};
+use ottla_client::{Client, IfMissing};
+use ottla_jobs::function::codec::{SchemaLookup, as_json};
+use ottla_jobs::function::frames::shortened;
+use ottla_jobs::push::request::{PushOutcome, record_headers};
+use ottla_jobs::push::window::{HeldKey, PushVerdict, PushWindow};
+use ottla_platform::planted::PlantedBug;
+use ottla_protocol::TopicId;
+use ottla_protocol::job_definition::PartFormat;
+use ottla_protocol::records::Record;
+use ottla_replication::{Partition, PartitionWaiter};
+use ottla_schema::RecordPart;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+use super::target::{PushRequest, PushTarget};
+use super::task::PushScope;
+use crate::defined::with_schemas;
+use crate::service::{JobRunner, POLL_INTERVAL};
+use crate::status::Failing;
+
+/// How long a session that is to end waits for the responses to its requests.
+const STOP_WAIT_MAX: Duration = Duration::from_secs(5);
+/// A failure of the endpoint is shown for this long after its record was released.
+const FAILURE_SHOWN: Duration = Duration::from_secs(60);
+/// Beyond this size, the records of one fetch are decoded when those before them have been sent.
+const PREPARED_BYTES: usize = 8 << 20;
+
+/// By partition and first offset, with the last offset.
+type Answers = BTreeMap<(i32, i64), (i64, AcknowledgeType)>;
+
+/// What outlasts a session.
+pub(super) struct PushState {
+    runner: Arc<JobRunner>,
+    group: String,
+    begun: Instant,
+    window: Mutex<PushWindow<Arc<PushRequest>>>,
+    /// Since the last success: the last failure and its time.
+    failure: Mutex<(Failing, Option<(String, Instant)>)>,
+}
+
+pub(super) struct PushSession<'a> {
+    state: &'a PushState,
+    scope: &'a PushScope,
+    target: Mutex<Arc<PushTarget>>,
+    answers: Mutex<Answers>,
+    stopped_at: Mutex<Option<Instant>>,
+    has_fetched: AtomicBool,
+    wake_sender: Notify,
+    wake_exchange: Notify,
+}
+
+/// A record that is acquired, but whose request is not prepared yet. It has its partition and its delivery count.
+type AcquiredRecord = (i32, i16, Record);
+
+impl PushState {
+    pub(super) fn new(runner: Arc<JobRunner>, group: String) -> PushState {
+        PushState {
+            runner,
+            group,
+            begun: Instant::now(),
+            window: Mutex::default(),
+            failure: Mutex::default(),
+        }
+    }
+
+    /// Why no record is getting through.
+    pub(super) fn endpoint_failure(&self) -> Option<String> {
+        let (has_records, failure) = (self.window.lock().keys().len() > 0, self.failure.lock());
+        let (reason, at) = failure.1.as_ref().filter(|_| failure.0.is_lasting())?;
+        (has_records || at.elapsed() < FAILURE_SHOWN)
+            .then(|| format!("the requests are failing and will be retried: {reason}"))
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.begun.elapsed().as_millis() as u64
+    }
+
+    /// Changes the window, and keeps the metric of held records up to date.
+    fn change<T>(&self, change: impl FnOnce(&mut PushWindow<Arc<PushRequest>>) -> T) -> T {
+        let (mut window, held) = (self.window.lock(), &self.runner.metrics.push_held);
+        let before = window.keys().len();
+        let result = change(&mut window);
+        held.fetch_add(window.keys().len().wrapping_sub(before), Ordering::Relaxed);
+        result
+    }
+}
+
+impl<'a> PushSession<'a> {
+    pub(super) fn new(
+        state: &'a PushState,
+        scope: &'a PushScope,
+        target: Arc<PushTarget>,
+    ) -> PushSession<'a> {
+        PushSession {
+            state,
+            scope,
+            target: Mutex::new(target),
+            answers: Mutex::default(),
+            stopped_at: Mutex::default(),
+            has_fetched: AtomicBool::new(false),
+            wake_sender: Notify::new(),
+            wake_exchange: Notify::new(),
+        }
+    }
+
+    pub(super) fn set_target(&self, target: Arc<PushTarget>) {
+        if !Arc::ptr_eq(
+            &std::mem::replace(&mut *self.target.lock(), Arc::clone(&target)),
+            &target,
+        ) {
+            self.state.change(PushWindow::retry_now);
+            self.wake_sender.notify_one();
+        }
+    }
+
+    /// No further request starts.
+    pub(super) fn stop(&self) {
+        self.stopped_at.lock().get_or_insert_with(Instant::now);
+        self.wake_exchange.notify_one();
+    }
+
+    pub(super) fn has_fetched(&self) -> bool {
+        self.has_fetched.load(Ordering::Relaxed)
+    }
+
+    pub(super) async fn run(
+        &self,
+        client: &Client,
+        partitions: &[Partition],
+    ) -> Result<(), String> {
+        client
+            .topic(&self.scope.topic, IfMissing::Fail)
+            .await
+            .map_err(|it| it.to_string())?;
+        let mut consumer = ShareConsumer::new(client, &self.state.group, Vec::new());
+        let result = tokio::select! {
+            biased;
+            result = self.exchange(&mut consumer, partitions) => result,
+            never = self.send_all() => match never {},
+        };
+        // If this fails, the session ends with its connection.
+        let _ = timeout(STOP_WAIT_MAX, consumer.close()).await;
+        result
+    }
+
+    async fn exchange(
+        &self,
+        consumer: &mut ShareConsumer,
+        partitions: &[Partition],
+    ) -> Result<(), String> {
+        let (leader, topic_id, waiter) = (
+            self.state.runner.broker.node_id,
+            self.scope.topic_id,
+            PartitionWaiter::new(),
+        );
+        let _registrations =
+            Vec::from_iter(partitions.iter().map(|it| it.register_waiter(&waiter)));
+        let led = BTreeSet::from_iter(self.scope.epochs.keys().map(|it| (topic_id, *it)));
+        let (mut acquired, mut renewed_at, mut lock_duration) = (
+            Arc::<[AcquiredRecord]>::default(),
+            Instant::now(),
+            Duration::ZERO,
+        );
+        loop {
+            let stopped_at = *self.stopped_at.lock();
+            let is_over = stopped_at.is_some_and(|it| {
+                it.elapsed() >= STOP_WAIT_MAX || self.state.window.lock().sending() == 0
+            });
+            let mut answers = std::mem::take(&mut *self.answers.lock());
+            if renewed_at.elapsed() >= lock_duration / 3 {
+                renewed_at = Instant::now();
+                for (number, offset) in self
+                    .state
+                    .window
+                    .lock()
+                    .keys()
+                    .chain(acquired.iter().map(|it| (it.0, it.2.offset)))
+                {
+                    answers
+                        .entry((number, offset.0))
+                        .or_insert((offset.0, AcknowledgeType::Renew));
+                }
+            }
+            if !answers.is_empty() {
+                consumer
+                    .acknowledge_ranges((leader, topic_id), &answers)
+                    .await
+                    .map_err(|it| it.to_string())?;
+            }
+            if is_over {
+                return Ok(());
+            }
+            let (room, is_idle) = self.state.change(|it| (it.room(), it.keys().len() == 0));
+            if room > 0 && stopped_at.is_none() {
+                if acquired.is_empty() {
+                    // A fetch that waits would delay the acknowledgements behind it.
+                    let waits = is_idle && self.answers.lock().is_empty();
+                    let limits = (
+                        room as i32,
+                        if waits {
+                            POLL_INTERVAL.as_millis() as i32
+                        } else {
+                            0
+                        },
+                    );
+                    let fetched = consumer
+                        .fetch(leader, led.clone(), limits)
+                        .await
+                        .map_err(|it| it.to_string())?;
+                    self.has_fetched.store(true, Ordering::Relaxed);
+                    lock_duration = fetched.lock_duration;
+                    acquired = fetched
+                        .partitions
+                        .into_iter()
+                        .flat_map(|it| self.records_of(it))
+                        .collect();
+                }
+                if !acquired.is_empty() {
+                    acquired = acquired[self.admit(Arc::clone(&acquired)).await?..].into();
+                    continue;
+                } else if is_idle {
+                    continue;
+                }
+            }
+            if self.answers.lock().is_empty() {
+                tokio::select! {
+                    biased;
+                    () = self.wake_exchange.notified() => {}
+                    _ = waiter.wait_for_progress(), if room > 0 && stopped_at.is_none() => {}
+                    () = sleep(POLL_INTERVAL) => {}
+                }
+            }
+        }
+    }
+
+    /// Acknowledges the offsets that have no record.
+    fn records_of(&self, acquired: AcquiredPartition) -> Vec<AcquiredRecord> {
+        let (number, mut all, mut answers) =
+            (acquired.name.partition, Vec::new(), self.answers.lock());
+        let mut add_gap = |first: i64, last: i64| {
+            answers
+                .extend((first <= last).then_some(((number, first), (last, AcknowledgeType::Gap))))
+        };
+        let mut records = acquired.records.into_iter().peekable();
+        for ((mut next, last), count) in acquired.ranges.into_iter().zip(acquired.delivery_counts) {
+            while let Some(record) = records.next_if(|it| it.offset.0 <= last) {
+                add_gap(next, record.offset.0 - 1);
+                next = record.offset.0 + 1;
+                all.push((number, count, record));
+            }
+            add_gap(next, last);
+        }
+        all
+    }
+
+    /// Puts the requests for the first of these records in the window, and returns how many it has dealt with.
+    async fn admit(&self, records: Arc<[AcquiredRecord]>) -> Result<usize, String> {
+        let PushScope {
+            topic,
+            topic_id,
+            format,
+            principal,
+            ..
+        } = self.scope.clone();
+        let preparing = with_schemas(&self.state.runner.broker, &principal, move |schemas| {
+            let (mut prepared, mut bytes) = (Vec::new(), 0);
+            for record in records.iter() {
+                let request = prepare(schemas, (&topic, topic_id, format), record);
+                bytes += request.as_ref().map_or(0, size_bytes);
+                prepared.push(((record.0, record.2.offset), request));
+                if bytes >= PREPARED_BYTES {
+                    break;
+                }
+            }
+            prepared
+        });
+        let (prepared, now_ms) = (preparing.await?, self.state.now_ms());
+        let count = prepared.len();
+        for (key, request) in prepared {
+            match request {
+                Ok(request) => {
+                    let bytes = size_bytes(&request);
+                    self.state
+                        .change(|it| it.insert(key, (Arc::new(request), bytes), now_ms));
+                }
+                Err(reason) => {
+                    self.state.runner.metrics.push_requests[1].increment();
+                    self.answer(key, PushVerdict::Reject, shortened(&reason));
+                }
+            }
+        }
+        self.wake_sender.notify_one();
+        Ok(count)
+    }
+
+    async fn send_all(&self) -> Infallible {
+        let (state, mut running) = (self.state, FuturesUnordered::new());
+        loop {
+            let target = Arc::clone(&self.target.lock());
+            let concurrency = if self.stopped_at.lock().is_some() {
+                0
+            } else {
+                target.definition.concurrency
+            };
+            while let Some((key, request)) =
+                state.change(|it| it.start(concurrency, state.now_ms()))
+            {
+                if PlantedBug::AcceptedBeforeResponse.is_active() {
+                    self.answer(key, PushVerdict::Accept, String::new());
+                }
+                let target = Arc::clone(&target);
+                running.push(async move {
+                    (
+                        key,
+                        target
+                            .send(&request, state.runner.broker.clock.now_ms())
+                            .await,
+                    )
+                });
+            }
+            let next_ms = state.window.lock().next_start_ms(concurrency);
+            tokio::select! {
+                biased;
+                Some((key, (outcome, reason))) = running.next() => self.finish(key, outcome, reason),
+                () = self.wake_sender.notified() => {}
+                () = sleep_until(state.begun + Duration::from_millis(next_ms.unwrap_or(0))), if next_ms.is_some() => {}
+            }
+        }
+    }
+
+    fn finish(&self, key: HeldKey, outcome: PushOutcome, reason: String) {
+        let (state, mut failure) = (self.state, self.state.failure.lock());
+        let index = match outcome {
+            PushOutcome::Accepted => 0,
+            PushOutcome::Rejected => 1,
+            PushOutcome::Failed => 2,
+            PushOutcome::Unavailable { .. } => 3,
+        };
+        state.runner.metrics.push_requests[index].increment();
+        if matches!(outcome, PushOutcome::Accepted | PushOutcome::Rejected) {
+            *failure = Default::default();
+        } else {
+            failure.0.note();
+            failure.1 = Some((reason.clone(), Instant::now()));
+        }
+        drop(failure);
+        match state.change(|it| it.finish(key, outcome, state.now_ms())) {
+            Some(verdict) => self.answer(key, verdict, reason),
+            None => self.wake_exchange.notify_one(),
+        }
+    }
+
+    fn answer(&self, (number, offset): HeldKey, verdict: PushVerdict, reason: String) {
+        let (board, group) = (&self.state.runner.broker.jobs, &self.state.group);
+        let answer = match verdict {
+            PushVerdict::Accept => AcknowledgeType::Accept,
+            PushVerdict::Release => AcknowledgeType::Release,
+            PushVerdict::Reject => AcknowledgeType::Reject,
+        };
+        if verdict == PushVerdict::Accept {
+            board.forget_push_failures(group, number, offset..offset.saturating_add(1));
+        } else {
+            board.note_push_failure((group.clone(), number, offset), reason);
+        }
+        self.answers
+            .lock()
+            .insert((number, offset.0), (offset.0, answer));
+        self.wake_exchange.notify_one();
+    }
+}
+
+impl Drop for PushSession<'_> {
+    fn drop(&mut self) {
+        self.state.change(PushWindow::clear);
+    }
+}
+
+/// The body is a copy, so that a record that waits does not keep its whole batch in memory.
+fn prepare(
+    schemas: SchemaLookup<'_>,
+    (topic, topic_id, format): (&str, TopicId, PartFormat),
+    (number, attempt, record): &AcquiredRecord,
+) -> Result<PushRequest, String> {
+    let body = match format {
+        PartFormat::Schema => as_json(schemas, topic, record, RecordPart::Value)?,
+        _ => record.value.as_deref().map(Bytes::copy_from_slice),
+    };
+    Ok(PushRequest {
+        id: format!("{topic_id}_{number}_{}", record.offset),
+        headers: record_headers((topic, *number), record, format, *attempt)?,
+        body: body.unwrap_or_default(),
+    })
+}
+
+fn size_bytes(request: &PushRequest) -> usize {
+    request.body.len()
+        + request
+            .headers
+            .iter()
+            .map(|it| it.0.len() + it.1.len())
+            .sum::<usize>()
+}

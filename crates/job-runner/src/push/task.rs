@@ -1,0 +1,216 @@
+//! The task of a push subscription on one broker. It follows the configs and the leadership, and reports the status.
+//!
+//! A session lasts while the broker leads the same partitions and the job can run. A new URL or secret does not end it.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_broker_state::jobs::JobPrincipal;
+use ottla_client::TopicPartition;
+use ottla_client::consumer::ShareConsumer;
+use ottla_metadata::image::Configs;
+use ottla_protocol::job_definition::{JobDefinition, PUSH_TOPIC, PartFormat};
+use ottla_protocol::jobs::JobStatus;
+use ottla_protocol::{LeaderEpoch, TopicId};
+use ottla_replication::Partition;
+use tokio::time::{sleep, timeout};
+
+use super::session::{PushSession, PushState};
+use super::target::PushTarget;
+use crate::defined::DefinedSettings;
+use crate::service::{JobRunner, POLL_INTERVAL};
+use crate::status::{Failing, ShownStatus};
+
+const LEAVE_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// A session ends when any of this changes.
+#[derive(Clone, Eq, PartialEq)]
+pub(super) struct PushScope {
+    pub(super) topic: Arc<str>,
+    pub(super) topic_id: TopicId,
+    pub(super) epochs: BTreeMap<i32, LeaderEpoch>,
+    pub(super) principal: JobPrincipal,
+    pub(super) format: PartFormat,
+}
+
+struct PushTask {
+    runner: Arc<JobRunner>,
+    group: String,
+    statuses: BTreeMap<i32, ShownStatus>,
+    /// The target, with the configs that it was made from.
+    opened: Option<(Arc<Configs>, Arc<PushTarget>)>,
+    failing: Failing,
+    /// Why the last session has failed.
+    error: Option<String>,
+}
+
+enum NextStep {
+    Run(PushScope, Vec<Partition>, Arc<PushTarget>),
+    Wait,
+    End,
+}
+
+/// Ends when the job is deleted, or this broker leads none of its partitions.
+pub(crate) async fn run(runner: Arc<JobRunner>, group: String) {
+    let state = PushState::new(Arc::clone(&runner), group.clone());
+    let mut task = PushTask {
+        runner,
+        group,
+        statuses: BTreeMap::new(),
+        opened: None,
+        failing: Failing::default(),
+        error: None,
+    };
+    loop {
+        match task.look(&state, false).await {
+            NextStep::End => return,
+            NextStep::Wait => sleep(POLL_INTERVAL).await,
+            NextStep::Run(scope, partitions, target) => {
+                if let Err(error) = task.run_session(&state, (scope, partitions), target).await {
+                    tracing::debug!(group = task.group, %error, "A push subscription has failed, and starts again");
+                    task.error = Some(error);
+                    sleep(task.failing.note()).await;
+                }
+            }
+        }
+    }
+}
+
+impl PushTask {
+    async fn run_session(
+        &mut self,
+        state: &PushState,
+        (scope, partitions): (PushScope, Vec<Partition>),
+        target: Arc<PushTarget>,
+    ) -> Result<(), String> {
+        let runner = Arc::clone(&self.runner);
+        let _pushing = runner.pushing.read().await;
+        let client = runner.clients.connect(&scope.principal);
+        // Heartbeats have their own connections, so that a slow coordinator does not delay the renewal of locks.
+        let mut member = ShareConsumer::new(&client, &self.group, vec![scope.topic.to_string()]);
+        let heartbeats = async {
+            loop {
+                if let Err(error) = member.keep_membership().await {
+                    tracing::debug!(%error, "The heartbeat of a push subscription has failed");
+                    sleep(POLL_INTERVAL).await;
+                }
+            }
+        };
+        let session = PushSession::new(state, &scope, target);
+        let following = async {
+            loop {
+                sleep(POLL_INTERVAL).await;
+                match self.look(state, true).await {
+                    NextStep::Run(next, _, target) if next == scope => session.set_target(target),
+                    _ => session.stop(),
+                }
+                if session.has_fetched() {
+                    self.failing.end();
+                }
+            }
+        };
+        let never = |it: Infallible| match it {};
+        let result = tokio::select! {
+            biased;
+            result = Box::pin(session.run(&client, &partitions)) => result,
+            it = heartbeats => never(it),
+            it = following => never(it),
+        };
+        // If this fails, the member leaves when its session times out.
+        let _ = timeout(LEAVE_WAIT_MAX, member.close()).await;
+        result
+    }
+
+    /// Reads the settings and the leadership, and publishes the status.
+    async fn look(&mut self, state: &PushState, has_session: bool) -> NextStep {
+        let runner = Arc::clone(&self.runner);
+        let Some(settings) = DefinedSettings::read(&runner.broker, &self.group) else {
+            return NextStep::End;
+        };
+        let image = runner.broker.metadata_cache.current();
+        let Some(topic) = settings
+            .configs
+            .get(PUSH_TOPIC)
+            .and_then(|it| image.topic(it.trim()))
+            .cloned()
+        else {
+            return NextStep::End;
+        };
+        drop(image);
+        let (mut epochs, mut partitions) = (BTreeMap::new(), Vec::new());
+        for number in (0..).take(topic.partitions.len()) {
+            let replica = runner.open_replica(topic.id, number);
+            if let Some((epoch, partition)) =
+                replica.and_then(|it| Some((it.partition.leading_epoch()?, it.partition)))
+            {
+                epochs.insert(number, epoch);
+                partitions.push(partition);
+            }
+        }
+        let work = self.target(&settings).await;
+        let of_session = self.error.clone().filter(|_| self.failing.is_lasting());
+        let reason = work
+            .as_ref()
+            .err()
+            .cloned()
+            .or(of_session)
+            .or_else(|| state.endpoint_failure());
+        self.statuses
+            .retain(|number, _| epochs.contains_key(number));
+        for number in epochs.keys() {
+            let shown = self.statuses.entry(*number).or_insert_with(|| {
+                ShownStatus::new(
+                    &runner.broker,
+                    &self.group,
+                    &TopicPartition::new(Arc::clone(&topic.name), *number),
+                )
+            });
+            // It counts as paused only when it has left its group.
+            let status = JobStatus {
+                reason: reason.clone(),
+                principal: settings.principal.clone(),
+                ..JobStatus::default()
+            };
+            shown.publish(settings.is_paused && !has_session, status);
+        }
+        match work {
+            _ if epochs.is_empty() => NextStep::End,
+            Ok((principal, target)) if !settings.is_paused => {
+                let (name, format) = (Arc::clone(&topic.name), target.definition.value_format);
+                NextStep::Run(
+                    PushScope {
+                        topic: name,
+                        topic_id: topic.id,
+                        epochs,
+                        principal,
+                        format,
+                    },
+                    partitions,
+                    target,
+                )
+            }
+            _ => NextStep::Wait,
+        }
+    }
+
+    async fn target(
+        &mut self,
+        settings: &DefinedSettings,
+    ) -> Result<(JobPrincipal, Arc<PushTarget>), String> {
+        let (principal, JobDefinition::Push(definition)) = settings.work.clone()? else {
+            return Err("the job is not a push subscription".to_owned());
+        };
+        let target = match self
+            .opened
+            .take()
+            .filter(|it| Arc::ptr_eq(&it.0, &settings.configs))
+        {
+            Some((_, target)) => target,
+            None => Arc::new(PushTarget::open(&self.runner, &definition, &settings.configs).await?),
+        };
+        self.opened = Some((Arc::clone(&settings.configs), Arc::clone(&target)));
+        Ok((principal, target))
+    }
+}

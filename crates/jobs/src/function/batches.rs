@@ -1,0 +1,256 @@
+//! The output of one transaction of a function, in batches that its topics accept.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use ottla_protocol::Offset;
+use ottla_protocol::partitioner::partition_for_key;
+use ottla_protocol::records::{BatchBuilder, Compression, HEADER_LEN, Record, RecordHeader};
+use ottla_share::dead_letter as letter;
+
+use super::frames::record_bytes;
+
+/// A topic that the function writes to.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct OutputTopic {
+    pub name: String,
+    pub partitions: usize,
+    pub batch_bytes_max: usize,
+}
+
+/// Where the results of one partition go.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct FunctionRoutes {
+    pub group: String,
+    pub source: String,
+    /// As text.
+    pub source_id: String,
+    pub source_partitions: usize,
+    pub partition: usize,
+    /// In the order of the function's definition.
+    pub targets: Vec<OutputTopic>,
+    pub dead: Option<OutputTopic>,
+}
+
+#[derive(Debug)]
+pub struct ResultBatch {
+    pub builder: BatchBuilder,
+    /// The offset in the source from which each record comes.
+    pub offsets: Vec<Offset>,
+}
+
+#[derive(Debug, Default)]
+pub struct FunctionOutput {
+    /// By the index of the target, or `None` for dead letters, and by partition. The batches must be sent in order.
+    pub batches: BTreeMap<(Option<usize>, usize), Vec<ResultBatch>>,
+    pub bytes: usize,
+}
+
+impl FunctionRoutes {
+    /// # Panics
+    /// There is no such topic.
+    pub fn topic(&self, target: Option<usize>) -> &OutputTopic {
+        target
+            .map_or(self.dead.as_ref(), |it| self.targets.get(it))
+            .expect("the output has only topics of the routes")
+    }
+
+    /// A record that keeps its key stays where its producer has put it, if the number of partitions is the same.
+    fn partition_in(&self, topic: &OutputTopic, key: Option<&Bytes>, original: &Record) -> usize {
+        match key {
+            Some(new)
+                if key != original.key.as_ref() || topic.partitions != self.source_partitions =>
+            {
+                partition_for_key(new, topic.partitions)
+            }
+            _ => self.partition % topic.partitions.max(1),
+        }
+    }
+}
+
+impl FunctionOutput {
+    pub fn add_result(
+        &mut self,
+        routes: &FunctionRoutes,
+        original: &Record,
+        (target, result): (usize, &Record),
+    ) {
+        self.add(routes, Some(target), original, result);
+    }
+
+    /// # Panics
+    /// The routes have no dead-letter topic.
+    pub fn add_dead_letter(
+        &mut self,
+        routes: &FunctionRoutes,
+        original: &Record,
+        reason: &str,
+        now_ms: i64,
+    ) {
+        let values: [String; letter::HEADERS.len()] = [
+            routes.source.clone(),
+            routes.partition.to_string(),
+            original.offset.to_string(),
+            routes.group.clone(),
+            "1".to_owned(),
+            letter::REJECTED_MESSAGE.to_owned(),
+            "rejected".to_owned(),
+            reason.to_owned(),
+            format!("{}:0", routes.source_id),
+        ];
+        let mut copy = Record {
+            timestamp: now_ms,
+            ..original.clone()
+        };
+        copy.headers
+            .retain(|it| !letter::HEADERS.iter().any(|name| it.key == name.as_bytes()));
+        let added = letter::HEADERS.into_iter().zip(values);
+        copy.headers.extend(added.map(|(name, value)| RecordHeader {
+            key: name.into(),
+            value: Some(value.into()),
+        }));
+        self.add(routes, None, original, &copy);
+    }
+
+    fn add(
+        &mut self,
+        routes: &FunctionRoutes,
+        target: Option<usize>,
+        original: &Record,
+        record: &Record,
+    ) {
+        let (topic, bytes) = (routes.topic(target), record_bytes(record));
+        let partition = routes.partition_in(topic, record.key.as_ref(), original);
+        let (batches, room) = (
+            self.batches.entry((target, partition)).or_default(),
+            topic.batch_bytes_max.saturating_sub(HEADER_LEN),
+        );
+        if batches
+            .last()
+            .is_none_or(|it| it.builder.uncompressed_size_bytes() + bytes > room)
+        {
+            // The producer of a large record may have compressed it too. All clients can read gzip.
+            let compression = if bytes > room {
+                Compression::Gzip
+            } else {
+                Compression::None
+            };
+            batches.push(ResultBatch {
+                builder: BatchBuilder::new(compression),
+                offsets: Vec::new(),
+            });
+        }
+        let batch = batches.last_mut().expect("one has just been added");
+        let headers = Vec::from_iter(
+            record
+                .headers
+                .iter()
+                .map(|it| (&it.key, it.value.as_deref())),
+        );
+        batch.builder.push_with(
+            record.timestamp,
+            record.key.as_deref(),
+            record.value.as_deref(),
+            &headers,
+        );
+        batch.offsets.push(original.offset);
+        self.bytes += bytes;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn routes() -> FunctionRoutes {
+        let topic = |partitions| OutputTopic {
+            name: "out".to_owned(),
+            partitions,
+            batch_bytes_max: 1000,
+        };
+        FunctionRoutes {
+            group: "ottla.job.f".to_owned(),
+            source: "in".to_owned(),
+            source_id: "id".to_owned(),
+            source_partitions: 60,
+            partition: 59,
+            targets: vec![topic(60), topic(40)],
+            dead: Some(topic(1)),
+        }
+    }
+
+    fn record(key: Option<&'static str>, bytes: usize) -> Record {
+        let (key, value) = (key.map(Bytes::from), Some(vec![7; bytes].into()));
+        Record {
+            offset: Offset(9),
+            timestamp: 1,
+            key,
+            value,
+            headers: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_result_keeps_its_partition_unless_its_key_or_the_number_of_partitions_differs() {
+        let (routes, original) = (routes(), record(Some("k"), 1));
+        let partition = |target: usize, key| {
+            routes.partition_in(
+                &routes.targets[target],
+                record(key, 1).key.as_ref(),
+                &original,
+            )
+        };
+        assert_eq!(partition(0, Some("k")), 59);
+        assert_eq!(partition(0, Some("other")), partition_for_key(b"other", 60));
+        assert_eq!(partition(1, Some("k")), partition_for_key(b"k", 40));
+        assert_eq!(partition(1, None), 19);
+    }
+
+    #[test]
+    fn batches_fit_their_topic_and_a_large_record_is_compressed_by_itself() {
+        let mut output = FunctionOutput::default();
+        for bytes in [300, 300, 300, 5000, 10] {
+            output.add_result(&routes(), &record(None, 1), (0, &record(None, bytes)));
+        }
+        let batches = output.batches.remove(&(Some(0), 59)).unwrap();
+        assert_eq!(
+            Vec::from_iter(batches.iter().map(|it| it.offsets.len())),
+            [2, 1, 1, 1]
+        );
+        assert!(
+            batches
+                .into_iter()
+                .all(|it| it.builder.build().unwrap().size_bytes() <= 1000)
+        );
+    }
+
+    #[test]
+    fn a_dead_letter_has_the_record_and_the_reason() {
+        let mut output = FunctionOutput::default();
+        output.add_dead_letter(&routes(), &record(Some("k"), 3), "no", 77);
+        let batch = output
+            .batches
+            .remove(&(None, 0))
+            .unwrap()
+            .remove(0)
+            .builder
+            .build()
+            .unwrap();
+        let written = batch.records(1 << 20).unwrap().next().unwrap().unwrap();
+        let header = |name: &str| {
+            written
+                .headers
+                .iter()
+                .find(|it| it.key == name.as_bytes())
+                .unwrap()
+                .value
+                .clone()
+                .unwrap()
+        };
+        assert_eq!(
+            [letter::OFFSET, letter::GROUP, letter::REASON].map(header),
+            ["9", "ottla.job.f", "no"]
+        );
+        assert_eq!(written.key.unwrap(), "k");
+    }
+}

@@ -1,0 +1,23 @@
+//! The functions and push subscriptions in the metadata.
+
+use std::sync::Arc;
+
+use ottla_protocol::job_definition::job_source;
+use ottla_protocol::jobs::ID_PREFIX;
+
+use super::{ConfigResourceId, Configs, MetadataImage, ResourceType};
+
+impl MetadataImage {
+    /// The group ID and the configs of each function and push subscription.
+    pub fn defined_jobs(&self) -> impl Iterator<Item = (&str, &Arc<Configs>)> {
+        let first = ConfigResourceId {
+            kind: ResourceType::Group,
+            name: ID_PREFIX.to_owned(),
+        };
+        let from_first = self.configs.range(first..);
+        from_first
+            .take_while(|it| it.0.kind == ResourceType::Group && it.0.name.starts_with(ID_PREFIX))
+            .filter(|it| job_source(it.1).is_some())
+            .map(|(group, configs)| (group.name.as_str(), configs))
+    }
+}

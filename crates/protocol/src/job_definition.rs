@@ -1,0 +1,338 @@
+//! Functions and push subscriptions. Each is defined by the configs of its group, `ottla.job.NAME`.
+
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::jobs::FORWARD_PREFIX;
+
+type Configs = BTreeMap<String, String>;
+
+pub const FUNCTION_PREFIX: &str = "ottla.function.";
+pub const FUNCTION_TOPIC: &str = "ottla.function.topic";
+pub const FUNCTION_TO: &str = "ottla.function.to";
+pub const FUNCTION_JQ: &str = "ottla.function.jq";
+pub const FUNCTION_WASM: &str = "ottla.function.wasm";
+pub const FUNCTION_ENV: &str = "ottla.function.env";
+pub const FUNCTION_KEY_FORMAT: &str = "ottla.function.key.format";
+pub const FUNCTION_VALUE_FORMAT: &str = "ottla.function.value.format";
+pub const FUNCTION_TOMBSTONES: &str = "ottla.function.tombstones";
+
+pub const PUSH_PREFIX: &str = "ottla.push.";
+pub const PUSH_TOPIC: &str = "ottla.push.topic";
+pub const PUSH_URL: &str = "ottla.push.url";
+pub const PUSH_CONCURRENCY: &str = "ottla.push.concurrency";
+pub const PUSH_TIMEOUT: &str = "ottla.push.timeout.ms";
+pub const PUSH_VALUE_FORMAT: &str = "ottla.push.value.format";
+pub const PUSH_SECRET: &str = "ottla.push.secret";
+pub const PUSH_PREVIOUS_SECRET: &str = "ottla.push.previous.secret";
+pub const PUSH_HEADERS: &str = "ottla.push.headers";
+
+/// Both kinds of jobs name their dead-letter topic as a share group does.
+pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+
+/// Only brokers set this config. It has the format of values for a job that names none.
+pub const DEFAULT_FORMAT: &str = "ottla.job.default.format";
+/// Only brokers set this config. It is a list of `TOPIC-key:ID` and `TOPIC-value:ID`, the schemas of a function's results.
+pub const TARGET_SCHEMAS: &str = "ottla.job.schemas";
+/// A read-only config with the recent output of a function's worker. It is described only if it is asked for by name.
+pub const WORKER_LOG: &str = "ottla.job.log";
+
+/// The compacted topic that stores WebAssembly modules. The key of each piece is `SHA256/NUMBER`.
+pub const MODULES_TOPIC: &str = "_ottla_modules";
+pub const MODULE_BYTES_MAX: usize = 16 << 20;
+/// Java's clients cannot send or receive a config of 32 KiB.
+pub const TEXT_BYTES_MAX: usize = 32_000;
+const NAME_CHARACTERS_MAX: usize = 200;
+const TARGETS_MAX: usize = 100;
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum JobDefinition {
+    Function(FunctionDefinition),
+    Push(PushDefinition),
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct FunctionDefinition {
+    /// The first is the default.
+    pub targets: Vec<String>,
+    pub program: FunctionProgram,
+    pub env: BTreeMap<String, String>,
+    pub key_format: PartFormat,
+    pub value_format: PartFormat,
+    /// Otherwise, tombstones go to all targets unchanged.
+    pub runs_on_tombstones: bool,
+    /// The IDs by `TOPIC-key` and `TOPIC-value`.
+    pub target_schemas: BTreeMap<String, i32>,
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum FunctionProgram {
+    Jq(String),
+    /// The SHA-256 hash of the module, in hexadecimal.
+    Wasm(String),
+}
+
+/// It leaves out the secrets, so that it can be printed.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct PushDefinition {
+    pub url: String,
+    pub concurrency: usize,
+    pub timeout_ms: u64,
+    pub value_format: PartFormat,
+}
+
+/// How a job reads a key or a value.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub enum PartFormat {
+    Json,
+    Text,
+    Bytes,
+    Schema,
+}
+
+impl PartFormat {
+    pub const NAMES: [&str; 4] = ["json", "text", "bytes", "schema"];
+
+    pub fn name(self) -> &'static str {
+        Self::NAMES[self as usize]
+    }
+}
+
+impl FromStr for PartFormat {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<PartFormat, String> {
+        let all = [Self::Json, Self::Text, Self::Bytes, Self::Schema];
+        let found = all
+            .into_iter()
+            .find(|it| it.name().eq_ignore_ascii_case(text.trim()));
+        found.ok_or_else(|| "the format must be json, text, bytes or schema".to_owned())
+    }
+}
+
+impl JobDefinition {
+    /// Returns `None` for the configs of any other group.
+    ///
+    /// # Errors
+    /// A config is missing or invalid, or does not fit the others.
+    pub fn parse(configs: &Configs) -> Result<Option<JobDefinition>, String> {
+        let first = |prefix| configs.keys().find(|it| it.starts_with(prefix));
+        match (first(FUNCTION_PREFIX), first(PUSH_PREFIX)) {
+            (None, None) => Ok(None),
+            (Some(one), Some(other)) => Err(format!(
+                "{one} cannot be combined with {other}: to push the results of a function, create a second job"
+            )),
+            (Some(_), None) => parse_function(configs).map(|it| Some(Self::Function(it))),
+            (None, Some(_)) => parse_push(configs).map(|it| Some(Self::Push(it))),
+        }
+    }
+}
+
+fn parse_function(configs: &Configs) -> Result<FunctionDefinition, String> {
+    required(configs, FUNCTION_TOPIC)?;
+    let targets = Vec::from_iter(items(required(configs, FUNCTION_TO)?).map(str::to_owned));
+    if !(1..=TARGETS_MAX).contains(&targets.len()) {
+        return Err(format!(
+            "{FUNCTION_TO} must name from 1 to {TARGETS_MAX} topics"
+        ));
+    }
+    if let Some(dead) =
+        dead_letter_topic(configs).filter(|it| targets.iter().any(|target| target == it))
+    {
+        return Err(format!(
+            "{dead} cannot be both a target and the dead-letter topic"
+        ));
+    }
+    let program = match (text(configs, FUNCTION_JQ), text(configs, FUNCTION_WASM)) {
+        // Trimming it would change the line numbers in its errors.
+        (Some(_), None) => FunctionProgram::Jq(configs[FUNCTION_JQ].clone()),
+        (None, Some(hash)) if is_module_hash(hash) => FunctionProgram::Wasm(hash.to_owned()),
+        (None, Some(_)) => {
+            return Err(format!(
+                "{FUNCTION_WASM} must be a SHA-256 hash, as `ottla function module upload` prints it"
+            ));
+        }
+        _ => {
+            return Err(format!(
+                "a function needs either {FUNCTION_JQ} or {FUNCTION_WASM}"
+            ));
+        }
+    };
+    let formats = [FUNCTION_KEY_FORMAT, FUNCTION_VALUE_FORMAT];
+    if let (FunctionProgram::Wasm(_), Some(unused)) = (
+        &program,
+        formats.iter().find(|it| configs.contains_key(**it)),
+    ) {
+        return Err(format!(
+            "{unused} has no effect on a WebAssembly module, which reads and writes bytes"
+        ));
+    }
+    let env = text(configs, FUNCTION_ENV)
+        .map(serde_json::from_str)
+        .transpose();
+    let env =
+        env.map_err(|_| format!("{FUNCTION_ENV} must be a JSON object whose values are strings"))?;
+    let schemas = items(text(configs, TARGET_SCHEMAS).unwrap_or_default()).filter_map(|it| {
+        let (subject, id) = it.split_once(':')?;
+        Some((subject.to_owned(), id.parse().ok()?))
+    });
+    Ok(FunctionDefinition {
+        targets,
+        program,
+        env: env.unwrap_or_default(),
+        key_format: parsed(configs, FUNCTION_KEY_FORMAT)?.unwrap_or(PartFormat::Text),
+        value_format: value_format(configs, FUNCTION_VALUE_FORMAT)?,
+        runs_on_tombstones: text(configs, FUNCTION_TOMBSTONES) == Some("run"),
+        target_schemas: schemas.collect(),
+    })
+}
+
+fn parse_push(configs: &Configs) -> Result<PushDefinition, String> {
+    required(configs, PUSH_TOPIC)?;
+    // Without it, a record that the endpoint rejects would be lost.
+    required(configs, DEAD_LETTER_TOPIC)?;
+    Ok(PushDefinition {
+        url: required(configs, PUSH_URL)?.to_owned(),
+        concurrency: parsed(configs, PUSH_CONCURRENCY)?.unwrap_or(16),
+        timeout_ms: parsed(configs, PUSH_TIMEOUT)?.unwrap_or(15_000),
+        value_format: value_format(configs, PUSH_VALUE_FORMAT)?,
+    })
+}
+
+fn value_format(configs: &Configs, name: &str) -> Result<PartFormat, String> {
+    let default = parsed(configs, DEFAULT_FORMAT)?.unwrap_or(PartFormat::Json);
+    Ok(parsed(configs, name)?.unwrap_or(default))
+}
+
+fn text<'a>(configs: &'a Configs, name: &str) -> Option<&'a str> {
+    Some(configs.get(name)?.trim()).filter(|it| !it.is_empty())
+}
+
+fn required<'a>(configs: &'a Configs, name: &str) -> Result<&'a str, String> {
+    text(configs, name).ok_or_else(|| format!("the job needs the config {name}"))
+}
+
+fn parsed<T: FromStr<Err: std::fmt::Display>>(
+    configs: &Configs,
+    name: &str,
+) -> Result<Option<T>, String> {
+    let value = text(configs, name).map(str::parse).transpose();
+    value.map_err(|why| format!("{name} is invalid: {why}"))
+}
+
+fn items(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|it| !it.is_empty())
+}
+
+/// The topic that a function or a push subscription reads. Returns `None` for the configs of any other group.
+pub fn job_source(configs: &Configs) -> Option<&str> {
+    text(configs, FUNCTION_TOPIC).or_else(|| text(configs, PUSH_TOPIC))
+}
+
+/// The topics that the job writes to, including its dead-letter topic.
+pub fn job_targets(configs: &Configs) -> impl Iterator<Item = &str> {
+    items(text(configs, FUNCTION_TO).unwrap_or_default()).chain(dead_letter_topic(configs))
+}
+
+pub fn dead_letter_topic(configs: &Configs) -> Option<&str> {
+    text(configs, DEAD_LETTER_TOPIC)
+}
+
+/// Whether a group config says what a job reads, runs or writes.
+pub fn defines_job(name: &str) -> bool {
+    name.starts_with(FUNCTION_PREFIX) || name.starts_with(PUSH_PREFIX) || name == DEAD_LETTER_TOPIC
+}
+
+/// Whether a group config is never described, logged, backed up or saved in the object store.
+pub fn is_job_secret(name: &str) -> bool {
+    [PUSH_SECRET, PUSH_PREVIOUS_SECRET, PUSH_HEADERS].contains(&name)
+}
+
+pub fn is_module_hash(text: &str) -> bool {
+    text.len() == 64
+        && text
+            .bytes()
+            .all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'))
+}
+
+/// # Errors
+/// A function or a push subscription cannot have this name.
+pub fn check_job_name(name: &str) -> Result<(), String> {
+    let is_allowed = |it: u8| it.is_ascii_alphanumeric() || b"._-".contains(&it);
+    if !(1..=NAME_CHARACTERS_MAX).contains(&name.len()) || !name.bytes().all(is_allowed) {
+        Err(format!(
+            "the name of a job must have from 1 to {NAME_CHARACTERS_MAX} letters, digits, '.', '_' or '-'"
+        ))
+    } else if name.starts_with(FORWARD_PREFIX) {
+        Err(format!(
+            "names that begin with \"{FORWARD_PREFIX}\" are reserved for jobs that forward delayed records"
+        ))
+    } else {
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(text: &str) -> Result<Option<JobDefinition>, String> {
+        let pairs = text.split(' ').filter_map(|it| it.split_once('='));
+        let pairs = pairs.map(|(name, value)| (format!("ottla.{name}"), value.to_owned()));
+        JobDefinition::parse(&pairs.collect())
+    }
+
+    #[test]
+    fn a_function_has_defaults_and_the_schemas_that_the_controller_chose() {
+        let text = "function.topic=a function.to=b,c function.jq=. job.default.format=schema job.schemas=b-value:7";
+        let Ok(Some(JobDefinition::Function(function))) = parse(text) else {
+            panic!("it is a function");
+        };
+        assert_eq!(function.targets, ["b", "c"]);
+        assert_eq!(
+            (function.key_format, function.value_format),
+            (PartFormat::Text, PartFormat::Schema)
+        );
+        assert_eq!(function.target_schemas, [("b-value".to_owned(), 7)].into());
+        assert_eq!(parse("job.paused=true"), Ok(None));
+    }
+
+    #[test]
+    fn an_incomplete_or_mixed_definition_is_rejected() {
+        let module = format!(
+            "function.topic=a function.to=b function.wasm={}",
+            "0".repeat(64)
+        );
+        for (text, words) in [
+            ("function.jq=.", FUNCTION_TOPIC),
+            (
+                "function.topic=a function.to=, function.jq=.",
+                "from 1 to 100",
+            ),
+            ("function.topic=a function.to=b", "either"),
+            (
+                "function.topic=a function.to=b function.wasm=f.wasm",
+                "SHA-256",
+            ),
+            (
+                "function.topic=a function.to=b function.jq=. function.env=[]",
+                "JSON object",
+            ),
+            (&format!("{module} function.key.format=json"), "no effect"),
+            ("function.topic=a push.url=u", "cannot be combined"),
+            ("push.topic=a push.url=u", DEAD_LETTER_TOPIC),
+        ] {
+            assert!(parse(text).unwrap_err().contains(words), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_name_is_plain_and_not_that_of_a_forwarding_job() {
+        assert_eq!(check_job_name("big-orders.v2"), Ok(()));
+        for name in ["", "a b", "forward.orders", &"a".repeat(201)] {
+            assert!(check_job_name(name).is_err(), "{name}");
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! A web server on the loopback address, for push subscriptions.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+
+use ottla_tests::wait::until;
+
+use crate::cli::run::SETTLED_WITHIN;
+
+#[derive(Clone, Debug)]
+pub(crate) struct PushedRequest {
+    pub(crate) headers: BTreeMap<String, String>,
+    pub(crate) body: String,
+}
+
+pub(crate) struct TestEndpoint {
+    pub(crate) url: String,
+    requests: Arc<Mutex<Vec<PushedRequest>>>,
+}
+
+/// Returns a response without a body. Further headers can follow the status.
+pub(crate) fn status(status: &str) -> String {
+    format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n")
+}
+
+impl TestEndpoint {
+    /// `respond` gets each request with the number of earlier ones that had its body, and returns the whole response.
+    pub(crate) fn start(
+        respond: impl Fn(&PushedRequest, usize) -> String + Send + Sync + 'static,
+    ) -> TestEndpoint {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let (url, requests) = (
+            format!("http://{}/hook", listener.local_addr().unwrap()),
+            Arc::<Mutex<Vec<PushedRequest>>>::default(),
+        );
+        let shared = Arc::new((Arc::clone(&requests), respond));
+        std::thread::spawn(move || {
+            for stream in listener.incoming().flatten() {
+                let (shared, mut stream) = (Arc::clone(&shared), BufReader::new(stream));
+                std::thread::spawn(move || {
+                    while let Ok(request) = read_request(&mut stream) {
+                        let mut all = shared.0.lock().unwrap();
+                        let earlier = all.iter().filter(|it| it.body == request.body).count();
+                        all.push(request.clone());
+                        drop(all);
+                        let _ = stream
+                            .get_mut()
+                            .write_all(shared.1(&request, earlier).as_bytes());
+                    }
+                });
+            }
+        });
+        TestEndpoint { url, requests }
+    }
+
+    pub(crate) fn requests_with(&self, body: &str) -> Vec<PushedRequest> {
+        Vec::from_iter(
+            self.requests
+                .lock()
+                .unwrap()
+                .iter()
+                .filter(|it| it.body == body)
+                .cloned(),
+        )
+    }
+
+    /// Waits for the first request with this body.
+    pub(crate) fn wait_for(&self, body: &str) -> PushedRequest {
+        until(&format!("{body:?} is pushed"), SETTLED_WITHIN, || {
+            self.requests_with(body).into_iter().next()
+        })
+    }
+}
+
+fn read_request(stream: &mut BufReader<TcpStream>) -> io::Result<PushedRequest> {
+    let lines = stream
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|it| !it.is_empty());
+    let headers = BTreeMap::from_iter(lines.filter_map(|it| {
+        it.split_once(": ")
+            .map(|it| (it.0.to_owned(), it.1.to_owned()))
+    }));
+    let mut body = vec![
+        0;
+        headers
+            .get("content-length")
+            .ok_or(io::ErrorKind::UnexpectedEof)?
+            .parse()
+            .unwrap()
+    ];
+    stream.read_exact(&mut body)?;
+    Ok(PushedRequest {
+        headers,
+        body: String::from_utf8_lossy(&body).into_owned(),
+    })
+}
