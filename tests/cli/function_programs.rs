@@ -131,14 +131,14 @@ pub(crate) fn module_path() -> String {
 }
 
 fn module() {
-    let mut broker = JobBroker::with_settings(&[("ottla.functions.memory.bytes", "50000000")]);
+    let mut broker = JobBroker::with_settings(&[("ottla.functions.record.cpu.ms", "500")]);
     broker.run("topic create other");
     let create = |options: &str| {
         broker
             .tool(&format!(
-                "function create f --topic in --to out,other{options} --wasm"
+                "function create f --topic in --to out,other{options}"
             ))
-            .arg(module_path())
+            .args(["--wasm", &module_path()])
     };
     create("").fail().expect_error_text("SECRET is not set");
     create(" --env SECRET=1234 --dead-letters dlq.f").succeed();

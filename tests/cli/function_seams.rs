@@ -171,8 +171,8 @@ fn backup_and_restore() {
     old.run("topic create middle -p 2");
     old.function("create a --topic in --to middle", ".")
         .succeed();
-    old.tool("function create b --topic middle --to out --env SECRET=x --wasm")
-        .arg(module_path())
+    old.tool("function create b --topic middle --to out --env SECRET=x")
+        .args(["--wasm", &module_path()])
         .succeed();
     old.run("topic create quiet");
     let secret = old

@@ -137,8 +137,8 @@ fn bad_definitions() {
         ),
         ("update f --to missing", ".", "create it first"),
         ("update f --to __consumer_offsets", ".", "internal topic"),
-        ("update f --to in", ".", "cycle"),
-        ("update f --to later", ".", "cycle"),
+        ("update f --to in", ".", "would come back"),
+        ("update f --to later", ".", "would come back"),
         (
             "update f --dead-letters out",
             ".",
@@ -147,7 +147,7 @@ fn bad_definitions() {
         ("update f", &"(".repeat(15_000), "the program is invalid"),
         ("update f", &". | ".repeat(9000), "32000 bytes"),
         ("update g", ".", "job g does not exist"),
-        ("create g --topic out --to in", ".", "cycle"),
+        ("create g --topic out --to in", ".", "would come back"),
         ("create g --topic inn --to out", ".", "does not exist"),
     ] {
         broker
@@ -221,15 +221,15 @@ fn streak() {
 }
 
 fn limits() {
-    let broker = JobBroker::with_settings(&[("ottla.functions.record.cpu.ms", "700")]);
-    broker.run("config alter topic out --set max.message.bytes=10000");
+    let broker = JobBroker::with_settings(&[("ottla.functions.record.cpu.ms", "200")]);
+    broker.run("config alter topic out --set max.message.bytes=1000");
     let cases = [
         ("last(repeat(1))", "CPU time"),
         ("(def f: 1 + f; f)", "recursed too deeply"),
         (r#"(.value = "x" * 1000000000)"#, "limit of memory"),
         ("(. as $it | range(2000) | $it)", "more than 1000 results"),
-        (r#"(.value = "x" * 9000000)"#, "exceed 8 MiB"),
-        (r#"(.value = "x" * 20000)"#, "topic out rejects a result"),
+        (r#"(.headers.a = "x" * 1000 * 9000)"#, "exceed 8 MiB"),
+        ("(.value = [range(1500)])", "topic out rejects a result"),
         (r#"(.topic = "in")"#, "not a target"),
         ("(.timestamp = -1)", "timestamp"),
         ("5", "must be a record"),

@@ -267,7 +267,8 @@ fn outage() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "Token: 1").unwrap();
     broker
-        .tool("push update p --header-file")
+        .tool("push update p")
+        .arg("--header-file")
         .arg(file.path())
         .succeed();
     broker.wait_until_idle("p");

@@ -96,6 +96,7 @@ impl<'a> Redrive<'a> {
             }
             self.queue.client.admin().describe_topic(topic).await?;
         }
+        let is_function = self.trust_function().await;
         match self
             .queue
             .client
@@ -106,7 +107,7 @@ impl<'a> Redrive<'a> {
             Ok(offsets) => self
                 .trusted
                 .extend(offsets.into_keys().map(|it| it.topic.to_string())),
-            Err(_) if self.trust_jobs().await => {}
+            Err(_) if is_function || self.trust_jobs().await => {}
             Err(error) => self.queue.notify(LetterNotice::Warning(format!(
                 "cannot check which topics the group has consumed: {error}"
             ))),
@@ -163,6 +164,22 @@ impl<'a> Redrive<'a> {
                 .flat_map(|it| [it.topic.to_string(), it.target().to_owned()]),
         );
         !sources.is_empty()
+    }
+
+    /// Trusts the source of the function whose group this is. Returns whether it is that of a function.
+    async fn trust_function(&mut self) -> bool {
+        let Some(name) = self
+            .queue
+            .group
+            .strip_prefix(ottla_protocol::jobs::ID_PREFIX)
+        else {
+            return false;
+        };
+        let job = self.queue.client.admin().job(name).await.ok().flatten();
+        let source = job
+            .filter(|it| it.kind == ottla_client::admin::JobKind::Function)
+            .map(|it| it.topic.to_string());
+        source.map(|it| self.trusted.insert(it)).is_some()
     }
 
     /// The record of a letter and where it goes, or why it cannot be redriven.

@@ -95,6 +95,7 @@ impl Channel {
             let batch = WorkerBatch::decode(body).filter(|it| !it.records.is_empty());
             self.batch = batch.ok_or_else(|| io::Error::other("the batch is malformed"))?;
             self.begun = Stopwatch::start();
+            crate::log::begin_batch();
             self.cpu.restart();
         }
         self.outcomes.push(Ok(Vec::new()));

@@ -4,11 +4,12 @@
 //! aborts when it runs out of memory or stack, and a timer ends the process when a record takes too long.
 //!
 //! - [`worker`] confines the process and starts the program.
-//! - [`channel`] receives records and sends their outcomes.
+//! - [`channel`] receives records and sends their outcomes, and [`log`] passes on what the program prints.
 //! - [`jq`] runs jq programs with jaq, and [`wasm`] runs WebAssembly modules with wasmi.
 
 mod channel;
 mod jq;
+mod log;
 mod wasm;
 mod worker;
 

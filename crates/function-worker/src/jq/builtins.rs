@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write};
 
 use jaq_core::load::parse::Def;
 use jaq_core::native::{self, Filter, Fun, bome, unary, v};
@@ -11,6 +10,7 @@ use jaq_json::{Rc, Val, ValR};
 use jaq_std::ValT as _;
 
 use super::program::Data;
+use crate::log::log;
 
 /// jaq's own `del` reorders the members of an object, and fails if a member on the path is missing.
 const REMOVED: [&str; 7] = [
@@ -86,11 +86,6 @@ pub(super) fn functions() -> impl Iterator<Item = Fun<Data>> {
     known
         .filter(|it| !REMOVED.contains(&it.0))
         .chain(own.map(native::run::<Data>))
-}
-
-fn log(text: &[u8]) {
-    // A function does not fail because nobody reads its log.
-    let _ = io::stderr().write_all(text);
 }
 
 fn delete_paths(value: Val, paths: &Val) -> ValR {

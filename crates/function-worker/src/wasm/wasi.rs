@@ -1,6 +1,5 @@
 //! The part of WASI preview 1 that the runtime of a language needs. A module has no files and no sockets.
 
-use std::io::{self, Write};
 use std::time::Duration;
 
 use ottla_platform::{child, clock, seed};
@@ -202,8 +201,7 @@ fn print(
             memory.at(piece as u32, (piece >> 32) as usize)?,
             &mut guest.instance.printed,
         );
-        // A function does not fail because nobody reads its log.
-        let _ = io::stderr().write_all(bytes);
+        crate::log::log(bytes);
         printed.extend_from_slice(&bytes[bytes.len().saturating_sub(PRINTED_BYTES_MAX)..]);
         printed.drain(..printed.len().saturating_sub(PRINTED_BYTES_MAX));
         total = total.saturating_add(bytes.len() as u32);

@@ -117,7 +117,7 @@ impl NewJobArgs {
             ))
         })?;
         Ok(admin
-            .alter_configs(&ConfigResource::Group(group), &operations(&configs), false)
+            .alter_configs(&ConfigResource::Group(group), &operations(&configs)?, false)
             .await?)
     }
 
@@ -158,18 +158,21 @@ pub(in crate::commands) async fn update(
         .admin()
         .alter_configs(
             &ConfigResource::Group(job.group()),
-            &operations(changes),
+            &operations(changes)?,
             false,
         )
         .await?)
 }
 
-fn operations(changes: &JobChanges) -> Vec<AlterConfigOp> {
-    Vec::from_iter(
-        changes
-            .iter()
-            .map(|(name, value)| alteration(name, value.as_ref())),
-    )
+/// A broker closes the connection if a value is too long for Kafka's protocol.
+fn operations(changes: &JobChanges) -> Result<Vec<AlterConfigOp>, CommandError> {
+    let operation = |(name, value): (&&str, &Option<String>)| match value {
+        Some(text) if text.len() > TEXT_BYTES_MAX => Err(CommandError::Failed(format!(
+            "{name} must not be longer than {TEXT_BYTES_MAX} bytes"
+        ))),
+        _ => Ok(alteration(name, value.as_ref())),
+    };
+    changes.iter().map(operation).collect()
 }
 
 /// Has the cluster check the changes. The dead-letter topic must exist for that, so a new one is deleted again after an error.
@@ -178,18 +181,14 @@ async fn prepare(
     (group, source): (&str, &str),
     changes: &JobChanges,
 ) -> Result<(), CommandError> {
-    let (admin, mut created) = (client.admin(), None);
+    let (admin, operations, mut created) = (client.admin(), operations(changes)?, None);
     if let Some(Some(name)) = changes.get(DEAD_LETTER_TOPIC) {
         created = create_dead_letter_topic(client, name, source)
             .await?
             .then_some(name);
     }
     let checked = admin
-        .alter_configs(
-            &ConfigResource::Group(group.to_owned()),
-            &operations(changes),
-            true,
-        )
+        .alter_configs(&ConfigResource::Group(group.to_owned()), &operations, true)
         .await;
     match created {
         Some(name) if checked.is_err() => _ = admin.delete_topics(&[name]).await,

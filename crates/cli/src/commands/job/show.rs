@@ -119,6 +119,7 @@ impl DescribeJobArgs {
                 .iter()
                 .filter_map(|it| it.status.reason.as_deref()),
         );
+        reasons.extend(job.reason().filter(|_| job.partitions.is_empty()));
         reasons.dedup();
         for reason in reasons {
             output.line(&format!("waiting: {}", escaped(reason)))?;
