@@ -184,9 +184,9 @@ pub(super) fn function_results() {
     let program = r#".value = "\((.value | tonumber) * 2 + (0, 1)) 0" | .key = .value"#;
     ottla_at(
         bootstrap,
-        "function create doubling --topic raw --to now --value text --jq",
+        "function create doubling --topic raw --to now --value text",
     )
-    .arg(program)
+    .args(["--jq", program])
     .succeed();
     let (each, pause) = (
         total / 2 / ROUNDS,
