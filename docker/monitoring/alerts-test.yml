@@ -245,8 +245,17 @@ tests:
     input_series:
       - { series: 'ottla_function_records_total{instance="a", outcome="expired"}', values: 0+0x10 5+0x20 }
       - { series: 'ottla_push_requests_total{instance="a", outcome="rejected"}', values: 0+0x10 1+0x20 }
+      - { series: 'ottla_capture_missed_offsets_total{instance="a"}', values: 0+0x10 1+0x20 }
     alert_rule_test:
       - { eval_time: 5m, alertname: OttlaFunctionMissedRecords }
+      - { eval_time: 5m, alertname: OttlaCaptureMissedRecords }
+      - eval_time: 15m
+        alertname: OttlaCaptureMissedRecords
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: "Records were deleted before a capture on a had read them."
+              runbook: docs/alerts.md#ottlacapturemissedrecords
       - { eval_time: 5m, alertname: OttlaJobDeadLetters }
       - eval_time: 15m
         alertname: OttlaFunctionMissedRecords

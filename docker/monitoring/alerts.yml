@@ -125,6 +125,12 @@ groups:
         annotations:
           summary: "Records on {{ $labels.instance }} were deleted before a function had read them."
           runbook: docs/alerts.md#ottlafunctionmissedrecords
+      - alert: OttlaCaptureMissedRecords
+        expr: increase(ottla_capture_missed_offsets_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Records were deleted before a capture on {{ $labels.instance }} had read them."
+          runbook: docs/alerts.md#ottlacapturemissedrecords
       - alert: OttlaJobDeadLetters
         expr: >-
           sum by (job) (increase(ottla_function_records_total{outcome="dead_letter"}[15m])) > 0

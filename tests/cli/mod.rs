@@ -8,6 +8,7 @@ mod backup_faults;
 mod backup_settings;
 mod bad_disks;
 mod balance;
+mod captures;
 mod clones;
 mod cluster;
 mod configs;
@@ -117,5 +118,6 @@ pub(crate) fn suite() -> Suite {
     function_programs::add(&mut suite);
     function_seams::add(&mut suite);
     push::add(&mut suite);
+    captures::add(&mut suite);
     suite
 }

@@ -34,6 +34,8 @@ impl<'a> RouteRule<'a> {
             ("{group}", "accounting"),
             ("{job}", "forward.later"),
             ("{link}", "old"),
+            ("{namespace}", "ottla"),
+            ("{table}", "payroll"),
             ("{instance}", "reader"),
             ("{user}", "admin"),
             ("{context}", "other"),
@@ -128,7 +130,13 @@ fn state(broker: &BrokerProcess, admin: &RegistryClient) -> Vec<String> {
 }
 
 fn every_route_of_the_http_port_obeys_its_permission_rule() {
-    let (broker, http) = start(settings().with_quick_groups());
+    let lake = tempfile::tempdir().expect("there is room for a folder");
+    let url = format!("file://{}", lake.path().display());
+    let (broker, http) = start(
+        settings()
+            .with_quick_groups()
+            .with("ottla.capture.url", &url),
+    );
     let admin = http.with(ADMIN);
     assert_eq!(
         admin.register("payroll-value", &avro_record("Pay", &["salary"])),
@@ -150,6 +158,7 @@ fn every_route_of_the_http_port_obeys_its_permission_rule() {
         &broker,
         "topic create later --config ottla.forward.to=payroll",
     );
+    administer(&broker, "capture create payroll --topic payroll");
     // Nothing listens at the source's address, so the link only waits.
     administer(
         &broker,

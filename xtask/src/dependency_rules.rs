@@ -39,6 +39,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "ottla-function-worker",
         &["ottla-jobs", "ottla-platform", "ottla-protocol"],
     ),
+    ("ottla-table", &["ottla-schema", "ottla-protocol"]),
     ("ottla-storage", &["ottla-platform", "ottla-protocol"]),
     (
         "ottla-replication",
@@ -148,6 +149,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-jobs",
             "ottla-schema",
             "ottla-security",
+            "ottla-table",
+            "ottla-tiering",
             "ottla-http-client",
             "ottla-client",
             "ottla-replication",
@@ -206,6 +209,8 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("ottla-function-worker", &["ottla-cli"]),
     ("jaq-core", &["ottla-function-worker"]),
     ("wasmi", &["ottla-function-worker"]),
+    // The simulator and the tests read what captures have written.
+    ("parquet", &["ottla-table", "ottla-sim", "ottla-tests"]),
     ("openraft", &["ottla-replication"]),
     ("openraft-rt", &["ottla-replication"]),
     ("openraft-rt-tokio", &["ottla-replication"]),
@@ -228,6 +233,7 @@ const PURE: &[&str] = &[
     "ottla-share",
     "ottla-jobs",
     "ottla-schema",
+    "ottla-table",
 ];
 
 /// A word that may only be used in some directories.

@@ -31,6 +31,7 @@ const TIERED_OPTION: &str = "--workload=tiered";
 const RECOVERY_OPTION: &str = "--workload=recovery";
 /// The option for short runs with power cuts that test the write-ahead log.
 const POWER_OPTION: &str = "--workload=power";
+const CAPTURES_OPTION: &str = "--workload=captures";
 const FUNCTIONS_OPTION: &str = "--workload=functions";
 const JOBS_OPTION: &str = "--workload=jobs";
 const LINKS_OPTION: &str = "--workload=links";
@@ -57,8 +58,9 @@ pub(crate) struct SimArgs {
     /// have two replicas and a witness; `tiered`: short runs with a tiered topic, clones and a restore;
     /// `recovery`: short runs with copies of brokers, moves, lost majorities and stalled disks; `power`: short runs
     /// with power cuts while records are only in write-ahead logs; `jobs`: short runs with delayed records, retries and
-    /// expected offsets; `functions`: short runs with a function and a push subscription; `links`: two clusters with a failover or switchovers
-    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups", "queue", "witness", "tiered", "recovery", "power", "jobs", "functions", "links"])]
+    /// expected offsets; `functions`: short runs with a function and a push subscription;
+    /// `captures`: short runs with a capture and a failing store; `links`: two clusters with a failover or switchovers
+    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups", "queue", "witness", "tiered", "recovery", "power", "jobs", "functions", "captures", "links"])]
     workload: Option<String>,
     /// Compute the trace of a run from everything that is sent and no log lines, to compare it with
     /// that of another commit
@@ -133,6 +135,7 @@ fn simulator_options(arguments: &SimArgs) -> Vec<&'static str> {
         Some("recovery") => simulator_options.push(RECOVERY_OPTION),
         Some("jobs") => simulator_options.push(JOBS_OPTION),
         Some("functions") => simulator_options.push(FUNCTIONS_OPTION),
+        Some("captures") => simulator_options.push(CAPTURES_OPTION),
         Some("links") => simulator_options.push(LINKS_OPTION),
         Some("power") => simulator_options.push(POWER_OPTION),
         Some(_) => simulator_options.push(GROUPS_OPTION),

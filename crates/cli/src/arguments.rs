@@ -8,9 +8,9 @@ use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::commands::{
-    acl, apply, backup, cluster, completions, config, consume, dev, doctor, dump, function, group,
-    health, job, link, man, partition, perf, plan, produce, profile, push, quota, recover, restore,
-    role, schema, serve, store, token, topic, transaction, user,
+    acl, apply, backup, capture, cluster, completions, config, consume, dev, doctor, dump,
+    function, group, health, job, link, man, partition, perf, plan, produce, profile, push, quota,
+    recover, restore, role, schema, serve, store, token, topic, transaction, user,
 };
 use crate::sourced::{Sourced, SourcedParser};
 use crate::version::version;
@@ -66,6 +66,8 @@ pub(crate) enum OttlaCommand {
     },
     #[command(subcommand)]
     Push(push::PushCommand),
+    #[command(subcommand)]
+    Capture(capture::CaptureCommand),
     #[command(subcommand)]
     Link(link::LinkCommand),
     #[command(subcommand)]

@@ -12,9 +12,10 @@ use super::settings::MergedSettings;
 
 const ALLOWED_URLS: &str = "ottla.push.allowed.urls";
 
-/// `ottla.functions.*` and `ottla.push.*`.
+/// `ottla.capture.*`, `ottla.functions.*` and `ottla.push.*`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JobLimits {
+    pub capture: super::capture::CaptureSettings,
     pub workers_max: usize,
     pub worker_memory_bytes: u64,
     pub record_cpu: Duration,
@@ -32,6 +33,7 @@ pub(super) fn job_limits(settings: &MergedSettings, report: &mut ConfigReport) -
         .text("ottla.push.ssl.ca.location")
         .filter(|it| !it.is_empty());
     JobLimits {
+        capture: super::capture::capture_settings(settings, report),
         workers_max: size(settings.number("ottla.functions.workers.max")),
         worker_memory_bytes: settings
             .number("ottla.functions.memory.bytes")

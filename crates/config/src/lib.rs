@@ -22,6 +22,7 @@ mod authorizer;
 mod balance;
 mod bitnami;
 mod build;
+mod capture;
 mod dynamic;
 mod dynamic_key_stores;
 mod environment;
@@ -75,6 +76,7 @@ pub use address::{AddressError, HostPort};
 pub use authorizer::AuthorizerSettings;
 pub use balance::BalanceSettings;
 pub use build::BuiltConfig;
+pub use capture::{CaptureSettings, CatalogSettings};
 pub use dynamic::{classify_setting, is_dynamic};
 pub use dynamic_key_stores::{KeyStoreConfigError, is_dynamic_for_listeners, key_store_setting};
 pub use error::{

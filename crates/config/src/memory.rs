@@ -15,8 +15,9 @@ const FULL_BYTES: u64 = 2048 * MIB;
 const SMALLEST_BYTES: u64 = 256 * MIB;
 const REQUESTS: &str = "queued.max.request.bytes";
 const WORKERS: &str = "ottla.functions.workers.max";
-const BUDGETS: [&str; 4] = [
+const BUDGETS: [&str; 5] = [
     REQUESTS,
+    "ottla.capture.memory.bytes",
     "log.cleaner.dedupe.buffer.size",
     "ottla.remote.cache.bytes",
     "ottla.wal.bytes",

@@ -10,6 +10,7 @@
 //! - [`registry`] implements the Confluent Schema Registry API.
 //! - [`console`] implements the web console.
 //! - [`gateway`] produces and consumes records over HTTP.
+//! - [`iceberg`] is a read-only Iceberg REST catalog for the tables of captures.
 //! - [`schemas_topic`] reads and writes the records in which other registries store their state.
 //!
 //! Connections, TLS and authentication are in `ottla-network`. The state of the registry is in `ottla-metadata`.
@@ -17,6 +18,7 @@
 mod body;
 mod console;
 mod gateway;
+mod iceberg;
 mod kept_client;
 mod record_schemas;
 mod registry;

@@ -34,6 +34,7 @@ fn every_route_has_a_permission_rule() {
     let mut routes = BTreeSet::from(["GET /metrics".to_owned()]);
     for (methods, path) in registry::routes()
         .chain(gateway::routes())
+        .chain(crate::iceberg::routes())
         .chain(console::routes())
     {
         for (name, _) in METHODS.iter().filter(|it| methods.or(it.1) == methods) {

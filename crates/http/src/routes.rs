@@ -53,6 +53,7 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
     let reject = |code, message: &str| rejection(&RegistryError::new(code, message));
     registry::router()
         .merge(gateway::router())
+        .merge(crate::iceberg::router())
         .method_not_allowed_fallback(async move || {
             reject(
                 RegistryErrorCode::MethodNotAllowed,

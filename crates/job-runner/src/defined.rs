@@ -1,4 +1,4 @@
-//! What functions and push subscriptions have in common: their tasks, their settings, and the check of a new definition.
+//! What functions, push subscriptions and captures have in common: their tasks, their settings, and the check of a new definition.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,15 +12,17 @@ use ottla_metadata::config::JOB_PRINCIPAL;
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_network::server::ClientPeer;
 use ottla_platform::work::blocking;
-use ottla_protocol::job_definition::{JobDefinition, PUSH_TOPIC, job_source};
+use ottla_protocol::job_definition::{
+    CAPTURE_TOPIC, JobDefinition, PUSH_TOPIC, capture_writers, job_source,
+};
 use ottla_protocol::jobs::PAUSED;
 use ottla_schema::{RecordPart, SchemaName};
 use tokio::task::{AbortHandle, JoinSet};
 
 use crate::function::{self, WorkerError};
 use crate::instance::Instance;
-use crate::push;
 use crate::service::JobRunner;
+use crate::{capture, push};
 
 /// The tasks, by group and partition. Each ends by itself.
 #[derive(Default)]
@@ -50,7 +52,13 @@ impl DefinedJobs {
             let Some(topic) = job_source(configs).and_then(|it| image.topic(it)) else {
                 continue;
             };
-            for number in (0..).take(topic.partitions.len()) {
+            let is_capture = configs.contains_key(CAPTURE_TOPIC);
+            let count = if is_capture {
+                capture_writers(configs)
+            } else {
+                usize::MAX
+            };
+            for number in (0..).take(topic.partitions.len().min(count)) {
                 let replica = runner.open_replica(topic.id, number);
                 let Some(led) = replica.filter(|it| it.partition.leading_epoch().is_some()) else {
                     continue;
@@ -72,8 +80,12 @@ impl DefinedJobs {
                         group.to_owned()
                     })
                 {
-                    self.hosted
-                        .insert(key, self.tasks.spawn(Box::pin(function::run(job))));
+                    let task = if is_capture {
+                        self.tasks.spawn(Box::pin(capture::run(job)))
+                    } else {
+                        self.tasks.spawn(Box::pin(function::run(job)))
+                    };
+                    self.hosted.insert(key, task);
                 }
             }
         }
@@ -148,6 +160,10 @@ pub(crate) async fn check(
         }
         Some(JobDefinition::Push(definition)) => {
             push::check(&runner.broker, &definition, &configs, is_paused)
+        }
+        Some(JobDefinition::Capture(_)) if is_paused => Ok(()),
+        Some(JobDefinition::Capture(definition)) => {
+            Box::pin(capture::check(&runner, &group, &definition, &configs)).await
         }
         None => Ok(()),
     }

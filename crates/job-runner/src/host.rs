@@ -1,4 +1,4 @@
-//! How jobs reach worker processes and web servers. The simulator has its own of both.
+//! How jobs reach worker processes, web servers and object stores. The simulator has its own of each.
 
 use std::io;
 use std::sync::Arc;
@@ -34,6 +34,14 @@ pub trait JobHost: Send + Sync {
         timeout: Duration,
         tls: Option<&ClientConfig>,
     ) -> Result<PushEndpoint, HttpError>;
+
+    /// The store for the tables of captures.
+    ///
+    /// # Errors
+    /// The URL is invalid, or names a directory that does not exist.
+    fn open_store(&self, url: &str) -> io::Result<ottla_tiering::Store> {
+        ottla_tiering::Store::open(url)
+    }
 }
 
 /// It starts the running program as `ottla function-worker`.

@@ -10,9 +10,10 @@
 //! - [`mover`] finds the records that are due.
 //! - [`delivery`] sends them in a transaction, and finds out which ones the target rejects.
 //! - [`cleanup`] tells each replica which records it may delete.
-//! - [`function`] runs functions, and [`push`] runs push subscriptions.
+//! - [`function`] runs functions, [`push`] runs push subscriptions, and [`capture`] runs captures.
 //! - [`clients`] lends connections, and [`metrics`] reports on all of this.
 
+mod capture;
 mod cleanup;
 mod clients;
 mod defined;

@@ -77,6 +77,7 @@ impl JobRunner {
         );
         page.sample("ottla_job_timers", all.timers.load(Ordering::Relaxed));
         self.write_function_and_push_metrics(page);
+        self.captures.write_metrics(page);
         let image = self.broker.metadata_cache.current();
         let partitions = image
             .job_topics()

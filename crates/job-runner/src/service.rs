@@ -19,6 +19,7 @@ use tokio::sync::{RwLock, Semaphore};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::capture::{self, Captures};
 use crate::cleanup::allow_deletion;
 use crate::clients::ClientPool;
 use crate::defined::{self, DefinedJobs};
@@ -47,6 +48,7 @@ pub(crate) struct JobRunner {
     pub(crate) metrics: JobMetrics,
     pub(crate) host: Arc<dyn JobHost>,
     pub(crate) workers: WorkerPool,
+    pub(crate) captures: Captures,
     /// Each push subscription holds a read lock while it has records to acknowledge.
     pub(crate) pushing: RwLock<()>,
     is_stopping: AtomicBool,
@@ -62,6 +64,7 @@ impl Service for JobService {
             clients: ClientPool::new(context.relay),
             host: Arc::clone(&self.0),
             workers: WorkerPool::new(context.broker.config.jobs.workers_max),
+            captures: Captures::new(&context.broker.config.jobs.capture),
             pushing: RwLock::new(()),
             broker: context.broker,
             transactions: Semaphore::new(TRANSACTIONS_MAX),
@@ -82,10 +85,15 @@ impl Service for JobService {
                 defined::check(checking.upgrade(), group, configs).boxed()
             })
         });
+        let loading = Arc::downgrade(&runner);
+        runner.broker.jobs.table_loader.get_or_init(|| {
+            Box::new(move |name| capture::newest_metadata(loading.upgrade(), name).boxed())
+        });
         // Dropping the set ends all tasks.
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(&runner).host_all());
         tasks.spawn(allow_deletion(Arc::clone(&runner)));
+        tasks.spawn(capture::hold_retention(Arc::clone(&runner)));
         async move {
             runner.is_stopping.store(true, Ordering::Relaxed);
             // An open transaction would hold back the consumers of its target until the next leader aborts it.

@@ -78,6 +78,10 @@ pub enum PlantedBug {
     FailedResultsKept,
     /// A pushed record is accepted before the endpoint has responded.
     AcceptedBeforeResponse,
+    /// A capture commits its files although the table's offsets have changed since it began them.
+    OffsetsNotCompared,
+    /// A capture deletes its files after a commit whose outcome is unknown.
+    DeletedAfterUnknownOutcome,
 }
 
 impl PlantedBug {
@@ -100,7 +104,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 36] = [
+        pub const ALL: [PlantedBug; 38] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -137,6 +141,8 @@ mod sim {
             PlantedBug::OffsetsCopiedAtOnce,
             PlantedBug::FailedResultsKept,
             PlantedBug::AcceptedBeforeResponse,
+            PlantedBug::OffsetsNotCompared,
+            PlantedBug::DeletedAfterUnknownOutcome,
         ];
 
         /// Whether it is active.
@@ -188,6 +194,8 @@ mod sim {
                 PlantedBug::OffsetsCopiedAtOnce => "offsets-copied-at-once",
                 PlantedBug::FailedResultsKept => "failed-results-kept",
                 PlantedBug::AcceptedBeforeResponse => "accepted-before-response",
+                PlantedBug::OffsetsNotCompared => "offsets-not-compared",
+                PlantedBug::DeletedAfterUnknownOutcome => "deleted-after-unknown-outcome",
             }
         }
     }

@@ -1,11 +1,11 @@
-//! Functions and push subscriptions. Each is defined by the configs of its group, `ottla.job.NAME`.
+//! Functions, push subscriptions and captures. Each is defined by the configs of its group, `ottla.job.NAME`.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::jobs::FORWARD_PREFIX;
+use crate::jobs::{FORWARD_PREFIX, PAUSED, SKIP};
 
 type Configs = BTreeMap<String, String>;
 
@@ -29,12 +29,27 @@ pub const PUSH_SECRET: &str = "ottla.push.secret";
 pub const PUSH_PREVIOUS_SECRET: &str = "ottla.push.previous.secret";
 pub const PUSH_HEADERS: &str = "ottla.push.headers";
 
-/// Both kinds of jobs name their dead-letter topic as a share group does.
+pub const CAPTURE_PREFIX: &str = "ottla.capture.";
+pub const CAPTURE_TOPIC: &str = "ottla.capture.topic";
+pub const CAPTURE_FROM: &str = "ottla.capture.from";
+pub const CAPTURE_INTERVAL: &str = "ottla.capture.interval.ms";
+pub const CAPTURE_VALUE_FORMAT: &str = "ottla.capture.value.format";
+pub const CAPTURE_PARTITION_BY: &str = "ottla.capture.partition.by";
+pub const CAPTURE_WRITERS: &str = "ottla.capture.writers";
+pub const CAPTURE_HOLD: &str = "ottla.capture.hold.ms";
+pub const CAPTURE_CATALOG: &str = "ottla.capture.catalog";
+/// Any change of it makes a capture commit at once.
+pub const FLUSH: &str = "ottla.job.flush";
+/// `TIME:START` makes a capture continue at `START`, once. `TIME` must be later than that of the last restart.
+pub const RESTART: &str = "ottla.job.restart";
+
+/// Functions and push subscriptions name their dead-letter topic as a share group does.
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 
 /// Only brokers set this config. It has the format of values for a job that names none.
 pub const DEFAULT_FORMAT: &str = "ottla.job.default.format";
 /// Only brokers set this config. It is a list of `TOPIC-key:ID` and `TOPIC-value:ID`, the schemas of a function's results.
+/// For a capture, it has the schema of the source, from which the table gets its first columns.
 pub const TARGET_SCHEMAS: &str = "ottla.job.schemas";
 /// A read-only config with the recent output of a function's worker. It is described only if it is asked for by name.
 pub const WORKER_LOG: &str = "ottla.job.log";
@@ -51,6 +66,59 @@ const TARGETS_MAX: usize = 100;
 pub enum JobDefinition {
     Function(FunctionDefinition),
     Push(PushDefinition),
+    Capture(CaptureDefinition),
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct CaptureDefinition {
+    /// Where a new table starts.
+    pub from: CaptureStart,
+    /// When someone has last chosen new offsets, and which.
+    pub restart: Option<(i64, CaptureStart)>,
+    pub interval_ms: u64,
+    pub value_format: PartFormat,
+    pub partition_by: TimePartitioning,
+    pub writers: usize,
+    pub hold_ms: i64,
+    pub has_catalog: bool,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum CaptureStart {
+    Earliest,
+    Latest,
+    /// The offsets that the table has.
+    Table,
+    Time(i64),
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum TimePartitioning {
+    Day,
+    Hour,
+    None,
+}
+
+impl TimePartitioning {
+    pub const NAMES: [&str; 3] = ["day", "hour", "none"];
+
+    pub fn name(self) -> &'static str {
+        Self::NAMES[self as usize]
+    }
+}
+
+impl FromStr for CaptureStart {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<CaptureStart, &'static str> {
+        match (text, text.parse()) {
+            ("earliest", _) => Ok(CaptureStart::Earliest),
+            ("latest", _) => Ok(CaptureStart::Latest),
+            ("table", _) => Ok(CaptureStart::Table),
+            (_, Ok(ms @ 0..)) => Ok(CaptureStart::Time(ms)),
+            _ => Err("it must be earliest, latest or a number of milliseconds since 1970"),
+        }
+    }
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -119,15 +187,66 @@ impl JobDefinition {
     /// A config is missing or invalid, or does not fit the others.
     pub fn parse(configs: &Configs) -> Result<Option<JobDefinition>, String> {
         let first = |prefix| configs.keys().find(|it| it.starts_with(prefix));
-        match (first(FUNCTION_PREFIX), first(PUSH_PREFIX)) {
-            (None, None) => Ok(None),
-            (Some(one), Some(other)) => Err(format!(
-                "{one} cannot be combined with {other}: to push the results of a function, create a second job"
+        match [FUNCTION_PREFIX, PUSH_PREFIX, CAPTURE_PREFIX].map(first) {
+            [None, None, None] => Ok(None),
+            [Some(_), None, None] => parse_function(configs).map(|it| Some(Self::Function(it))),
+            [None, Some(_), None] => parse_push(configs).map(|it| Some(Self::Push(it))),
+            [None, None, Some(_)] => parse_capture(configs).map(|it| Some(Self::Capture(it))),
+            [Some(one), Some(other), _]
+            | [Some(one), _, Some(other)]
+            | [_, Some(one), Some(other)] => Err(format!(
+                "{one} cannot be combined with {other}: create a second job"
             )),
-            (Some(_), None) => parse_function(configs).map(|it| Some(Self::Function(it))),
-            (None, Some(_)) => parse_push(configs).map(|it| Some(Self::Push(it))),
         }
     }
+}
+
+fn parse_capture(configs: &Configs) -> Result<CaptureDefinition, String> {
+    required(configs, CAPTURE_TOPIC)?;
+    if configs.contains_key(DEAD_LETTER_TOPIC) {
+        return Err(format!(
+            "{DEAD_LETTER_TOPIC} has no effect on a capture, which turns every record into a row"
+        ));
+    }
+    let restart = text(configs, RESTART).map(|it| {
+        let restart = it
+            .split_once(':')
+            .and_then(|(time, start)| Some((time.parse().ok()?, start.parse().ok()?)));
+        restart.ok_or_else(|| format!("{RESTART} must have the form TIME:START"))
+    });
+    let is =
+        |name, value: &str| text(configs, name).is_some_and(|it| it.eq_ignore_ascii_case(value));
+    let partition_by = [TimePartitioning::Hour, TimePartitioning::None]
+        .into_iter()
+        .find(|it| is(CAPTURE_PARTITION_BY, it.name()));
+    Ok(CaptureDefinition {
+        from: parsed(configs, CAPTURE_FROM)?.unwrap_or(CaptureStart::Earliest),
+        restart: restart.transpose()?,
+        interval_ms: parsed(configs, CAPTURE_INTERVAL)?.unwrap_or(300_000),
+        value_format: value_format(configs, CAPTURE_VALUE_FORMAT)?,
+        partition_by: partition_by.unwrap_or(TimePartitioning::Day),
+        writers: capture_writers(configs),
+        hold_ms: parsed(configs, CAPTURE_HOLD)?.unwrap_or(86_400_000),
+        has_catalog: is(CAPTURE_CATALOG, "true"),
+    })
+}
+
+/// Writer N runs on the leader of partition N, so a topic with fewer partitions has fewer writers.
+pub fn capture_writers(configs: &Configs) -> usize {
+    parsed(configs, CAPTURE_WRITERS)
+        .ok()
+        .flatten()
+        .unwrap_or(1)
+        .max(1)
+}
+
+/// The IDs of the schemas that the controller has chosen for a job, by subject.
+pub fn chosen_schemas(configs: &Configs) -> BTreeMap<String, i32> {
+    let schemas = items(text(configs, TARGET_SCHEMAS).unwrap_or_default()).filter_map(|it| {
+        let (subject, id) = it.split_once(':')?;
+        Some((subject.to_owned(), id.parse().ok()?))
+    });
+    schemas.collect()
 }
 
 fn parse_function(configs: &Configs) -> Result<FunctionDefinition, String> {
@@ -174,10 +293,6 @@ fn parse_function(configs: &Configs) -> Result<FunctionDefinition, String> {
         .transpose();
     let env =
         env.map_err(|_| format!("{FUNCTION_ENV} must be a JSON object whose values are strings"))?;
-    let schemas = items(text(configs, TARGET_SCHEMAS).unwrap_or_default()).filter_map(|it| {
-        let (subject, id) = it.split_once(':')?;
-        Some((subject.to_owned(), id.parse().ok()?))
-    });
     Ok(FunctionDefinition {
         targets,
         program,
@@ -185,7 +300,7 @@ fn parse_function(configs: &Configs) -> Result<FunctionDefinition, String> {
         key_format: parsed(configs, FUNCTION_KEY_FORMAT)?.unwrap_or(PartFormat::Text),
         value_format: value_format(configs, FUNCTION_VALUE_FORMAT)?,
         runs_on_tombstones: text(configs, FUNCTION_TOMBSTONES) == Some("run"),
-        target_schemas: schemas.collect(),
+        target_schemas: chosen_schemas(configs),
     })
 }
 
@@ -226,9 +341,11 @@ fn items(list: &str) -> impl Iterator<Item = &str> {
     list.split(',').map(str::trim).filter(|it| !it.is_empty())
 }
 
-/// The topic that a function or a push subscription reads. Returns `None` for the configs of any other group.
+/// The topic that a function, a push subscription or a capture reads. Returns `None` for the configs of any other group.
 pub fn job_source(configs: &Configs) -> Option<&str> {
-    text(configs, FUNCTION_TOPIC).or_else(|| text(configs, PUSH_TOPIC))
+    [FUNCTION_TOPIC, PUSH_TOPIC, CAPTURE_TOPIC]
+        .into_iter()
+        .find_map(|it| text(configs, it))
 }
 
 /// The topics that the job writes to, including its dead-letter topic.
@@ -242,8 +359,14 @@ pub fn dead_letter_topic(configs: &Configs) -> Option<&str> {
 
 /// Whether a group config says what a job reads, runs or writes.
 pub fn defines_job(name: &str) -> bool {
-    name.starts_with(FUNCTION_PREFIX) || name.starts_with(PUSH_PREFIX) || name == DEAD_LETTER_TOPIC
+    [FUNCTION_PREFIX, PUSH_PREFIX, CAPTURE_PREFIX]
+        .iter()
+        .any(|it| name.starts_with(it))
+        || name == DEAD_LETTER_TOPIC
 }
+
+/// The configs with which `ottla job` and `ottla capture flush` operate a job. They are no part of its definition.
+pub const OPERATING_CONFIGS: [&str; 4] = [PAUSED, SKIP, FLUSH, RESTART];
 
 /// Whether a group config is never described, logged, backed up or saved in the object store.
 pub fn is_job_secret(name: &str) -> bool {

@@ -64,6 +64,40 @@ pub struct JobStatus {
     pub pending_records: Option<u64>,
     /// When the first of them is due, in milliseconds since 1970.
     pub next_due_ms: Option<i64>,
+    /// What a capture has last seen of its table.
+    pub table: Option<TableStatus>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(default)]
+pub struct TableStatus {
+    pub location: String,
+    /// The metadata file of the last commit.
+    pub metadata_location: String,
+    pub committed_ms: i64,
+    pub rows: Option<u64>,
+    pub error_rows: u64,
+    /// How many offsets were deleted before they were captured.
+    pub missed_offsets: u64,
+}
+
+impl TableStatus {
+    /// A query for DuckDB. Only a table without an outside catalog can be found by its folder.
+    pub fn query(&self) -> String {
+        let is_in_folder = self
+            .metadata_location
+            .strip_prefix(&self.location)
+            .is_some_and(|it| it.starts_with("/metadata/v"));
+        let location = if is_in_folder {
+            &self.location
+        } else {
+            &self.metadata_location
+        };
+        format!(
+            "select * from iceberg_scan('{}') limit 10",
+            location.replace('\'', "''")
+        )
+    }
 }
 
 /// Ordered by how much attention each needs.

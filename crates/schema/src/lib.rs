@@ -7,6 +7,7 @@
 //! - [`schema`] represents a schema in any of the languages, and defines their common operations.
 //! - [`avro`], [`json`] and [`protobuf`] implement the languages. The last two require the feature `schemas`.
 //! - [`wire`] says how a key or a value refers to its schema.
+//! - [`typed`] defines types and values that are the same for all languages.
 //! - [`conversion`] defines the limits for conversions to and from JSON.
 //! - [`ordered_json`] represents JSON values that preserve the order of their keys.
 
@@ -19,10 +20,12 @@ mod ordered_json;
 #[cfg(feature = "schemas")]
 mod protobuf;
 mod schema;
+mod typed;
 mod wire;
 
 pub use conversion::{compact_json, count_json_elements, vet_schema_json};
 pub use schema::{
     CompatibilityPolicy, InvalidSchema, JsonStyle, Mismatch, ReferencedText, Schema, SchemaType,
 };
+pub use typed::{DataField, DataType, DataValue};
 pub use wire::{RecordPart, SchemaName};

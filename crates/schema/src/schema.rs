@@ -2,6 +2,7 @@
 
 use crate::avro::AvroSchema;
 use crate::conversion::{check_size, vet_json};
+use crate::typed::{DataType, DataValue};
 #[cfg(feature = "schemas")]
 use crate::{json::JsonSchema, protobuf::ProtobufSchema};
 
@@ -282,12 +283,30 @@ impl Schema {
         Ok(payload)
     }
 
+    /// The type of the value in a payload. Only in Protobuf does it depend on the payload, which names a message.
+    pub fn data_type(&self, payload: &[u8]) -> Result<DataType, Mismatch> {
+        in_its_language!(self, schema => schema.data_type(payload)).map_err(Mismatch)
+    }
+
+    /// Decodes a payload. `data_type` must be what [`Schema::data_type`] returns for it.
+    pub fn data_value<'a>(
+        &'a self,
+        data_type: &DataType,
+        payload: &'a [u8],
+    ) -> Result<DataValue<'a>, Mismatch> {
+        in_its_language!(self, schema => schema.data_value(data_type, payload))
+    }
+
     /// The full name of the Protobuf message that the payload holds.
-    #[cfg(feature = "schemas")]
+    #[cfg_attr(
+        not(feature = "schemas"),
+        expect(unused_variables, reason = "only Protobuf has messages")
+    )]
     pub fn message_name(&self, payload: &[u8]) -> Option<&str> {
         match &self.0 {
+            #[cfg(feature = "schemas")]
             Language::Protobuf(schema) => schema.message_name(payload),
-            Language::Avro(_) | Language::Json(_) => None,
+            _ => None,
         }
     }
 

@@ -6,7 +6,7 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
-use crate::job_history::{FunctionHistory, JobHistory};
+use crate::job_history::{CaptureHistory, FunctionHistory, JobHistory};
 use crate::link_history::LinkHistory;
 use crate::queue_history::QueueEvent;
 use crate::recovery_history::RecoveryHistory;
@@ -309,6 +309,7 @@ pub struct RunHistory {
     pub tiering: TieringHistory,
     pub jobs: JobHistory,
     pub functions: FunctionHistory,
+    pub capture: CaptureHistory,
     pub links: LinkHistory,
     pub recovery: RecoveryHistory,
     /// What clients observed, in order.

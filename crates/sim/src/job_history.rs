@@ -82,3 +82,13 @@ impl ProgramAction {
         }
     }
 }
+
+#[derive(Debug, Clone, Default)]
+pub struct CaptureHistory {
+    /// The records that their topic has acknowledged.
+    pub inputs: BTreeSet<RecordValue>,
+    /// The values of the table's rows when it was last read.
+    pub rows: Vec<RecordValue>,
+    /// The files that a snapshot has named at any time, although they did not exist.
+    pub missing_files: BTreeSet<String>,
+}

@@ -93,12 +93,12 @@ impl Store {
         }
     }
 
-    pub(crate) async fn create(&self, key: &str, content: Bytes) -> io::Result<()> {
+    pub async fn create(&self, key: &str, content: Bytes) -> io::Result<()> {
         self.call("created", key, self.provider.create(key, content))
             .await
     }
 
-    pub(crate) async fn begin_upload(&self, key: &str) -> io::Result<Box<dyn MultipartUpload>> {
+    pub async fn begin_upload(&self, key: &str) -> io::Result<Box<dyn MultipartUpload>> {
         self.call("written", key, self.provider.begin_upload(key))
             .await
     }
@@ -115,7 +115,7 @@ impl Store {
         }
     }
 
-    pub(crate) async fn get_range(&self, key: &str, range: Range<u64>) -> io::Result<Bytes> {
+    pub async fn get_range(&self, key: &str, range: Range<u64>) -> io::Result<Bytes> {
         let read = self
             .call("read", key, self.provider.get(key, Some(range)))
             .await;
@@ -128,7 +128,7 @@ impl Store {
     }
 
     /// The size of an object; `None` if there is none.
-    pub(crate) async fn size(&self, key: &str) -> io::Result<Option<u64>> {
+    pub async fn size(&self, key: &str) -> io::Result<Option<u64>> {
         match self.call("read", key, self.provider.size(key)).await {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             size => size.map(Some),
@@ -144,7 +144,7 @@ impl Store {
         Ok(names)
     }
 
-    pub(crate) async fn delete(&self, key: &str) -> io::Result<()> {
+    pub async fn delete(&self, key: &str) -> io::Result<()> {
         match self.call("deleted", key, self.provider.delete(key)).await {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
             deleted => deleted.map(|()| count(&self.stats.deleted_objects, 1)),
@@ -159,12 +159,8 @@ impl Store {
         )
     }
 
-    pub(crate) async fn call<T>(
-        &self,
-        done: &str,
-        key: &str,
-        call: StoreResult<'_, T>,
-    ) -> io::Result<T> {
+    /// Gives a call of a [`MultipartUpload`] the deadline and the error text of other calls.
+    pub async fn call<T>(&self, done: &str, key: &str, call: StoreResult<'_, T>) -> io::Result<T> {
         count(&self.stats.requests, 1);
         let result = timeout(CALL_TIMEOUT, call)
             .await

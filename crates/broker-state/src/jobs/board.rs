@@ -29,6 +29,8 @@ pub struct JobBoard {
     pub unexpected_offsets: Counter,
     /// The job runner sets it when it starts.
     pub definition_check: OnceLock<DefinitionCheck>,
+    /// The job runner sets it when it starts.
+    pub table_loader: OnceLock<TableLoader>,
     /// The end of what each function's workers have printed, by group.
     pub worker_logs: Mutex<BTreeMap<String, VecDeque<u8>>>,
     /// Why the last request for a pushed record has failed, by group, partition and offset.
@@ -38,6 +40,13 @@ pub struct JobBoard {
 /// Checks what only a broker can check of a function or a push subscription with these configs, such as its program.
 pub type DefinitionCheck =
     Box<dyn Fn(String, Configs) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
+
+/// Returns the location and the contents of the newest metadata file of the capture with this name, if it has a table.
+pub type TableLoader = Box<
+    dyn Fn(String) -> BoxFuture<'static, Result<Option<(String, bytes::Bytes)>, String>>
+        + Send
+        + Sync,
+>;
 
 /// Beyond this number, a dead letter may lack the status of its last request.
 const PUSH_FAILURES_MAX: usize = 10_000;

@@ -3,6 +3,7 @@
 pub(crate) mod acl;
 pub(crate) mod apply;
 pub(crate) mod backup;
+pub(crate) mod capture;
 pub(crate) mod cluster;
 pub(crate) mod completions;
 pub(crate) mod config;

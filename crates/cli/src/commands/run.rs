@@ -30,6 +30,7 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
             ottla_function_worker::run().map_err(CommandError::failed)
         }
         OttlaCommand::Push(push) => as_client(push.run()),
+        OttlaCommand::Capture(capture) => as_client(Box::pin(capture.run())),
         OttlaCommand::Link(link) => as_client(link.run()),
         OttlaCommand::Retry(retry) => as_client(retry.run()),
         OttlaCommand::Group(group) => as_client(group.run()),

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ottla_protocol::job_definition::{
-    DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_TOPIC, PUSH_URL, WORKER_LOG, is_job_secret, job_source,
+    CAPTURE_TOPIC, DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_TOPIC, PUSH_URL, WORKER_LOG,
+    capture_writers, is_job_secret, job_source,
 };
 use ottla_protocol::jobs::{
     FORWARD_DEAD_TO, FORWARD_PREFIX, FORWARD_TO, ID_PREFIX, JOB_CONFIGS, JobState, JobStatus,
-    PAUSED, STATUS_PREFIX,
+    PAUSED, STATUS_PREFIX, TableStatus,
 };
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
@@ -28,6 +29,7 @@ pub enum JobKind {
     Forward,
     Function,
     Push,
+    Capture,
 }
 
 /// A job as its configs define it.
@@ -44,7 +46,7 @@ pub struct Job {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct JobDescription {
     pub job: Job,
-    /// By partition.
+    /// By partition. A capture has one for each writer, which runs on the leader of the partition with its number.
     pub partitions: Vec<JobPartition>,
 }
 
@@ -60,6 +62,7 @@ impl JobKind {
             JobKind::Forward => "forward",
             JobKind::Function => "function",
             JobKind::Push => "push",
+            JobKind::Capture => "capture",
         }
     }
 }
@@ -81,7 +84,7 @@ impl Job {
         Some(job).filter(|it| !it.target().is_empty())
     }
 
-    /// Returns `None` if a group with these configs is neither a function nor a push subscription.
+    /// Returns `None` if a group with these configs is not a function, a push subscription or a capture.
     pub fn of_group(group: &str, configs: &BTreeMap<String, String>) -> Option<Job> {
         let own = configs
             .iter()
@@ -90,6 +93,8 @@ impl Job {
             name: group.strip_prefix(ID_PREFIX)?.to_owned(),
             kind: if configs.contains_key(PUSH_TOPIC) {
                 JobKind::Push
+            } else if configs.contains_key(CAPTURE_TOPIC) {
+                JobKind::Capture
             } else {
                 JobKind::Function
             },
@@ -104,12 +109,13 @@ impl Job {
         format!("{ID_PREFIX}{}", self.name)
     }
 
-    /// A topic, a list of topics, or a URL.
+    /// A topic, a list of topics, or a URL. It is empty for a capture, whose table is where the brokers put it.
     pub fn target(&self) -> &str {
         let name = match self.kind {
             JobKind::Forward => FORWARD_TO,
             JobKind::Function => FUNCTION_TO,
             JobKind::Push => PUSH_URL,
+            JobKind::Capture => return "",
         };
         self.configs.get(name).map_or("", |it| it.trim())
     }
@@ -118,7 +124,7 @@ impl Job {
         self.target()
             .split(',')
             .map(str::trim)
-            .filter(|_| self.kind != JobKind::Push)
+            .filter(|_| matches!(self.kind, JobKind::Forward | JobKind::Function))
     }
 
     pub fn dead_letter_topic(&self) -> Option<&str> {
@@ -173,6 +179,18 @@ impl JobDescription {
 
     pub fn next_due_ms(&self) -> Option<i64> {
         self.statuses().filter_map(|it| it.next_due_ms).min()
+    }
+
+    /// The newest that a writer of a capture has seen of its table.
+    pub fn table(&self) -> Option<&TableStatus> {
+        self.statuses()
+            .filter_map(|it| it.table.as_ref())
+            .max_by_key(|it| it.committed_ms)
+    }
+
+    /// Like [`Job::target`], but for a capture, it is the location of the table.
+    pub fn target(&self) -> &str {
+        self.table().map_or(self.job.target(), |it| &it.location)
     }
 
     pub fn principal(&self) -> Option<&str> {
@@ -288,7 +306,13 @@ impl Admin<'_> {
             }
             topic => topic?,
         };
-        let leaders = BTreeSet::from_iter(topic.partitions.iter().filter_map(|it| it.leader));
+        let count = if job.kind == JobKind::Capture {
+            capture_writers(&job.configs)
+        } else {
+            usize::MAX
+        };
+        let led = &topic.partitions[..topic.partitions.len().min(count)];
+        let leaders = BTreeSet::from_iter(led.iter().filter_map(|it| it.leader));
         let asked = leaders.iter().map(|it| {
             timeout(
                 STATUS_WAIT_MAX,
@@ -310,7 +334,7 @@ impl Admin<'_> {
             reason: Some(reason),
             ..JobStatus::default()
         };
-        let partitions = topic.partitions.iter().enumerate().map(|(number, it)| {
+        let partitions = led.iter().enumerate().map(|(number, it)| {
             let status = match it.leader.map(|leader| (leader, statuses.get_mut(&leader))) {
                 Some((_, Some(of_leader))) => of_leader.remove(&number).unwrap_or_default(),
                 Some((leader, None)) => waiting(format!(

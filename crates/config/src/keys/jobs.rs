@@ -1,8 +1,87 @@
-//! Settings of functions and push subscriptions.
+//! Settings of captures, functions and push subscriptions.
 
 use crate::key::{SettingDefinition, SettingType, SettingValidator};
 
 pub(super) static KEYS: &[SettingDefinition] = &[
+    SettingDefinition::new(
+        "ottla.capture.url",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "The object store or directory for the tables of captures: s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, \
+         az://CONTAINER/PREFIX or file:///DIRECTORY. It must be the same on all brokers. Without it, captures are disabled.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.threads",
+        SettingType::Int,
+        Some("1"),
+        SettingValidator::AtLeast(1),
+        "How many writers of captures can work at the same time on this broker. Each uses at most one processor.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.memory.bytes",
+        SettingType::Long,
+        Some("134217728"),
+        SettingValidator::AtLeast(16 << 20),
+        "The memory for the records and open files of all captures on this broker.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.catalog.uri",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "The URL of an Iceberg REST catalog, without /v1, for captures that are created with --catalog.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.catalog.warehouse",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "The warehouse that is requested from the catalog.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.catalog.namespace",
+        SettingType::String,
+        Some("ottla"),
+        SettingValidator::Any,
+        "The namespace of the tables in the catalog. It is created if it does not exist.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.catalog.token",
+        SettingType::Password,
+        None,
+        SettingValidator::Any,
+        "A bearer token for the catalog.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.catalog.credential",
+        SettingType::Password,
+        None,
+        SettingValidator::Any,
+        "The OAuth client for the catalog, as ID:SECRET. It is used if there is no token.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.catalog.oauth2.server.uri",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "The token endpoint for the OAuth client. The default is the catalog's /v1/oauth/tokens.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.catalog.scope",
+        SettingType::String,
+        Some("catalog"),
+        SettingValidator::Any,
+        "The scope that the OAuth client requests.",
+    ),
+    SettingDefinition::new(
+        "ottla.capture.catalog.ssl.ca.location",
+        SettingType::String,
+        None,
+        SettingValidator::Any,
+        "A PEM file with the CA certificates for the catalog and its token endpoint. By default, the CA certificates of \
+         the operating system are used.",
+    ),
     SettingDefinition::new(
         "ottla.functions.workers.max",
         SettingType::Int,

@@ -101,7 +101,10 @@ fn settings_of(job: &Instance) -> Option<DefinedSettings> {
         .work
         .and_then(|it| check_transactions(&job.runner.broker).map(|()| it));
     let is_other_job = job_source(&settings.configs) != Some(&job.name.topic)
-        || matches!(settings.work, Ok((_, JobDefinition::Push(_))));
+        || matches!(
+            settings.work,
+            Ok((_, JobDefinition::Push(_) | JobDefinition::Capture(_)))
+        );
     (!is_other_job).then_some(settings)
 }
 

@@ -1,10 +1,12 @@
 //! The keys of the configurations of jobs, which are groups.
 
 use ottla_protocol::job_definition::{
-    DEFAULT_FORMAT, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TO,
-    FUNCTION_TOMBSTONES, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT, FUNCTION_WASM, PUSH_CONCURRENCY,
-    PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOPIC, PUSH_URL,
-    PUSH_VALUE_FORMAT, PartFormat, TARGET_SCHEMAS,
+    CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HOLD, CAPTURE_INTERVAL, CAPTURE_PARTITION_BY,
+    CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS, DEFAULT_FORMAT, FLUSH, FUNCTION_ENV,
+    FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TO, FUNCTION_TOMBSTONES, FUNCTION_TOPIC,
+    FUNCTION_VALUE_FORMAT, FUNCTION_WASM, PUSH_CONCURRENCY, PUSH_HEADERS, PUSH_PREVIOUS_SECRET,
+    PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat, RESTART,
+    TARGET_SCHEMAS, TimePartitioning,
 };
 use ottla_protocol::jobs::{PAUSED, SKIP};
 
@@ -29,6 +31,22 @@ const FORMAT: GroupValueRule = GroupValueRule::OneOf(&PartFormat::NAMES);
 /// Ordered by name.
 #[rustfmt::skip]
 pub(super) const JOB_KEYS: &[GroupKey] = &[
+    key((CAPTURE_CATALOG, ConfigType::Boolean, "false", GroupValueRule::ByType), "Whether the table is in the REST catalog \
+        that the broker setting ottla.capture.catalog.uri names. It cannot be changed."),
+    key((CAPTURE_FROM, ConfigType::String, "earliest", GroupValueRule::ByType), "Where a new table starts: earliest, latest, \
+        or a time in milliseconds since 1970."),
+    key((CAPTURE_HOLD, ConfigType::Long, "86400000", GroupValueRule::Within(0, 1 << 45)), "How much longer retention keeps \
+        records that are not captured yet."),
+    key((CAPTURE_INTERVAL, ConfigType::Long, "300000", GroupValueRule::Within(10, 86_400_000)), "How often new records are \
+        committed to the table, at most once a day."),
+    key((CAPTURE_PARTITION_BY, ConfigType::String, "day", GroupValueRule::OneOf(&TimePartitioning::NAMES)), "How a new table \
+        is partitioned by the timestamps of the records: day, hour or none. It cannot be changed."),
+    text(CAPTURE_TOPIC, "The topic whose records become the rows of a table. It cannot be changed."),
+    key((CAPTURE_VALUE_FORMAT, ConfigType::String, "", FORMAT), "With schema, each field of the values becomes a column. With \
+        text, json or bytes, the value is one column. The default is schema if the topic had a subject when the job was \
+        created, and otherwise text."),
+    key((CAPTURE_WRITERS, ConfigType::Int, "1", GroupValueRule::Within(1, 64)), "The number of writers among which the \
+        topic's partitions are divided, from 1 to 64."),
     text(FUNCTION_ENV, "The environment variables of the function, as a JSON object. Anyone who can describe the group's \
         configs can read them."),
     text(FUNCTION_JQ, "The jq program of the function, of at most 32,000 bytes."),
@@ -42,8 +60,10 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     key((FUNCTION_VALUE_FORMAT, ConfigType::String, "", FORMAT), "How a jq program sees values: json, text, bytes (in \
         base64) or schema. The default is schema if the topic had a subject when the job was created, and otherwise json."),
     text(FUNCTION_WASM, "The SHA-256 hash of the function's WebAssembly module."),
+    text(FLUSH, "Any change of this config makes a capture commit at once. ottla capture flush sets it."),
     key((PAUSED, ConfigType::Boolean, "false", GroupValueRule::ByType), "Whether the job that uses this group is paused. \
         Its records keep waiting meanwhile."),
+    text(RESTART, "When and where a capture was told to continue, as TIME:START. ottla job resume --from sets it."),
     key((SKIP, ConfigType::List, "", GroupValueRule::PartitionOffsets), "The records that the job drops if they fail or \
         their target rejects them, as a list of partition:offset pairs."),
     key((PUSH_CONCURRENCY, ConfigType::Int, "16", GroupValueRule::Within(1, 256)), "The maximum number of requests that \

@@ -1,9 +1,10 @@
-//! The rules for the configs of functions and push subscriptions.
+//! The rules for the configs of functions, push subscriptions and captures.
 
 use ottla_protocol::ErrorCode;
 use ottla_protocol::job_definition::{
-    DEFAULT_FORMAT, FUNCTION_PREFIX, FUNCTION_TO, FUNCTION_TOPIC, JobDefinition, MODULES_TOPIC,
-    PUSH_HEADERS, PUSH_PREFIX, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PUSH_TOPIC, PUSH_URL, PartFormat,
+    CAPTURE_CATALOG, CAPTURE_PARTITION_BY, CAPTURE_PREFIX, CAPTURE_TOPIC, DEFAULT_FORMAT,
+    FUNCTION_PREFIX, FUNCTION_TO, FUNCTION_TOPIC, JobDefinition, MODULES_TOPIC, PUSH_HEADERS,
+    PUSH_PREFIX, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PUSH_TOPIC, PUSH_URL, PartFormat,
     TARGET_SCHEMAS, TEXT_BYTES_MAX, check_job_name, defines_job, is_job_secret, job_source,
     job_targets,
 };
@@ -33,11 +34,11 @@ impl ConfigAlteration {
     }
 }
 
-/// An error if a registered broker is too old for functions and push subscriptions.
+/// An error if a registered broker is too old for functions, push subscriptions and captures.
 pub fn check_brokers_run_functions(image: &MetadataImage) -> Result<(), MetadataError> {
     image.broker_below(FUNCTIONS_LEVEL).map_or(Ok(()), |broker| {
         let text = format!(
-            "broker {} is too old for functions and push subscriptions: upgrade it to a newer Ottla version. If that broker \
+            "broker {} is too old for functions, push subscriptions and captures: upgrade it to a newer Ottla version. If that broker \
              no longer exists, unregister it",
             broker.id
         );
@@ -53,7 +54,7 @@ pub(super) fn settle_job(
     plan: &mut ForwardingPlan<'_>,
 ) -> Result<(), MetadataError> {
     let Some(name) = group.strip_prefix(ID_PREFIX) else {
-        let prefixes = [ID_PREFIX, FUNCTION_PREFIX, PUSH_PREFIX];
+        let prefixes = [ID_PREFIX, FUNCTION_PREFIX, PUSH_PREFIX, CAPTURE_PREFIX];
         let misplaced = next
             .keys()
             .find(|key| prefixes.iter().any(|it| key.starts_with(it)));
@@ -75,6 +76,10 @@ pub(super) fn settle_job(
         return Ok(());
     }
     check_job_name(name).map_err(invalid)?;
+    // The name of a capture is that of a folder.
+    if name.starts_with('.') && next.contains_key(CAPTURE_TOPIC) {
+        return Err(invalid("the name of a capture must not begin with a dot"));
+    }
     check_brokers_run_functions(image)?;
     if let Some((key, _)) = next.iter().find(|it| it.1.len() > TEXT_BYTES_MAX) {
         return Err(invalid(format!(
@@ -99,9 +104,15 @@ fn check_source(
     next: &Configs,
 ) -> Result<(), MetadataError> {
     if job_source(current).is_some() {
-        let changed = [FUNCTION_TOPIC, PUSH_TOPIC]
-            .into_iter()
-            .find(|it| current.get(*it) != next.get(*it));
+        let changed = [
+            FUNCTION_TOPIC,
+            PUSH_TOPIC,
+            CAPTURE_TOPIC,
+            CAPTURE_CATALOG,
+            CAPTURE_PARTITION_BY,
+        ]
+        .into_iter()
+        .find(|it| current.get(*it) != next.get(*it));
         changed.map_or(Ok(()), |key| {
             Err(invalid(format!(
                 "{key} cannot be changed: delete the job, and create a new one"
@@ -117,7 +128,7 @@ fn check_source(
         )))
     } else if image.defined_jobs().count() >= JOBS_MAX {
         Err(invalid(format!(
-            "the limit of {JOBS_MAX} functions and push subscriptions has been reached: delete one first"
+            "the limit of {JOBS_MAX} functions, push subscriptions and captures has been reached: delete one first"
         )))
     } else {
         Ok(())
@@ -181,6 +192,10 @@ fn settle_schemas(image: &MetadataImage, source: &str, current: &Configs, next: 
         .flat_map(|it| it.split(','));
     let subjects =
         targets.flat_map(|topic| ["key", "value"].map(|part| format!("{}-{part}", topic.trim())));
+    let subjects = subjects.chain(
+        next.contains_key(CAPTURE_TOPIC)
+            .then(|| format!("{source}-value")),
+    );
     let schemas =
         Vec::from_iter(subjects.filter_map(|it| Some(format!("{it}:{}", latest(&it)?.id))));
     next.insert(DEFAULT_FORMAT.to_owned(), format.to_owned());

@@ -14,12 +14,12 @@
 //! | 5 | those of disaster recovery, which an older program would skip or not act on |
 //! | 6 | the topic configs of jobs and of expected offsets: an older program would ignore them, and delete waiting records |
 //! | 7 | the configs of links and mirrors, whose logs have a new kind of frame too |
-//! | 8 | the group configs of functions and push subscriptions: an older program would not run them, or keep their secrets |
+//! | 8 | the group configs of functions, push subscriptions and captures: an older program would not run them, or keep their secrets |
 
 /// The newest record level that this program reads.
 pub const RECORD_LEVEL: i16 = FUNCTIONS_LEVEL;
 
-/// The level of functions and push subscriptions.
+/// The level of functions, push subscriptions and captures.
 pub const FUNCTIONS_LEVEL: i16 = 8;
 
 /// The level of links and mirrors.

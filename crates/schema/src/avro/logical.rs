@@ -33,8 +33,8 @@ pub(super) enum LogicalType {
 
 #[derive(Clone, Copy)]
 pub(super) struct AvroDecimal {
-    precision: usize,
-    scale: usize,
+    pub(super) precision: usize,
+    pub(super) scale: usize,
 }
 
 /// Times have the number of their units in a second.

@@ -5,7 +5,8 @@
 //! - [`json_text`], [`text`], [`normalize`]: from types to a text;
 //! - [`compare`], [`finding`]: whether one schema reads the data of another;
 //! - [`layout`], [`check`]: whether bytes are a value;
-//! - [`render`], [`encode`]: from bytes to JSON, and back; [`logical`]: decimals, dates and times in JSON.
+//! - [`render`], [`encode`]: from bytes to JSON, and back; [`logical`]: decimals, dates and times in JSON;
+//! - [`typed`]: from bytes to values for a table.
 
 mod check;
 mod compare;
@@ -23,6 +24,7 @@ mod redefinition;
 mod render;
 mod schema;
 mod text;
+mod typed;
 mod types;
 
 pub(crate) use schema::AvroSchema;

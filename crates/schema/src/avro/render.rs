@@ -42,6 +42,24 @@ pub(super) fn render(
     Ok(renderer.json)
 }
 
+/// Renders the next value of `reader` in the readable style.
+pub(super) fn render_next<'a>(
+    types: &'a AvroTypes,
+    id: AvroTypeId,
+    reader: AvroWalker<'a>,
+    bytes_max: usize,
+) -> Result<(String, AvroWalker<'a>), String> {
+    let mut renderer = AvroRenderer {
+        types,
+        is_readable: true,
+        reader,
+        json: String::new(),
+        bytes_max,
+    };
+    renderer.value(id, 0)?;
+    Ok((renderer.json, renderer.reader))
+}
+
 struct AvroRenderer<'a> {
     types: &'a AvroTypes,
     is_readable: bool,

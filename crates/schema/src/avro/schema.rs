@@ -5,8 +5,9 @@ use super::name::shortened;
 use super::parse::AvroParser;
 use super::text::{self, AvroStyle};
 use super::types::{AvroKind, AvroTypeId, AvroTypes};
-use super::{check, compare, encode, render};
+use super::{check, compare, encode, render, typed};
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, SchemaRules};
+use crate::typed::{Budget, DataType, DataValue};
 
 pub(crate) struct AvroSchema {
     types: AvroTypes,
@@ -121,6 +122,25 @@ impl AvroSchema {
         bytes_max: usize,
     ) -> Result<Vec<u8>, Mismatch> {
         encode::encode(&self.types, self.root, style, json, bytes_max).map_err(Mismatch)
+    }
+
+    pub(crate) fn data_type(&self, _: &[u8]) -> Result<DataType, String> {
+        typed::data_type(
+            &self.types,
+            self.root,
+            &mut Vec::new(),
+            &mut Budget::of_types(),
+        )
+    }
+
+    pub(crate) fn data_value<'a>(
+        &'a self,
+        data_type: &DataType,
+        payload: &'a [u8],
+    ) -> Result<DataValue<'a>, Mismatch> {
+        self.check(payload)?;
+        typed::data_value((&self.types, &self.layout), (self.root, data_type), payload)
+            .map_err(Mismatch)
     }
 
     pub(crate) fn record_names(&self) -> Vec<String> {

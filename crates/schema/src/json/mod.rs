@@ -6,7 +6,8 @@
 //! - [`node`], [`graph`]: subschemas, and how they lead to each other;
 //! - [`limits`], [`cost`]: how much stack and time a schema may ask for;
 //! - [`parts`], [`compare`], [`compare_values`], [`compare_members`]: compatibility;
-//! - [`check`]: whether a record fits.
+//! - [`check`]: whether a record fits;
+//! - [`typed`]: from JSON to values for a table.
 
 mod check;
 mod compare;
@@ -21,5 +22,6 @@ mod parts;
 mod patterns;
 mod repair;
 mod schema;
+mod typed;
 
 pub(crate) use schema::JsonSchema;

@@ -11,10 +11,11 @@ use super::limits::{
     CASE_INSENSITIVE_CLASSES_MAX, COMPILED_PATTERN_BYTES_STEPS, COMPILED_PATTERNS_BYTES_MAX,
     MEASURED_PATTERN_BYTES_STEPS, NEW_COMPILED_PATTERNS_BYTES_MAX, at_most, excerpt,
 };
-use super::{check, compare, cost, patterns};
-use crate::conversion::{compact_json, tree_bytes};
+use super::{check, compare, cost, patterns, typed};
+use crate::conversion::{compact_json, tree_bytes, vet_json};
 use crate::ordered_json::OrderedJson;
 use crate::schema::{CompatibilityPolicy, InvalidSchema, Mismatch, ReferencedText, SchemaRules};
+use crate::typed::{Budget, DataType, DataValue};
 
 pub(crate) struct JsonSchema {
     text: String,
@@ -118,6 +119,27 @@ impl JsonSchema {
 
     pub(crate) fn encode(&self, json: &str, _: usize) -> Result<Vec<u8>, Mismatch> {
         compact_json(json.as_bytes()).map(String::into_bytes)
+    }
+
+    pub(crate) fn data_type(&self, _: &[u8]) -> Result<DataType, String> {
+        typed::data_type(
+            &self.graph,
+            self.graph.root,
+            &mut Vec::new(),
+            &mut Budget::of_types(),
+        )
+    }
+
+    /// It checks only what the type needs.
+    pub(crate) fn data_value(
+        &self,
+        data_type: &DataType,
+        payload: &[u8],
+    ) -> Result<DataValue<'static>, Mismatch> {
+        vet_json(payload).map_err(Mismatch)?;
+        let json = serde_json::from_slice(payload)
+            .map_err(|why| Mismatch(format!("invalid JSON: {why}")))?;
+        typed::data_value(data_type, json, &mut Budget::of_items()).map_err(Mismatch)
     }
 
     pub(crate) fn record_names(&self) -> Vec<String> {

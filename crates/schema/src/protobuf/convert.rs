@@ -21,11 +21,26 @@ pub(super) fn render(
     model: &ProtobufModel,
     pool: &DescriptorPool,
     style: JsonStyle,
-    mut payload: &[u8],
+    payload: &[u8],
     bytes_max: usize,
 ) -> Result<String, String> {
+    to_json(&decode(model, pool, payload)?, style, bytes_max)
+}
+
+pub(super) fn decode(
+    model: &ProtobufModel,
+    pool: &DescriptorPool,
+    mut payload: &[u8],
+) -> Result<DynamicMessage, String> {
     let descriptor = descriptor(pool, indexed_message(model, &mut payload)?)?;
-    let message = ProtobufWeight::default().decode(descriptor, payload, 1)?;
+    ProtobufWeight::default().decode(descriptor, payload, 1)
+}
+
+pub(super) fn to_json(
+    message: &DynamicMessage,
+    style: JsonStyle,
+    bytes_max: usize,
+) -> Result<String, String> {
     let mut json = BoundedJson {
         bytes: Vec::new(),
         bytes_max,
@@ -93,7 +108,7 @@ fn indexes_of(model: &ProtobufModel, name: &str) -> Result<Vec<u8>, String> {
     Err(format!("the schema has no message '{}'", excerpt(name)))
 }
 
-fn descriptor(
+pub(super) fn descriptor(
     pool: &DescriptorPool,
     message: &ProtobufMessage,
 ) -> Result<MessageDescriptor, &'static str> {

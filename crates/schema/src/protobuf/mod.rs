@@ -6,7 +6,8 @@
 //! - [`built_in`], [`link`], [`aliases`]: imports, and what names stand for;
 //! - [`options`], [`normalize`], [`text`], [`option_text`], [`encode`]: a descriptor to text and to bytes;
 //! - [`model`], [`compare`], [`check`]: messages and fields, for comparing schemas and checking bytes;
-//! - [`convert`], [`weight`]: from bytes to JSON, and back.
+//! - [`convert`], [`weight`]: from bytes to JSON, and back;
+//! - [`typed`]: from bytes to values for a table.
 
 mod aliases;
 mod built_in;
@@ -26,6 +27,7 @@ mod parse;
 mod schema;
 mod text;
 mod tokens;
+mod typed;
 mod weight;
 
 pub(crate) use schema::ProtobufSchema;

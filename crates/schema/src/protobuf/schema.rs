@@ -14,8 +14,9 @@ use super::model::ProtobufModel;
 use super::options::decode_with_written_options;
 use super::parse::parse_file;
 use super::text::file_text;
-use super::{check, compare, convert, editions, limits, maps, normalize};
+use super::{check, compare, convert, editions, limits, maps, normalize, typed};
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText};
+use crate::typed::{Budget, DataType, DataValue};
 
 pub(crate) struct ProtobufSchema {
     text: String,
@@ -158,6 +159,26 @@ impl ProtobufSchema {
     pub(crate) fn message_name(&self, mut payload: &[u8]) -> Option<&str> {
         let message = check::indexed_message(&self.model, &mut payload).ok()?;
         Some(&message.name)
+    }
+
+    pub(crate) fn data_type(&self, mut payload: &[u8]) -> Result<DataType, String> {
+        let message = convert::descriptor(
+            self.pool().map_err(|it| it.0)?,
+            check::indexed_message(&self.model, &mut payload)?,
+        )?;
+        typed::message_type(&message, &mut Vec::new(), &mut Budget::of_types())
+    }
+
+    pub(crate) fn data_value(
+        &self,
+        data_type: &DataType,
+        payload: &[u8],
+    ) -> Result<DataValue<'static>, Mismatch> {
+        self.check(payload)?;
+        let message = convert::decode(&self.model, self.pool()?, payload);
+        message
+            .and_then(|it| typed::message_value(data_type, &it, &mut Budget::of_items()))
+            .map_err(Mismatch)
     }
 
     fn pool(&self) -> Result<&DescriptorPool, Mismatch> {

@@ -1,11 +1,12 @@
 //! Checks all invariants, one after the other.
 
 use super::{
-    acked_never_lost, commits_stay, everything_progresses_after_heal, functions, group_one_owner,
-    hw_monotone, jobs, links, newest_stays, no_aborted_read, no_duplicate, no_stuck_lso,
-    nothing_damaged, nothing_invented, nothing_twice, nothing_unseen, offsets_gapless,
-    queue_finished_stays, queue_key_order, queue_lock_exclusive, queue_nothing_lost,
-    raft_log_matching, reads_stay, recovery, replicas_agree, tiering, txn_atomic,
+    acked_never_lost, captures, commits_stay, everything_progresses_after_heal, functions,
+    group_one_owner, hw_monotone, jobs, links, newest_stays, no_aborted_read, no_duplicate,
+    no_stuck_lso, nothing_damaged, nothing_invented, nothing_twice, nothing_unseen,
+    offsets_gapless, queue_finished_stays, queue_key_order, queue_lock_exclusive,
+    queue_nothing_lost, raft_log_matching, reads_stay, recovery, replicas_agree, tiering,
+    txn_atomic,
 };
 use crate::history::{InvariantViolation, RunHistory};
 
@@ -56,6 +57,8 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
     ("delivered_once", jobs::delivered_once),
     ("transformed_once", functions::transformed_once),
     ("pushed_or_dead", functions::pushed_or_dead),
+    ("captured_once", captures::captured_once),
+    ("named_files_exist", captures::named_files_exist),
     ("never_early", jobs::never_early),
     ("cancel_holds", jobs::cancel_holds),
     ("retried_then_dead", jobs::retried_then_dead),

@@ -2,6 +2,7 @@
 //! violations.
 
 mod acked_never_lost;
+mod captures;
 mod commits_stay;
 mod everything_progresses_after_heal;
 pub(crate) mod functions;

@@ -150,6 +150,9 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
             .map(str::to_owned),
         );
     }
+    if swarm.has_captures {
+        set.push("ottla.capture.url=s3://lake".to_owned());
+    }
     if swarm.modern_group.is_some() {
         set.extend(workload::broker_settings());
     }
@@ -178,9 +181,9 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     let config = config_of(broker, &host_name(broker), &seeds(broker, swarm), set);
     NodeOptions {
         object_store: Some(store_for(&handle.store, broker)),
-        services: if swarm.has_jobs || swarm.has_functions {
+        services: if swarm.has_jobs || swarm.has_functions || swarm.has_captures {
             vec![Box::new(JobService(std::sync::Arc::new(
-                super::job_host::SimulatedHost,
+                super::job_host::SimulatedHost(store_for(&handle.store, broker)),
             )))]
         } else {
             Vec::new()

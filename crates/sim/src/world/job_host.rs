@@ -27,9 +27,13 @@ thread_local! {
     pub(super) static PUSHED: RefCell<Vec<RecordValue>> = const { RefCell::new(Vec::new()) };
 }
 
-pub(super) struct SimulatedHost;
+pub(super) struct SimulatedHost(pub(super) ottla_tiering::Store);
 
 impl JobHost for SimulatedHost {
+    fn open_store(&self, _: &str) -> io::Result<ottla_tiering::Store> {
+        Ok(self.0.clone())
+    }
+
     fn start_worker(&self, _: &str) -> io::Result<ChildPipes> {
         if chance(20) {
             return Err(io::ErrorKind::OutOfMemory.into());

@@ -84,6 +84,8 @@ pub enum RunFocus {
     Jobs,
     /// A function and a push subscription alone, in a short run.
     Functions,
+    /// A capture with a failing object store, in a short run.
+    Captures,
     /// Two linked clusters, with a failover or switchovers.
     Links,
 }
@@ -101,6 +103,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Queue => RunConfig::with_only_queue(seed),
             RunFocus::Jobs => RunConfig::with_jobs(seed),
             RunFocus::Functions => RunConfig::with_functions(seed),
+            RunFocus::Captures => RunConfig::with_captures(seed),
             RunFocus::Links => return links::run(seed),
             RunFocus::Recovery => return recovery::run(seed),
             RunFocus::Power => return recovery::run_power_cuts(seed),
@@ -172,6 +175,9 @@ impl SimulationRun {
                 workload::run_tiered(shared.clone(), swarm.clone(), store, disks),
             );
             vec!["tiered".to_owned()]
+        } else if swarm.has_captures {
+            sim.client("capture", workload::run_capture(shared.clone(), store));
+            vec!["capture".to_owned()]
         } else {
             workload::start_clients(&mut sim, &swarm, &shared)
         };
@@ -346,4 +352,5 @@ fn acknowledged(history: &RunHistory) -> usize {
         + history.jobs.scheduled.len()
         + history.jobs.accepted.len()
         + history.functions.inputs.len()
+        + history.capture.inputs.len()
 }

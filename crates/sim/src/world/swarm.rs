@@ -98,6 +98,7 @@ pub(super) struct RunConfig {
     /// Whether the only clients use delayed records, retries and expected offsets.
     pub(super) has_jobs: bool,
     pub(super) has_functions: bool,
+    pub(super) has_captures: bool,
     /// Whether the disks can sync a whole file system at once, as some can.
     pub(super) has_whole_sync: bool,
     /// The size of the write-ahead log; 0 if there is none.
@@ -169,6 +170,7 @@ impl RunConfig {
             is_tiered: false,
             has_jobs: false,
             has_functions: false,
+            has_captures: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
             bankers: match random.below(3) {
@@ -238,6 +240,7 @@ impl RunConfig {
             is_tiered: false,
             has_jobs: false,
             has_functions: false,
+            has_captures: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
         }
@@ -270,6 +273,15 @@ impl RunConfig {
         RunConfig {
             modern_group: None,
             has_functions: true,
+            ..RunConfig::with_only_group(seed)
+        }
+    }
+
+    /// The same with a capture.
+    pub(super) fn with_captures(seed: u64) -> RunConfig {
+        RunConfig {
+            modern_group: None,
+            has_captures: true,
             ..RunConfig::with_only_group(seed)
         }
     }

@@ -49,6 +49,7 @@ pub use copy::LogCopy;
 pub use delivered::DeliveredRecords;
 pub use foundation::LogFoundation;
 pub use handle::Log;
+pub use retention::RetentionHold;
 pub use rewrite_segment::SegmentRepair;
 pub use segment_check::SegmentCheck;
 pub(crate) use shared::{LogInner, LogShared};

@@ -183,6 +183,7 @@ impl LogInner {
             truncating_to: None,
             writes,
             delivered: None,
+            hold: None,
             key_heads: None,
             closed: false,
         }

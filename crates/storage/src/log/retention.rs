@@ -21,7 +21,21 @@ struct Extent<'a> {
     newest_ms: i64,
 }
 
+/// Makes retention wait for a capture.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct RetentionHold {
+    /// The records from this offset on are not captured yet.
+    pub from: Offset,
+    /// They are kept this much longer than `retention.ms`, and for at least this long despite `retention.bytes`.
+    pub extra_ms: i64,
+}
+
 impl Log {
+    /// A hold has no effect while less than a tenth of the disk is free.
+    pub fn set_retention_hold(&self, hold: Option<RetentionHold>) {
+        self.shared.inner.lock().hold = hold;
+    }
+
     /// The log start offset required by `retention.ms` and `retention.bytes`, if it is higher than
     /// the current one. Considers only segments below the high watermark. Blocks.
     ///
@@ -61,12 +75,43 @@ impl Log {
             newest_ms: it.newest_ms,
         });
         let local = extents_from(&segments, list.end_offset().unwrap_or(Offset::NONE));
-        let target = expired_end(
-            &remote.chain(local).collect::<Vec<_>>(),
+        let extents = Vec::from_iter(remote.chain(local));
+        let has_room = self
+            .shared
+            .dir
+            .volume
+            .lock()
+            .is_none_or(|it| it.usable_bytes >= it.total_bytes / 10);
+        let hold = self
+            .shared
+            .inner
+            .lock()
+            .hold
+            .filter(|it| has_room && it.extra_ms > 0);
+        let mut target = expired_end(
+            &extents,
             limits,
             now_ms,
-            deletable_end,
+            hold.map_or(deletable_end, |it| it.from.min(deletable_end)),
         )?;
+        if let Some(RetentionHold { extra_ms, .. }) = hold {
+            let overdue = expired_end(
+                &extents,
+                limits,
+                now_ms.saturating_sub(extra_ms),
+                deletable_end,
+            )?;
+            let old = expired_end(
+                &extents,
+                Retention {
+                    ms: Some(extra_ms),
+                    bytes: None,
+                },
+                now_ms,
+                deletable_end,
+            )?;
+            target = target.max(overdue.min(old));
+        }
         Ok(target.filter(|target| *target > log_start))
     }
 

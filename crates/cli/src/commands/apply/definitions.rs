@@ -7,8 +7,7 @@ use ottla_client::admin::{ConfigResource, ConfigSource, QuotaEntityParts};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job_definition::job_source;
-use ottla_protocol::jobs::{PAUSED, SKIP};
+use ottla_protocol::job_definition::{OPERATING_CONFIGS, job_source};
 
 use super::schemas::SchemaDefinition;
 use crate::commands::acl::bindings;
@@ -111,8 +110,9 @@ impl ClusterDefinitions {
                         .get(&name)
                         .is_some_and(|it| it.contains_key(key))
                 };
-                configs
-                    .retain(|key, _| ![PAUSED, SKIP].contains(&key.as_str()) || is_in_files(key));
+                configs.retain(|key, _| {
+                    !OPERATING_CONFIGS.contains(&key.as_str()) || is_in_files(key)
+                });
             }
             if !configs.is_empty() {
                 self.groups.insert(name, configs);

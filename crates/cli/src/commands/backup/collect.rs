@@ -6,7 +6,8 @@ use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::job_definition::{
-    DEFAULT_FORMAT, FUNCTION_JQ, FUNCTION_VALUE_FORMAT, PUSH_TOPIC, PUSH_VALUE_FORMAT,
+    CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, DEFAULT_FORMAT, FUNCTION_JQ, FUNCTION_VALUE_FORMAT,
+    PUSH_TOPIC, PUSH_VALUE_FORMAT,
 };
 use ottla_protocol::{ErrorCode, Offset};
 
@@ -200,6 +201,7 @@ fn group_configs(entries: &[ConfigEntry]) -> ConfigValues {
     for (kind, format) in [
         (FUNCTION_JQ, FUNCTION_VALUE_FORMAT),
         (PUSH_TOPIC, PUSH_VALUE_FORMAT),
+        (CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT),
     ] {
         if let Some(default) = default.filter(|_| configs.contains_key(kind)) {
             configs

@@ -67,6 +67,8 @@ pub(super) async fn choose_ranges(
     let (pushes, mut jobs): (Vec<_>, Vec<_>) = manifest
         .jobs()
         .into_iter()
+        // The position of a capture is in its table.
+        .filter(|it| it.kind != JobKind::Capture)
         .partition(|it| it.kind == JobKind::Push);
     // A position is part of its topic's data, so it is stored even if the offsets of groups are skipped.
     manifest.groups.retain(|it| !it.id.starts_with(ID_PREFIX));

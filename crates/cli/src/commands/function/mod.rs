@@ -8,7 +8,7 @@
 mod modules;
 mod program;
 mod run;
-mod samples;
-mod trial;
+pub(super) mod samples;
+pub(super) mod trial;
 
 pub(crate) use run::FunctionCommand;

@@ -17,7 +17,7 @@ use crate::topic_names::explained;
 const KEPT_BYTES_MAX: usize = 256 << 20;
 
 /// Returns the newest records of a topic with their partitions, the oldest first.
-pub(super) async fn last_records(
+pub(in crate::commands) async fn last_records(
     client: &Client,
     topic: &str,
     count: usize,

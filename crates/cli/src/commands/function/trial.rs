@@ -222,7 +222,10 @@ impl TestFunctionArgs {
 }
 
 /// A cluster without a registry has no subjects.
-async fn latest_id(schemas: &mut SchemaCache, subject: &str) -> Result<Option<i32>, CommandError> {
+pub(in crate::commands) async fn latest_id(
+    schemas: &mut SchemaCache,
+    subject: &str,
+) -> Result<Option<i32>, CommandError> {
     match schemas.named(subject).await {
         Ok(found) => Ok(found.and_then(|it| {
             if let SchemaName::Id(id) = it.name {

@@ -7,11 +7,13 @@ use ottla_client::admin::{ConfigResource, JobDescription, JobKind, JobPartition}
 use ottla_client::{Client, ClientError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::Offset;
-use ottla_protocol::jobs::{JobState, PAUSED, SKIP, parse_partition_offset};
+use ottla_protocol::job_definition::{OPERATING_CONFIGS, RESTART};
+use ottla_protocol::jobs::{JobState, SKIP, parse_partition_offset};
 use tokio::time::{Instant, sleep};
 
 use super::run::JobArgs;
 use super::show::pending;
+use crate::commands::consume::start::{ConsumeStart, parse_from};
 use crate::confirm::ConfirmArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
@@ -42,7 +44,7 @@ pub(crate) struct SkipRecordArgs {
     confirm: ConfirmArgs,
 }
 
-/// Delete a job with its position; its topics and their records are kept
+/// Delete a job with its position; its topics, their records and its table are kept
 ///
 /// Pending records are not delivered. A topic that forwarded records becomes an ordinary topic, and its retention applies
 /// to them. If you set ottla.forward.to again, the new job forwards all records that the topic still has. To stop a job
@@ -54,6 +56,31 @@ pub(crate) struct DeleteJobArgs {
 
     #[command(flatten)]
     confirm: ConfirmArgs,
+}
+
+/// Continue after a pause or a restore, or make a function try a failed record again
+#[derive(Args, Debug)]
+pub(crate) struct ResumeJobArgs {
+    #[command(flatten)]
+    job: JobArgs,
+
+    /// Make a capture continue at other offsets: earliest, latest, a time, or table for those that its table has
+    #[arg(long, value_name = "START", value_parser = parse_restart, allow_hyphen_values = true)]
+    from: Option<RestartArg>,
+
+    #[command(flatten)]
+    confirm: ConfirmArgs,
+}
+
+/// `None` stands for the offsets of the table.
+#[derive(Clone, Debug)]
+struct RestartArg(Option<ConsumeStart>);
+
+fn parse_restart(text: &str) -> Result<RestartArg, String> {
+    (text != "table")
+        .then(|| parse_from(text))
+        .transpose()
+        .map(RestartArg)
 }
 
 fn parse_record(text: &str) -> Result<(i32, Offset), String> {
@@ -72,7 +99,31 @@ pub(super) async fn pause(job: JobArgs) -> Result<(), CommandError> {
     Ok(())
 }
 
-pub(super) async fn resume(job: JobArgs) -> Result<(), CommandError> {
+pub(super) async fn resume(
+    ResumeJobArgs { job, from, confirm }: ResumeJobArgs,
+) -> Result<(), CommandError> {
+    if let Some(RestartArg(from)) = from {
+        let (client, job) = job.open_as(JobKind::Capture).await?;
+        let start = from
+            .as_ref()
+            .map_or("table".to_owned(), crate::commands::capture::start_config);
+        confirm.ask_on_cluster(
+            &client,
+            &format!(
+                "continue capture {} at other offsets, which can repeat or omit rows",
+                job.name
+            ),
+        )?;
+        let restart = format!("{}:{start}", ottla_platform::clock::system().now_ms());
+        client
+            .admin()
+            .alter_configs(
+                &ConfigResource::Group(job.group()),
+                &[alteration(RESTART, Some(&restart))],
+                false,
+            )
+            .await?;
+    }
     let (client, mut job) = job.find().await?;
     // Any change of its configs makes a function try again, and ends a streak of dead letters.
     if job.job.kind == JobKind::Function
@@ -198,7 +249,9 @@ impl DeleteJobArgs {
         let (admin, name, group) = (client.admin(), job.job.name.clone(), job.job.group());
         let defining = match job.job.kind {
             JobKind::Forward => ConfigResource::Topic(job.job.topic.to_string()),
-            JobKind::Function | JobKind::Push => ConfigResource::Group(group.clone()),
+            JobKind::Function | JobKind::Push | JobKind::Capture => {
+                ConfigResource::Group(group.clone())
+            }
         };
         let removals = Vec::from_iter(job.job.configs.keys().map(|it| alteration(it, None)));
         admin.alter_configs(&defining, &removals, true).await?;
@@ -217,7 +270,7 @@ impl DeleteJobArgs {
         admin
             .alter_configs(
                 &ConfigResource::Group(group),
-                &[PAUSED, SKIP].map(|it| alteration(it, None)),
+                &OPERATING_CONFIGS.map(|it| alteration(it, None)),
                 false,
             )
             .await?;

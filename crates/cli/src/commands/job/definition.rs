@@ -1,4 +1,4 @@
-//! Creates and updates functions and push subscriptions.
+//! Creates and updates functions, push subscriptions and captures.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,8 +8,10 @@ use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job, J
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_config::text::decode;
 use ottla_platform::files::read_limited;
-use ottla_protocol::job_definition::{DEAD_LETTER_TOPIC, TEXT_BYTES_MAX, check_job_name};
-use ottla_protocol::jobs::{ID_PREFIX, PAUSED, SKIP};
+use ottla_protocol::job_definition::{
+    DEAD_LETTER_TOPIC, OPERATING_CONFIGS, TEXT_BYTES_MAX, check_job_name,
+};
+use ottla_protocol::jobs::ID_PREFIX;
 use ottla_protocol::{ErrorCode, Offset};
 
 use super::change::delete_position;
@@ -39,10 +41,10 @@ pub(in crate::commands) struct NewJobArgs {
 
     /// Where to start: latest, earliest, or a time such as -2h or 2027-01-04T09:00:00Z
     #[arg(long, value_name = "START", default_value = "latest", value_parser = parse_from, allow_hyphen_values = true)]
-    from: ConsumeStart,
+    pub(in crate::commands) from: ConsumeStart,
 
     #[command(flatten)]
-    connect: ConnectArgs,
+    pub(in crate::commands) connect: ConnectArgs,
 }
 
 fn parse_name(text: &str) -> Result<String, String> {
@@ -87,7 +89,7 @@ impl NewJobArgs {
     ) -> Result<(), CommandError> {
         let (admin, group) = (client.admin(), format!("{ID_PREFIX}{}", self.name));
         let starts = self.start_offsets(client).await?;
-        configs.extend([(PAUSED, None), (SKIP, None)]);
+        configs.extend(OPERATING_CONFIGS.map(|it| (it, None)));
         prepare(client, (&group, &self.topic), &configs).await?;
         let stored = async {
             if admin
@@ -99,7 +101,10 @@ impl NewJobArgs {
                 // An earlier job with this name may have had another topic, or another type of group.
                 delete_position(client, &group).await?;
             }
-            let outcomes = if kind == JobKind::Push {
+            let outcomes = if kind == JobKind::Capture {
+                // Its table has its position.
+                BTreeMap::new()
+            } else if kind == JobKind::Push {
                 admin.set_share_offsets(&group, &starts).await?
             } else {
                 let offsets = starts

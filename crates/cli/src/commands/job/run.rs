@@ -10,18 +10,17 @@ use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
 
-/// List, describe, pause and delete jobs: delayed records, retries, functions and push subscriptions
+/// List, describe, pause and delete jobs: delayed records, retries, functions, push subscriptions and captures
 ///
 /// The brokers run all jobs. A topic with the config ottla.forward.to has a job named forward.TOPIC. To create other jobs,
-/// use `ottla function create` and `ottla push create`.
+/// use `ottla function create`, `ottla push create` and `ottla capture create`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum JobCommand {
     List(show::ListJobsArgs),
     Describe(show::DescribeJobArgs),
     /// Stop a job; its records keep waiting
     Pause(JobArgs),
-    /// Continue after a pause or a restore, or make a function try a failed record again
-    Resume(JobArgs),
+    Resume(change::ResumeJobArgs),
     Skip(change::SkipRecordArgs),
     /// Print the recent output of a function's program on each broker
     Logs(JobArgs),
@@ -73,6 +72,7 @@ impl JobArgs {
             JobKind::Forward => "a job that forwards delayed records",
             JobKind::Function => "a function",
             JobKind::Push => "a push subscription",
+            JobKind::Capture => "a capture",
         };
         Err(CommandError::Failed(format!(
             "{} is {}, not {}",

@@ -54,8 +54,7 @@ impl ListJobsArgs {
             if self.json {
                 return Ok(output.json(&to_json(&job))?);
             }
-            let (name, state, target) =
-                (job.job.name.clone(), job.state().name(), job.job.target());
+            let (name, state, target) = (job.job.name.clone(), job.state().name(), job.target());
             reasons.extend(
                 job.reason()
                     .map(|it| format!("{name} is waiting: {}", escaped(it))),
@@ -96,7 +95,30 @@ impl DescribeJobArgs {
             .configs
             .iter()
             .map(|(name, value)| ("config", format!("{name}={value}")));
-        for (label, value) in facts.into_iter().chain(configs) {
+        let of_table = job.table().into_iter().flat_map(|it| {
+            let rows = format!(
+                "{}, of which {} have errors",
+                or_dash(it.rows),
+                it.error_rows
+            );
+            let missed = (it.missed_offsets > 0).then(|| {
+                (
+                    "missed",
+                    format!(
+                        "{} offsets were deleted before they were captured",
+                        it.missed_offsets
+                    ),
+                )
+            });
+            [
+                ("table", it.location.clone()),
+                ("committed", due(Some(it.committed_ms))),
+                ("rows", rows),
+            ]
+            .into_iter()
+            .chain(missed)
+        });
+        for (label, value) in facts.into_iter().chain(of_table).chain(configs) {
             output.line(&format!("{label:10} {}", escaped(&value)))?;
         }
         output.line("")?;
@@ -111,7 +133,17 @@ impl DescribeJobArgs {
             ]
         });
         output.table(
-            &[">PARTITION", ">LEADER", "STATE", ">PENDING", "NEXT DUE"],
+            &[
+                if job.job.kind == JobKind::Capture {
+                    ">WRITER"
+                } else {
+                    ">PARTITION"
+                },
+                ">LEADER",
+                "STATE",
+                ">PENDING",
+                "NEXT DUE",
+            ],
             &Vec::from_iter(rows),
         )?;
         let mut reasons = Vec::from_iter(
@@ -205,8 +237,8 @@ fn to_json(job: &JobDescription) -> Value {
         })
     });
     json!({
-        "name": job.job.name.clone(), "kind": job.job.kind.name(), "state": job.state(), "source": &*job.job.group(), "target": job.job.target(),
+        "name": job.job.name.clone(), "kind": job.job.kind.name(), "state": job.state(), "source": &*job.job.group(), "target": job.target(),
         "group": job.job.group(), "principal": job.principal(), "configs": job.job.configs,
-        "pending_records": job.pending_records(), "next_due_ms": job.next_due_ms(), "partitions": Vec::from_iter(partitions),
+        "table": job.table(), "pending_records": job.pending_records(), "next_due_ms": job.next_due_ms(), "partitions": Vec::from_iter(partitions),
     })
 }

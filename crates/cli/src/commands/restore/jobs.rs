@@ -4,8 +4,8 @@ use ottla_client::admin::{Job, JobKind};
 use ottla_client::{Client, ClientError};
 use ottla_jobs::position::Position;
 use ottla_jobs::saved::SavedPosition;
-use ottla_protocol::job_definition::job_source;
-use ottla_protocol::jobs::{EXPECTED_OFFSETS, ID_PREFIX, PAUSED, SKIP, is_job_config};
+use ottla_protocol::job_definition::{OPERATING_CONFIGS, job_source};
+use ottla_protocol::jobs::{EXPECTED_OFFSETS, ID_PREFIX, PAUSED, is_job_config};
 use ottla_protocol::{Offset, ProducerEpoch};
 
 use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset, BackupManifest};
@@ -27,7 +27,7 @@ pub(super) fn select(manifest: &mut BackupManifest) {
             return true;
         }
         // The offsets that it was to skip may change.
-        configs.remove(SKIP);
+        configs.retain(|name, _| !OPERATING_CONFIGS.contains(&name.as_str()));
         configs.insert(PAUSED.to_owned(), "true".to_owned());
         let source = job_source(configs);
         if let Some(topic) = source.filter(|_| !groups.contains(id)) {
@@ -97,7 +97,7 @@ pub(super) async fn check(client: &Client, manifest: &BackupManifest) -> Vec<Str
             if let Err(error) = client.admin().describe_topic(target).await {
                 rejections.push(match job.kind {
                     JobKind::Forward => format!("topic {} forwards its records to {target}, so create or restore that topic too: {error}", job.topic),
-                    JobKind::Function | JobKind::Push => format!("job {} writes to {target}, so create that topic first: {error}", job.name),
+                    _ => format!("job {} writes to {target}, so create that topic first: {error}", job.name),
                 });
             }
         }

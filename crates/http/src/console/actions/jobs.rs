@@ -32,7 +32,7 @@ impl<const PAUSES: bool> ConsoleAction for PauseJobAction<PAUSES> {
             @if PAUSES {
                 p { "The job " (named(&self.0)) " will stop delivering records. They keep waiting until you resume it." }
             } @else {
-                p { "The job " (named(&self.0)) " will deliver all records that are due to " (named(source.target())) "." }
+                p { "The job " (named(&self.0)) " will deliver all records that are due" @if !source.target().is_empty() { " to " (named(source.target())) } "." }
             }
         })
     }

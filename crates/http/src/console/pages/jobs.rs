@@ -78,7 +78,7 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
             td { (state_badge(job.state())) }
             td.number { (number_or_dash(job.pending_records())) }
             td.whole { (time(job.next_due_ms().unwrap_or(-1))) }
-            td { (targets(&job.job)) }
+            td { (targets(job)) }
         }))
         p.footnote { "The brokers run jobs. To delay records, create a topic that forwards them:" }
         (command(&example))
@@ -86,6 +86,8 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
         (command(&ShellCommand::new("ottla function create").name("NAME").option("--topic", "TOPIC").option("--to", "TARGET").option("--jq", "PROGRAM")))
         p.footnote { "To send records to a webhook, create a push subscription:" }
         (command(&ShellCommand::new("ottla push create").name("NAME").option("--topic", "TOPIC").option("--url", "URL")))
+        p.footnote { "To query a topic with SQL, capture it as a table:" }
+        (command(&ShellCommand::new("ottla capture create").name("NAME").option("--topic", "TOPIC")))
     };
     Ok(ConsolePage {
         is_live: true,
@@ -104,7 +106,12 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
     let (source, group) = (&job.job, job.job.group());
     let logs = worker_logs(visit, &job).await;
     let columns: Vec<ListColumn<(usize, &JobPartition)>> = vec![
-        ListColumn::number("Partition").sorted(|a, b| a.0.cmp(&b.0)),
+        ListColumn::number(if source.kind == JobKind::Capture {
+            "Writer"
+        } else {
+            "Partition"
+        })
+        .sorted(|a, b| a.0.cmp(&b.0)),
         ListColumn::text("State").sorted(|a, b| b.1.status.state.cmp(&a.1.status.state)),
         ListColumn::number("Pending")
             .sorted(|a, b| a.1.status.pending_records.cmp(&b.1.status.pending_records)),
@@ -122,11 +129,21 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         @if let Some(reason) = job.reason() { p.notice.warning { "The job is waiting: " @for (index, part) in shown_message(reason).split('`').enumerate() { @if index % 2 == 1 { code { (part) } } @else { (part) } } } }
         dl.facts {
             (fact("Source", link(&paths::topic(&source.topic), &source.topic)))
-            (fact("Target", targets(source)))
+            (fact("Target", targets(&job)))
             @if let Some(topic) = source.dead_letter_topic() {
                 (fact("Dead letters", link(&paths::dead_letters(source.configs.get(RETRY_GROUP).unwrap_or(&group)), topic)))
             }
             (fact("Pending", number_or_dash(job.pending_records())))
+            @if let Some(table) = job.table() {
+                (fact("Rows", number_or_dash(table.rows)))
+                (fact("Rows with errors", number_or_dash(Some(table.error_rows))))
+                (fact("Missed offsets", number_or_dash(Some(table.missed_offsets))))
+                (fact("Last commit", time(table.committed_ms)))
+            }
+        }
+        @if let Some(table) = job.table() {
+            p.footnote { "To query the table:" }
+            (command(&ShellCommand::new("duckdb").option("-c", table.query())))
         }
         (listing.render("partition", html! {}, |(number, JobPartition { leader, status })| html! {
             td.number { (number) }
@@ -185,10 +202,10 @@ async fn worker_logs(visit: &PageRequest, job: &JobDescription) -> Vec<(NodeId, 
     )
 }
 
-fn targets(job: &Job) -> Markup {
+fn targets(job: &JobDescription) -> Markup {
     html! {
-        @if job.kind == JobKind::Push { (shown(job.target())) }
-        @for (index, topic) in job.target_topics().enumerate() { @if index > 0 { ", " } (link(&paths::topic(topic), topic)) }
+        @if matches!(job.job.kind, JobKind::Push | JobKind::Capture) { (shown(job.target())) }
+        @for (index, topic) in job.job.target_topics().enumerate() { @if index > 0 { ", " } (link(&paths::topic(topic), topic)) }
     }
 }
 

@@ -27,6 +27,12 @@ pub(super) const JOBS: &[MetricDefinition] = &[
         "ottla_job_timers",
         "Pending records that jobs keep in memory until they are in an index file (limit 65,536 for each partition).",
     ),
+    counter("ottla_capture_rows_total", "Rows that captures have committed, by outcome: decoded or error.").by(&["outcome"]),
+    counter("ottla_capture_missed_offsets_total", "Offsets that were deleted before a capture had read them."),
+    counter("ottla_capture_bytes_total", "Bytes of the Parquet files that captures have committed."),
+    counter("ottla_capture_commits_total", "Attempts to commit to a table, by outcome: committed, conflict or failed.").by(&["outcome"]),
+    gauge("ottla_capture_writers", "Writers of captures that are working (limit ottla.capture.threads)."),
+    gauge("ottla_capture_buffer_bytes", "Rows and parts of files that captures have in memory (limit ottla.capture.memory.bytes)."),
     counter(
         "ottla_function_records_total",
         "Records in the sources of functions, by outcome: processed, dead_letter, skipped, or expired (offsets that were \

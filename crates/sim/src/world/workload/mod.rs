@@ -35,7 +35,7 @@ mod writer;
 pub(super) use bank::{EndOutcome, SimTransactionalProducer, TransactionVersion};
 pub(super) use connect::{RETRY_DELAY, client_config};
 pub(super) use groups::{broker_settings, chance, now, random_below, random_duration};
-pub(super) use jobs::WAITING_TOPICS;
+pub(super) use jobs::{WAITING_TOPICS, run_capture};
 pub(super) use queue::queue_broker_settings;
 pub(super) use reader::value_of;
 pub(super) use start::start_clients;

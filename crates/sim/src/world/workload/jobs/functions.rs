@@ -75,7 +75,7 @@ pub(in crate::world::workload) async fn run_functions(shared: RunState) -> turmo
     Ok(())
 }
 
-async fn alter(client: &Client, job: &str, configs: &str) {
+pub(super) async fn alter(client: &Client, job: &str, configs: &str) {
     let changes = configs
         .split_whitespace()
         .filter_map(|it| it.split_once('='));

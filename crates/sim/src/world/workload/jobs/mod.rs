@@ -5,8 +5,10 @@
 //! - `scheduler`: schedules, replaces and cancels records, and receives them;
 //! - `failing`: a consumer that fails at every attempt;
 //! - `counters`: writers that compete for a few keys;
-//! - `functions`: a run of its own, with a function and a push subscription.
+//! - `functions`: a run of its own, with a function and a push subscription;
+//! - `capture`: another one, with a capture.
 
+mod capture;
 mod counters;
 mod failing;
 mod functions;
@@ -14,6 +16,7 @@ mod link;
 mod run;
 mod scheduler;
 
+pub(in crate::world) use capture::run_capture;
 pub(super) use functions::run_functions;
 pub(super) use run::run_jobs;
 

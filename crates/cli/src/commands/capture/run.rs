@@ -1,0 +1,303 @@
+//! The subcommands of `ottla capture`.
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use ottla_client::admin::{Job, JobDescription, JobKind};
+use ottla_client::{Client, IsolationLevel, OffsetSpec};
+use ottla_platform::clock;
+use ottla_protocol::job_definition::{
+    CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HOLD, CAPTURE_INTERVAL, CAPTURE_PARTITION_BY,
+    CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS, FLUSH, PartFormat, TimePartitioning,
+};
+use ottla_protocol::jobs::JobState;
+use tokio::time::{Instant, sleep};
+
+use crate::commands::consume::start::ConsumeStart;
+use crate::commands::job::JobArgs;
+use crate::commands::job::definition::{JobChanges, NewJobArgs, update};
+use crate::commands::schema::registry::RegistryUrlArg;
+use crate::countdown::Countdown;
+use crate::durations::parse_duration;
+use crate::escape::escaped;
+use crate::failure::CommandError;
+use crate::scan;
+use crate::topic_configs::read_topics;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// A job that waits for less time than this may only be changing its leader, or noticing a change of its configs.
+const WAITING_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Keep a topic's records in an Apache Iceberg table, to query them with SQL
+///
+/// The brokers run a capture as a job, so `ottla job` lists, describes, pauses and deletes it. The broker setting
+/// ottla.capture.url says where the tables are.
+#[derive(Debug, Subcommand)]
+pub(crate) enum CaptureCommand {
+    Create(CreateCaptureArgs),
+    Update(UpdateCaptureArgs),
+    /// Commit now, and wait until the table has all records that the topic has at this moment
+    Flush(JobArgs),
+}
+
+/// Create a capture, which turns each committed record into exactly one row
+///
+/// The table gets the name of the job. If an earlier job with this name has left a table, the new job continues it.
+#[derive(Args, Debug)]
+#[command(mut_arg("from", |it| it.default_value("earliest")), after_help = "\
+Examples:
+  ottla capture create orders --topic orders --dry-run
+  ottla capture create orders --topic orders --every 1m")]
+pub(crate) struct CreateCaptureArgs {
+    #[command(flatten)]
+    job: NewJobArgs,
+
+    #[command(flatten)]
+    options: CaptureOptions,
+
+    /// How the table is partitioned by the timestamps of the records [default: day]
+    #[arg(long, value_name = "UNIT", value_parser = TimePartitioning::NAMES)]
+    partition_by: Option<String>,
+
+    /// Commit to the REST catalog of the broker setting ottla.capture.catalog.uri
+    #[arg(long)]
+    catalog: bool,
+
+    /// Only print the columns, and try to decode the last 100 records
+    #[arg(long)]
+    dry_run: bool,
+
+    #[command(flatten)]
+    registry: RegistryUrlArg,
+}
+
+/// Change a capture; it keeps its table and the settings that you do not name
+///
+/// The job then runs with your permissions.
+#[derive(Args, Debug)]
+pub(crate) struct UpdateCaptureArgs {
+    #[command(flatten)]
+    job: JobArgs,
+
+    #[command(flatten)]
+    options: CaptureOptions,
+}
+
+#[derive(Args, Debug)]
+struct CaptureOptions {
+    /// How often new records are committed [default: 5m]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    every: Option<Duration>,
+
+    /// With schema, each field becomes a column; with text or bytes, the value is one column [default: schema if the topic
+    /// has a subject, otherwise text]
+    #[arg(long, value_name = "FORMAT")]
+    value: Option<PartFormat>,
+
+    /// The number of writers among which the partitions are divided [default: 1]
+    #[arg(long, value_name = "COUNT")]
+    writers: Option<u32>,
+
+    /// How much longer retention keeps records that are not captured yet [default: 24h]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    hold: Option<Duration>,
+}
+
+/// Returns the start as the configs of a capture have it.
+pub(in crate::commands) fn start_config(from: &ConsumeStart) -> String {
+    match from {
+        ConsumeStart::Earliest => "earliest".to_owned(),
+        ConsumeStart::Latest => "latest".to_owned(),
+        ConsumeStart::Moment(time) => time.announced("--from").to_string(),
+    }
+}
+
+impl CaptureOptions {
+    fn configs(&self, topic: &str) -> JobChanges {
+        let configs = [
+            (CAPTURE_TOPIC, Some(topic.to_owned())),
+            (
+                CAPTURE_INTERVAL,
+                self.every.map(|it| it.as_millis().to_string()),
+            ),
+            (
+                CAPTURE_VALUE_FORMAT,
+                self.value.map(|it| it.name().to_owned()),
+            ),
+            (CAPTURE_WRITERS, self.writers.map(|it| it.to_string())),
+            (CAPTURE_HOLD, self.hold.map(|it| it.as_millis().to_string())),
+        ];
+        configs.into_iter().filter(|it| it.1.is_some()).collect()
+    }
+}
+
+impl CaptureCommand {
+    pub(crate) async fn run(self) -> Result<(), CommandError> {
+        match self {
+            CaptureCommand::Create(command) => command.run().await,
+            CaptureCommand::Update(UpdateCaptureArgs { job, options }) => {
+                let (client, job) = job.open_as(JobKind::Capture).await?;
+                update(&client, &job, &options.configs(&job.topic)).await?;
+                eprintln!("updated capture {}", job.name);
+                Ok(())
+            }
+            CaptureCommand::Flush(job) => {
+                let (client, job) = job.open_as(JobKind::Capture).await?;
+                flush(&client, &job).await
+            }
+        }
+    }
+}
+
+impl CreateCaptureArgs {
+    async fn run(self) -> Result<(), CommandError> {
+        let (
+            client,
+            NewJobArgs {
+                name,
+                topic,
+                from,
+                connect,
+            },
+        ) = (self.job.connect().await?, &self.job);
+        let found = read_topics(&client, |it| it == topic)
+            .await
+            .unwrap_or_default();
+        if found.values().any(|it| {
+            it.configs
+                .get("cleanup.policy")
+                .is_some_and(|it| it.contains("compact"))
+        }) {
+            eprintln!(
+                "warning: {topic} is compacted, so the table lacks records that are replaced before they are captured: set min.compaction.lag.ms higher than --every"
+            );
+        }
+        if self.dry_run {
+            return super::trial::run(
+                &client,
+                (connect, &self.registry),
+                topic,
+                self.options.value,
+            )
+            .await;
+        }
+        let mut configs = self.options.configs(topic);
+        configs.extend([
+            (
+                CAPTURE_FROM,
+                (*from != ConsumeStart::Earliest).then(|| start_config(from)),
+            ),
+            (CAPTURE_PARTITION_BY, self.partition_by),
+            (CAPTURE_CATALOG, self.catalog.then(|| "true".to_owned())),
+        ]);
+        self.job
+            .create(&client, JobKind::Capture, configs.clone())
+            .await?;
+        eprintln!("created capture {name}");
+        let configs = configs
+            .into_iter()
+            .filter_map(|it| Some((it.0.to_owned(), it.1?)))
+            .collect();
+        let (job, mut patience) = (
+            Job {
+                name: name.clone(),
+                kind: JobKind::Capture,
+                topic: topic.as_str().into(),
+                configs,
+            },
+            Patience::default(),
+        );
+        loop {
+            if let Some(table) = patience.describe(&client, &job).await?.table() {
+                eprintln!(
+                    "to query its table, run: duckdb -c \"{}\"",
+                    escaped(&table.query())
+                );
+                return Ok(());
+            }
+            sleep(CHECK_INTERVAL).await;
+        }
+    }
+}
+
+/// Since when a job has not been able to work.
+#[derive(Default)]
+struct Patience(Option<Instant>);
+
+impl Patience {
+    /// Fails if the job is paused, or has been waiting for a while.
+    async fn describe(
+        &mut self,
+        client: &Client,
+        job: &Job,
+    ) -> Result<JobDescription, CommandError> {
+        let (described, name) = (client.admin().describe_job(job.clone()).await?, &job.name);
+        if described.state() == JobState::Paused {
+            return Err(CommandError::Failed(format!(
+                "job {name} is paused: continue it with `ottla job resume {name}`"
+            )));
+        }
+        self.0 = described
+            .reason()
+            .map(|_| self.0.unwrap_or_else(Instant::now));
+        match described
+            .reason()
+            .filter(|_| self.0.is_some_and(|it| it.elapsed() >= WAITING_TIME_MAX))
+        {
+            Some(reason) => Err(CommandError::Failed(format!(
+                "job {name} is waiting: {}",
+                escaped(reason)
+            ))),
+            None => Ok(described),
+        }
+    }
+}
+
+/// A writer copies its offsets to the job's group when readers can see the commit.
+async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
+    let count = client
+        .admin()
+        .describe_topic(&job.topic)
+        .await?
+        .partitions
+        .len();
+    let partitions = Vec::from_iter(scan::partitions_of(&job.topic, count as i32));
+    let ends = scan::offsets(
+        client,
+        &partitions,
+        OffsetSpec::Latest,
+        IsolationLevel::ReadCommitted,
+    )
+    .await?;
+    update(
+        client,
+        job,
+        &[(FLUSH, Some(clock::system().now_ms().to_string()))].into(),
+    )
+    .await?;
+    let (mut patience, mut progress) = (Patience::default(), None);
+    loop {
+        let committed = client.admin().group_offsets(&job.group()).await?;
+        let next = |partition| {
+            committed
+                .get(partition)
+                .and_then(|it| it.as_ref().ok())
+                .map(|it| it.offset)
+        };
+        let left: u64 = ends
+            .iter()
+            .map(|(partition, end)| {
+                next(partition).map_or(end.0.max(1).unsigned_abs(), |it| scan::span(&(it..*end)))
+            })
+            .sum();
+        if left == 0 {
+            eprintln!("the table of {} has all records of {}", job.name, job.topic);
+            return Ok(());
+        }
+        let (total, countdown) =
+            progress.get_or_insert_with(|| (left, Countdown::start("capturing", left)));
+        countdown.set(total.saturating_sub(left));
+        patience.describe(client, job).await?;
+        sleep(CHECK_INTERVAL).await;
+    }
+}

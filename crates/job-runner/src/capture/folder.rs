@@ -1,0 +1,206 @@
+//! The folder of a table in the object store.
+//!
+//! | path | contents |
+//! |---|---|
+//! | `metadata/vN.metadata.json` | the table after N commits; the conditional creation of this file is the commit |
+//! | `metadata/version-hint.text` | N, for readers; a writer finds the newest version by listing |
+//! | `manifests/TIME-RANDOM.avro` | a manifest or a manifest list |
+//! | `data/TIME-RANDOM.parquet` | rows |
+
+use std::io::ErrorKind;
+
+use bytes::Bytes;
+use ottla_table::metadata::METADATA_BYTES_MAX;
+use ottla_tiering::Store;
+
+pub(super) const DATA: &str = "data";
+pub(super) const MANIFESTS: &str = "manifests";
+const METADATA: &str = "metadata";
+const HINT: &str = "metadata/version-hint.text";
+const PROBE: &str = "metadata/conditional-write.test";
+
+#[derive(Clone)]
+pub(super) struct TableFolder {
+    pub(super) store: Store,
+    url: String,
+    name: String,
+}
+
+/// The time in the name of a file that a capture has written.
+pub(super) fn time_in(name: &str) -> Option<i64> {
+    let (time, rest) = name.split_once('-')?;
+    let (random, extension) = rest.split_once('.')?;
+    (random.len() == 32 && ["avro", "parquet"].contains(&extension.split('#').next()?))
+        .then(|| time.parse().ok())?
+}
+
+/// Programs differ in the scheme that they write for a store, and in the number of slashes after it.
+fn without_scheme(location: &str) -> &str {
+    location
+        .split_once(':')
+        .map_or(location, |it| it.1)
+        .trim_start_matches('/')
+}
+
+fn version_path(version: u64) -> String {
+    format!("{METADATA}/v{version}.metadata.json")
+}
+
+impl TableFolder {
+    pub(super) fn new(store: Store, url: &str, name: &str) -> TableFolder {
+        TableFolder {
+            store,
+            url: url.to_owned(),
+            name: name.to_owned(),
+        }
+    }
+
+    pub(super) fn location(&self) -> String {
+        format!("{}/{}", self.url, self.name)
+    }
+
+    pub(super) fn location_of(&self, path: &str) -> String {
+        format!("{}/{path}", self.location())
+    }
+
+    pub(super) fn metadata_location(&self, version: u64) -> String {
+        self.location_of(&version_path(version))
+    }
+
+    pub(super) fn key(&self, path: &str) -> String {
+        format!("{}/{path}", self.name)
+    }
+
+    /// The opposite of [`location_of`](Self::location_of).
+    pub(super) fn path_of<'a>(&self, location: &'a str) -> Result<&'a str, String> {
+        let path = without_scheme(location).strip_prefix(without_scheme(&self.location_of("")));
+        path.ok_or_else(|| {
+            format!(
+                "the table refers to {location}, which is not below {}",
+                self.location()
+            )
+        })
+    }
+
+    pub(super) async fn list(&self, directory: &str) -> Result<Vec<String>, String> {
+        self.store
+            .list(self.key(directory).trim_end_matches('/'))
+            .await
+            .map_err(|it| it.to_string())
+    }
+
+    pub(super) async fn put(&self, path: &str, content: Bytes) -> Result<(), String> {
+        self.store
+            .put(&self.key(path), vec![content])
+            .await
+            .map_err(|it| it.to_string())
+    }
+
+    pub(super) async fn delete(&self, path: &str) -> Result<(), String> {
+        self.store
+            .delete(&self.key(path))
+            .await
+            .map_err(|it| it.to_string())
+    }
+
+    /// It reads twice, because Iceberg's files have no checksum, and the next commit would make an error permanent.
+    pub(super) async fn read(&self, path: &str) -> Result<Bytes, String> {
+        let (key, text) = (self.key(path), |error: std::io::Error| error.to_string());
+        let size = self
+            .store
+            .size(&key)
+            .await
+            .map_err(text)?
+            .ok_or_else(|| format!("{key} does not exist"))?;
+        if !(1..=METADATA_BYTES_MAX as u64).contains(&size) {
+            return Err(format!("{key} is empty or too large"));
+        }
+        let (first, second) = futures::try_join!(
+            self.store.get_range(&key, 0..size),
+            self.store.get_range(&key, 0..size)
+        )
+        .map_err(text)?;
+        (first == second && first.len() as u64 == size)
+            .then_some(first)
+            .ok_or_else(|| format!("{key} was read with different contents"))
+    }
+
+    /// In ascending order.
+    pub(super) async fn versions(&self) -> Result<Vec<u64>, String> {
+        let names = self.list(METADATA).await?;
+        let mut versions = Vec::from_iter(
+            names
+                .iter()
+                .filter_map(|it| {
+                    it.strip_prefix('v')?
+                        .strip_suffix(".metadata.json")?
+                        .parse::<u32>()
+                        .ok()
+                })
+                .map(u64::from),
+        );
+        versions.sort_unstable();
+        Ok(versions)
+    }
+
+    pub(super) async fn read_newest(&self) -> Result<Option<(u64, Bytes)>, String> {
+        let Some(version) = self.versions().await?.pop() else {
+            return Ok(None);
+        };
+        Ok(Some((version, self.read(&version_path(version)).await?)))
+    }
+
+    /// Returns `false` if the version exists. That can be the work of this call, if the library has repeated its request.
+    pub(super) async fn create_version(&self, version: u64, json: Bytes) -> Result<bool, String> {
+        self.create(&version_path(version), json).await
+    }
+
+    pub(super) async fn delete_version(&self, version: u64) -> Result<(), String> {
+        self.delete(&version_path(version)).await
+    }
+
+    async fn create(&self, path: &str, content: Bytes) -> Result<bool, String> {
+        match self.store.create(&self.key(path), content).await {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
+            created => created.map(|()| true).map_err(|it| it.to_string()),
+        }
+    }
+
+    /// Checks that a new table can be created here.
+    pub(super) async fn check_room(&self) -> Result<(), String> {
+        let is_foreign = |name: &String| !name.ends_with(".test") && !name.contains('#');
+        if self.list("").await?.iter().any(|it| it != METADATA)
+            || self.list(METADATA).await?.iter().any(is_foreign)
+        {
+            return Err(format!(
+                "{} has files, but no table: remove them, or choose another name for the job",
+                self.location()
+            ));
+        }
+        self.create(PROBE, Bytes::from_static(b"1")).await?;
+        let is_replaced = self.create(PROBE, Bytes::from_static(b"2")).await?;
+        self.delete(PROBE).await?;
+        if is_replaced {
+            return Err("the object store ignores conditional writes, so a table without an outside catalog is not safe there".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Makes the hint name the newest version. Readers fail if it has a line end, and show old rows if it is out of date.
+    pub(super) async fn update_hint(&self) -> Result<(), String> {
+        loop {
+            // A writer that has just replaced a newer hint finds that version in its next listing.
+            let Some(newest) = self.versions().await?.pop().map(|it| it.to_string()) else {
+                return Ok(());
+            };
+            let is_current = self
+                .store
+                .get(&self.key(HINT), |it| Ok::<_, ()>(it == newest.as_bytes()))
+                .await;
+            if is_current.map_err(|it| it.to_string())? == Some(true) {
+                return Ok(());
+            }
+            self.put(HINT, newest.into()).await?;
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! Fetches the records of a writer's partitions as a client does, and adds them to data files.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_client::consumer::{FetchOutcome, FetchedRecords};
+use ottla_client::{Client, ConsumerConfig, IfMissing, IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_jobs::function::frames::record_bytes;
+use ottla_protocol::Offset;
+use ottla_protocol::job_definition::PartFormat;
+use ottla_protocol::records::Record;
+use ottla_schema::RecordPart;
+use ottla_table::rows::{NamedSchemas, value_schema};
+use tokio::time::Instant;
+
+use super::files::DataFiles;
+use super::round::Writer;
+use super::table::computed;
+use crate::defined::with_schemas;
+
+/// If no partition has made progress for this long, what has been read is committed.
+const STALL_MAX: Duration = Duration::from_secs(5);
+const PARTITION_BYTES: i32 = 1 << 20;
+
+/// Records that were fetched, with the offset from which each partition's are still to be taken.
+type Fetched = VecDeque<(Offset, FetchedRecords)>;
+
+impl Writer<'_> {
+    pub(super) fn partition(&self, number: i32) -> TopicPartition {
+        TopicPartition::new(Arc::clone(&self.job.name.topic), number)
+    }
+
+    pub(super) async fn offsets(
+        &self,
+        partitions: impl Iterator<Item = i32>,
+        spec: OffsetSpec,
+        isolation: IsolationLevel,
+    ) -> Result<BTreeMap<i32, i64>, String> {
+        let specs = partitions.map(|it| (self.partition(it), spec)).collect();
+        let listing = self
+            .job
+            .runner
+            .clients
+            .with(self.principal, async |client| {
+                let listed = client.admin().list_offsets(specs, isolation).await;
+                listed
+                    .into_iter()
+                    .map(|(partition, it)| Ok((partition.partition, it?.offset.0)))
+                    .collect()
+            });
+        listing
+            .await
+            .map_err(|it: ottla_client::ClientError| it.to_string())
+    }
+
+    /// Reads until each range is empty or the files must be committed, and moves the starts of the ranges.
+    pub(super) async fn read(
+        &self,
+        left: &mut BTreeMap<i32, Range<i64>>,
+        files: &mut DataFiles<'_>,
+    ) -> Result<(), String> {
+        let reading = self
+            .job
+            .runner
+            .clients
+            .with(self.principal, async |client| {
+                let (mut queue, mut progressed_at) =
+                    (VecDeque::from_iter(left.keys().copied()), Instant::now());
+                let mut has_progressed = false;
+                loop {
+                    queue.retain(|it| !left[it].is_empty());
+                    if queue.is_empty() || files.must_commit() {
+                        return Ok(());
+                    } else if self.job.replica().is_none() {
+                        return Err("this broker no longer runs the writer".to_owned());
+                    }
+                    let (mut fetched, error) = self.fetch(client, &mut queue, left).await?;
+                    if !fetched.is_empty() {
+                        (progressed_at, has_progressed) = (Instant::now(), true);
+                    } else if error.is_some() || progressed_at.elapsed() >= STALL_MAX {
+                        let stalled = || {
+                            format!(
+                                "{} cannot be read, because its leader does not respond",
+                                self.partition(queue[0])
+                            )
+                        };
+                        return if has_progressed {
+                            Ok(())
+                        } else {
+                            Err(error.unwrap_or_else(stalled))
+                        };
+                    }
+                    while !fetched.is_empty() && !files.must_commit() {
+                        fetched = self.add_some(fetched, left, files).await?;
+                    }
+                }
+            });
+        Box::pin(reading).await
+    }
+
+    /// Fetches from the leader of the first partition, and moves the partitions that have had their turn to the end.
+    async fn fetch(
+        &self,
+        client: &Client,
+        queue: &mut VecDeque<i32>,
+        left: &BTreeMap<i32, Range<i64>>,
+    ) -> Result<(Fetched, Option<String>), String> {
+        let (name, view) = (&self.job.name.topic, {
+            let topic = client
+                .topic(&self.job.name.topic, IfMissing::Fail)
+                .await
+                .map_err(|it| it.to_string())?;
+            (topic.id == self.job.topic_id)
+                .then(|| client.view())
+                .ok_or("the topic has been deleted")?
+        });
+        let config = ConsumerConfig {
+            isolation: IsolationLevel::ReadCommitted,
+            fetch_bytes_max: (self.job.runner.captures.turn_bytes / 32).min(64 << 20) as i32,
+            partition_bytes_max: PARTITION_BYTES,
+            max_wait: Duration::from_secs(1),
+            ..ConsumerConfig::default()
+        };
+        let leader = view.leader(name, queue[0]);
+        let asked = queue
+            .iter()
+            .filter(|it| view.leader(name, **it) == leader)
+            .map(|it| (self.partition(*it), Offset(left[it].start)));
+        let (mut fetched, mut error) = (Fetched::new(), None);
+        for it in client
+            .fetch_once(leader, &config, Vec::from_iter(asked))
+            .await
+        {
+            match it.outcome {
+                FetchOutcome::Records(records) if records.next_offset > it.from => {
+                    fetched.push_back((it.from, records))
+                }
+                FetchOutcome::Failed(failure) => error = Some(failure.to_string()),
+                _ => {}
+            }
+        }
+        // The client learns of a new topic with this name from the errors of a fetch, and then fetches from that one.
+        if client.view().topic_by_id(self.job.topic_id).is_none() {
+            return Err("the topic has been deleted".to_owned());
+        }
+        let served = BTreeSet::from_iter(
+            fetched
+                .iter()
+                .map(|it| it.1.partition.partition)
+                .chain([queue[0]]),
+        );
+        queue.retain(|it| !served.contains(it));
+        queue.extend(served);
+        Ok((fetched, error))
+    }
+
+    /// Decompresses the first records, adds them to the files, and returns the others.
+    async fn add_some(
+        &self,
+        mut fetched: Fetched,
+        left: &mut BTreeMap<i32, Range<i64>>,
+        files: &mut DataFiles<'_>,
+    ) -> Result<Fetched, String> {
+        let (bytes_max, has_schemas) = (
+            self.job.runner.captures.turn_bytes / 16,
+            self.definition.value_format == PartFormat::Schema,
+        );
+        let taking = computed(move || {
+            let taken = take_records(&mut fetched, bytes_max)?;
+            let names = BTreeSet::from_iter(
+                taken
+                    .records
+                    .iter()
+                    .filter(|_| has_schemas)
+                    .filter_map(|it| Some(value_schema(&it.1)?.0)),
+            );
+            Ok((taken, names, fetched))
+        });
+        let (TakenRecords { records, ends }, names, rest) = taking.await?;
+        let (topic, mut schemas) = (Arc::clone(&self.job.name.topic), NamedSchemas::new());
+        if !names.is_empty() {
+            let look_up = with_schemas(&self.job.runner.broker, self.principal, move |find| {
+                names
+                    .iter()
+                    .map(|it| (*it, find(&topic, RecordPart::Value, *it)))
+                    .collect()
+            });
+            schemas = look_up.await?;
+        }
+        let mut next = files.add(records, schemas).await?;
+        if !files.must_commit() {
+            next.extend(ends);
+        }
+        for (partition, offset) in next {
+            left.entry(partition).and_modify(|it| it.start = offset.0);
+        }
+        Ok(rest)
+    }
+}
+
+#[derive(Default)]
+struct TakenRecords {
+    records: Vec<(i32, Record)>,
+    /// The next offset of the partitions whose fetched records are all here. It is beyond markers and aborted records.
+    ends: Vec<(i32, Offset)>,
+}
+
+fn take_records(fetched: &mut Fetched, bytes_max: usize) -> Result<TakenRecords, String> {
+    let (mut taken, mut bytes) = (TakenRecords::default(), 0);
+    while let Some((from, first)) = fetched.front_mut() {
+        for record in first.records() {
+            let record = record.map_err(|it| it.to_string())?;
+            if bytes >= bytes_max {
+                *from = record.offset.max(*from);
+                return Ok(taken);
+            } else if record.offset >= *from {
+                bytes += record_bytes(&record) + size_of::<Record>();
+                taken.records.push((first.partition.partition, record));
+            }
+        }
+        taken
+            .ends
+            .push((first.partition.partition, first.next_offset));
+        fetched.pop_front();
+    }
+    Ok(taken)
+}

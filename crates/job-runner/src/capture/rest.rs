@@ -1,0 +1,283 @@
+//! A client of an Iceberg REST catalog.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_config::CatalogSettings;
+use ottla_http_client::{
+    AuthorizationRequest, HeaderValue, Method, ask_authorization_server, is_encrypted, parse_url,
+    transfer_json,
+};
+use ottla_jobs::function::frames::shortened;
+use ottla_platform::files::read_limited;
+use ottla_platform::work::blocking;
+use ottla_security::tls::{ClientConfig, FILE_BYTES_MAX, web_client_config};
+use ottla_table::metadata::{METADATA_BYTES_MAX, TableMetadata, check_size};
+use parking_lot::Mutex;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::{Instant, timeout};
+
+use super::table::LoadedTable;
+
+const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
+const SESSION_SECONDS_MAX: u64 = 1800;
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+pub(super) struct RestCatalog {
+    settings: CatalogSettings,
+    session: Mutex<Option<Arc<CatalogSession>>>,
+}
+
+struct CatalogSession {
+    tls: Option<Arc<ClientConfig>>,
+    authorization: Option<HeaderValue>,
+    /// The URL of the namespaces.
+    base: String,
+    ends_at: Instant,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct TableResponse {
+    metadata_location: Option<String>,
+    metadata: TableMetadata,
+}
+
+fn encoded(text: &str) -> String {
+    utf8_percent_encode(text, ESCAPED).to_string()
+}
+
+fn rejection((status, body): (u16, Vec<u8>)) -> String {
+    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+    format!(
+        "the catalog returned HTTP status {status}: {}",
+        shortened(
+            body["error"]["message"]
+                .as_str()
+                .unwrap_or("it gave no reason")
+        )
+    )
+}
+
+/// Returns `None` for the status `expected`.
+fn table_in(response: (u16, Vec<u8>), expected: u16) -> Result<Option<LoadedTable>, String> {
+    if response.0 != 200 {
+        return if response.0 == expected {
+            Ok(None)
+        } else {
+            Err(rejection(response))
+        };
+    }
+    let table: TableResponse = serde_json::from_slice(&response.1)
+        .map_err(|why| format!("the catalog returned an invalid table: {why}"))?;
+    Ok(Some(LoadedTable {
+        metadata: table.metadata,
+        location: table.metadata_location.unwrap_or_default(),
+        version: None,
+    }))
+}
+
+impl RestCatalog {
+    pub(super) fn new(settings: CatalogSettings) -> RestCatalog {
+        RestCatalog {
+            settings,
+            session: Mutex::default(),
+        }
+    }
+
+    pub(super) async fn load(&self, name: &str) -> Result<Option<LoadedTable>, String> {
+        table_in(
+            self.call(&format!("{}/{name}", self.tables_path()), None)
+                .await?,
+            404,
+        )
+    }
+
+    /// Returns `None` if the table exists.
+    pub(super) async fn create(
+        &self,
+        name: &str,
+        table: &TableMetadata,
+    ) -> Result<Option<LoadedTable>, String> {
+        // If this fails, the namespace exists, or the next request says what is wrong.
+        self.call("", Some(json!({"namespace": Vec::from_iter(self.settings.namespace.split('.')), "properties": {}}))).await?;
+        table_in(
+            self.call(&self.tables_path(), Some(table.creation_request(name)))
+                .await?,
+            409,
+        )
+    }
+
+    /// Returns `None` if a requirement does not hold.
+    pub(super) async fn commit(
+        &self,
+        name: &str,
+        request: Value,
+    ) -> Result<Option<LoadedTable>, String> {
+        table_in(
+            self.call(&format!("{}/{name}", self.tables_path()), Some(request))
+                .await?,
+            409,
+        )
+    }
+
+    fn tables_path(&self) -> String {
+        format!(
+            "/{}/tables",
+            encoded(&self.settings.namespace.replace('.', "\u{1f}"))
+        )
+    }
+
+    async fn call(&self, path: &str, body: Option<Value>) -> Result<(u16, Vec<u8>), String> {
+        let known = self
+            .session
+            .lock()
+            .clone()
+            .filter(|it| Instant::now() < it.ends_at);
+        let session = if let Some(known) = known {
+            known
+        } else {
+            Arc::new(self.open_session().await?)
+        };
+        let response = session.send(&format!("{}{path}", session.base), body).await;
+        *self.session.lock() = response
+            .as_ref()
+            .is_ok_and(|it| ![401, 403, 419].contains(&it.0))
+            .then_some(session);
+        response
+    }
+
+    async fn open_session(&self) -> Result<CatalogSession, String> {
+        let settings = &self.settings;
+        let mut session = CatalogSession {
+            tls: None,
+            authorization: None,
+            base: String::new(),
+            ends_at: Instant::now() + Duration::from_secs(SESSION_SECONDS_MAX),
+        };
+        if [&settings.uri, &settings.token_endpoint]
+            .iter()
+            .any(|it| parse_url(it).is_ok_and(|it| is_encrypted(&it)))
+        {
+            let trust_store = settings.trust_store.clone();
+            let loading = blocking(move || {
+                web_client_config(trust_store, |path: &Path| {
+                    read_limited(path, FILE_BYTES_MAX)
+                })
+            });
+            let loaded = loading.await.map_err(|it| it.to_string())?;
+            session.tls = Some(loaded.map_err(|why| format!("the CA certificates cannot be loaded (see ottla.capture.catalog.ssl.ca.location): {why}"))?);
+        }
+        match (&settings.token, &settings.credential) {
+            (Some(token), _) => session.authorization = Some(bearer(token.expose())?),
+            (None, Some(credential)) => session
+                .request_token(settings, credential.expose())
+                .await
+                .map_err(|why| format!("cannot get a token for the catalog: {why}"))?,
+            (None, None) => {}
+        }
+        let query = settings
+            .warehouse
+            .as_ref()
+            .map(|it| format!("?warehouse={}", encoded(it)))
+            .unwrap_or_default();
+        let response = session
+            .send(&format!("{}/v1/config{query}", settings.uri), None)
+            .await?;
+        let config: Value = serde_json::from_slice(&response.1)
+            .ok()
+            .filter(|_| response.0 == 200)
+            .ok_or_else(|| rejection(response))?;
+        let prefix = ["overrides", "defaults"]
+            .into_iter()
+            .find_map(|it| config[it]["prefix"].as_str());
+        session.base = format!(
+            "{}/v1/{}namespaces",
+            settings.uri,
+            prefix.map(|it| format!("{it}/")).unwrap_or_default()
+        );
+        Ok(session)
+    }
+}
+
+fn bearer(token: &str) -> Result<HeaderValue, String> {
+    HeaderValue::from_str(&format!("Bearer {}", token.trim()))
+        .map_err(|_| "the token for the catalog has invalid characters".to_owned())
+}
+
+impl CatalogSession {
+    /// The session ends halfway through the token's lifetime.
+    async fn request_token(
+        &mut self,
+        settings: &CatalogSettings,
+        credential: &str,
+    ) -> Result<(), String> {
+        let (id, secret) = credential
+            .split_once(':')
+            .ok_or("ottla.capture.catalog.credential must have the form ID:SECRET")?;
+        let form = format!(
+            "grant_type=client_credentials&client_id={}&client_secret={}&scope={}",
+            encoded(id),
+            encoded(secret),
+            encoded(&settings.scope)
+        );
+        let (url, request) = (
+            parse_url(&settings.token_endpoint).map_err(|it| it.to_string())?,
+            AuthorizationRequest {
+                authorization: None,
+                form: Some(form),
+            },
+        );
+        let response = ask_authorization_server(&url, request, self.tls.as_ref())
+            .await
+            .map_err(|it| it.to_string())?;
+        let response: Value = serde_json::from_slice(&response).unwrap_or_default();
+        self.authorization = Some(bearer(
+            response["access_token"]
+                .as_str()
+                .ok_or("the response has no access token")?,
+        )?);
+        self.ends_at = Instant::now()
+            + Duration::from_secs(
+                response["expires_in"]
+                    .as_u64()
+                    .map_or(SESSION_SECONDS_MAX, |it| SESSION_SECONDS_MAX.min(it / 2)),
+            );
+        Ok(())
+    }
+
+    async fn send(&self, url: &str, body: Option<Value>) -> Result<(u16, Vec<u8>), String> {
+        let (failed, mut response) = (
+            |why: &dyn std::fmt::Display| format!("the request to the catalog has failed: {why}"),
+            Vec::new(),
+        );
+        let (method, url) = (
+            if body.is_some() {
+                Method::POST
+            } else {
+                Method::GET
+            },
+            parse_url(url).map_err(|it| failed(&it))?,
+        );
+        let take = |_, piece: &[u8]| {
+            response.extend_from_slice(piece);
+            response.len() <= METADATA_BYTES_MAX
+        };
+        let sending = transfer_json(
+            (method, &url),
+            self.authorization.as_ref(),
+            body.map(|it| it.to_string()),
+            self.tls.as_ref(),
+            take,
+        );
+        let status = timeout(REQUEST_TIME_MAX, sending)
+            .await
+            .map_err(|_| failed(&"it does not respond"))?
+            .map_err(|it| failed(&it))?;
+        check_size(&response)?;
+        Ok((status.as_u16(), response))
+    }
+}

@@ -1,0 +1,410 @@
+//! What a writer does when a commit is due.
+//!
+//! 1. It loads the table, which has the next offset of each partition.
+//! 2. It reads from there, and writes data files.
+//! 3. It commits the files with the new offsets, unless the table's offsets have changed meanwhile.
+//! 4. It copies the offsets of the newest table to the job's group, for the lag and for retention.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_broker_state::jobs::JobPrincipal;
+use ottla_client::admin::CommittedOffset;
+use ottla_client::{ClientError, IsolationLevel, OffsetSpec};
+use ottla_metadata::image::Configs;
+use ottla_protocol::job_definition::{CaptureDefinition, CaptureStart, chosen_schemas};
+use ottla_protocol::jobs::TableStatus;
+use ottla_protocol::{ErrorCode, Offset};
+use ottla_schema::{DataField, RecordPart, SchemaName};
+use ottla_table::change::TableChange;
+use ottla_table::metadata::TableMetadata;
+use ottla_table::position::{CaptureSource, CapturedOffsets, TablePosition, TableStanding};
+use ottla_table::rows::{RowDecoder, row_fields, type_of_format};
+use tokio::time::sleep;
+
+use super::files::DataFiles;
+use super::table::{LoadedTable, Table};
+use crate::defined::with_schemas;
+use crate::instance::Instance;
+
+/// A former leader reports an old end of its log for less time than this.
+const AHEAD_TIME_MIN: Duration = Duration::from_secs(10);
+const CONFLICTS_MAX: usize = 100;
+
+pub(super) struct Writer<'a> {
+    pub(super) job: &'a Instance,
+    pub(super) principal: &'a JobPrincipal,
+    pub(super) definition: &'a CaptureDefinition,
+    pub(super) configs: &'a Configs,
+    /// The number of the topic's partitions.
+    pub(super) partitions: usize,
+    pub(super) table: Table<'a>,
+}
+
+/// What a writer remembers of the table between two rounds.
+pub(super) struct SeenTable {
+    /// Of this writer's partitions.
+    pub(super) offsets: BTreeMap<i32, i64>,
+    pub(super) status: TableStatus,
+    /// Some records that were there when the round began are not in the table.
+    pub(super) is_behind: bool,
+}
+
+impl Writer<'_> {
+    pub(super) fn own_partitions(&self) -> impl Iterator<Item = i32> + use<> {
+        (self.job.name.partition..self.partitions as i32).step_by(self.definition.writers)
+    }
+
+    pub(super) async fn ends(&self) -> Result<BTreeMap<i32, i64>, String> {
+        self.offsets(
+            self.own_partitions(),
+            OffsetSpec::Latest,
+            IsolationLevel::ReadCommitted,
+        )
+        .await
+    }
+
+    pub(super) async fn round(&self) -> Result<SeenTable, String> {
+        let _turn = self.job.runner.captures.turns.acquire().await;
+        // A former leader would only make its successor start over.
+        self.job.confirm_leadership().await?;
+        let table = Box::pin(self.open()).await?;
+        let (base, ends) = (table.metadata.position()?, self.ends().await?);
+        if ends
+            .iter()
+            .any(|(partition, end)| base.offset(*partition) > *end)
+        {
+            Box::pin(self.halt_if_ahead(&base)).await?;
+        }
+        let table = Box::pin(self.capture(table, &base, &ends)).await?;
+        let (position, status) = (table.metadata.position()?, table.status());
+        let offsets =
+            BTreeMap::from_iter(self.own_partitions().map(|it| (it, position.offset(it))));
+        if position.source == base.source
+            && self.job.name.partition == 0
+            && self.table.is_sweep_due(&table)
+        {
+            let swept = Box::pin(self.table.sweep(table)).await;
+            swept.unwrap_or_else(|error| tracing::warn!(table = status.location, %error, "Cannot delete the unused files of a table; retrying in a day"));
+        }
+        self.table.update_hint().await?;
+        if position.source != base.source {
+            return Err("the offsets of the table have been replaced".to_owned());
+        }
+        self.copy_to_group(&offsets, &position).await?;
+        Ok(SeenTable {
+            is_behind: ends
+                .iter()
+                .any(|(partition, end)| offsets[partition] < *end),
+            offsets,
+            status,
+        })
+    }
+
+    fn source(&self) -> CaptureSource {
+        CaptureSource {
+            cluster_id: self
+                .job
+                .runner
+                .broker
+                .metadata_cache
+                .current()
+                .cluster_id()
+                .unwrap_or_default()
+                .to_owned(),
+            topic: self.job.name.topic.to_string(),
+            topic_id: self.job.topic_id.to_string(),
+            restart_ms: self.definition.restart.map_or(0, |it| it.0),
+        }
+    }
+
+    /// Returns a table that this writer can continue.
+    async fn open(&self) -> Result<LoadedTable, String> {
+        let source = self.source();
+        let mut table = match self.table.load().await? {
+            Some(table) => table,
+            None => self.create(&source).await?,
+        };
+        for _ in 0..CONFLICTS_MAX {
+            let (standing, mut position) = (
+                table.metadata.standing(&source)?,
+                table.metadata.position()?,
+            );
+            let offsets = match (standing, self.definition.restart) {
+                (TableStanding::Current, _) => return Ok(table),
+                (TableStanding::Restarted, Some((_, CaptureStart::Table))) => {
+                    position.offsets.clone()
+                }
+                (TableStanding::Restarted, Some((_, start))) => self.start_offsets(start).await?,
+                _ => Vec::new(),
+            };
+            position.restart(&source, offsets);
+            table = self.table.add_snapshot(table, position, &[]).await?.0;
+        }
+        Err("other writers keep changing the table".to_owned())
+    }
+
+    async fn create(&self, source: &CaptureSource) -> Result<LoadedTable, String> {
+        let (broker, group) = (&self.job.runner.broker, &self.job.group);
+        let committed =
+            self.as_administrator(
+                async |client| match client.admin().group_offsets(group).await {
+                    Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {
+                        Ok(BTreeMap::new())
+                    }
+                    offsets => offsets,
+                },
+            );
+        let committed: Vec<_> = committed
+            .await?
+            .into_values()
+            .collect::<Result<_, _>>()
+            .map_err(|it| it.to_string())?;
+        if committed.iter().any(|it| {
+            it.metadata
+                .parse()
+                .is_ok_and(|restart_ms: i64| restart_ms >= source.restart_ms)
+        }) {
+            return Err("the table has been dropped: to create it again, choose its start with `ottla job resume --from`".to_owned());
+        } else if self.job.name.partition != 0 {
+            return Err("writer 0 has not created the table yet".to_owned());
+        }
+        let (identity, now_ms) = (
+            (
+                broker.random_uuid().to_string(),
+                self.table.folder.location(),
+            ),
+            broker.clock.now_ms(),
+        );
+        let (mut metadata, mut position) = (
+            TableMetadata::new(identity, self.definition.partition_by, now_ms),
+            TablePosition::default(),
+        );
+        position.restart(
+            source,
+            self.start_offsets(
+                self.definition
+                    .restart
+                    .map_or(self.definition.from, |it| it.1),
+            )
+            .await?,
+        );
+        metadata.set_position(&position);
+        self.table.create(metadata).await?;
+        self.add_columns(self.table.reload().await?, &self.first_fields().await?)
+            .await
+    }
+
+    /// They let people query the table before it has rows.
+    async fn first_fields(&self) -> Result<Vec<DataField>, String> {
+        let (mut data_type, topic) = (
+            type_of_format(self.definition.value_format),
+            Arc::clone(&self.job.name.topic),
+        );
+        if let (None, Some((_, id))) = (&data_type, chosen_schemas(self.configs).pop_first()) {
+            // In Protobuf, this payload names the first message.
+            let finding = with_schemas(&self.job.runner.broker, self.principal, move |find| {
+                find(&topic, RecordPart::Value, SchemaName::Id(id))
+                    .ok()?
+                    .data_type(&[0])
+                    .ok()
+            });
+            data_type = finding.await?;
+        }
+        Ok(row_fields(data_type.as_ref()))
+    }
+
+    async fn start_offsets(&self, start: CaptureStart) -> Result<Vec<i64>, String> {
+        let list = async |spec| {
+            self.offsets(
+                0..self.partitions as i32,
+                spec,
+                IsolationLevel::ReadCommitted,
+            )
+            .await
+        };
+        let mut offsets = list(
+            if matches!(start, CaptureStart::Earliest | CaptureStart::Table) {
+                OffsetSpec::Earliest
+            } else {
+                OffsetSpec::Latest
+            },
+        )
+        .await?;
+        if let CaptureStart::Time(ms) = start {
+            offsets.extend(
+                list(OffsetSpec::Timestamp(ms))
+                    .await?
+                    .into_iter()
+                    .filter(|it| it.1 >= 0),
+            );
+        }
+        Ok(offsets.into_values().collect())
+    }
+
+    /// The log has lost records that the table has. The table records that, because the log will grow beyond them.
+    async fn halt_if_ahead(&self, base: &TablePosition) -> Result<(), String> {
+        let find = async || {
+            let ends = self
+                .offsets(
+                    self.own_partitions(),
+                    OffsetSpec::Latest,
+                    IsolationLevel::ReadUncommitted,
+                )
+                .await?;
+            Ok::<_, String>(
+                ends.into_iter()
+                    .find(|(partition, end)| base.offset(*partition) > *end),
+            )
+        };
+        if find().await?.is_none() {
+            return Ok(());
+        }
+        sleep(AHEAD_TIME_MIN).await;
+        let Some((partition, end)) = find().await? else {
+            return Ok(());
+        };
+        self.job.confirm_leadership().await?;
+        let table = self.table.reload().await?;
+        let (mut position, offset) = (table.metadata.position()?, base.offset(partition));
+        let reason = format!(
+            "the table was ahead of the log: it continues {} at offset {offset}, but the log ended at {end}",
+            self.partition(partition)
+        );
+        if position.source == base.source && table.metadata.standing(&base.source).is_ok() {
+            position.halted = Some(reason.clone());
+            self.table.add_snapshot(table, position, &[]).await?;
+        }
+        Err(reason)
+    }
+
+    /// Returns the newest table.
+    async fn capture(
+        &self,
+        mut table: LoadedTable,
+        base: &TablePosition,
+        ends: &BTreeMap<i32, i64>,
+    ) -> Result<LoadedTable, String> {
+        let mut left = BTreeMap::from_iter(
+            ends.iter()
+                .map(|(it, end)| (*it, base.offset(*it)..*end))
+                .filter(|it| !it.1.is_empty()),
+        );
+        if left.is_empty() {
+            return Ok(table);
+        }
+        let (columns, partitioning) = (table.metadata.columns()?, table.metadata.partitioning()?);
+        let decoder = match RowDecoder::new(self.definition.value_format, columns.clone()) {
+            Ok(decoder) => decoder,
+            Err(missing) => return self.add_columns(table, &missing.0).await,
+        };
+        let mut captured = CapturedOffsets {
+            begun_ms: self
+                .job
+                .runner
+                .broker
+                .clock
+                .now_ms()
+                .max(base.swept_before_ms),
+            ..CapturedOffsets::default()
+        };
+        for (partition, start) in self
+            .offsets(
+                left.keys().copied(),
+                OffsetSpec::Earliest,
+                IsolationLevel::ReadCommitted,
+            )
+            .await?
+        {
+            if let Some(range) = left.get_mut(&partition).filter(|it| it.start < start) {
+                captured.missed.push((partition, range.start..start));
+                range.start = start;
+            }
+        }
+        let mut files = DataFiles::new(
+            &self.table,
+            decoder,
+            (columns.columns, partitioning),
+            captured.begun_ms,
+        );
+        let written = async {
+            self.read(&mut left, &mut files).await?;
+            files.close_all().await
+        };
+        match written.await {
+            Ok(error_rows) => captured.error_rows = error_rows,
+            Err(error) => {
+                files.abandon().await;
+                return Err(error);
+            }
+        }
+        captured.ranges = left
+            .into_iter()
+            .map(|(it, range)| (it, base.offset(it)..range.start))
+            .filter(|it| !it.1.is_empty())
+            .collect();
+        if !captured.ranges.is_empty() {
+            table = self.table.append(base, &captured, &files.closed).await?;
+        }
+        match files.missing.take() {
+            Some(missing) => self.add_columns(table, &missing.0).await,
+            None => Ok(table),
+        }
+    }
+
+    /// Columns are committed before any file uses their IDs, so that two writers cannot give one ID two meanings.
+    async fn add_columns(
+        &self,
+        mut table: LoadedTable,
+        fields: &[DataField],
+    ) -> Result<LoadedTable, String> {
+        for _ in 0..CONFLICTS_MAX {
+            let mut columns = table.metadata.columns()?;
+            columns.bind(fields)?;
+            if columns == table.metadata.columns()? {
+                return Ok(table);
+            }
+            let change = TableChange::of_columns(&table.metadata, columns)?;
+            table = self.table.commit(table, &change).await?.0;
+        }
+        Err("other writers keep changing the table".to_owned())
+    }
+
+    /// The metadata of an offset says that the table has existed since the last restart.
+    async fn copy_to_group(
+        &self,
+        offsets: &BTreeMap<i32, i64>,
+        position: &TablePosition,
+    ) -> Result<(), String> {
+        let committed = |offset| CommittedOffset {
+            metadata: position.source.restart_ms.to_string(),
+            ..CommittedOffset::new(Offset(offset))
+        };
+        let offsets = offsets
+            .iter()
+            .map(|(partition, offset)| (self.partition(*partition), committed(*offset)))
+            .collect();
+        self.as_administrator(async |client| {
+            client
+                .admin()
+                .commit_group_offsets(&self.job.group, &offsets)
+                .await?
+                .into_values()
+                .collect()
+        })
+        .await
+    }
+
+    async fn as_administrator<T>(
+        &self,
+        work: impl AsyncFnOnce(&ottla_client::Client) -> Result<T, ClientError>,
+    ) -> Result<T, String> {
+        self.job
+            .runner
+            .clients
+            .with(&JobPrincipal::administrator(), work)
+            .await
+            .map_err(|it| it.to_string())
+    }
+}

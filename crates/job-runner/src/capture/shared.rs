@@ -1,0 +1,158 @@
+//! What all captures on a broker share, and what other parts of the broker ask about them.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_broker_state::jobs::job_configs;
+use ottla_config::CaptureSettings;
+use ottla_metadata::image::Configs;
+use ottla_network::metrics::{Counter, MetricsPage};
+use ottla_protocol::job_definition::{CaptureDefinition, job_source};
+use ottla_protocol::jobs::ID_PREFIX;
+use ottla_table::position::CaptureSource;
+use ottla_tiering::Store;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use super::folder::TableFolder;
+use super::rest::RestCatalog;
+use super::table::Table;
+use crate::service::JobRunner;
+
+const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
+/// How many metadata files are read at once for others than the writers.
+const LOADS_MAX: usize = 4;
+const COMMIT_OUTCOMES: [&str; 3] = ["committed", "conflict", "failed"];
+
+pub(crate) struct Captures {
+    /// A writer has records or a table's metadata in memory only while it holds one.
+    pub(super) turns: Semaphore,
+    turns_max: usize,
+    /// The memory for one turn.
+    pub(super) turn_bytes: usize,
+    loads: Semaphore,
+    store: OnceLock<Store>,
+    pub(super) catalog: Option<RestCatalog>,
+    pub(super) decoded_rows: Counter,
+    pub(super) error_rows: Counter,
+    pub(super) missed_offsets: Counter,
+    pub(super) file_bytes: Counter,
+    /// In the order of [`COMMIT_OUTCOMES`].
+    pub(super) commits: [Counter; 3],
+    pub(super) buffer_bytes: AtomicUsize,
+}
+
+impl Captures {
+    pub(crate) fn new(settings: &CaptureSettings) -> Captures {
+        Captures {
+            turns: Semaphore::new(settings.threads),
+            turns_max: settings.threads,
+            turn_bytes: settings.memory_bytes / settings.threads,
+            loads: Semaphore::new(LOADS_MAX),
+            store: OnceLock::new(),
+            catalog: settings.catalog.clone().map(RestCatalog::new),
+            decoded_rows: Counter::default(),
+            error_rows: Counter::default(),
+            missed_offsets: Counter::default(),
+            file_bytes: Counter::default(),
+            commits: Default::default(),
+            buffer_bytes: AtomicUsize::new(0),
+        }
+    }
+
+    pub(crate) fn write_metrics(&self, page: &mut MetricsPage) {
+        page.family("ottla_capture_rows_total")
+            .sample(&[("outcome", "decoded")], self.decoded_rows.get())
+            .sample(&[("outcome", "error")], self.error_rows.get());
+        page.sample(
+            "ottla_capture_missed_offsets_total",
+            self.missed_offsets.get(),
+        );
+        page.sample("ottla_capture_bytes_total", self.file_bytes.get());
+        let mut family = page.family("ottla_capture_commits_total");
+        for (outcome, count) in COMMIT_OUTCOMES.iter().zip(&self.commits) {
+            family.sample(&[("outcome", outcome)], count.get());
+        }
+        page.sample(
+            "ottla_capture_writers",
+            self.turns_max - self.turns.available_permits(),
+        );
+        page.sample(
+            "ottla_capture_buffer_bytes",
+            self.buffer_bytes.load(Ordering::Relaxed),
+        );
+    }
+}
+
+/// The store is opened at its first use, so that a directory that is not mounted yet does not stop the broker.
+pub(super) fn folder_of(runner: &JobRunner, name: &str) -> Result<TableFolder, String> {
+    let url = runner.broker.config.jobs.capture.url.as_ref();
+    let url = url.ok_or(
+        "captures are disabled: the operator must set the broker setting ottla.capture.url",
+    )?;
+    let store = match runner.captures.store.get() {
+        Some(store) => store,
+        None => {
+            let opened = runner
+                .host
+                .open_store(url)
+                .map_err(|it| format!("ottla.capture.url cannot be used: {it}"))?;
+            runner.captures.store.get_or_init(|| opened)
+        }
+    };
+    Ok(TableFolder::new(store.clone(), url, name))
+}
+
+/// For a new job, it also checks that the store responds, and that the job can create or continue its table.
+pub(crate) async fn check(
+    runner: &JobRunner,
+    group: &str,
+    definition: &CaptureDefinition,
+    configs: &Configs,
+) -> Result<(), String> {
+    let table = Table::new(
+        runner,
+        group.strip_prefix(ID_PREFIX).unwrap_or(group),
+        definition.has_catalog,
+    )?;
+    if job_configs(&runner.broker.metadata_cache.current(), group)
+        .and_then(job_source)
+        .is_some()
+    {
+        return Ok(());
+    }
+    let checking = async {
+        let _turn = runner.captures.loads.acquire().await;
+        let Some(loaded) = table.load().await? else {
+            return table.check_room().await;
+        };
+        // With a restart, only the topic's name matters.
+        let source = CaptureSource {
+            topic: job_source(configs).unwrap_or_default().to_owned(),
+            restart_ms: i64::MAX,
+            ..CaptureSource::default()
+        };
+        loaded.metadata.standing(&source).map(drop)
+    };
+    timeout(CHECK_TIME_MAX, checking)
+        .await
+        .map_err(|_| "the object store or the catalog does not respond".to_owned())?
+}
+
+/// Returns the location and the contents of the newest metadata file in a capture's folder.
+pub(crate) async fn newest_metadata(
+    runner: Option<Arc<JobRunner>>,
+    name: String,
+) -> Result<Option<(String, Bytes)>, String> {
+    let runner = runner.ok_or("the broker is stopping")?;
+    let (folder, _turn) = (
+        folder_of(&runner, &name)?,
+        runner.captures.loads.acquire().await,
+    );
+    Ok(folder
+        .read_newest()
+        .await?
+        .map(|(version, json)| (folder.metadata_location(version), json)))
+}

@@ -1,0 +1,205 @@
+//! Loads and changes a table, in its folder or through a REST catalog.
+
+use ottla_platform::work::blocking;
+use ottla_protocol::jobs::TableStatus;
+use ottla_table::change::{METADATA_FILES_KEPT, TableChange};
+use ottla_table::metadata::TableMetadata;
+
+use super::folder::TableFolder;
+use super::rest::RestCatalog;
+use super::shared::folder_of;
+use crate::service::JobRunner;
+
+pub(super) struct Table<'a> {
+    pub(super) runner: &'a JobRunner,
+    pub(super) folder: TableFolder,
+    catalog: Option<&'a RestCatalog>,
+    name: &'a str,
+}
+
+pub(super) struct LoadedTable {
+    pub(super) metadata: TableMetadata,
+    /// Of its metadata file.
+    pub(super) location: String,
+    /// It is `None` in a REST catalog.
+    pub(super) version: Option<u64>,
+}
+
+/// Runs work that may take long on a thread that may block.
+pub(super) async fn computed<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, String> + Send + 'static,
+) -> Result<T, String> {
+    blocking(work).await.map_err(|it| it.to_string())?
+}
+
+impl LoadedTable {
+    /// Whether captures merge its manifests and delete its unused files.
+    pub(super) fn needs_upkeep(&self) -> bool {
+        self.version
+            .is_some_and(|it| self.metadata.is_written_only_by_captures(it))
+    }
+
+    pub(super) fn status(&self) -> TableStatus {
+        let (position, snapshot) = (
+            self.metadata.position().unwrap_or_default(),
+            self.metadata.current_snapshot(),
+        );
+        TableStatus {
+            location: self.metadata.location.clone(),
+            metadata_location: self.location.clone(),
+            committed_ms: self.metadata.last_updated_ms,
+            rows: snapshot.map_or(Some(0), |it| it.total_rows()),
+            error_rows: position.error_rows,
+            missed_offsets: position.missed_offsets,
+        }
+    }
+}
+
+impl<'a> Table<'a> {
+    pub(super) fn new(
+        runner: &'a JobRunner,
+        name: &'a str,
+        has_catalog: bool,
+    ) -> Result<Table<'a>, String> {
+        let missing = "there is no outside catalog: the operator must set the broker setting ottla.capture.catalog.uri";
+        let catalog = has_catalog
+            .then(|| runner.captures.catalog.as_ref().ok_or(missing))
+            .transpose()?;
+        Ok(Table {
+            runner,
+            folder: folder_of(runner, name)?,
+            catalog,
+            name,
+        })
+    }
+
+    /// The path for a new file. Names are never used twice.
+    pub(super) fn new_path(&self, directory: &str, extension: &str, begun_ms: i64) -> String {
+        format!(
+            "{directory}/{begun_ms}-{}.{extension}",
+            self.runner.broker.random_uuid().simple()
+        )
+    }
+
+    pub(super) async fn load(&self) -> Result<Option<LoadedTable>, String> {
+        if let Some(catalog) = self.catalog {
+            return catalog.load(self.name).await;
+        }
+        let Some((version, json)) = self.folder.read_newest().await? else {
+            return Ok(None);
+        };
+        Ok(Some(self.loaded(
+            computed(move || TableMetadata::parse(&json)).await?,
+            version,
+        )))
+    }
+
+    pub(super) async fn reload(&self) -> Result<LoadedTable, String> {
+        self.load()
+            .await?
+            .ok_or_else(|| "the table does not exist".to_owned())
+    }
+
+    pub(super) async fn check_room(&self) -> Result<(), String> {
+        match self.catalog {
+            Some(_) => self.folder.list("").await.map(drop),
+            None => self.folder.check_room().await,
+        }
+    }
+
+    /// Does nothing if another writer has created the table meanwhile.
+    pub(super) async fn create(&self, metadata: TableMetadata) -> Result<(), String> {
+        self.check_room().await?;
+        let Some(catalog) = self.catalog else {
+            return self.write_version(metadata, 1).await.map(drop);
+        };
+        match catalog.create(self.name, &metadata).await? {
+            Some(created) if created.metadata.columns() != metadata.columns() => {
+                Err("the catalog has changed the columns of the new table".to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Commits on the condition that the table is still `base`. Returns the newest table, and whether that is the result of this
+    /// commit. If it is not, the commit may still have taken effect.
+    pub(super) async fn commit(
+        &self,
+        base: LoadedTable,
+        change: &TableChange,
+    ) -> Result<(LoadedTable, bool), String> {
+        let committed = match (self.catalog, base.version) {
+            (Some(catalog), _) => {
+                catalog
+                    .commit(self.name, change.request(&base.metadata))
+                    .await
+            }
+            (None, version) => {
+                let (mut metadata, version) = (
+                    base.metadata,
+                    version.expect("a table in a folder has a version"),
+                );
+                metadata.apply(
+                    change,
+                    (version, &base.location),
+                    self.runner.broker.clock.now_ms(),
+                );
+                self.write_version(metadata, version + 1).await
+            }
+        };
+        self.runner.captures.commits[committed.as_ref().map_or(2, |it| it.is_none().into())]
+            .increment();
+        Ok(match committed? {
+            Some(table) => (table, true),
+            None => (self.reload().await?, false),
+        })
+    }
+
+    /// Returns `None` unless this is the newest version now. A late writer can create an old version that was deleted.
+    async fn write_version(
+        &self,
+        metadata: TableMetadata,
+        version: u64,
+    ) -> Result<Option<LoadedTable>, String> {
+        let (json, metadata) = computed(move || {
+            Ok((
+                serde_json::to_vec(&metadata).map_err(|it| it.to_string())?,
+                metadata,
+            ))
+        })
+        .await?;
+        if !self.folder.create_version(version, json.into()).await? {
+            return Ok(None);
+        }
+        let (versions, table) = (
+            self.folder.versions().await?,
+            self.loaded(metadata, version),
+        );
+        if versions.last() != Some(&version) {
+            return Ok(None);
+        }
+        for old in versions
+            .iter()
+            .filter(|it| table.needs_upkeep() && **it + (METADATA_FILES_KEPT as u64) < version)
+        {
+            self.folder.delete_version(*old).await?;
+        }
+        Ok(Some(table))
+    }
+
+    pub(super) async fn update_hint(&self) -> Result<(), String> {
+        if self.catalog.is_some() {
+            Ok(())
+        } else {
+            self.folder.update_hint().await
+        }
+    }
+
+    fn loaded(&self, metadata: TableMetadata, version: u64) -> LoadedTable {
+        LoadedTable {
+            metadata,
+            location: self.folder.metadata_location(version),
+            version: Some(version),
+        }
+    }
+}

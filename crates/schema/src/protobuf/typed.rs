@@ -1,0 +1,183 @@
+//! From a message to values for a table. A field that can be absent is then null, and any other has its default.
+
+use prost_reflect::{
+    DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value,
+};
+
+use super::aliases;
+use super::convert::to_json;
+use crate::schema::JsonStyle;
+use crate::typed::{
+    Budget, DataField, DataType, DataValue, JSON_BYTES_MAX, TYPE_DEPTH_MAX, weight,
+};
+
+/// `enclosing` has the messages that lead to this one.
+pub(super) fn message_type(
+    message: &MessageDescriptor,
+    enclosing: &mut Vec<MessageDescriptor>,
+    budget: &mut Budget,
+) -> Result<DataType, String> {
+    let file = message.parent_file();
+    match (file.name(), message.get_field(1)) {
+        ("google/protobuf/timestamp.proto", _) => return Ok(DataType::Timestamp { is_utc: true }),
+        ("google/protobuf/wrappers.proto", Some(wrapped))
+            if wrapped.kind().as_message().is_none() =>
+        {
+            return field_type(&wrapped, enclosing, budget);
+        }
+        ("google/protobuf/any.proto" | "google/protobuf/struct.proto", _) => {
+            return Ok(DataType::Json);
+        }
+        _ if message.fields().len() == 0
+            || enclosing.contains(message)
+            || enclosing.len() == TYPE_DEPTH_MAX =>
+        {
+            return Ok(DataType::Json);
+        }
+        _ => enclosing.push(message.clone()),
+    }
+    let fields = message.fields().map(|it| {
+        let tag = Some(format!("{}#{}", message.full_name(), it.number()));
+        Ok(DataField {
+            tag,
+            ..DataField::new(
+                &aliases::removed(it.name()),
+                field_type(&it, enclosing, budget)?,
+            )
+        })
+    });
+    let fields = fields.collect::<Result<_, String>>()?;
+    enclosing.pop();
+    Ok(DataType::Struct(fields))
+}
+
+fn field_type(
+    field: &FieldDescriptor,
+    enclosing: &mut Vec<MessageDescriptor>,
+    budget: &mut Budget,
+) -> Result<DataType, String> {
+    budget.spend(1)?;
+    let single = match field.kind() {
+        Kind::Message(entry) if field.is_map() => {
+            let key = field_type(&entry.map_entry_key_field(), enclosing, budget)?;
+            return Ok(DataType::Map(
+                key.into(),
+                field_type(&entry.map_entry_value_field(), enclosing, budget)?.into(),
+            ));
+        }
+        Kind::Message(message) => message_type(&message, enclosing, budget)?,
+        Kind::Bool => DataType::Boolean,
+        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => DataType::Int,
+        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 | Kind::Uint32 | Kind::Fixed32 => {
+            DataType::Long
+        }
+        Kind::Uint64 | Kind::Fixed64 => DataType::Decimal {
+            precision: 20,
+            scale: 0,
+        },
+        Kind::Float => DataType::Float,
+        Kind::Double => DataType::Double,
+        Kind::String | Kind::Enum(_) => DataType::String,
+        Kind::Bytes => DataType::Binary,
+    };
+    Ok(if field.is_list() {
+        DataType::List(single.into())
+    } else {
+        single
+    })
+}
+
+pub(super) fn message_value(
+    data_type: &DataType,
+    message: &DynamicMessage,
+    items: &mut Budget,
+) -> Result<DataValue<'static>, String> {
+    let descriptor = message.descriptor();
+    let mut value_of = |field: FieldDescriptor, data_type| {
+        if field.supports_presence() && !message.has_field(&field) {
+            return Ok(DataValue::Null);
+        }
+        field_value(data_type, &field.kind(), &message.get_field(&field), items)
+    };
+    match data_type {
+        DataType::Json => {
+            to_json(message, JsonStyle::Readable, JSON_BYTES_MAX).map(DataValue::text)
+        }
+        DataType::Struct(fields) => {
+            let values = descriptor
+                .fields()
+                .zip(fields)
+                .map(|(field, typed)| value_of(field, &typed.data_type));
+            values.collect::<Result<_, _>>().map(DataValue::Struct)
+        }
+        DataType::Timestamp { .. } => {
+            let micros = || {
+                let seconds = message
+                    .get_field_by_number(1)?
+                    .as_i64()?
+                    .checked_mul(1_000_000)?;
+                seconds.checked_add(
+                    message
+                        .get_field_by_number(2)?
+                        .as_i32()?
+                        .div_euclid(1000)
+                        .into(),
+                )
+            };
+            micros()
+                .map(DataValue::Integer)
+                .ok_or_else(|| "a timestamp is out of range".to_owned())
+        }
+        _ => descriptor
+            .get_field(1)
+            .map_or(Ok(DataValue::Null), |wrapped| value_of(wrapped, data_type)),
+    }
+}
+
+fn field_value(
+    data_type: &DataType,
+    kind: &Kind,
+    value: &Value,
+    items: &mut Budget,
+) -> Result<DataValue<'static>, String> {
+    Ok(match (value, data_type, kind) {
+        (Value::Bool(it), ..) => DataValue::Boolean(*it),
+        (Value::I32(it), ..) => DataValue::Integer((*it).into()),
+        (Value::I64(it), ..) => DataValue::Integer(*it),
+        (Value::U32(it), ..) => DataValue::Integer((*it).into()),
+        (Value::U64(it), ..) => DataValue::Decimal((*it).into()),
+        (Value::F32(it), ..) => DataValue::Real((*it).into()),
+        (Value::F64(it), ..) => DataValue::Real(*it),
+        (Value::String(it), ..) => DataValue::text(it.clone()),
+        (Value::Bytes(it), ..) => DataValue::Bytes(it.to_vec().into()),
+        (Value::EnumNumber(number), ..) => {
+            let known = kind.as_enum().and_then(|it| it.get_value(*number));
+            DataValue::text(known.map_or_else(
+                || number.to_string(),
+                |it| aliases::removed(it.name()).into_owned(),
+            ))
+        }
+        (Value::Message(it), ..) => message_value(data_type, it, items)?,
+        (Value::List(all), DataType::List(item), _) => {
+            items.spend(all.len() * weight(item))?;
+            DataValue::List(
+                all.iter()
+                    .map(|it| field_value(item, kind, it, items))
+                    .collect::<Result<_, _>>()?,
+            )
+        }
+        (Value::Map(all), DataType::Map(key, value), Kind::Message(entry)) => {
+            items.spend(all.len() * weight(value))?;
+            let (kind, mut all) = (entry.map_entry_value_field().kind(), Vec::from_iter(all));
+            all.sort_unstable_by_key(|it| it.0);
+            let entries = all.into_iter().map(|it| {
+                Ok((
+                    field_value(key, &kind, &it.0.clone().into(), items)?,
+                    field_value(value, &kind, it.1, items)?,
+                ))
+            });
+            DataValue::Map(entries.collect::<Result<_, String>>()?)
+        }
+        _ => return Err("the value does not have the expected type".to_owned()),
+    })
+}
