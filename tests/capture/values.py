@@ -9,6 +9,7 @@ import random
 import struct
 from typing import Any, Callable
 
+import pyarrow.parquet
 from confluent_kafka import Producer
 from confluent_kafka.schema_registry import SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroSerializer
@@ -92,7 +93,9 @@ def captured(site: Site, topic: str) -> list[Any]:
     """Returns the rows in order, without the columns that every table has."""
     site.ottla(f"capture create {topic} --topic {topic}")
     site.ottla(f"capture flush {topic}")
-    rows = site.table(topic).scan().to_arrow().sort_by("_offset").to_pylist()
+    # pyiceberg itself would turn a null list of structs into an empty one.
+    files = [it.file.file_path.removeprefix("file://") for it in site.table(topic).scan().plan_files()]
+    rows = sorted((row for it in files for row in pyarrow.parquet.read_table(it).to_pylist()), key=lambda it: it["_offset"])
     if errors := [it["_error"] for it in rows if it["_error"]]:
         raise AssertionError(errors[0])
     return [dict(list(it.items())[9:]) for it in rows]

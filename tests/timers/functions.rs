@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use ottla_client::{Client, Consumer, ConsumerConfig, StartFrom, TopicPartition};
 use ottla_protocol::Offset;
+use ottla_protocol::records::{BatchBuilder, Compression};
 use ottla_tests::client::{configure_group, connect_to, end_offsets};
 use ottla_tests::process::ResourceUsage;
 use ottla_tests::{BrokerKind, BrokerSettings, ClusterProcesses, Tool};
@@ -44,13 +45,18 @@ async fn start(kind: BrokerKind, settings: BrokerSettings) -> (ClusterProcesses,
 }
 
 async fn fill(client: &Client, partition: &TopicPartition, records: u64) {
-    for first in (0..records).step_by(BATCH_RECORDS as usize) {
-        let now_ms = ottla_platform::clock::system().now_ms();
-        append(client, partition, |batch| {
-            (first..first + BATCH_RECORDS)
-                .for_each(|it| batch.push(now_ms, None, Some(order(it).as_bytes()), &[]))
-        })
-        .await;
+    let (mut builder, now_ms) = (
+        BatchBuilder::new(Compression::None),
+        ottla_platform::clock::system().now_ms(),
+    );
+    (0..BATCH_RECORDS).for_each(|it| builder.push(now_ms, None, Some(order(it).as_bytes()), &[]));
+    let batch = builder.build().expect("it is not compressed");
+    for _ in 0..records / BATCH_RECORDS {
+        client
+            .admin()
+            .append_batch(partition, &batch)
+            .await
+            .expect("the batch is appended");
     }
 }
 
@@ -158,7 +164,9 @@ async fn produce(
 }
 
 pub(crate) async fn latency() {
-    const SECONDS: u64 = 30;
+    const SECONDS: u64 = 20;
+    /// The brokers create their write-ahead logs during this time.
+    const WARM_UP: u64 = 20;
     let (_cluster, client) = start(BrokerKind::Ottla, BrokerSettings::default()).await;
     let (source, target) = (
         create(&client, "in", &[]).await,
@@ -172,7 +180,7 @@ pub(crate) async fn latency() {
     );
     let (begun, mut times) = (Instant::now(), Vec::new());
     let reading = async {
-        while (times.len() as u64) < (SECONDS + 5) * 1000 {
+        while (times.len() as u64) < (SECONDS + WARM_UP) * 1000 {
             for record in consumer
                 .next()
                 .await
@@ -188,10 +196,10 @@ pub(crate) async fn latency() {
             }
         }
     };
-    tokio::join!(produce(&client, &source, begun, SECONDS + 5), reading);
+    tokio::join!(produce(&client, &source, begun, SECONDS + WARM_UP), reading);
     report(
         "from the producer of the source to the consumer of the target",
-        times.split_off(5000),
+        times.split_off(WARM_UP as usize * 1000),
     );
 
     let other = create(&client, "other", &[]).await;

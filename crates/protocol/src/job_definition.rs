@@ -381,6 +381,15 @@ pub fn is_module_hash(text: &str) -> bool {
 }
 
 /// # Errors
+/// A capture cannot have this name, which is also that of its folder.
+pub fn check_capture_name(name: &str) -> Result<(), String> {
+    if name.starts_with('.') {
+        return Err("the name of a capture must not begin with a dot".to_owned());
+    }
+    check_job_name(name)
+}
+
+/// # Errors
 /// A function or a push subscription cannot have this name.
 pub fn check_job_name(name: &str) -> Result<(), String> {
     let is_allowed = |it: u8| it.is_ascii_alphanumeric() || b"._-".contains(&it);

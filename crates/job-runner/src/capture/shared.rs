@@ -9,7 +9,7 @@ use ottla_broker_state::jobs::job_configs;
 use ottla_config::CaptureSettings;
 use ottla_metadata::image::Configs;
 use ottla_network::metrics::{Counter, MetricsPage};
-use ottla_protocol::job_definition::{CaptureDefinition, job_source};
+use ottla_protocol::job_definition::{CaptureDefinition, check_capture_name, job_source};
 use ottla_protocol::jobs::ID_PREFIX;
 use ottla_table::position::CaptureSource;
 use ottla_tiering::Store;
@@ -88,6 +88,7 @@ impl Captures {
 
 /// The store is opened at its first use, so that a directory that is not mounted yet does not stop the broker.
 pub(super) fn folder_of(runner: &JobRunner, name: &str) -> Result<TableFolder, String> {
+    check_capture_name(name)?;
     let url = runner.broker.config.jobs.capture.url.as_ref();
     let url = url.ok_or(
         "captures are disabled: the operator must set the broker setting ottla.capture.url",

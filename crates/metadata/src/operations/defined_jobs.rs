@@ -5,8 +5,8 @@ use ottla_protocol::job_definition::{
     CAPTURE_CATALOG, CAPTURE_PARTITION_BY, CAPTURE_PREFIX, CAPTURE_TOPIC, DEFAULT_FORMAT,
     FUNCTION_PREFIX, FUNCTION_TO, FUNCTION_TOPIC, JobDefinition, MODULES_TOPIC, PUSH_HEADERS,
     PUSH_PREFIX, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PUSH_TOPIC, PUSH_URL, PartFormat,
-    TARGET_SCHEMAS, TEXT_BYTES_MAX, check_job_name, defines_job, is_job_secret, job_source,
-    job_targets,
+    TARGET_SCHEMAS, TEXT_BYTES_MAX, check_capture_name, check_job_name, defines_job, is_job_secret,
+    job_source, job_targets,
 };
 use ottla_protocol::jobs::ID_PREFIX;
 
@@ -76,9 +76,8 @@ pub(super) fn settle_job(
         return Ok(());
     }
     check_job_name(name).map_err(invalid)?;
-    // The name of a capture is that of a folder.
-    if name.starts_with('.') && next.contains_key(CAPTURE_TOPIC) {
-        return Err(invalid("the name of a capture must not begin with a dot"));
+    if next.contains_key(CAPTURE_TOPIC) {
+        check_capture_name(name).map_err(invalid)?;
     }
     check_brokers_run_functions(image)?;
     if let Some((key, _)) = next.iter().find(|it| it.1.len() > TEXT_BYTES_MAX) {
