@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn errors_are_found_at_each_level() {
-        assert_eq!(errors(HeartbeatResponse::default().into()), []);
+        assert_eq!(errors(HeartbeatResponse::default().into()), [0_i16; 0]);
         let failed = HeartbeatResponse::default().with_error_code(35);
         assert_eq!(errors(failed.into()), [35]);
         let partitions = [0, 3, 6].map(|code| {

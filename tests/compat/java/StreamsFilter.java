@@ -23,6 +23,8 @@ public final class StreamsFilter {
         Properties settings = new Properties();
         settings.putAll(Map.of("application.id", "filter", "bootstrap.servers", arguments[0], "state.dir", arguments[1],
                 "processing.guarantee", "exactly_once_v2"));
+        // With the defaults, its small batches and short transactions would cost most of the time.
+        settings.putAll(Map.of("producer.batch.size", "900000", "commit.interval.ms", "1000"));
         new KafkaStreams(builder.build(), settings).start();
     }
 

@@ -350,7 +350,7 @@ fn a_shutdown_is_announced_until_the_group_is_empty() {
         [StreamsStatus::SHUTDOWN_APPLICATION]
     );
     it.advance_ms(MODERN_SESSION_MS);
-    assert_eq!(statuses(&mut it, start("c")), []);
+    assert!(statuses(&mut it, start("c")).is_empty());
 }
 
 #[test]
@@ -366,7 +366,7 @@ fn changed_settings_raise_the_epoch_and_missing_tags_are_a_status() {
         version: 0,
         ..idle("a", 3)
     };
-    assert_eq!(statuses(&mut it, old), []);
+    assert!(statuses(&mut it, old).is_empty());
 }
 
 /// 20254: offsets may come before the records of their group.
