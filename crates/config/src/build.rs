@@ -82,6 +82,7 @@ impl Config {
             peers(&settings, &host_name, listeners, super_users, &mut report)
         });
         let authorizer = authorizer(&settings, super_users, &mut report);
+        let jobs = super::jobs::job_limits(&settings, &mut report);
         report.check()?;
         let mut peers = peers.expect("otherwise the report has a problem");
         // No cluster can call a broker that is alone on the loopback address.
@@ -101,7 +102,7 @@ impl Config {
             lost_dirs: settings.items("ottla.lost.log.dirs"),
             places_witnesses: settings.boolean("ottla.witness.enable"),
             balance: super::balance::balance(&settings),
-            jobs: super::jobs::job_limits(&settings, &mut report),
+            jobs,
             observability,
             tiering,
             http,
