@@ -15,9 +15,13 @@
 //! | 6 | the topic configs of jobs and of expected offsets: an older program would ignore them, and delete waiting records |
 //! | 7 | the configs of links and mirrors, whose logs have a new kind of frame too |
 //! | 8 | the group configs of functions, push subscriptions and captures: an older program would not run them, or keep their secrets |
+//! | 9 | tenants and the growth of topics: an older program would not separate tenants, and would serve held partitions |
 
 /// The newest record level that this program reads.
-pub const RECORD_LEVEL: i16 = FUNCTIONS_LEVEL;
+pub const RECORD_LEVEL: i16 = TENANTS_LEVEL;
+
+/// The level of tenants and of the growth of topics.
+pub const TENANTS_LEVEL: i16 = 9;
 
 /// The level of functions, push subscriptions and captures.
 pub const FUNCTIONS_LEVEL: i16 = 8;

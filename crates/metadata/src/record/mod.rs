@@ -42,7 +42,7 @@ pub use feature_level::FeatureLevelRecord;
 pub use frame::{MetadataDecodeError, MetadataRecord, OWN_TAG_MIN, decode, encode};
 pub use level::{
     FUNCTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, PLACEMENT_LEVEL, RECORD_LEVEL, RECOVERY_LEVEL,
-    REGISTRY_LEVEL, SECURITY_LEVEL, TIERING_LEVEL,
+    REGISTRY_LEVEL, SECURITY_LEVEL, TENANTS_LEVEL, TIERING_LEVEL,
 };
 pub use partition::PartitionRecord;
 pub use producer_ids::ProducerIdsRecord;
