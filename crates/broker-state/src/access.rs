@@ -41,6 +41,11 @@ impl Access {
         Access(())
     }
 
+    /// For the admin of a tenant, whose handler checks each item against what the tenant owns.
+    pub(crate) fn of_tenant_admin() -> Access {
+        Access(())
+    }
+
     /// A response that is available.
     pub fn now(self, response: impl Into<Response>) -> Reply {
         Reply(HandlerReply::now(response))

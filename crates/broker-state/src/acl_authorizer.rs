@@ -1,6 +1,6 @@
 //! Authorization by the ACLs in the cluster metadata (`authorizer.class.name`).
 //!
-//! The ACLs that concern a client are compiled at its first request, and again when any ACL has changed. Clients with the
+//! The ACLs that concern a client are compiled at its first request, and again when any ACL or tenant has changed. Clients with the
 //! same principal, groups and address share them. A check takes no lock and allocates nothing.
 
 use std::collections::BTreeMap;
@@ -11,10 +11,11 @@ use arc_swap::ArcSwap;
 use imbl::OrdMap;
 use ottla_config::AuthorizerSettings;
 use ottla_metadata::acl::{
-    AclEntry, EVERYBODY, Operation, ResourceType, Rights, Subject, roles_of,
+    AclEntry, CLUSTER_NAME, EVERYBODY, Operation, ResourceType, Rights, Subject, roles_of,
 };
 use ottla_metadata::image::AclsById;
 use ottla_metadata::operations::is_founding_acl;
+use ottla_metadata::tenant::{Tenant, TenantScope, Tenants};
 use ottla_network::server::ClientPeer;
 use ottla_security::principal::Principal;
 
@@ -32,14 +33,26 @@ pub(crate) struct AclAuthorizer {
 /// The principals of a client's groups.
 type Groups = Arc<Vec<String>>;
 
-/// What was compiled from one version of the ACLs.
+/// What one client may do.
+#[derive(Default)]
+pub(crate) struct ClientRights {
+    /// They include what the client may do as the admin of a tenant.
+    rights: Rights,
+    /// If resources without ACLs are open to this client, those that are not.
+    closed: Option<Arc<Rights>>,
+    pub(crate) scope: TenantScope,
+    pub(crate) memberships: Vec<Arc<Tenant>>,
+}
+
+/// What was compiled from one version of the ACLs and the tenants.
 #[derive(Clone)]
 struct CompiledRights {
     acls: AclsById,
+    tenants: Tenants,
     by_principal: Arc<BTreeMap<String, Vec<Arc<AclEntry>>>>,
-    /// The resources that have ACLs; only needed if others are open to everybody.
+    /// The resources that have ACLs or belong to a tenant; only needed if others are open to everybody.
     resources: Option<Arc<Rights>>,
-    by_client: OrdMap<Principal, OrdMap<(IpAddr, Groups), Arc<Rights>>>,
+    by_client: OrdMap<Principal, OrdMap<(IpAddr, Groups), Arc<ClientRights>>>,
     clients: usize,
 }
 
@@ -48,7 +61,7 @@ impl AclAuthorizer {
         settings: AuthorizerSettings,
         metadata_cache: Arc<MetadataCache>,
     ) -> AclAuthorizer {
-        let none = CompiledRights::of(&AclsById::new(), &settings);
+        let none = CompiledRights::of(&AclsById::new(), &Tenants::default(), &settings);
         AclAuthorizer {
             settings,
             local_administrator: Principal::local_administrator(),
@@ -64,10 +77,13 @@ impl AclAuthorizer {
         resource_type: ResourceType,
         name: &str,
     ) -> bool {
-        self.is_super_user(peer) || {
-            let (rights, resources) = self.rights(peer);
-            rights.allows(operation, resource_type, name)
-                || resources.is_some_and(|all| !all.allows(operation, resource_type, name))
+        self.is_super_user(&peer.principal) || {
+            let client = self.client(peer);
+            client.rights.allows(operation, resource_type, name)
+                || client
+                    .closed
+                    .as_ref()
+                    .is_some_and(|all| !all.allows(operation, resource_type, name))
         }
     }
 
@@ -78,8 +94,8 @@ impl AclAuthorizer {
         resource_type: ResourceType,
         name: &str,
     ) -> AclVerdict {
-        let (rights, _) = self.rights(peer);
-        if self.is_super_user(peer) || rights.allows(operation, resource_type, name) {
+        let rights = &self.client(peer).rights;
+        if self.is_super_user(&peer.principal) || rights.allows(operation, resource_type, name) {
             AclVerdict::Allowed
         } else if rights.denies(operation, resource_type, name) {
             AclVerdict::Denied
@@ -99,7 +115,7 @@ impl AclAuthorizer {
     ) -> bool {
         // Kafka asks for a resource of this name first.
         self.allows(peer, operation, resource_type, "hardcode") || {
-            let (rights, _) = self.rights(peer);
+            let rights = &self.client(peer).rights;
             rights.allows_any(operation, resource_type)
         }
     }
@@ -108,46 +124,45 @@ impl AclAuthorizer {
         self.settings.is_trial
     }
 
-    fn is_super_user(&self, peer: &ClientPeer) -> bool {
-        self.settings.super_users.contains(&peer.principal)
-            || peer.principal == self.local_administrator
+    pub(crate) fn is_super_user(&self, principal: &Principal) -> bool {
+        self.settings.super_users.contains(principal) || *principal == self.local_administrator
     }
 
-    /// The client's rights and, if resources without ACLs are open to everybody, those that have any.
-    fn rights(&self, peer: &ClientPeer) -> (Arc<Rights>, Option<Arc<Rights>>) {
+    pub(crate) fn client(&self, peer: &ClientPeer) -> Arc<ClientRights> {
         let image = self.metadata_cache.current();
-        let acls = image.acls_by_id();
+        let (acls, tenants) = (image.acls_by_id(), image.tenants());
         let client = (peer.address.ip(), peer.groups.current());
         let compiled = self.compiled.load();
-        if compiled.acls.ptr_eq(acls)
-            && let Some(rights) = compiled.find(&peer.principal, &client)
-        {
-            return (Arc::clone(rights), compiled.resources.clone());
+        let is_current = compiled.acls.ptr_eq(acls) && compiled.tenants.ptr_eq(tenants);
+        if is_current && let Some(rights) = compiled.find(&peer.principal, &client) {
+            return Arc::clone(rights);
         }
-        let mut next = if compiled.acls.ptr_eq(acls) && compiled.clients < COMPILED_RIGHTS_MAX {
+        let mut next = if is_current && compiled.clients < COMPILED_RIGHTS_MAX {
             CompiledRights::clone(&compiled)
         } else {
-            CompiledRights::of(acls, &self.settings)
+            CompiledRights::of(acls, tenants, &self.settings)
         };
         let rights = Arc::new(next.compile(&peer.principal, &client));
         let of_principal = next.by_client.entry(peer.principal.clone()).or_default();
         of_principal.insert(client, Arc::clone(&rights));
         next.clients += 1;
-        let resources = next.resources.clone();
         // Another request may have done the same: then one of both does it again.
         self.compiled.store(Arc::new(next));
-        (rights, resources)
+        rights
     }
 }
 
 impl CompiledRights {
     /// Compiled for no client yet.
-    fn of(acls: &AclsById, settings: &AuthorizerSettings) -> CompiledRights {
-        // Those that a new cluster's first user begins with are for everything, and close nothing to others.
-        let restricting = acls.iter().filter(|(id, _)| !is_founding_acl(**id));
-        let restricting = restricting.map(|(_, acl)| &**acl);
-        let needs_resources = settings.allow_everyone_if_no_acl_found;
-        let resources = needs_resources.then(|| Arc::new(Rights::of_resources(restricting)));
+    fn of(acls: &AclsById, tenants: &Tenants, settings: &AuthorizerSettings) -> CompiledRights {
+        let resources = settings.allow_everyone_if_no_acl_found.then(|| {
+            // Those that a new cluster's first user begins with are for everything, and close nothing to others.
+            let restricting = acls.iter().filter(|(id, _)| !is_founding_acl(**id));
+            let owned = Vec::from_iter(tenants.iter().flat_map(|it| it.owned_patterns(EVERYBODY)));
+            Arc::new(Rights::of_resources(
+                restricting.map(|(_, acl)| &**acl).chain(&owned),
+            ))
+        });
         let mut by_principal: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for acl in acls.values() {
             let of_principal = by_principal.entry(acl.principal.clone()).or_default();
@@ -155,6 +170,7 @@ impl CompiledRights {
         }
         CompiledRights {
             acls: acls.clone(),
+            tenants: tenants.clone(),
             by_principal: Arc::new(by_principal),
             resources,
             by_client: OrdMap::new(),
@@ -162,27 +178,45 @@ impl CompiledRights {
         }
     }
 
-    fn find(&self, principal: &Principal, client: &(IpAddr, Groups)) -> Option<&Arc<Rights>> {
+    fn find(&self, principal: &Principal, client: &(IpAddr, Groups)) -> Option<&Arc<ClientRights>> {
         self.by_client.get(principal)?.get(client)
     }
 
     /// The rights of a client, its groups and its roles.
-    fn compile(&self, principal: &Principal, (address, groups): &(IpAddr, Groups)) -> Rights {
-        let mut principals = vec![principal.to_string()];
-        principals.extend(groups.iter().cloned());
-        let roles = {
-            let subject = Subject {
-                principals: &principals,
-                address: *address,
-            };
-            roles_of(self.concerning(&principals), subject)
-        };
-        principals.extend(roles);
-        let subject = Subject {
-            principals: &principals,
+    fn compile(&self, principal: &Principal, (address, groups): &(IpAddr, Groups)) -> ClientRights {
+        let mut own = vec![principal.to_string()];
+        own.extend(groups.iter().cloned());
+        let subject = |principals| Subject {
+            principals,
             address: *address,
         };
-        Rights::of_subject(self.concerning(&principals), subject)
+        let mut principals = own.clone();
+        principals.extend(roles_of(self.concerning(&own), subject(&own)));
+        let administered = Vec::from_iter(self.tenants.administered_by(&own));
+        let as_admin = Vec::from_iter(administered.iter().flat_map(|it| it.admin_acls(&own[0])));
+        let rights = Rights::of_subject(
+            self.concerning(&principals).chain(&as_admin),
+            subject(&principals),
+        );
+        // An operator belongs to no tenant, so that suspending one cannot lock out whoever has to resume it.
+        let is_operator = rights.allows(Operation::Alter, ResourceType::Cluster, CLUSTER_NAME);
+        let memberships = if is_operator {
+            Vec::new()
+        } else {
+            self.tenants.memberships(&own)
+        };
+        if memberships.iter().any(|it| it.is_suspended) {
+            return ClientRights {
+                memberships,
+                ..ClientRights::default()
+            };
+        }
+        ClientRights {
+            rights,
+            closed: self.resources.clone().filter(|_| memberships.is_empty()),
+            scope: TenantScope(administered.iter().map(|it| it.name.to_string()).collect()),
+            memberships,
+        }
     }
 
     /// The ACLs of these principals and of everybody.

@@ -8,7 +8,9 @@ use std::sync::Arc;
 use ottla_config::AuthorizerSettings;
 use ottla_metadata::acl::{ANY_NAME, ResourceType};
 pub use ottla_metadata::acl::{CLUSTER_NAME, Operation};
+use ottla_metadata::tenant::{Tenant, TenantScope};
 use ottla_network::server::ClientPeer;
+use ottla_security::principal::Principal;
 
 use crate::acl_authorizer::AclAuthorizer;
 use crate::metadata_cache::MetadataCache;
@@ -152,6 +154,32 @@ impl Authorizer {
         }
     }
 
+    /// The tenants and namespaces of which the client is an admin.
+    pub fn tenant_scope(&self, peer: &ClientPeer) -> TenantScope {
+        self.acls()
+            .map(|it| it.client(peer).scope.clone())
+            .unwrap_or_default()
+    }
+
+    /// The tenant of which the client is a member, and then its namespace.
+    pub(crate) fn memberships(&self, peer: &ClientPeer) -> Vec<Arc<Tenant>> {
+        let acls = self.acls().filter(|it| !it.is_super_user(&peer.principal));
+        acls.map(|it| it.client(peer).memberships.clone())
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn is_super_user_name(&self, user: &str) -> bool {
+        self.acls()
+            .is_some_and(|it| it.is_super_user(&Principal::user(user)))
+    }
+
+    fn acls(&self) -> Option<&AclAuthorizer> {
+        match &self.0 {
+            Rules::Acls(acls) => Some(acls),
+            Rules::Disabled | Rules::Denying(_) => None,
+        }
+    }
+
     /// Whether rejections are only logged (`ottla.authorizer.mode`).
     pub fn is_trial(&self) -> bool {
         matches!(&self.0, Rules::Acls(acls) if acls.is_trial())
@@ -191,6 +219,7 @@ mod tests {
             may_delegate: false,
             is_job: false,
             software: Default::default(),
+            tenant: Default::default(),
         }
     }
 

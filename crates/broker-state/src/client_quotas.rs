@@ -145,10 +145,10 @@ impl ClientQuotas {
 /// What a client has that was not seen before, as a time at its rate.
 const INITIAL_MS: f64 = 1000.0;
 /// A shorter debt adds up first: clients log each time that they are throttled.
-const THROTTLE_MIN_MS: f64 = 100.0;
+pub(crate) const THROTTLE_MIN_MS: f64 = 100.0;
 /// Kafka's limit is a window.
-const WORK_DEBT_MAX_MS: f64 = 1000.0;
+pub(crate) const WORK_DEBT_MAX_MS: f64 = 1000.0;
 
-fn milliseconds(time: Duration) -> f64 {
+pub(crate) fn milliseconds(time: Duration) -> f64 {
     time.as_secs_f64() * 1000.0
 }

@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 use crate::audit::{AuditLog, Rejection};
 use crate::authorizer::{AclResource, Authorizer, Operation};
-use crate::client_quotas::ClientQuotas;
+use crate::client_quotas::{ClientQuotas, QuotaClient};
 use crate::dynamic_config::DynamicConfig;
 use crate::fetch_session::FetchSessionCache;
 use crate::groups::TopologyDescriptions;
@@ -51,7 +51,9 @@ pub struct BrokerContext {
     pub audit: AuditLog,
     /// What clients use of their quotas.
     pub client_quotas: ClientQuotas,
-    /// The metrics that they push.
+    /// What tenants use of their limits.
+    pub tenants: crate::tenants::TenantUsage,
+    /// The metrics that clients push.
     pub telemetry: ClientTelemetry,
     /// The cluster metadata.
     pub metadata_cache: Arc<MetadataCache>,
@@ -164,6 +166,18 @@ impl RequestContext<'_> {
     /// The version of the request and of its response.
     pub fn version(&self) -> i16 {
         self.header.version
+    }
+
+    /// How many bytes of records a response may have, by the broker's setting, the client's quota and its tenant's rate.
+    pub fn fetch_bytes_max(&self) -> usize {
+        let broker = self.broker;
+        let by_quota = broker
+            .client_quotas
+            .fetch_bytes_max(QuotaClient::new(self.peer, self.header));
+        let limits = by_quota
+            .into_iter()
+            .chain(broker.tenant_fetch_bytes_max(self.peer));
+        limits.fold(broker.config.fetch.response_bytes_max, usize::min)
     }
 
     /// The current cluster metadata.

@@ -23,6 +23,7 @@
 //! - [`schemas`] holds parsed schemas, checks permissions for subjects, and validates records.
 //! - [`audit`] writes the audit log.
 //! - [`client_quotas`] measures how much of their quotas clients use.
+//! - [`tenants`] enforces the rates, connections and storage of tenants.
 //! - [`telemetry`] receives the metrics that clients push.
 //! - [`loggers`] manages log levels.
 //!
@@ -58,6 +59,7 @@ pub mod shard;
 pub mod share;
 pub mod stored_users;
 pub mod telemetry;
+pub mod tenants;
 pub mod tiering;
 pub mod topic_settings;
 pub mod transactions;

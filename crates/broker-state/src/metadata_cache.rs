@@ -3,7 +3,7 @@
 //! Handlers take the current image once per request, so that a response never mixes two images.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use ottla_metadata::image::MetadataImage;
@@ -19,6 +19,7 @@ pub struct MetadataCache {
     has_client_quotas: AtomicBool,
     /// Likewise, whether a listener refuses connections.
     has_standby_listeners: AtomicBool,
+    tenants_version: AtomicU64,
 }
 
 impl Default for MetadataCache {
@@ -35,6 +36,7 @@ impl MetadataCache {
             end_offset: watch::Sender::new(Offset::ZERO),
             has_client_quotas: AtomicBool::new(false),
             has_standby_listeners: AtomicBool::new(false),
+            tenants_version: AtomicU64::new(0),
         }
     }
 
@@ -45,6 +47,11 @@ impl MetadataCache {
 
     pub fn has_client_quotas(&self) -> bool {
         self.has_client_quotas.load(Ordering::Relaxed)
+    }
+
+    /// It grows whenever the tenant of a client may have changed. It is 0 until there is a tenant.
+    pub fn tenants_version(&self) -> u64 {
+        self.tenants_version.load(Ordering::Acquire)
     }
 
     /// Whether a link closes this listener, because its clients belong to the other cluster.
@@ -72,7 +79,13 @@ impl MetadataCache {
         let has_client_quotas = !next.client_quotas().is_empty();
         self.has_standby_listeners
             .store(next.standby_listeners().next().is_some(), Ordering::Relaxed);
-        self.current.store(next);
+        let before = self.current.swap(Arc::clone(&next));
+        // An ACL can make a member an operator of the cluster, which belongs to no tenant.
+        let has_other_acls =
+            !next.tenants().is_empty() && !next.acls_by_id().ptr_eq(before.acls_by_id());
+        if has_other_acls || !next.tenants().ptr_eq(before.tenants()) {
+            self.tenants_version.fetch_add(1, Ordering::Release);
+        }
         self.has_client_quotas
             .store(has_client_quotas, Ordering::Relaxed);
         self.end_offset.send_replace(end_offset);

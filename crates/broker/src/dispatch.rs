@@ -63,6 +63,10 @@ impl RequestHandler for Dispatch {
         if call.broker.was_unregistered() || self.is_standby(&peer.listener) {
             return HandlerReply::Now(ResponseAction::CloseConnection);
         }
+        // A client may ask for the versions before it has authenticated.
+        if header.api.key != ApiKey::ApiVersions && self.sign_in_rejection(peer).is_some() {
+            return HandlerReply::Now(ResponseAction::CloseConnection);
+        }
         let is_audited = call.broker.audit.is_enabled();
         let change = is_audited
             .then(|| AuditedChange::of(&request, peer))
@@ -217,27 +221,40 @@ impl RequestHandler for Dispatch {
         }
     }
 
+    fn sign_in_rejection(&self, peer: &ClientPeer) -> Option<String> {
+        self.broker
+            .has_tenants()
+            .then(|| self.broker.tenant_rejection(peer))?
+    }
+
     fn on_sign_in(&self, peer: &ClientPeer, sign_in: &SignIn<'_>) {
         self.broker.audit.sign_in(peer, sign_in);
     }
 
     fn on_request(&self, peer: &ClientPeer, header: &RequestHeader, bytes: usize) -> Duration {
-        let quotas = &self.broker.client_quotas;
-        match header.api.key {
-            ApiKey::Produce if quotas.are_set() => {
-                quotas.count_produced(QuotaClient::new(peer, header), bytes)
-            }
-            _ => Duration::ZERO,
+        let (broker, mut throttled) = (&self.broker, Duration::ZERO);
+        if header.api.key == ApiKey::Produce && broker.client_quotas.are_set() {
+            throttled = broker
+                .client_quotas
+                .count_produced(QuotaClient::new(peer, header), bytes);
         }
+        if header.api.key == ApiKey::Produce && broker.has_tenants() {
+            throttled = throttled.max(broker.count_for_tenant(peer, bytes));
+        }
+        throttled
     }
 
     fn on_response(&self, request: HandledRequest<'_>, response: &mut Response) -> Duration {
         let requests = &self.broker.metrics.requests;
         response.for_each_error(|code| requests.error(request.header.api.key.code(), code));
-        if !self.broker.client_quotas.are_set() {
-            return Duration::ZERO;
+        let mut throttled = Duration::ZERO;
+        if self.broker.has_tenants() {
+            throttled = self.broker.count_response_for_tenant(request, response);
         }
-        let throttled = self.broker.client_quotas.count_response(request, response);
+        if !self.broker.client_quotas.are_set() {
+            return throttled;
+        }
+        throttled = throttled.max(self.broker.client_quotas.count_response(request, response));
         // The handler has set it if a quota of the whole cluster is used up.
         let by_handler_ms = response
             .throttle_time_ms()
@@ -250,7 +267,7 @@ impl RequestHandler for Dispatch {
     }
 
     fn needs_work_time(&self) -> bool {
-        self.broker.client_quotas.are_set()
+        self.broker.client_quotas.are_set() || self.broker.tenants.limits_request_time()
     }
 
     fn connection_rate(&self, address: IpAddr) -> Option<f64> {

@@ -10,7 +10,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use crate::commands::{
     acl, apply, backup, capture, cluster, completions, config, consume, dev, doctor, dump,
     function, group, health, job, link, man, partition, perf, plan, produce, profile, push, quota,
-    recover, restore, role, schema, serve, store, token, topic, transaction, user,
+    recover, restore, role, schema, serve, store, tenant, token, topic, transaction, user,
 };
 use crate::sourced::{Sourced, SourcedParser};
 use crate::version::version;
@@ -70,6 +70,8 @@ pub(crate) enum OttlaCommand {
     Capture(capture::CaptureCommand),
     #[command(subcommand)]
     Link(link::LinkCommand),
+    #[command(subcommand)]
+    Tenant(tenant::TenantCommand),
     #[command(subcommand)]
     Config(config::ConfigCommand),
     #[command(subcommand)]

@@ -14,7 +14,7 @@ use ottla_client::admin::{
     QuorumMember,
 };
 use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
-use ottla_client::{Client, ClientError, ConnectionError, TopicPartition};
+use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_protocol::placement::PlacementReport;
 use ottla_protocol::recovery::RecoveryReport;
 use ottla_protocol::store_report::StoreReport;
@@ -163,17 +163,7 @@ impl SurveyArgs {
 }
 
 fn is_rejection(error: &ClientError) -> bool {
-    is_unsupported(error) || error.code() == Some(ErrorCode::ClusterAuthorizationFailed)
-}
-
-/// Whether the broker lacks the API.
-pub(crate) fn is_unsupported(error: &ClientError) -> bool {
-    match error {
-        ClientError::Connection { error, .. } => {
-            matches!(error, ConnectionError::Unsupported { .. })
-        }
-        error => error.code() == Some(ErrorCode::UnsupportedVersion),
-    }
+    error.is_unsupported() || error.code() == Some(ErrorCode::ClusterAuthorizationFailed)
 }
 
 impl TopicLimits {

@@ -246,6 +246,16 @@ fn describe(code: &ErrorCode, detail: &Option<String>) -> String {
 }
 
 impl ClientError {
+    /// Whether the broker lacks the API, or what the request asks for.
+    pub fn is_unsupported(&self) -> bool {
+        match self {
+            ClientError::Connection { error, .. } => {
+                matches!(error, ConnectionError::Unsupported { .. })
+            }
+            error => error.code() == Some(ErrorCode::UnsupportedVersion),
+        }
+    }
+
     /// An error code that was returned for `subject`.
     pub fn rejected(subject: impl Into<String>, code: ErrorCode, detail: Option<&str>) -> Self {
         ClientError::Rejected {

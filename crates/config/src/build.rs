@@ -66,6 +66,7 @@ impl Config {
         let follows_kafka_quorum = setup.apply_cluster_settings(&mut settings, &node, &mut report);
         check_times(&settings, &mut report);
         super::balance::check(&settings, &mut report);
+        super::tenants::check_policy(&settings, &mut report);
         let observability = super::observability::observability(&settings, &mut report);
         let tiering = super::tiering::tiering(&mut settings, &mut report);
         let cluster_id = node::cluster_id(&settings, tiering.is_some(), &mut report);
@@ -102,6 +103,7 @@ impl Config {
             lost_dirs: settings.items("ottla.lost.log.dirs"),
             places_witnesses: settings.boolean("ottla.witness.enable"),
             balance: super::balance::balance(&settings),
+            capacity: super::tenants::capacity(&settings),
             jobs,
             observability,
             tiering,

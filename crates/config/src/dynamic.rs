@@ -33,6 +33,13 @@ const DYNAMIC: &[&str] = &[
     "ottla.balance.interval.ms",
     LEAVING_BROKERS,
     "ottla.balance.moves.max",
+    "ottla.capacity.consume.bytes.per.second",
+    "ottla.capacity.produce.bytes.per.second",
+    "ottla.topic.policy.bounds",
+    "ottla.topic.policy.defaults",
+    "ottla.topic.policy.example",
+    "ottla.topic.policy.mode",
+    "ottla.topic.policy.pattern",
     "producer.id.expiration.ms",
 ];
 const CLEANER_THREADS: &str = "log.cleaner.threads";
@@ -98,6 +105,7 @@ impl Config {
             // A directory that it names may have been removed since.
             cordoned_dirs: log_dirs::cordoned_among_present(&settings),
             balance: balance::balance(&settings),
+            capacity: super::tenants::capacity(&settings),
             producers: build::producers(&settings),
             share_groups: super::share::share_groups(&settings),
             ..with_key_stores.unwrap_or_else(|| self.clone())

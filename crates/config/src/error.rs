@@ -157,6 +157,9 @@ pub enum InvalidValueReason {
     /// `node.id` and `broker.id` differ.
     #[error("node.id is {node_id}: remove broker.id or set it to the same value")]
     BrokerIdDiffers { node_id: i64 },
+    /// A rule for topics, with what is wrong with it.
+    #[error("{0}")]
+    TopicRule(String),
     /// A time or size that is out of range.
     #[error("the value must be {0}")]
     OutOfRange(&'static str),
@@ -231,7 +234,7 @@ pub enum InvalidValueReason {
     #[error("Ottla keeps the metadata in the first directory of log.dirs: remove this setting")]
     MetadataDirectory,
     #[error(
-        "Ottla cannot run Java plugins, so their rules would not be enforced: remove this setting"
+        "Ottla cannot run Java plugins, so their rules would not be enforced: remove this setting. For rules about topics, use ottla.topic.policy.*"
     )]
     JavaPlugin,
     #[error("listener {0} uses the same port: choose another port for one of them")]

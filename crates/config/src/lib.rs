@@ -63,6 +63,7 @@ mod sasl;
 mod settings;
 mod share;
 mod source;
+mod tenants;
 pub mod text;
 mod tiering;
 mod tls;
@@ -103,6 +104,7 @@ pub use raw_setting::SettingSource;
 pub use settings::DescribedSetting;
 pub use share::ShareGroupSettings;
 pub use source::{Flags, PropertiesFile, Sources};
+pub use tenants::{BrokerCapacity, CAPACITY_SETTINGS};
 pub use tiering::TieringSettings;
 pub use typed::{
     ConcurrentTransactionRetries, Config, DelegationTokenSettings, FetchLimits, FlushSetting,

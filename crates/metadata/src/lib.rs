@@ -21,10 +21,12 @@ pub mod image;
 pub mod machine;
 pub mod operations;
 pub mod placement;
+pub mod policy;
 pub mod quota;
 pub mod reconcile;
 pub mod record;
 pub mod registry;
+pub mod tenant;
 #[cfg(test)]
 mod testing;
 pub mod topic_name;

@@ -124,6 +124,7 @@ fn any_input(random: &mut TestRandom, image: &MetadataImage) -> MetadataInput {
             secret: any_secret(random),
         }),
         30 => MetadataInput::DeleteAcls(DeleteAcls {
+            scope: None,
             filters: vec![AclFilter {
                 principal: Some(any_acl(random).1.principal),
                 ..AclFilter::default()

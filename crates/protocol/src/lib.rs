@@ -47,6 +47,7 @@ mod response_errors;
 pub mod shape;
 pub mod store_command;
 pub mod store_report;
+pub mod tenants;
 pub mod types;
 pub mod wire;
 #[cfg(test)]

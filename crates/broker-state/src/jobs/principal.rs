@@ -81,6 +81,14 @@ impl JobPrincipal {
                 "the user {user} has been deleted: as another user, update the job or set its target again"
             ));
         }
+        if let Some(tenant) = broker
+            .authorizer
+            .memberships(&peer)
+            .iter()
+            .find(|it| it.is_suspended)
+        {
+            return Some(format!("{tenant} is suspended"));
+        }
         let mut needed = sources
             .into_iter()
             .map(|it| (Operation::Read, "READ", it))

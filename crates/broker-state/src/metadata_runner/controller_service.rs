@@ -36,6 +36,8 @@ pub(crate) enum ControllerRequest {
     ProbeLogs(Vec<LogProbe>),
     /// A broker with jobs asks for the wall clock of another.
     ReadClock,
+    /// A broker tells the controller what tenants use, and gets its shares of their rates.
+    ReportTenantUse(crate::tenants::UseReport),
     /// The broker that leads a recovery asks another.
     Recovery(SurvivorRequest),
 }
@@ -98,6 +100,11 @@ impl PeerRequestHandler for ControllerService {
                     encoded.map(Bytes::from).map_err(|_| PeerError::Malformed)
                 };
                 return answer.boxed();
+            }
+            Ok(ControllerRequest::ReportTenantUse(report)) => {
+                let broker = self.load_reporter.broker().ok_or(PeerError::Unavailable);
+                return std::future::ready(broker.and_then(|it| it.answer_tenant_use(report)))
+                    .boxed();
             }
             Ok(ControllerRequest::Recovery(request)) => {
                 return self.recovery.handle_survivor_request(request);

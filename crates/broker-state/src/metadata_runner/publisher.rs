@@ -7,6 +7,7 @@ use ottla_metadata::config::{
 };
 use ottla_metadata::image::{MetadataDelta, MetadataImage, TopicChange};
 use ottla_metadata::machine::MetadataStateMachine;
+use ottla_metadata::policy::TopicPolicies;
 use ottla_metadata::reconcile::{LocalNode, changes_defaults, reconcile};
 use ottla_metadata::record::{JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, TIERING_LEVEL};
 use ottla_platform::seed::HashSet;
@@ -110,6 +111,24 @@ impl MetadataPublisher {
         self.directories.set_cordoned(config.cordoned_dirs.clone());
     }
 
+    /// Logs what the rules for topics would have rejected if they were not only tried out.
+    fn log_broken_rules(&self, delta: &MetadataDelta, image: &MetadataImage) {
+        let controller = self.peers.leader(METADATA_GROUP_ID);
+        if controller.is_none_or(|it| it.node != self.planner.node.id) {
+            return;
+        }
+        let defaults = self.defaults.topic_defaults();
+        let mut policies = TopicPolicies::new(image, &defaults);
+        let violations = delta.topics.iter().flat_map(|change| match change {
+            TopicChange::Created(topic) => policies.violations_of(topic),
+            TopicChange::Changed { old, new } => policies.violations_by(old, new),
+            TopicChange::Deleted(_) => Vec::new(),
+        });
+        for violation in violations.filter(|it| it.is_trial) {
+            tracing::warn!(target: LOGGER, reason = violation.message, "A topic breaks a rule, which is not enforced because its mode is log");
+        }
+    }
+
     /// Has older programs reject the log directory: its metadata log has records that they do not
     /// know. Where a crash prevents this, they stop when they read such a record.
     async fn raise_directory_format(&self, record_level: i16) {
@@ -153,6 +172,7 @@ impl StateObserver<MetadataStateMachine> for MetadataPublisher {
             self.defaults.apply(&next);
             self.apply_config(&next);
         }
+        self.log_broken_rules(&delta, &next);
         let is_deleted = |change: &TopicChange| matches!(change, TopicChange::Deleted(_));
         if delta.topics.iter().any(is_deleted) {
             let partitions = next.topics().flat_map(|topic| &topic.partitions);

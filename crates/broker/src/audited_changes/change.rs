@@ -330,6 +330,7 @@ pub(super) fn configured(resource_type: i8, name: &str) -> String {
         16 => "client metrics",
         32 => "group",
         ottla_protocol::links::LINK_RESOURCE => "link",
+        ottla_protocol::tenants::TENANT_RESOURCE => "tenant",
         _ => "unknown",
     };
     format!("{kind} {name}")

@@ -13,6 +13,7 @@ use ottla_broker_state::producer_ids::ProducerIds;
 use ottla_broker_state::purgatory::Purgatory;
 use ottla_broker_state::share::{ShareManager, ShareTasks};
 use ottla_broker_state::stored_users::{ClusterUsers, LocalAdministrator};
+use ottla_broker_state::tenants::exchange_tenant_use;
 use ottla_broker_state::tiering;
 use ottla_broker_state::transactions::{
     ProducerConnections, TransactionMarkerSender, TransactionVerifier,
@@ -65,6 +66,12 @@ pub(super) async fn start(
         "share partitions",
         ShareTasks::start(&broker).stop().map(Ok),
     );
+    let mut tenants = JoinSet::new();
+    tenants.spawn(exchange_tenant_use(Arc::clone(&broker)));
+    subsystems.started("limits of tenants", async move {
+        tenants.shutdown().await;
+        Ok(())
+    });
     let marker_sender = TransactionMarkerSender::start(&broker);
     subsystems.started("transaction markers", marker_sender.stop().map(Ok));
     subsystems.started("scrubber", async move {
@@ -123,6 +130,7 @@ fn broker_context(
             Arc::clone(&clock),
         )),
         client_quotas,
+        tenants: Default::default(),
         schemas: Default::default(),
         metadata_cache: cluster.metadata_cache,
         partitions: cluster.partitions,

@@ -37,6 +37,7 @@ pub(super) fn register(
             collect_groups(&broker, page);
             broker.telemetry.write_metrics(page);
             broker.write_tiering_metrics(page);
+            broker.write_tenant_metrics(page);
             broker
                 .schemas
                 .write_metrics(&broker.metadata_cache.current(), page);

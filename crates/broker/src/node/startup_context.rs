@@ -212,6 +212,11 @@ fn creation_defaults(config: &Config) -> Result<CreationDefaults, InvalidDefault
         configs,
         groups: GroupConfigDefaults::new(&config.explicit_values()),
         broker_setting_status: ottla_config::classify_setting,
+        policy: config
+            .explicit_values()
+            .into_iter()
+            .filter(|it| ottla_metadata::policy::is_cluster_policy(&it.0))
+            .collect(),
         limits: Default::default(),
     })
 }

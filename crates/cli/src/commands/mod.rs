@@ -32,6 +32,7 @@ pub(crate) mod run;
 pub(crate) mod schema;
 pub(crate) mod serve;
 pub(crate) mod store;
+pub(crate) mod tenant;
 pub(crate) mod token;
 pub(crate) mod topic;
 pub(crate) mod transaction;

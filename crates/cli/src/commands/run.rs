@@ -32,6 +32,7 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::Push(push) => as_client(push.run()),
         OttlaCommand::Capture(capture) => as_client(Box::pin(capture.run())),
         OttlaCommand::Link(link) => as_client(link.run()),
+        OttlaCommand::Tenant(tenant) => as_client(tenant.run()),
         OttlaCommand::Retry(retry) => as_client(retry.run()),
         OttlaCommand::Group(group) => as_client(group.run()),
         OttlaCommand::Cluster(cluster) => as_client(cluster.run()),

@@ -34,6 +34,8 @@ pub enum ConfigResource {
     ClientMetrics(String),
     /// Only Ottla has links.
     Link(String),
+    /// Only Ottla has tenants.
+    Tenant(String),
 }
 
 impl ConfigResource {
@@ -47,6 +49,9 @@ impl ConfigResource {
             ConfigResource::ClientMetrics(name) => (16, name.clone()),
             ConfigResource::Group(name) => (32, name.clone()),
             ConfigResource::Link(name) => (ottla_protocol::links::LINK_RESOURCE, name.clone()),
+            ConfigResource::Tenant(name) => {
+                (ottla_protocol::tenants::TENANT_RESOURCE, name.clone())
+            }
         }
     }
 
@@ -58,6 +63,7 @@ impl ConfigResource {
             | ConfigResource::AllBrokers
             | ConfigResource::Group(_)
             | ConfigResource::Link(_)
+            | ConfigResource::Tenant(_)
             | ConfigResource::ClientMetrics(_) => None,
         }
     }
@@ -72,6 +78,7 @@ impl fmt::Display for ConfigResource {
             ConfigResource::BrokerLogger(id) => write!(formatter, "the loggers of broker {id}"),
             ConfigResource::Group(name) => write!(formatter, "group {name}"),
             ConfigResource::Link(name) => write!(formatter, "link {name}"),
+            ConfigResource::Tenant(name) => write!(formatter, "tenant {name}"),
             ConfigResource::ClientMetrics(name) => write!(formatter, "subscription {name}"),
         }
     }

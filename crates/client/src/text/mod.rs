@@ -3,4 +3,5 @@
 pub mod durations;
 pub mod escape;
 pub mod quantities;
+pub mod tenant_limits;
 pub mod timestamps;

@@ -8,6 +8,7 @@ mod node;
 mod security;
 mod share;
 mod table;
+mod tenants;
 mod tiering;
 mod topics;
 mod transactions;

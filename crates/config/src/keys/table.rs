@@ -1,6 +1,8 @@
 //! All supported settings in one table.
 
-use super::{groups, jobs, log, network, node, security, share, tiering, topics, transactions};
+use super::{
+    groups, jobs, log, network, node, security, share, tenants, tiering, topics, transactions,
+};
 use crate::key::SettingDefinition;
 
 /// All supported settings, by area.
@@ -16,6 +18,7 @@ pub fn all() -> impl Iterator<Item = &'static SettingDefinition> {
         log::KEYS,
         tiering::KEYS,
         jobs::KEYS,
+        tenants::KEYS,
     ]
     .into_iter()
     .flatten()

@@ -23,6 +23,7 @@ pub(super) enum ConsoleSection {
     DeadLetters,
     Schemas,
     Charts,
+    Tenants,
     Users,
     Acls,
 }
@@ -38,6 +39,7 @@ const NAVIGATION: &[(ConsoleSection, &str, &str, &str)] = &[
     (ConsoleSection::DeadLetters, "Dead letters", paths::DEAD_LETTERS, "M3 5h18v14H3zM3 6l9 7 9-7"),
     (ConsoleSection::Schemas, "Schemas", paths::SCHEMAS, "M9 4C6 4 7 8 7 9s-1 3-3 3c2 0 3 2 3 3s-1 5 2 5M15 4c3 0 2 4 2 5s1 3 3 3c-2 0-3 2-3 3s1 5-2 5"),
     (ConsoleSection::Charts, "Charts", paths::CHARTS, "M4 4v16h16M8 15l4-5 3 3 5-6"),
+    (ConsoleSection::Tenants, "Tenants", paths::TENANTS, "M4 21V4h10v17M14 10h6v11M2 21h20M8 8h2M8 12h2M8 16h2"),
     (ConsoleSection::Users, "Users", paths::USERS, "M12 4a4 4 0 100 8 4 4 0 000-8zM4 21c1-4 4-6 8-6s7 2 8 6"),
     (ConsoleSection::Acls, "ACLs", paths::ACLS, "M12 3l8 3v6c0 4-3 8-8 9-5-1-8-5-8-9V6zM9 12l2 2 4-4"),
 ];
@@ -116,12 +118,12 @@ impl ConsolePage {
 
 fn sidebar(visit: &PageRequest, current: ConsoleSection) -> Markup {
     let sees_rights = visit.may(Operation::Describe, AclResource::Cluster);
-    let is_offered = |section| {
-        sees_rights
-            || !matches!(
-                section,
-                ConsoleSection::Charts | ConsoleSection::Users | ConsoleSection::Acls
-            )
+    let is_offered = |section| match section {
+        ConsoleSection::Charts => sees_rights,
+        ConsoleSection::Tenants | ConsoleSection::Users | ConsoleSection::Acls => {
+            visit.may_administer(Operation::Describe)
+        }
+        _ => true,
     };
     let (caller, settings) = (&visit.admission.caller, &visit.broker().config.http);
     html! {

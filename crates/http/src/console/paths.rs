@@ -8,6 +8,7 @@ pub(super) const TOPICS: &str = "/ui/topics";
 pub(super) const GROUPS: &str = "/ui/groups";
 pub(super) const JOBS: &str = "/ui/jobs";
 pub(super) const LINKS: &str = "/ui/links";
+pub(super) const TENANTS: &str = "/ui/tenants";
 pub(super) const DEAD_LETTERS: &str = "/ui/dead-letters";
 pub(super) const CHARTS: &str = "/ui/charts";
 pub(super) const SCHEMAS: &str = "/ui/schemas";
@@ -39,6 +40,10 @@ pub(super) fn record(topic: &str, partition: i32, offset: Offset) -> String {
 
 pub(super) fn group(id: &str) -> String {
     below(GROUPS, id)
+}
+
+pub(super) fn tenant(name: &str) -> String {
+    below(TENANTS, name)
 }
 
 pub(super) fn link(name: &str) -> String {

@@ -18,8 +18,8 @@ use tower_service::Service;
 use super::dead_letters::{handling, letters};
 use super::error::{PageError, PageResult};
 use super::pages::{
-    acls, cluster, group, groups, jobs, links, schema_versions, schemas, settings, topic, topics,
-    users,
+    acls, cluster, group, groups, jobs, links, schema_versions, schemas, settings, tenants, topic,
+    topics, users,
 };
 use super::visit::PageRequest;
 use super::{actions, assets, charts, messages, paths, session};
@@ -62,6 +62,8 @@ const PATHS: &[(MethodFilter, &str, PageHandler)] = &[
     (GET, "/ui/jobs/{job}", page!(jobs::partitions)),
     (GET, "/ui/links", page!(links::list)),
     (GET, "/ui/links/{link}", page!(links::mirrors)),
+    (GET, "/ui/tenants", page!(tenants::list)),
+    (GET, "/ui/tenants/{tenant}", page!(tenants::detail)),
     (GET, "/ui/dead-letters", page!(letters::of_all_groups)),
     (GET, "/ui/dead-letters/{group}", page!(letters::of_group)),
     (GET.or(POST), "/ui/dead-letters/{group}/redrive", page!(handling::redrive)),

@@ -88,6 +88,17 @@ impl PageRequest {
         authorizer.is_trial() || authorizer.allows(&self.admission.caller.peer, operation, resource)
     }
 
+    /// Whether the visitor has this permission on the cluster, or is the admin of a tenant.
+    pub(super) fn may_administer(&self, operation: Operation) -> bool {
+        self.may(operation, AclResource::Cluster) || !self.tenant_scope().is_empty()
+    }
+
+    pub(super) fn tenant_scope(&self) -> ottla_metadata::tenant::TenantScope {
+        self.broker()
+            .authorizer
+            .tenant_scope(&self.admission.caller.peer)
+    }
+
     pub(super) fn subject_rights(&self) -> SubjectRights<'_> {
         SubjectRights {
             broker: self.broker(),

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use super::offsets::OffsetCopier;
 use super::schemas::SchemaCopier;
-use super::{security, topics};
+use super::{security, tenants, topics};
 use crate::service::{LinkRunner, POLL_INTERVAL};
 use crate::source::{CLIENT_ID, Source, cannot_read, message};
 
@@ -161,6 +161,8 @@ impl Round<'_> {
             self.note_failure("the schemas", result);
         }
         if self.link.copies_acls {
+            let result = tenants::copy_tenants(self, &source).await;
+            self.note_failure("the tenants", result);
             let result = security::copy_acls(self, &source).await;
             self.note_failure("the ACLs", result);
             security::list_missing_users(self, &source).await;

@@ -156,7 +156,7 @@ fn quotas_by_key(all: Vec<EntityQuotas>) -> BTreeMap<String, (QuotaEntityParts, 
         .collect()
 }
 
-fn made(round: &Round<'_>, kind: &str) -> BTreeSet<String> {
+pub(super) fn made(round: &Round<'_>, kind: &str) -> BTreeSet<String> {
     let (image, prefix) = (round.image(), format!("{MADE_PREFIX}{kind}"));
     let keys = image
         .config(&ConfigResourceId::link(round.name))
@@ -166,7 +166,7 @@ fn made(round: &Round<'_>, kind: &str) -> BTreeSet<String> {
 }
 
 /// The note is written before a thing is made, and removed after the thing is, so that a crash leaves none without a note.
-async fn note_made(
+pub(super) async fn note_made(
     round: &Round<'_>,
     keys: Vec<&String>,
     is_made: bool,

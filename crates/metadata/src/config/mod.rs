@@ -48,4 +48,5 @@ pub use schema_rules::{SchemaCheck, SchemaRule, SubjectStrategy};
 pub use subscription::{CLIENT_SELECTORS, DEFAULT_PUSH_INTERVAL_MS, MetricsSubscription};
 pub use table::{TOPIC_KEYS, topic_key};
 pub use validate::InvalidConfig;
+pub(crate) use validate::parse_topic_config;
 pub use value::{ConfigValue, ParseError};

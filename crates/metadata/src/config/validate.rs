@@ -64,6 +64,17 @@ impl TopicConfigDefaults {
         self.merged(overrides).to_config()
     }
 
+    /// The value that one config has with these overrides.
+    pub(crate) fn value_with(
+        &self,
+        overrides: &BTreeMap<String, String>,
+        name: &str,
+    ) -> Option<ConfigValue> {
+        let key = topic_key(name)?;
+        let own = overrides.get(name).and_then(|text| parse(key, text).ok());
+        own.or_else(|| self.values().get(key).cloned())
+    }
+
     pub(super) fn merged(&self, overrides: &BTreeMap<String, String>) -> ConfigValues {
         let mut values = self.values().clone();
         for (name, text) in overrides {
@@ -75,6 +86,11 @@ impl TopicConfigDefaults {
         }
         values
     }
+}
+
+/// Validates one config without the others.
+pub(crate) fn parse_topic_config(name: &str, text: &str) -> Result<ConfigValue, InvalidConfig> {
+    parse(find_key(name)?, text)
 }
 
 fn find_key(name: &str) -> Result<&'static TopicConfigKey, InvalidConfig> {

@@ -227,6 +227,10 @@ impl MetadataImage {
         if configs.is_empty() {
             self.configs.remove(&resource);
         }
+        if kind == ResourceType::Tenant {
+            self.tenants
+                .set(&resource.name, self.configs.get(&resource));
+        }
     }
 
     fn apply_remove_topic(&mut self, record: &RemoveTopicRecord) {

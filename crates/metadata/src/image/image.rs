@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use ottla_protocol::links::LINK_RESOURCE;
+use ottla_protocol::tenants::TENANT_RESOURCE;
 use ottla_protocol::types::{NodeId, TopicId};
 use serde::{Deserialize, Serialize};
 
@@ -23,9 +24,10 @@ use crate::acl::AclEntry;
 use crate::quota::QuotaTable;
 use crate::record::{
     ClusterSecret, FUNCTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL,
-    RecoveryRecord, SECURITY_LEVEL, StoreOwnershipRecord, StoreState, TIERING_LEVEL,
+    RecoveryRecord, SECURITY_LEVEL, StoreOwnershipRecord, StoreState, TENANTS_LEVEL, TIERING_LEVEL,
 };
 use crate::registry::RegistryState;
+use crate::tenant::Tenants;
 use crate::topic_name::collision_form;
 
 /// The ACLs by their ids.
@@ -70,6 +72,8 @@ pub struct MetadataImage {
     pub(super) acls: AclsById,
     pub(super) acl_ids: OrdMap<Arc<AclEntry>, Uuid>,
     pub(super) client_quotas: QuotaTable,
+    /// It follows from `configs`.
+    pub(super) tenants: Tenants,
     /// The sum of all recovery records, if there are any.
     pub(super) recovery: Option<Arc<RecoveryRecord>>,
     pub(super) registry: RegistryState,
@@ -98,6 +102,8 @@ pub enum ResourceType {
     ClientMetrics,
     Group,
     Link,
+    /// A tenant or a namespace.
+    Tenant,
 }
 
 impl ResourceType {
@@ -108,6 +114,7 @@ impl ResourceType {
             ResourceType::ClientMetrics => 16,
             ResourceType::Group => 32,
             ResourceType::Link => LINK_RESOURCE,
+            ResourceType::Tenant => TENANT_RESOURCE,
         }
     }
 
@@ -119,6 +126,7 @@ impl ResourceType {
             16 => Some(ResourceType::ClientMetrics),
             32 => Some(ResourceType::Group),
             LINK_RESOURCE => Some(ResourceType::Link),
+            TENANT_RESOURCE => Some(ResourceType::Tenant),
             _ => None,
         }
     }
@@ -148,6 +156,7 @@ impl Default for MetadataImage {
             acls: OrdMap::new(),
             acl_ids: OrdMap::new(),
             client_quotas: QuotaTable::default(),
+            tenants: Tenants::default(),
             recovery: None,
             registry: RegistryState::default(),
             store_state: None,
@@ -301,7 +310,8 @@ impl MetadataImage {
             ResourceType::Broker
             | ResourceType::ClientMetrics
             | ResourceType::Group
-            | ResourceType::Link => self.configs.get(resource),
+            | ResourceType::Link
+            | ResourceType::Tenant => self.configs.get(resource),
         }
     }
 
@@ -338,6 +348,7 @@ impl MetadataImage {
     /// The newest level of the records in the metadata log.
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
+            _ if !self.tenants.is_empty() => TENANTS_LEVEL,
             _ if self.defined_jobs().next().is_some() => FUNCTIONS_LEVEL,
             _ if self.uses_links() => LINKS_LEVEL,
             _ if !self.job_topics.is_empty() => JOBS_LEVEL,
@@ -386,6 +397,10 @@ impl MetadataImage {
 
     pub fn client_quotas(&self) -> &QuotaTable {
         &self.client_quotas
+    }
+
+    pub fn tenants(&self) -> &Tenants {
+        &self.tenants
     }
 
     pub fn store_state(&self) -> StoreState {

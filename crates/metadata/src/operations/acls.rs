@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ottla_protocol::error::ErrorCode;
+use ottla_protocol::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -14,6 +15,7 @@ use crate::image::MetadataImage;
 use crate::record::{
     AccessControlEntryRecord, ClusterSecret, MetadataRecord, RemoveAccessControlEntryRecord,
 };
+use crate::tenant::{TenantBudget, TenantScope};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateAcls {
@@ -27,6 +29,9 @@ pub struct CreateAcls {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteAcls {
     pub filters: Vec<AclFilter>,
+    /// For the admin of tenants, the filters match only what it may manage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scope: Option<TenantScope>,
 }
 
 impl CreateAcls {
@@ -39,10 +44,16 @@ impl CreateAcls {
         let readable = check_brokers_read_security(image);
         let mut records = Vec::new();
         let mut new = BTreeSet::new();
+        let mut budget = TenantBudget::new(image, TenantLimit::Acls);
         let mut outcomes = Vec::new();
         for (id, acl) in self.acls {
-            let outcome = readable.clone().and_then(|()| check(&acl));
-            if outcome.is_ok() && image.acl_id(&acl).is_none() && new.insert(acl.clone()) {
+            let is_new = image.acl_id(&acl).is_none() && !new.contains(&acl);
+            let mut outcome = readable.clone().and_then(|()| check(&acl));
+            if outcome.is_ok() && is_new {
+                outcome = budget.take(acl.resource_type, &acl.resource_name, 1);
+            }
+            if outcome.is_ok() && is_new {
+                new.insert(acl.clone());
                 let record = AccessControlEntryRecord { id, acl };
                 records.push(MetadataRecord::AccessControlEntry(record));
             }
@@ -69,8 +80,13 @@ impl DeleteAcls {
     ) {
         let mut deleted = BTreeSet::new();
         let mut outcomes = Vec::new();
+        let managed = self.scope.as_ref().map(|it| it.in_image(image));
+        let is_managed = |acl| managed.as_ref().is_none_or(|it| it.check_acl(acl).is_ok());
         for filter in self.filters {
-            let fitting: Vec<_> = image.acls().filter(|(_, acl)| filter.fits(acl)).collect();
+            let fitting: Vec<_> = image
+                .acls()
+                .filter(|(_, acl)| filter.fits(acl) && is_managed(*acl))
+                .collect();
             deleted.extend(fitting.iter().map(|(id, _)| *id));
             outcomes.push(fitting.into_iter().map(|(_, acl)| acl.clone()).collect());
         }

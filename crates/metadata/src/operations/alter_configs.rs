@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_protocol::error::ErrorCode;
+use ottla_protocol::job_definition::job_source;
+use ottla_protocol::tenants::TenantLimit;
 use ottla_protocol::types::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +17,7 @@ use super::forwarding::ForwardingPlan;
 use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::links::{keep_mirror, move_producer_ids, settle_link, settle_mirror};
 use super::partition_plan::too_large;
+use super::tenants::{TenantPlan, check_brokers_know_tenants};
 use super::tiering::check_tiering;
 use super::{CreationDefaults, MetadataError};
 use crate::config::{
@@ -23,7 +26,11 @@ use crate::config::{
     topic_default_setting, topic_key,
 };
 use crate::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
+use crate::policy::{
+    CLUSTER_POLICY_PREFIX, TopicFacts, TopicPolicies, TopicRules, cluster_rules, is_cluster_policy,
+};
 use crate::record::{ConfigRecord, MetadataRecord};
+use crate::tenant::TenantBudget;
 use crate::topic_name::TopicName;
 
 /// Alters configurations, or only validates the changes.
@@ -66,6 +73,14 @@ pub enum KeyChange {
     Subtract(String),
 }
 
+/// What the earlier resources of a request mean for the later ones.
+struct ConfigPlan<'a> {
+    forwarding: ForwardingPlan<'a>,
+    tenants: TenantPlan<'a>,
+    policies: TopicPolicies<'a>,
+    jobs: TenantBudget<'a>,
+}
+
 impl AlterConfigs {
     /// The records and the outcome for each resource, in the order of the request. `fits` returns
     /// whether the records fit in one batch.
@@ -76,10 +91,15 @@ impl AlterConfigs {
     ) -> (Vec<MetadataRecord>, Vec<Result<(), MetadataError>>) {
         let mut records = Vec::new();
         let mut outcomes = Vec::new();
-        let mut forwarding = ForwardingPlan::new(image);
+        let mut plan = ConfigPlan {
+            forwarding: ForwardingPlan::new(image),
+            tenants: TenantPlan::new(image),
+            policies: TopicPolicies::new(image, &self.defaults),
+            jobs: TenantBudget::new(image, TenantLimit::Jobs),
+        };
         for ResourceChange { resource, change } in &self.resources {
             outcomes.push(
-                self.decide_one(image, resource, change, &mut forwarding)
+                self.decide_one(image, resource, change, &mut plan)
                     .map(|written| {
                         records.extend(written);
                     }),
@@ -104,7 +124,7 @@ impl AlterConfigs {
         image: &MetadataImage,
         resource: &ConfigResourceId,
         change: &ConfigAlteration,
-        forwarding: &mut ForwardingPlan<'_>,
+        plan: &mut ConfigPlan<'_>,
     ) -> Result<Vec<MetadataRecord>, MetadataError> {
         let current = image.config(resource).cloned().unwrap_or_default();
         let mut next = change.applied_to(&current, resource.kind)?;
@@ -115,7 +135,16 @@ impl AlterConfigs {
                 }
                 settle_mirror(image, &resource.name, &current, &mut next)?;
                 self.check_topic(image, &resource.name, &next)?;
-                forwarding.add(&resource.name, &next)?;
+                if let Some(before) = image.topic(&resource.name).map(|it| TopicFacts::of(it)) {
+                    plan.policies.check(
+                        Some(before),
+                        TopicFacts {
+                            configs: &next,
+                            ..before
+                        },
+                    )?;
+                }
+                plan.forwarding.add(&resource.name, &next)?;
             }
             ResourceType::Broker => self.check_broker(image, &resource.name, &current, &next)?,
             ResourceType::Group => {
@@ -124,10 +153,15 @@ impl AlterConfigs {
                     image,
                     (&resource.name, change),
                     (&current, &mut next),
-                    forwarding,
+                    &mut plan.forwarding,
                 )?;
+                if job_source(&current).is_none() && job_source(&next).is_some() {
+                    plan.jobs
+                        .take(crate::acl::ResourceType::Group, &resource.name, 1)?;
+                }
             }
             ResourceType::ClientMetrics => check_subscription(image, resource, &next)?,
+            ResourceType::Tenant => plan.tenants.settle(&resource.name, &mut next)?,
             ResourceType::Link => {
                 settle_link(image, &resource.name, change, (&current, &mut next))?
             }
@@ -190,6 +224,7 @@ impl AlterConfigs {
             .configs
             .validate_broker(configs, changed, other);
         checked.map_err(|error| invalid(error.to_string()))?;
+        self.check_policy(image, name, current, next)?;
         let is_foreign = |(name, value): &(&String, &String)| {
             topic_default_setting(name).is_none()
                 && other(name, value) == BrokerSettingStatus::Unknown
@@ -200,6 +235,31 @@ impl AlterConfigs {
             )));
         }
         Ok(())
+    }
+
+    /// The rules for topics must not depend on which broker is the controller.
+    fn check_policy(
+        &self,
+        image: &MetadataImage,
+        broker: &str,
+        current: &Configs,
+        next: &Configs,
+    ) -> Result<(), MetadataError> {
+        let is_changed =
+            |name: &&String| is_cluster_policy(name) && current.get(*name) != next.get(*name);
+        let Some(setting) = current.keys().chain(next.keys()).find(is_changed) else {
+            return Ok(());
+        };
+        if !broker.is_empty() && next.contains_key(setting) {
+            return Err(invalid(format!(
+                "{setting} can only be set for the whole cluster, not for one broker"
+            )));
+        }
+        check_brokers_know_tenants(image)?;
+        let rules = TopicRules::parse(&cluster_rules(&self.defaults.policy, Some(next)));
+        rules
+            .map(drop)
+            .map_err(|error| invalid(format!("{CLUSTER_POLICY_PREFIX}{error}")))
     }
 }
 
@@ -321,7 +381,7 @@ fn list_of<'a>(
         ResourceType::Broker => list_setting_default(key),
         ResourceType::Group => is_group_list(key).then_some(""),
         ResourceType::ClientMetrics => MetricsSubscription::is_list(key).then_some(""),
-        ResourceType::Link => None,
+        ResourceType::Link | ResourceType::Tenant => None,
     };
     let default = default.ok_or_else(|| {
         MetadataError::new(

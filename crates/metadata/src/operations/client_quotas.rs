@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ottla_protocol::error::ErrorCode;
+use ottla_protocol::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 
 use super::MetadataError;
@@ -11,6 +12,7 @@ use super::cluster_secret::{check_brokers_read_security, in_one_batch};
 use crate::image::MetadataImage;
 use crate::quota::{EntityType, QuotaEntity, QuotaKey, QuotaRate};
 use crate::record::{ClientQuotaRecord, ClusterSecret, MetadataRecord};
+use crate::tenant::TenantBudget;
 
 /// The parts of an entity as in the request: a type and a name each, `None` for the default.
 pub type RequestedEntity = BTreeMap<String, Option<String>>;
@@ -47,6 +49,7 @@ impl AlterClientQuotas {
         let readable = check_brokers_read_security(image);
         let mut records = Vec::new();
         let mut outcomes: Vec<QuotaOutcome> = Vec::new();
+        let mut budget = TenantBudget::new(image, TenantLimit::Quotas);
         let mut seen = BTreeSet::new();
         for QuotaAlteration { entity, changes } in self.alterations {
             if !seen.insert(entity.clone()) {
@@ -57,7 +60,7 @@ impl AlterClientQuotas {
             }
             let decided = readable
                 .clone()
-                .and_then(|()| alter(image, &entity, changes));
+                .and_then(|()| alter(image, &mut budget, &entity, changes));
             let result = decided.map(|changed| records.extend(changed));
             outcomes.push(QuotaOutcome { entity, result });
         }
@@ -76,6 +79,7 @@ impl AlterClientQuotas {
 
 fn alter(
     image: &MetadataImage,
+    budget: &mut TenantBudget<'_>,
     requested: &RequestedEntity,
     changes: Vec<(String, Option<QuotaRate>)>,
 ) -> Result<Vec<MetadataRecord>, MetadataError> {
@@ -102,6 +106,10 @@ fn alter(
                 rate,
             }));
         }
+    }
+    let is_new = current.is_none_or(|it| it.is_empty()) && !records.is_empty();
+    if let Some(user) = entity.user().filter(|_| is_new) {
+        budget.take_for_user(user)?;
     }
     Ok(records)
 }

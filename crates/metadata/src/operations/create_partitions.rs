@@ -11,6 +11,7 @@ use super::forwarding::check_may_grow;
 use super::partition_plan::{PartitionPlan, too_large};
 use super::{CreationDefaults, MetadataError};
 use crate::image::{MetadataImage, TopicImage};
+use crate::policy::{TopicFacts, TopicPolicies};
 use crate::record::MetadataRecord;
 
 /// Adds partitions, or only validates the request.
@@ -51,6 +52,7 @@ impl CreatePartitions {
         let limits = self.defaults.limits;
         let too_many = self.requested_partitions(image) > limits.partitions_per_request_max;
         let mut plan = PartitionPlan::new(image, limits);
+        let mut policies = TopicPolicies::new(image, &self.defaults);
         let mut repeated = Occurrences::of(self.topics.iter().map(|topic| topic.name.as_str()));
         let mut outcomes = Vec::new();
         for topic in &self.topics {
@@ -61,7 +63,7 @@ impl CreatePartitions {
                      partitions at a time",
                 )),
                 Some(Occurrence::Repeated) => Err(duplicates::duplicate_topic_name()),
-                Some(Occurrence::Single) => grow(&mut plan, image, topic),
+                Some(Occurrence::Single) => grow(&mut plan, &mut policies, image, topic),
             };
             let name = topic.name.clone();
             outcomes.push(CreatePartitionsOutcome { name, result });
@@ -92,6 +94,7 @@ impl CreatePartitions {
 /// Adds one topic's new partitions to the plan; on an error the plan is unchanged.
 fn grow(
     plan: &mut PartitionPlan<'_>,
+    policies: &mut TopicPolicies<'_>,
     image: &MetadataImage,
     request: &PartitionCountIncrease,
 ) -> Result<(), MetadataError> {
@@ -118,6 +121,15 @@ fn grow(
         }
     };
     plan.check_total(additional)?;
+    let before = TopicFacts::of(topic);
+    policies.check(
+        Some(before),
+        TopicFacts {
+            partitions: before.partitions + additional,
+            ..before
+        },
+    )?;
+    plan.take_from_owners(&topic.name, additional)?;
     let grows = topic
         .partitions
         .iter()

@@ -1,6 +1,7 @@
 //! Defaults and limits for creating topics and partitions.
 
 use crate::config::{BrokerSettingStatus, GroupConfigDefaults, TopicConfigDefaults};
+use crate::image::Configs;
 
 /// What a topic gets where its creation does not specify it.
 #[derive(Clone, Debug)]
@@ -16,6 +17,8 @@ pub struct CreationDefaults {
     pub groups: GroupConfigDefaults,
     /// The status of a broker setting that no topic config depends on, for a given value.
     pub broker_setting_status: fn(&str, &str) -> BrokerSettingStatus,
+    /// The `ottla.topic.policy.*` settings that the broker was started with.
+    pub policy: Configs,
     /// Limits per request and for the cluster.
     pub limits: TopicLimits,
 }
@@ -43,6 +46,7 @@ impl Default for CreationDefaults {
             configs: TopicConfigDefaults::default(),
             groups: GroupConfigDefaults::default(),
             broker_setting_status: |_, _| BrokerSettingStatus::Unknown,
+            policy: Configs::new(),
             limits: TopicLimits::default(),
         }
     }

@@ -25,6 +25,7 @@ mod recovery;
 mod registry;
 mod replicas;
 mod scram_users;
+mod tenants;
 mod tiering;
 mod topic_plan;
 mod update_features;
@@ -64,6 +65,7 @@ pub use replicas::{
     ReportLostReplicas, TargetReplicas, replicas_in_lost_directories,
 };
 pub use scram_users::{AlterScramUsers, ScramDeletion, ScramUpsertion, ScramUserOutcome};
+pub use tenants::check_brokers_know_tenants;
 pub use tiering::{
     AlterStore, DescribeObjectUse, ObjectUse, check_brokers_read_ownership,
     check_brokers_read_tiering, newest_broker_epoch,

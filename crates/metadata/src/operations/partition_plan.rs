@@ -3,12 +3,15 @@
 use std::collections::BTreeSet;
 
 use ottla_protocol::error::ErrorCode;
+use ottla_protocol::tenants::TenantLimit;
 use ottla_protocol::types::{NodeId, TopicId};
 
 use super::{MetadataError, TopicLimits};
+use crate::acl::ResourceType;
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::placement::{PartitionAssignment, ReplicaPlacer, directory_for};
 use crate::record::{MetadataRecord, PartitionRecord};
+use crate::tenant::TenantBudget;
 
 /// The records of the request so far, and the counters for the next partition.
 pub(super) struct PartitionPlan<'a> {
@@ -17,6 +20,7 @@ pub(super) struct PartitionPlan<'a> {
     limits: TopicLimits,
     next_group_id: u64,
     total: usize,
+    of_tenants: TenantBudget<'a>,
     records: Vec<MetadataRecord>,
 }
 
@@ -28,6 +32,7 @@ impl<'a> PartitionPlan<'a> {
             limits,
             next_group_id: image.next_group_id(),
             total: image.partition_count(),
+            of_tenants: TenantBudget::new(image, TenantLimit::Partitions),
             records: Vec::new(),
         }
     }
@@ -90,6 +95,15 @@ impl<'a> PartitionPlan<'a> {
             ));
         }
         Ok(())
+    }
+
+    /// Counts new partitions for the owners of a topic. This is the last check, because it cannot be undone.
+    pub(super) fn take_from_owners(
+        &mut self,
+        topic: &str,
+        additional: usize,
+    ) -> Result<(), MetadataError> {
+        self.of_tenants.take(ResourceType::Topic, topic, additional)
     }
 
     /// Adds a record before those of the next partitions.

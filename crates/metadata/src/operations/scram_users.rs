@@ -7,6 +7,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::error::ErrorCode;
+use ottla_protocol::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 
 use super::MetadataError;
@@ -16,6 +17,7 @@ use crate::record::{
     ClusterSecret, MetadataRecord, RemoveDelegationTokenRecord, RemoveUserScramCredentialRecord,
     UserScramCredentialRecord,
 };
+use crate::tenant::TenantBudget;
 
 /// Kafka's codes of SCRAM-SHA-256 and SCRAM-SHA-512.
 const MECHANISMS: std::ops::RangeInclusive<i8> = 1..=2;
@@ -86,7 +88,11 @@ impl AlterScramUsers {
             change(upsertion.user.clone(), upsertion.decide());
         }
         let (mut records, mut outcomes) = (Vec::new(), Vec::new());
-        for (user, decided) in users {
+        let mut budget = TenantBudget::new(image, TenantLimit::Users);
+        for (user, mut decided) in users {
+            if decided.is_ok() && image.scram_user(&user).is_none() {
+                decided = budget.take_for_user(&user).and(decided);
+            }
             let result = decided.map(|record| records.push(record));
             outcomes.push(ScramUserOutcome { user, result });
         }

@@ -109,7 +109,7 @@ impl AlterStore {
                 if image.store_state() != StoreState::Restoring {
                     check_restore_of_one_topic(image, &topic, origin.as_ref())?;
                 }
-                let mut plan = TopicPlan::new(image, &defaults);
+                let mut plan = TopicPlan::for_restore(image, &defaults);
                 plan.create(&topic)?;
                 let mut records = plan.into_records(&fits)?;
                 records.extend(origin.map(|origin| {

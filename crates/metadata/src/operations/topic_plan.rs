@@ -14,6 +14,7 @@ use super::{CreatedTopicDescription, CreationDefaults, MetadataError, TopicSpec}
 use crate::config::InvalidConfig;
 use crate::image::{Configs, MetadataImage, ResourceType, TopicImage};
 use crate::placement::PartitionAssignment;
+use crate::policy::{TopicFacts, TopicPolicies};
 use crate::record::{ConfigRecord, MetadataRecord, TopicOriginRecord, TopicRecord};
 use crate::topic_name::{CLUSTER_METADATA, TopicName};
 
@@ -23,6 +24,8 @@ pub(super) struct TopicPlan<'a> {
     defaults: &'a CreationDefaults,
     partitions: PartitionPlan<'a>,
     ids: BTreeSet<TopicId>,
+    /// It is `None` for topics that return from the object store as they were.
+    policies: Option<TopicPolicies<'a>>,
     pub(super) forwarding: ForwardingPlan<'a>,
 }
 
@@ -34,7 +37,16 @@ impl<'a> TopicPlan<'a> {
             defaults,
             partitions,
             ids: BTreeSet::new(),
+            policies: Some(TopicPolicies::new(image, defaults)),
             forwarding: ForwardingPlan::new(image),
+        }
+    }
+
+    /// A plan to which neither the rules for topics nor the limits of tenants apply.
+    pub(super) fn for_restore(image: &'a MetadataImage, defaults: &'a CreationDefaults) -> Self {
+        Self {
+            policies: None,
+            ..Self::new(image, defaults)
         }
     }
 
@@ -44,6 +56,8 @@ impl<'a> TopicPlan<'a> {
         topic: &TopicSpec,
     ) -> Result<CreatedTopicDescription, MetadataError> {
         let name = self.check_name(&topic.name)?;
+        let completed = self.policies.as_mut().map(|it| it.with_defaults(topic));
+        let topic = completed.as_ref().unwrap_or(topic);
         let clone = topic
             .clone_of
             .as_ref()
@@ -59,6 +73,17 @@ impl<'a> TopicPlan<'a> {
         self.check_id(id)?;
         self.partitions.check_total(assignments.len())?;
         self.forwarding.add(&topic.name, &configs)?;
+        if let Some(policies) = &mut self.policies {
+            let facts = TopicFacts {
+                name: &topic.name,
+                partitions: assignments.len(),
+                replication_factor: assignments.first().map_or(0, |it| it.replicas.len()),
+                configs: &configs,
+            };
+            policies.check(None, facts)?;
+            self.partitions
+                .take_from_owners(&topic.name, assignments.len())?;
+        }
         let created = CreatedTopicDescription {
             id,
             num_partitions: i32::try_from(assignments.len()).expect("partitions are bounded"),
@@ -99,6 +124,20 @@ impl<'a> TopicPlan<'a> {
             return Err(MetadataError::new(
                 ErrorCode::TopicAlreadyExists,
                 format!("Topic '{name}' already exists."),
+            ));
+        }
+        // This comes first, because the next error would reveal a topic of the tenant.
+        if let Some(owner) = self
+            .image
+            .tenants()
+            .reserving(name)
+            .filter(|_| self.policies.is_some())
+        {
+            return Err(MetadataError::new(
+                ErrorCode::PolicyViolation,
+                format!(
+                    "the name {name} is reserved for {owner}, because Kafka does not distinguish '_' from '.' in topic names"
+                ),
             ));
         }
         if let Some(other) = self.image.colliding_topic(name) {

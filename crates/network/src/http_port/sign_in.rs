@@ -196,6 +196,7 @@ pub fn http_peer(address: SocketAddr, principal: Principal) -> ClientPeer {
         may_delegate: false,
         is_job: false,
         software: Default::default(),
+        tenant: Default::default(),
     }
 }
 

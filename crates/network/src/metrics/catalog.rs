@@ -5,6 +5,7 @@
 mod disk;
 mod jobs;
 mod links;
+mod tenants;
 
 use super::page::MetricType;
 
@@ -26,7 +27,7 @@ pub(super) fn definition(name: &str) -> &'static MetricDefinition {
 }
 
 /// The metrics by subject.
-pub const SECTIONS: [(&str, &[MetricDefinition]); 15] = [
+pub const SECTIONS: [(&str, &[MetricDefinition]); 16] = [
     ("Requests and connections", REQUESTS),
     ("Fetches", FETCHES),
     ("Cluster and partitions", PARTITIONS),
@@ -36,6 +37,7 @@ pub const SECTIONS: [(&str, &[MetricDefinition]); 15] = [
     ("Share groups", SHARE_GROUPS),
     ("Jobs and expected offsets", jobs::JOBS),
     ("Links", links::LINKS),
+    ("Tenants", tenants::TENANTS),
     ("Client metrics", CLIENTS),
     ("HTTP port and schema registry", HTTP),
     ("Disk", disk::DISK),

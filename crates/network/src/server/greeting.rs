@@ -213,6 +213,7 @@ impl GreetingError {
     pub(super) fn user(&self) -> &str {
         match self {
             GreetingError::Sasl(SaslError::Rejected(rejected)) => rejected.user(),
+            GreetingError::Sasl(SaslError::NotAdmitted { user, .. }) => user,
             _ => "",
         }
     }

@@ -193,6 +193,7 @@ async fn accept(
             may_delegate: false,
             is_job: false,
             software: Default::default(),
+            tenant: Default::default(),
         };
         let place = security.place(&network.unauthenticated).await;
         let greeting = (Arc::clone(&security), place);

@@ -34,6 +34,7 @@ mod sasl;
 mod sasl_greeting;
 mod sasl_session;
 mod send_queue;
+mod tenant_membership;
 mod ticket_verifier;
 mod token_verifier;
 mod unauthenticated;
@@ -50,6 +51,7 @@ pub use relayed::introduce;
 pub use request_handler::{ClientPeer, CompletedRequest, HandledRequest, RequestHandler, SignIn};
 pub(crate) use sasl::SHOWN_CHARACTERS_MAX;
 pub use sasl::{DelegationTokenLogin, ListenerSasl, StoredUsers};
+pub use tenant_membership::{MembershipSlot, TenantMembership, TenantMeter};
 pub use ticket_verifier::{TicketVerifier, UsedAuthenticators};
 pub use token_verifier::TokenVerifier;
 

@@ -49,6 +49,11 @@ pub trait RequestHandler: Send + Sync + 'static {
         false
     }
 
+    /// Why a client is not let in although its credentials are valid. The client is told.
+    fn sign_in_rejection(&self, _: &ClientPeer) -> Option<String> {
+        None
+    }
+
     /// Called when a client has authenticated itself, or could not.
     fn on_sign_in(&self, _: &ClientPeer, _: &SignIn<'_>) {}
 
@@ -119,6 +124,7 @@ pub struct ClientPeer {
     /// Whether it is a job inside a broker, which may use the group IDs and transactional IDs of jobs.
     pub is_job: bool,
     pub software: super::ClientSoftware,
+    pub tenant: super::MembershipSlot,
 }
 
 /// Whether a request can be pipelined: handled while others of its connection are still in flight. That applies to

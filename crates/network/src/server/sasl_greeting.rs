@@ -44,6 +44,9 @@ pub(super) enum SaslError {
          to match the listener"
     )]
     UnexpectedRequest(i16),
+    /// The credentials are valid, but the tenant of the user is suspended or has too many connections.
+    #[error("{reason}")]
+    NotAdmitted { user: String, reason: String },
     #[error(transparent)]
     Frame(#[from] FrameError),
     #[error(transparent)]
@@ -78,7 +81,7 @@ pub(super) async fn authenticate(
             Err(SaslError::Rejected(rejected)) if !rejected.is_temporary() => {
                 // A guess costs time.
                 sleep(failed_authentication_delay).await;
-                greeting.reject(&rejected).await?;
+                greeting.reject(&rejected.client_text).await?;
                 return Err(rejected.into());
             }
             Err(error) => return Err(error),
@@ -159,6 +162,9 @@ impl SaslGreeting<'_> {
                     token,
                     authenticated,
                 } = self.exchange.token(&request.auth_bytes).await?;
+                if let Some(authenticated) = &authenticated {
+                    self.admit(authenticated).await?;
+                }
                 let lifetime_ms = authenticated.as_ref().map_or(0, Authenticated::lifetime_ms);
                 let response = SaslAuthenticateResponse::default()
                     .with_auth_bytes(token.into())
@@ -178,6 +184,23 @@ impl SaslGreeting<'_> {
         }
     }
 
+    async fn admit(&mut self, authenticated: &Authenticated) -> Result<(), SaslError> {
+        let peer = ClientPeer {
+            principal: authenticated.principal.clone(),
+            ..ClientPeer::clone(&self.peer)
+        };
+        peer.groups.set(authenticated.groups.clone());
+        let Some(reason) = self.service.sign_in_rejection(&peer) else {
+            return Ok(());
+        };
+        self.reject(&format!("Authentication failed: {reason}"))
+            .await?;
+        Err(SaslError::NotAdmitted {
+            user: peer.principal.name,
+            reason,
+        })
+    }
+
     fn expects(&self, api: i16) -> bool {
         let is = |key: ApiKey| key.code() == api;
         match self.expected {
@@ -189,12 +212,12 @@ impl SaslGreeting<'_> {
     }
 
     /// Tells the client why, if the protocol has a way to.
-    async fn reject(&mut self, rejected: &Rejected) -> Result<(), SaslError> {
+    async fn reject(&mut self, reason: &str) -> Result<(), SaslError> {
         let Expected::Token(Some(header)) = &self.expected else {
             return Ok(());
         };
         let header = header.clone();
-        let message = StrBytes::from_string(rejected.client_text.clone());
+        let message = StrBytes::from_string(reason.to_owned());
         let response = SaslAuthenticateResponse::default()
             .with_error_code(ErrorCode::SaslAuthenticationFailed.code())
             .with_error_message(Some(message));

@@ -179,6 +179,19 @@ impl Log {
         Ok(is_due.then_some(from..end))
     }
 
+    /// The size of one copy of the log's records, whether they are local or in the object store.
+    pub fn size_bytes_with_remote(&self) -> u64 {
+        let remote_bytes = self.remote_list().size_bytes();
+        let inner = self.shared.inner.lock();
+        let from = first_uncopied(&inner);
+        let local = inner
+            .segments
+            .iter()
+            .rev()
+            .take_while(|it| it.next_offset > from);
+        remote_bytes + local.map(|it| u64::from(it.len)).sum::<u64>()
+    }
+
     /// The size of the closed segments that the remote list lacks.
     pub fn uncopied_bytes(&self) -> u64 {
         let inner = self.shared.inner.lock();

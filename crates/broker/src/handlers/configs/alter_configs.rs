@@ -70,6 +70,7 @@ fn check_stored(call: RequestContext<'_>, kind: i8, name: &str) -> Result<(), Co
         | ConfigurableResource::Broker
         | ConfigurableResource::ClientMetrics
         | ConfigurableResource::Link
+        | ConfigurableResource::Tenant
         | ConfigurableResource::Group => Ok(()),
     }
 }

@@ -19,7 +19,7 @@ use ottla_protocol::ErrorCode;
 use tokio::time::timeout;
 
 use super::resource::{ConfigFailure, ConfigurableResource, check_broker};
-use super::{jobs, key_stores, links};
+use super::{jobs, key_stores, links, tenants};
 
 /// A resource with the requested change.
 pub(super) struct ResourceAlteration<T> {
@@ -64,6 +64,7 @@ pub(super) fn check_alterable(
         ConfigurableResource::Topic
         | ConfigurableResource::ClientMetrics
         | ConfigurableResource::Link
+        | ConfigurableResource::Tenant
         | ConfigurableResource::Group => false,
     };
     if is_one_broker {
@@ -119,6 +120,9 @@ pub(super) fn apply_changes(
             if kind == ResourceType::Link {
                 links::check_listeners(call, &name, &change)?;
             }
+            if kind == ResourceType::Tenant {
+                tenants::check_change(call, &change)?;
+            }
             if kind == ResourceType::Topic {
                 if let ConfigAlteration::Update(changes) = &change {
                     links::authorize_mirror(call, changes.keys())?;
@@ -127,6 +131,7 @@ pub(super) fn apply_changes(
             }
             let mut job = None;
             if kind == ResourceType::Group {
+                tenants::authorize_dead_letters(call, &name, &change)?;
                 job = jobs::claim_group(call, &name, &mut change)?;
             }
             let resource = ConfigResourceId { kind, name };

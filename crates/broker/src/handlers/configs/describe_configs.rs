@@ -12,6 +12,7 @@ use ottla_protocol::job_definition::WORKER_LOG;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use ottla_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
+use ottla_protocol::tenants::{STATUS, TOPIC_DEFAULTS};
 
 use super::entries::{self, ConfigEntries, EntryOptions};
 use super::resource::{ConfigFailure, ConfigurableResource, check_broker};
@@ -39,15 +40,23 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeConfigsRequest) 
     });
     let results = resources.map(|((resource, kind), allowed)| {
         let name = &*resource.resource_name;
-        let wants_log = resource
-            .configuration_keys
-            .iter()
-            .flatten()
-            .any(|it| **it == *WORKER_LOG);
+        let wants = |key: &str| {
+            resource
+                .configuration_keys
+                .iter()
+                .flatten()
+                .any(|it| **it == *key)
+        };
         let entries = allowed.and_then(|()| {
             let mut entries = describe(call, kind, name, shown)?;
-            if wants_log && kind == ConfigurableResource::Group {
+            if wants(WORKER_LOG) && kind == ConfigurableResource::Group {
                 entries.extend(super::jobs::log_entry(call, name)?);
+            }
+            if wants(STATUS) && kind == ConfigurableResource::Tenant {
+                entries.extend(super::tenants::status_entry(call, name));
+            }
+            if wants(TOPIC_DEFAULTS) && kind == ConfigurableResource::Topic {
+                entries.extend(super::tenants::defaults_entry(call, name));
             }
             Ok(entries)
         });
@@ -150,6 +159,7 @@ fn describe(
                 shown,
             ))
         }
+        ConfigurableResource::Tenant => Ok(super::tenants::entries(call, name)),
         ConfigurableResource::Link => Ok(super::links::entries(call, name)),
         ConfigurableResource::Group => {
             if name.is_empty() {

@@ -8,7 +8,7 @@ use ottla_config::{
     key_store_setting, keys,
 };
 use ottla_metadata::config::{
-    ConfigValueSource, DescribedConfig, DescribedSynonym, TopicConfigDefaults,
+    ConfigType, ConfigValueSource, DescribedConfig, DescribedSynonym, TopicConfigDefaults,
     dynamic_topic_default_setting, topic_default_setting,
 };
 use ottla_metadata::image::Configs;
@@ -279,6 +279,16 @@ pub(super) fn of_loggers(loggers: BTreeMap<String, LogLevel>) -> ConfigEntries {
             .with_config_source(ConfigValueSource::BrokerLogger.code())
     });
     entries.collect()
+}
+
+/// An entry of a resource that has no table of configs, such as a link.
+pub(super) fn plain_entry(name: String, value: Option<String>) -> DescribeConfigsResourceResult {
+    DescribeConfigsResourceResult::default()
+        .with_name(StrBytes::from_string(name))
+        .with_value(value.map(StrBytes::from_string))
+        .with_config_source(ConfigValueSource::Default.code())
+        .with_config_type(ConfigType::String.code())
+        .with_documentation(None)
 }
 
 fn synonyms(values: Vec<DescribedSynonym>, shown: EntryOptions) -> Vec<DescribeConfigsSynonym> {

@@ -94,6 +94,7 @@ fn apply_levels(
         | ConfigurableResource::Broker
         | ConfigurableResource::ClientMetrics
         | ConfigurableResource::Link
+        | ConfigurableResource::Tenant
         | ConfigurableResource::Group => Ok(Some(ConfigAlteration::Update(changes))),
         ConfigurableResource::BrokerLogger => {
             let loggers = &call.broker.loggers;

@@ -3,7 +3,6 @@
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_config::HTTP_LISTENER;
-use ottla_metadata::config::{ConfigType, ConfigValueSource};
 use ottla_metadata::image::{ConfigResourceId, ResourceType};
 use ottla_metadata::operations::{ConfigAlteration, MetadataError};
 use ottla_protocol::ErrorCode;
@@ -11,10 +10,8 @@ use ottla_protocol::links::{
     LinkSettings, LinkedTopicStatus, MADE_PREFIX, MIRROR, PARTITION_STATUS_PREFIX, REPORT,
     TOPIC_STATUS_PREFIX, is_mirror_config, is_secret,
 };
-use ottla_protocol::messages::StrBytes;
-use ottla_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
-use super::entries::ConfigEntries;
+use super::entries::{ConfigEntries, plain_entry};
 use super::resource::ConfigFailure;
 
 /// Checks that the client may set or remove these configs of a topic.
@@ -83,12 +80,12 @@ pub(super) fn entries(call: RequestContext<'_>, link: &str) -> ConfigEntries {
     };
     let shown = configs.iter().filter(|it| !it.0.starts_with(MADE_PREFIX));
     let shown = shown.map(|(name, value)| {
-        entry(name.clone(), (!is_secret(name)).then(|| value.clone()))
+        plain_entry(name.clone(), (!is_secret(name)).then(|| value.clone()))
             .with_is_sensitive(is_secret(name))
     });
     let mut all = Vec::from_iter(shown);
     let mut add = |name, json: serde_json::Result<String>| {
-        all.push(entry(name, json.ok()).with_read_only(true))
+        all.push(plain_entry(name, json.ok()).with_read_only(true))
     };
     for (topic, config) in image.linked_topics().filter(|it| it.1.link == link) {
         let status = LinkedTopicStatus {
@@ -113,13 +110,4 @@ pub(super) fn entries(call: RequestContext<'_>, link: &str) -> ConfigEntries {
         add(REPORT.to_owned(), serde_json::to_string(report));
     }
     all
-}
-
-fn entry(name: String, value: Option<String>) -> DescribeConfigsResourceResult {
-    DescribeConfigsResourceResult::default()
-        .with_name(StrBytes::from_string(name))
-        .with_value(value.map(StrBytes::from_string))
-        .with_config_source(ConfigValueSource::Default.code())
-        .with_config_type(ConfigType::String.code())
-        .with_documentation(None)
 }

@@ -1,12 +1,14 @@
 //! ListConfigResources: the resources that can have configurations. Topics and brokers are all
-//! listed; groups and subscriptions only if they have any.
+//! listed; groups and subscriptions only if they have any. The admin of a tenant sees only what the tenant owns.
 
 use std::collections::BTreeSet;
 
 use ottla_broker_state::access::Reply;
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
+use ottla_metadata::acl;
 use ottla_metadata::image::{MetadataImage, ResourceType};
+use ottla_metadata::tenant::TenantScope;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::list_config_resources_response::ConfigResource;
 use ottla_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse, StrBytes};
@@ -18,11 +20,11 @@ const FIRST_WITH_TYPES: i16 = 1;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: ListConfigResourcesRequest) -> Reply {
     let response = ListConfigResourcesResponse::default();
-    let (access, allowed) = call.authorize(Operation::DescribeConfigs, AclResource::Cluster);
-    if !allowed {
+    let (access, reach) = call.authorize_administration(Operation::DescribeConfigs);
+    let Ok(reach) = reach else {
         let code = ErrorCode::ClusterAuthorizationFailed;
         return access.now(response.with_error_code(code.code()));
-    }
+    };
     let requested: Option<BTreeSet<ConfigurableResource>> = match call.version() {
         ..FIRST_WITH_TYPES => Some([ConfigurableResource::ClientMetrics].into()),
         _ if request.resource_types.is_empty() => Some(ConfigurableResource::ALL.into()),
@@ -37,8 +39,9 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ListConfigResourcesReque
     };
     let image = call.metadata_image();
     let resources = kinds.into_iter().flat_map(|kind| {
-        let names = names(&image, kind).into_iter();
-        names.map(move |name| {
+        let mut names = names(&image, kind);
+        names.retain(|name| reach.covers(|scope| is_inside(scope, &image, kind, name)));
+        names.into_iter().map(move |name| {
             ConfigResource::default()
                 .with_resource_name(StrBytes::from_string(name))
                 .with_resource_type(kind.code())
@@ -55,8 +58,26 @@ fn names(image: &MetadataImage, kind: ConfigurableResource) -> Vec<String> {
             .map(|broker| broker.id.to_string())
             .collect(),
         ConfigurableResource::ClientMetrics => configured(image, ResourceType::ClientMetrics),
+        ConfigurableResource::Tenant => configured(image, ResourceType::Tenant),
         ConfigurableResource::Link => configured(image, ResourceType::Link),
         ConfigurableResource::Group => configured(image, ResourceType::Group),
+    }
+}
+
+fn is_inside(
+    scope: &TenantScope,
+    image: &MetadataImage,
+    kind: ConfigurableResource,
+    name: &str,
+) -> bool {
+    match kind {
+        ConfigurableResource::Topic => scope.owns(image.tenants(), acl::ResourceType::Topic, name),
+        ConfigurableResource::Group => scope.owns(image.tenants(), acl::ResourceType::Group, name),
+        ConfigurableResource::Tenant => scope.includes(name),
+        ConfigurableResource::Broker
+        | ConfigurableResource::BrokerLogger
+        | ConfigurableResource::ClientMetrics
+        | ConfigurableResource::Link => false,
     }
 }
 

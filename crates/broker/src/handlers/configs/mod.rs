@@ -15,6 +15,7 @@ mod key_stores;
 pub(super) mod links;
 pub mod list_config_resources;
 mod resource;
+mod tenants;
 
 #[cfg(test)]
 mod tests;

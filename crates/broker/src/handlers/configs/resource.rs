@@ -15,10 +15,11 @@ pub(super) enum ConfigurableResource {
     ClientMetrics,
     Group,
     Link,
+    Tenant,
 }
 
 impl ConfigurableResource {
-    /// Kafka's, in the order of their codes. Links are listed only on request, because Kafka's clients do not know them.
+    /// Kafka's, in the order of their codes. Links and tenants are listed only on request, because Kafka's clients do not know them.
     pub(super) const ALL: [ConfigurableResource; 5] = [
         ConfigurableResource::Topic,
         ConfigurableResource::Broker,
@@ -30,7 +31,7 @@ impl ConfigurableResource {
     pub(super) fn from_code(code: i8) -> Option<ConfigurableResource> {
         ConfigurableResource::ALL
             .into_iter()
-            .chain([ConfigurableResource::Link])
+            .chain([ConfigurableResource::Link, ConfigurableResource::Tenant])
             .find(|kind| kind.code() == code)
     }
 
@@ -42,6 +43,7 @@ impl ConfigurableResource {
             ConfigurableResource::ClientMetrics => 16,
             ConfigurableResource::Group => 32,
             ConfigurableResource::Link => ottla_protocol::links::LINK_RESOURCE,
+            ConfigurableResource::Tenant => ottla_protocol::tenants::TENANT_RESOURCE,
         }
     }
 
@@ -53,6 +55,9 @@ impl ConfigurableResource {
         name: &str,
     ) -> Result<(), ConfigFailure> {
         let (resource, rejection) = match self {
+            ConfigurableResource::Tenant => {
+                return super::tenants::authorize(call, operation, name);
+            }
             ConfigurableResource::Topic => (
                 AclResource::Topic(name),
                 ErrorCode::TopicAuthorizationFailed,

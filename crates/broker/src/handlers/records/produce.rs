@@ -38,7 +38,7 @@ use tokio::time::{Instant, timeout_at};
 use super::replica_lookup::{check_leader, replica};
 use super::transactional::{self, AppendTarget, PendingAppend};
 use super::validation::validate_and_propose;
-use super::{commands, hints, mirror, restore};
+use super::{commands, hints, mirror, restore, storage_limit};
 
 /// First version with topic ids.
 const FIRST_WITH_TOPIC_IDS: i16 = 13;
@@ -65,12 +65,13 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ProduceRequest) -> Reply
     };
     let writing = transactional::transactional_id(call, &request);
     let rejection = writing.as_ref().err().copied();
+    let image = call.metadata_image();
     let request_rules = RequestRules {
         acks,
         rejection: rejection.or_else(|| acks_rejection(acks)),
         transactional_id: writing.ok().flatten(),
+        image: &image,
     };
-    let image = call.metadata_image();
     let (access, topics) = call.authorize_each(distinct(request.topic_data), |topic| {
         find_topic(call, &image, topic)
     });
@@ -131,12 +132,13 @@ fn acks_rejection(acks: i16) -> Option<ErrorCode> {
 }
 
 /// Values that apply to all partitions of a request.
-struct RequestRules {
+struct RequestRules<'a> {
     acks: i16,
     /// The error of all partitions, if the whole request is rejected.
     rejection: Option<ErrorCode>,
     /// The transactional id of transactional batches.
     transactional_id: Option<String>,
+    image: &'a MetadataImage,
 }
 
 /// A request whose batches are being committed.
@@ -173,7 +175,7 @@ impl PendingProduce {
         call: RequestContext<'_>,
         found: Result<&TopicImage, ErrorCode>,
         data: TopicProduceData,
-        request_rules: &RequestRules,
+        request_rules: &RequestRules<'_>,
     ) {
         let mut answers = TopicProduceResponse::default()
             .with_name(data.name.clone())
@@ -331,7 +333,7 @@ fn propose(
     call: RequestContext<'_>,
     topic: &TopicImage,
     data: PartitionProduceData,
-    request_rules: &RequestRules,
+    request_rules: &RequestRules<'_>,
 ) -> Result<ProposedBatch, PartitionProduceError> {
     if topic.partition(data.index).is_none() {
         return Err(ErrorCode::UnknownTopicOrPartition.into());
@@ -350,6 +352,7 @@ fn propose(
     );
     let log_start_offset = replica.partition.watermarks().log_start_offset;
     if replica.settings.is_restoring() {
+        storage_limit::check_owners(call, request_rules.image, &topic.name)?;
         let sent = PendingAppend::Proposed(restore::propose(&replica, records, &rules)?);
         return Ok(ProposedBatch {
             sent,
@@ -388,6 +391,13 @@ fn propose(
     if is_job_producer(batch.batch().header.producer_id) && !call.peer.is_job {
         return Err(ErrorCode::InvalidProducerIdMapping.into());
     }
+    storage_limit::check_room(
+        call,
+        request_rules.image,
+        &topic.name,
+        batch.batch(),
+        &rules,
+    )?;
     let conditional = target.expected.is_some().then(|| Arc::clone(call.broker));
     let sent = match replica.settings.schema_validation(&topic.name) {
         None => target.propose(batch)?,

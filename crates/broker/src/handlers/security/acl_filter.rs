@@ -2,6 +2,7 @@
 
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::tenants::AdminReach;
 use ottla_metadata::acl::{AclFilter, PatternFilter, Permission, ResourceType};
 use ottla_metadata::operations::{MetadataError, check_brokers_read_security};
 use ottla_protocol::ErrorCode;
@@ -55,15 +56,15 @@ pub(super) fn security_disabled(message: &str) -> MetadataError {
 }
 
 /// Whether the client may change ACLs, and the cluster can.
-pub(super) fn check_change(call: RequestContext<'_>, may_alter: bool) -> Result<(), MetadataError> {
-    if !may_alter {
-        return Err(MetadataError::from_code(
-            ErrorCode::ClusterAuthorizationFailed,
-        ));
-    }
+pub(super) fn check_change(
+    call: RequestContext<'_>,
+    reach: Result<AdminReach, MetadataError>,
+) -> Result<AdminReach, MetadataError> {
+    let reach = reach?;
     if !call.broker.authorizer.is_enabled() {
         return Err(security_disabled("No Authorizer is configured."));
     }
     // An older controller would not understand the request.
-    check_brokers_read_security(&call.metadata_image())
+    check_brokers_read_security(&call.metadata_image())?;
+    Ok(reach)
 }

@@ -1,34 +1,44 @@
 //! AlterClientQuotas (KIP-546): sets and removes quotas of users, client ids and addresses.
 
 use ottla_broker_state::access::Reply;
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_metadata::operations::{
     AlterClientQuotas, MetadataError, QuotaAlteration, QuotaOutcome, RequestedEntity,
     check_brokers_read_security,
 };
-use ottla_metadata::quota::QuotaRate;
+use ottla_metadata::quota::{EntityType, QuotaRate};
 use ottla_metadata::record::ClusterSecret;
 use ottla_platform::seed::secret_bytes;
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::alter_client_quotas_request::EntryData as RequestedEntry;
 use ottla_protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
 use ottla_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse, StrBytes};
 
 pub(crate) fn handle(call: RequestContext<'_>, request: AlterClientQuotasRequest) -> Reply {
-    let (access, allowed) = call.authorize(Operation::AlterConfigs, AclResource::Cluster);
-    let alterations: Vec<QuotaAlteration> = request.entries.into_iter().map(alteration).collect();
+    let (access, reach) = call.authorize_administration(Operation::AlterConfigs);
+    let mut alterations: Vec<QuotaAlteration> =
+        request.entries.into_iter().map(alteration).collect();
     let entities: Vec<RequestedEntity> = alterations.iter().map(|it| it.entity.clone()).collect();
-    let checked = if allowed {
-        // An older controller would not understand the request.
-        check_brokers_read_security(&call.metadata_image())
-    } else {
-        Err(MetadataError::from_code(
-            ErrorCode::ClusterAuthorizationFailed,
-        ))
+    let image = call.metadata_image();
+    // An older controller would not understand the request.
+    let reach = match reach.and_then(|it| check_brokers_read_security(&image).map(|()| it)) {
+        Ok(reach) => reach,
+        Err(rejected) => return access.now(rejection(entities, &rejected)),
     };
-    if let Err(rejected) = checked {
-        return access.now(rejection(entities, &rejected));
+    let mut denied = Vec::new();
+    if let Some(managed) = reach.scope().map(|it| it.in_image(&image)) {
+        alterations.retain(|QuotaAlteration { entity, .. }| {
+            let user = entity
+                .get(EntityType::User.name())
+                .and_then(Option::as_deref);
+            let result = call.check_managed_user(&managed, user.unwrap_or_default());
+            let is_allowed = result.is_ok();
+            denied.extend((!is_allowed).then(|| QuotaOutcome {
+                entity: entity.clone(),
+                result,
+            }));
+            is_allowed
+        });
     }
     let altered = call.broker.metadata.alter_client_quotas(AlterClientQuotas {
         alterations,
@@ -37,7 +47,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterClientQuotasRequest
     });
     access.later(async move {
         match altered.await {
-            Ok(outcomes) => response(outcomes),
+            Ok(outcomes) => response([outcomes, denied].concat()),
             Err(code) => rejection(entities, &MetadataError::from_code(code)),
         }
     })

@@ -3,10 +3,10 @@
 //! Clients send salted passwords. The keys are derived here, so that neither the controller nor the
 //! metadata log gets anything that could be used to sign in.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_broker_state::access::Reply;
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_metadata::image::ScramCredential;
 use ottla_metadata::operations::{
@@ -26,13 +26,16 @@ use ottla_security::sasl::{Credential, ScramMechanism};
 /// The limit of changes in a request: deriving keys takes time. Kafka's limit of records that a request may write.
 const CHANGES_MAX: usize = 10_000;
 
-pub(crate) fn handle(call: RequestContext<'_>, request: AlterUserScramCredentialsRequest) -> Reply {
+pub(crate) fn handle(
+    call: RequestContext<'_>,
+    mut request: AlterUserScramCredentialsRequest,
+) -> Reply {
     let users = users(&request);
-    let (access, allowed) = call.authorize(Operation::Alter, AclResource::Cluster);
-    if !allowed {
-        let code = ErrorCode::ClusterAuthorizationFailed;
-        return access.now(rejection(users, &MetadataError::from_code(code)));
-    }
+    let (access, reach) = call.authorize_administration(Operation::Alter);
+    let reach = match reach {
+        Ok(reach) => reach,
+        Err(denied) => return access.now(rejection(users, &denied)),
+    };
     if request.deletions.len() + request.upsertions.len() > CHANGES_MAX {
         let text = format!(
             "the request exceeds the limit of {CHANGES_MAX} credential changes: split it into smaller \
@@ -46,6 +49,24 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterUserScramCredential
     if let Err(rejected) = check_brokers_read_security(&image) {
         return access.now(rejection(users, &rejected));
     }
+    let managed = reach.scope().map(|it| it.in_image(&image));
+    let denial = |user: &StrBytes| {
+        Some((
+            user.to_string(),
+            call.check_managed_user(managed.as_ref()?, user).err()?,
+        ))
+    };
+    let denied = BTreeMap::from_iter(users.iter().filter_map(denial));
+    request
+        .deletions
+        .retain(|it| !denied.contains_key(&*it.name));
+    request
+        .upsertions
+        .retain(|it| !denied.contains_key(&*it.name));
+    let denied = denied.into_iter().map(|(user, error)| ScramUserOutcome {
+        user,
+        result: Err(error),
+    });
     let deletions = request.deletions.into_iter().map(|deletion| ScramDeletion {
         user: deletion.name.to_string(),
         mechanism: deletion.mechanism,
@@ -59,7 +80,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterUserScramCredential
     access.later(async move {
         match altered.await {
             Ok(outcomes) => AlterUserScramCredentialsResponse::default()
-                .with_results(outcomes.into_iter().map(result).collect()),
+                .with_results(outcomes.into_iter().chain(denied).map(result).collect()),
             Err(code) => rejection(users, &MetadataError::from_code(code)),
         }
     })

@@ -1,7 +1,7 @@
 //! CreateAcls: each ACL is created or rejected alone.
 
 use ottla_broker_state::access::Reply;
-use ottla_broker_state::authorizer::{AclResource, CLUSTER_NAME, Operation};
+use ottla_broker_state::authorizer::{CLUSTER_NAME, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_metadata::acl::{AclEntry, AclHost, PatternType, Permission, ResourceType};
 use ottla_metadata::operations::{CreateAcls, MetadataError};
@@ -17,11 +17,24 @@ use super::acl_filter::check_change;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: CreateAclsRequest) -> Reply {
     let count = request.creations.len();
-    let (access, may_alter) = call.authorize(Operation::Alter, AclResource::Cluster);
-    if let Err(error) = check_change(call, may_alter) {
-        return access.now(response(vec![Err(error); count]));
-    }
-    let read: Vec<_> = request.creations.into_iter().map(read).collect();
+    let (access, reach) = call.authorize_administration(Operation::Alter);
+    let reach = match check_change(call, reach) {
+        Ok(reach) => reach,
+        Err(error) => return access.now(response(vec![Err(error); count])),
+    };
+    let image = call.metadata_image();
+    let managed = reach.scope().map(|it| it.in_image(&image));
+    let check = |acl: AclEntry| {
+        managed
+            .as_ref()
+            .map_or(Ok(()), |it| it.check_acl(&acl))
+            .map(|()| acl)
+    };
+    let read: Vec<_> = request
+        .creations
+        .into_iter()
+        .map(|it| read(it).and_then(check))
+        .collect();
     let valid = read.iter().filter_map(|acl| acl.as_ref().ok());
     let created = call.broker.metadata.create_acls(CreateAcls {
         acls: valid.map(|acl| (new_id(), acl.clone())).collect(),

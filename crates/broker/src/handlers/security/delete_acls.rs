@@ -1,7 +1,7 @@
 //! DeleteAcls: deletes what fits the filters, and tells what that was.
 
 use ottla_broker_state::access::Reply;
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_metadata::acl::{AclEntry, AclFilter};
 use ottla_metadata::operations::{DeleteAcls, MetadataError};
@@ -17,14 +17,18 @@ type DeletedAcls = Result<Vec<AclEntry>, MetadataError>;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: DeleteAclsRequest) -> Reply {
     let count = request.filters.len();
-    let (access, may_alter) = call.authorize(Operation::Alter, AclResource::Cluster);
-    if let Err(error) = check_change(call, may_alter) {
-        return access.now(response(vec![Err(error); count]));
-    }
+    let (access, reach) = call.authorize_administration(Operation::Alter);
+    let reach = match check_change(call, reach) {
+        Ok(reach) => reach,
+        Err(error) => return access.now(response(vec![Err(error); count])),
+    };
     let read: Vec<_> = request.filters.into_iter().map(read).collect();
     let valid = read.iter().filter_map(|filter| filter.as_ref().ok());
     let filters = valid.cloned().collect();
-    let deleted = call.broker.metadata.delete_acls(DeleteAcls { filters });
+    let deleted = call.broker.metadata.delete_acls(DeleteAcls {
+        filters,
+        scope: reach.scope().cloned(),
+    });
     access.later(async move {
         let deleted = deleted.await.map_err(MetadataError::from_code);
         let mut deleted = match deleted.and_then(|outcome| outcome) {

@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use ottla_broker_state::access::Reply;
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
+use ottla_broker_state::tenants::AdminReach;
 use ottla_metadata::operations::MetadataError;
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use ottla_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse, StrBytes};
 
 use super::acl_filter::{FilterFields, security_disabled};
 
 pub(crate) fn handle(call: RequestContext<'_>, request: DescribeAclsRequest) -> Reply {
-    let (access, allowed) = call.authorize(Operation::Describe, AclResource::Cluster);
-    access.now(match describe(call, request, allowed) {
+    let (access, reach) = call.authorize_administration(Operation::Describe);
+    access.now(match reach.and_then(|it| describe(call, request, &it)) {
         Ok(resources) => DescribeAclsResponse::default().with_resources(resources),
         Err(error) => DescribeAclsResponse::default()
             .with_error_code(error.code.code())
@@ -25,13 +25,8 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeAclsRequest) -> 
 fn describe(
     call: RequestContext<'_>,
     request: DescribeAclsRequest,
-    allowed: bool,
+    reach: &AdminReach,
 ) -> Result<Vec<DescribeAclsResource>, MetadataError> {
-    if !allowed {
-        return Err(MetadataError::from_code(
-            ErrorCode::ClusterAuthorizationFailed,
-        ));
-    }
     if !call.broker.authorizer.is_enabled() {
         return Err(security_disabled(
             "No Authorizer is configured on the broker",
@@ -49,7 +44,8 @@ fn describe(
     let filter = filter.read()?;
     let image = call.metadata_image();
     let mut resources: BTreeMap<_, Vec<AclDescription>> = BTreeMap::new();
-    for (_, acl) in image.acls().filter(|(_, acl)| filter.fits(acl)) {
+    let is_shown = |acl| filter.fits(acl) && reach.covers(|it| it.owns_acl(image.tenants(), acl));
+    for (_, acl) in image.acls().filter(|(_, acl)| is_shown(*acl)) {
         let resource = (acl.resource_type, acl.pattern_type, &acl.resource_name);
         let description = AclDescription::default()
             .with_principal(StrBytes::from_string(acl.principal.clone()))

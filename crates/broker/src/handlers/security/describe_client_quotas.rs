@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_broker_state::access::Reply;
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_metadata::operations::MetadataError;
 use ottla_metadata::quota::{EntityType, QuotaEntity, QuotaRate, Quotas};
@@ -29,21 +29,19 @@ enum NameFilter<'a> {
 type EntityFilter<'a> = BTreeMap<EntityType, NameFilter<'a>>;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: DescribeClientQuotasRequest) -> Reply {
-    let (access, allowed) = call.authorize(Operation::DescribeConfigs, AclResource::Cluster);
-    let filter = if allowed {
-        parse_filter(&request.components)
-    } else {
-        Err(MetadataError::from_code(
-            ErrorCode::ClusterAuthorizationFailed,
-        ))
-    };
+    let (access, reach) = call.authorize_administration(Operation::DescribeConfigs);
+    let filter = reach.and_then(|reach| Ok((reach, parse_filter(&request.components)?)));
     let response = DescribeClientQuotasResponse::default();
     access.now(match filter {
         // The message is empty and not null, as in Kafka.
-        Ok(filter) => {
+        Ok((reach, filter)) => {
             let image = call.metadata_image();
             let found = image.client_quotas().iter();
-            let found = found.filter(|(entity, _)| fits(entity, &filter, request.strict));
+            let is_shown = |entity: &QuotaEntity| {
+                reach.covers(|it| it.owns_user(image.tenants(), entity.user().unwrap_or_default()))
+            };
+            let found = found
+                .filter(|(entity, _)| fits(entity, &filter, request.strict) && is_shown(entity));
             response.with_entries(Some(found.map(entry).collect()))
         }
         Err(rejected) => response

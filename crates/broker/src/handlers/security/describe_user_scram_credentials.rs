@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use ottla_broker_state::access::Reply;
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_metadata::image::{MetadataImage, ScramCredentials};
 use ottla_metadata::operations::MetadataError;
@@ -21,8 +21,8 @@ pub(crate) fn handle(
     request: DescribeUserScramCredentialsRequest,
 ) -> Reply {
     let asked = request.users.unwrap_or_default();
-    let (access, allowed) = call.authorize(Operation::Describe, AclResource::Cluster);
-    if !allowed {
+    let (access, reach) = call.authorize_administration(Operation::Describe);
+    let Ok(reach) = reach else {
         let error = MetadataError::from_code(ErrorCode::ClusterAuthorizationFailed);
         let message = Some(StrBytes::from_string(error.message));
         // Like Kafka, a result for each user that does not name it.
@@ -35,12 +35,14 @@ pub(crate) fn handle(
                 .with_error_message(message)
                 .with_results(vec![rejected; asked.len()]),
         );
-    }
+    };
     let image = call.broker.metadata_cache.current();
+    // To the admin of a tenant, the users of others do not exist.
+    let is_shown = |user: &str| reach.covers(|it| it.owns_user(image.tenants(), user));
     let results = if asked.is_empty() {
-        all(&image)
+        all(&image, is_shown)
     } else {
-        named(&image, asked.into_iter().map(|user| user.name))
+        named(&image, is_shown, asked.into_iter().map(|user| user.name))
     };
     access.now(
         // Without an error, Kafka's messages are empty and not null; so are the defaults.
@@ -48,8 +50,11 @@ pub(crate) fn handle(
     )
 }
 
-fn all(image: &MetadataImage) -> Vec<DescribeUserScramCredentialsResult> {
-    let users = image.scram_users();
+fn all(
+    image: &MetadataImage,
+    is_shown: impl Fn(&str) -> bool,
+) -> Vec<DescribeUserScramCredentialsResult> {
+    let users = image.scram_users().filter(|(name, _)| is_shown(name));
     users
         .map(|(name, user)| found(StrBytes::from_string(name.to_owned()), user))
         .collect()
@@ -57,6 +62,7 @@ fn all(image: &MetadataImage) -> Vec<DescribeUserScramCredentialsResult> {
 
 fn named(
     image: &MetadataImage,
+    is_shown: impl Fn(&str) -> bool,
     names: impl Iterator<Item = StrBytes>,
 ) -> Vec<DescribeUserScramCredentialsResult> {
     let mut counts = BTreeMap::new();
@@ -68,7 +74,7 @@ fn named(
             );
             return missing(name, ErrorCode::DuplicateResource, text);
         }
-        match image.scram_user(&name) {
+        match image.scram_user(&name).filter(|_| is_shown(&name)) {
             Some(user) => found(name, user),
             None => {
                 let text =

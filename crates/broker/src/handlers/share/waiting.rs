@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_broker_state::client_quotas::QuotaClient;
 use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::partitions::PartitionId;
 use ottla_broker_state::share::{FetchBudget, FetchedRecords, ReadInterruption, ShareSessionView};
@@ -53,16 +52,7 @@ impl PendingShareFetch {
         let first =
             usize::try_from(request.share_session_epoch).unwrap_or(0) % partitions.len().max(1);
         partitions.rotate_left(first);
-        let by_quota = call
-            .broker
-            .client_quotas
-            .fetch_bytes_max(QuotaClient::new(call.peer, call.header));
-        let allowed = call
-            .broker
-            .config
-            .fetch
-            .response_bytes_max
-            .min(by_quota.unwrap_or(usize::MAX));
+        let allowed = call.fetch_bytes_max();
         let bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(allowed);
         Self {
             broker: Arc::clone(call.broker),

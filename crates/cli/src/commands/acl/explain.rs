@@ -7,6 +7,7 @@ use ottla_metadata::acl::{
     ANY_NAME, AccessQuestion, AclEntry, CLUSTER_NAME, EVERYBODY, Explanation, Operation,
     PatternType, ResourceType, explain,
 };
+use ottla_metadata::tenant::Tenants;
 use ottla_security::principal::Principal;
 use serde_json::json;
 
@@ -110,10 +111,21 @@ impl ExplainArgs {
                 resource_name: &self.resource.name,
             },
         );
+        let tenants =
+            Tenants::from_iter(client.admin().describe_tenants().await.unwrap_or_default());
+        let TenantFacts {
+            suspended,
+            administered,
+            is_closed,
+        } = self.tenant_facts(&tenants, &acls, &principals);
         let reason = match explanation.decided_by {
             _ if settings.is_super_user(&principals[0]) => Reason::SuperUser,
+            _ if let Some(tenant) = suspended => Reason::Suspended(tenant),
             Some(_) => Reason::Acl,
-            None if settings.open(&acls, self.resource.resource_type, &self.resource.name) => {
+            None if let Some(tenant) = administered => Reason::TenantAdmin(tenant),
+            None if !is_closed
+                && settings.open(&acls, self.resource.resource_type, &self.resource.name) =>
+            {
                 Reason::Open
             }
             None => Reason::NoAcl,
@@ -121,11 +133,12 @@ impl ExplainArgs {
         let mut output = Output::new();
         if self.json {
             output.json(&json!({
-                "allowed": explanation.is_allowed || reason.allows(),
+                "allowed": (reason == Reason::Acl && explanation.is_allowed) || reason.allows(),
                 "reason": reason.name(),
                 "acl": explanation.decided_by.map(text::to_json),
                 "role": role(&explanation),
                 "roles": explanation.roles,
+                "tenant": suspended.or(administered),
             }))?;
             return Ok(output.finish()?);
         }
@@ -145,6 +158,45 @@ impl ExplainArgs {
         Ok(())
     }
 
+    fn tenant_facts<'a>(
+        &self,
+        tenants: &'a Tenants,
+        acls: &[AclEntry],
+        principals: &[String],
+    ) -> TenantFacts<'a> {
+        let ExplainedResource {
+            resource_type,
+            name,
+        } = &self.resource;
+        let may_alter_cluster = AccessQuestion {
+            principals,
+            address: self.host.unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
+            operation: Operation::Alter,
+            resource_type: ResourceType::Cluster,
+            resource_name: CLUSTER_NAME,
+        };
+        let mut memberships = tenants.memberships(principals);
+        // An operator of the cluster belongs to no tenant.
+        memberships.retain(|_| !explain(acls, may_alter_cluster).is_allowed);
+        let is_owner = |tenant: &str| {
+            tenants
+                .owners(*resource_type, name)
+                .any(|it| *it.name == *tenant)
+        };
+        let mut administered = tenants.administered_by(principals).map(|it| &*it.name);
+        TenantFacts {
+            suspended: memberships
+                .iter()
+                .find(|it| it.is_suspended)
+                .and_then(|it| tenants.get(&it.name))
+                .map(|it| &*it.name),
+            administered: administered
+                .find(|it| *resource_type != ResourceType::User && is_owner(it)),
+            is_closed: !memberships.is_empty()
+                || tenants.owners(*resource_type, name).next().is_some(),
+        }
+    }
+
     /// The client's principal, then those of its groups.
     fn principals(&self) -> Vec<String> {
         let own = std::iter::once(self.principal.to_string());
@@ -153,12 +205,24 @@ impl ExplainArgs {
         own.chain(groups).collect()
     }
 
-    fn lines(&self, explanation: &Explanation<'_>, reason: Reason) -> Vec<String> {
+    fn lines(&self, explanation: &Explanation<'_>, reason: Reason<'_>) -> Vec<String> {
         let principal = escaped(&self.principal.to_string());
         let acl = match (reason, explanation.decided_by) {
             (Reason::SuperUser, _) => {
                 return vec![format!(
                     "allowed: {principal} is listed in the brokers' super.users"
+                )];
+            }
+            (Reason::Suspended(tenant), _) => {
+                return vec![format!(
+                    "denied: {principal} is a member of the suspended tenant {}",
+                    escaped(tenant)
+                )];
+            }
+            (Reason::TenantAdmin(tenant), _) => {
+                return vec![format!(
+                    "allowed: {principal} is an admin of tenant {}, which owns the resource",
+                    escaped(tenant)
                 )];
             }
             (Reason::Open, _) => {
@@ -230,26 +294,43 @@ impl ExplainArgs {
     }
 }
 
+/// What the tenants mean for the question.
+struct TenantFacts<'a> {
+    /// The tenant of the principal, if it is suspended.
+    suspended: Option<&'a str>,
+    /// The owner of the resource, if the principal is its admin.
+    administered: Option<&'a str>,
+    /// Whether `allow.everyone.if.no.acl.found` has no effect.
+    is_closed: bool,
+}
+
 /// What decides, in the order in which brokers look.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Reason {
+enum Reason<'a> {
     SuperUser,
+    Suspended(&'a str),
     Acl,
+    TenantAdmin(&'a str),
     /// No ACL is for the resource, which opens it to everybody.
     Open,
     NoAcl,
 }
 
-impl Reason {
+impl Reason<'_> {
     /// Whether it is allowed without an ACL.
     fn allows(self) -> bool {
-        matches!(self, Reason::SuperUser | Reason::Open)
+        matches!(
+            self,
+            Reason::SuperUser | Reason::TenantAdmin(_) | Reason::Open
+        )
     }
 
     fn name(self) -> &'static str {
         match self {
             Reason::SuperUser => "super.users",
+            Reason::Suspended(_) => "suspended tenant",
             Reason::Acl => "acl",
+            Reason::TenantAdmin(_) => "tenant admin",
             Reason::Open => "allow.everyone.if.no.acl.found",
             Reason::NoAcl => "no acl",
         }

@@ -1,9 +1,9 @@
-//! Topics, ACLs, quotas, group settings and schemas, as files want them or as a cluster has them.
+//! Tenants, topics, ACLs, quotas, group settings and schemas, as files want them or as a cluster has them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::ValueEnum;
-use ottla_client::admin::{ConfigResource, ConfigSource, QuotaEntityParts};
+use ottla_client::admin::{ConfigResource, ConfigSource, QuotaEntityParts, TenantConfigs};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
 use ottla_protocol::ErrorCode;
@@ -20,12 +20,15 @@ pub(super) enum DefinitionKind {
     Quotas,
     /// The settings of groups; the groups and their offsets are kept
     Groups,
+    /// Tenants and namespaces that own nothing
+    Tenants,
 }
 
 pub(super) type QuotaValues = BTreeMap<String, f64>;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct ClusterDefinitions {
+    pub(super) tenants: BTreeMap<String, TenantConfigs>,
     pub(super) topics: BTreeMap<String, TopicDefinition>,
     pub(super) acls: BTreeSet<AclEntry>,
     pub(super) quotas: BTreeMap<QuotaEntityParts, QuotaValues>,
@@ -50,6 +53,9 @@ impl ClusterDefinitions {
         whole: &[DefinitionKind],
     ) -> Result<Self, ClientError> {
         let mut present = ClusterDefinitions::default();
+        if whole.contains(&DefinitionKind::Tenants) || !wanted.tenants.is_empty() {
+            present.tenants = super::tenants::read(client).await?;
+        }
         let is_wanted = |name: &str| {
             whole.contains(&DefinitionKind::Topics) || wanted.topics.contains_key(name)
         };

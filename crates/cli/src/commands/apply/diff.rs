@@ -1,6 +1,6 @@
 //! The changes that turn what a cluster has into what the files want. Pure.
 //!
-//! A topic, a quota or a group in the files is theirs wholly: a config that they do not list is removed. Everything that they
+//! A tenant, a topic, a quota or a group in the files is theirs wholly: a config that they do not list is removed. Everything that they
 //! do not name stays, unless its kind is pruned.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +21,8 @@ pub(super) type ValueChanges<T> = Vec<(String, Option<T>, Option<T>)>;
 /// In the order in which they are made: what takes something away comes last.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum PlannedChange {
+    CreateTenant(String, ValueChanges<String>),
+    AlterTenant(String, ValueChanges<String>),
     CreateTopic(String, TopicDefinition),
     AddPartitions { topic: String, old: i32, new: i32 },
     AlterConfigs(String, ValueChanges<String>),
@@ -29,6 +31,7 @@ pub(super) enum PlannedChange {
     CreateAcl(AclEntry),
     DeleteTopic(String),
     DeleteAcl(AclEntry),
+    DeleteTenant(String),
 }
 
 /// Fails with the reasons if something cannot be changed as wanted.
@@ -37,7 +40,7 @@ pub(super) fn diff(
     wanted: &ClusterDefinitions,
     prune: &[DefinitionKind],
 ) -> Result<Vec<PlannedChange>, Vec<String>> {
-    let (mut changes, mut rejections) = (Vec::new(), Vec::new());
+    let (mut changes, mut rejections) = (tenant_changes(present, wanted), Vec::new());
     let mut topics = Vec::from_iter(&wanted.topics);
     topics.sort_by_cached_key(|it| {
         forwarding_steps(it.0, |name| Some(&wanted.topics.get(name)?.configs))
@@ -128,11 +131,36 @@ pub(super) fn diff(
                 .map(PlannedChange::DeleteAcl),
         );
     }
+    if prune.contains(&DefinitionKind::Tenants) {
+        let unwanted = present
+            .tenants
+            .keys()
+            .rev()
+            .filter(|it| !wanted.tenants.contains_key(*it));
+        changes.extend(unwanted.cloned().map(PlannedChange::DeleteTenant));
+    }
     if rejections.is_empty() {
         Ok(changes)
     } else {
         Err(rejections)
     }
+}
+
+/// They come first, because their rules and limits apply to the topics. A tenant sorts before its namespaces.
+fn tenant_changes(present: &ClusterDefinitions, wanted: &ClusterDefinitions) -> Vec<PlannedChange> {
+    let changes = wanted
+        .tenants
+        .iter()
+        .filter_map(|(name, new)| match present.tenants.get(name) {
+            None => Some(PlannedChange::CreateTenant(
+                name.clone(),
+                changed(&BTreeMap::new(), new),
+            )),
+            Some(old) => {
+                (old != new).then(|| PlannedChange::AlterTenant(name.clone(), changed(old, new)))
+            }
+        });
+    changes.collect()
 }
 
 /// They come after the topics, because a group's dead-letter topic may have to exist.
@@ -211,6 +239,13 @@ impl PlannedChange {
             PlannedChange::AlterConfigs(name, configs) => {
                 ("alter", format!("topic {name}"), configs.clone())
             }
+            PlannedChange::CreateTenant(name, configs) => {
+                ("create", format!("tenant {name}"), configs.clone())
+            }
+            PlannedChange::AlterTenant(name, configs) => {
+                ("alter", format!("tenant {name}"), configs.clone())
+            }
+            PlannedChange::DeleteTenant(name) => ("delete", format!("tenant {name}"), Vec::new()),
             PlannedChange::AlterGroup(name, configs) => {
                 ("alter", format!("group {name}"), configs.clone())
             }

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use ottla_client::admin::{ConfigResource, NewPartitions, NewTopic, QuotaChange};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
+use ottla_protocol::ErrorCode;
 use ottla_protocol::job_definition::{job_source, job_targets};
 use ottla_protocol::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, is_job_config};
+use ottla_protocol::tenants::parent_of;
 
 use super::diff::PlannedChange;
 use crate::commands::acl::change as acl_change;
@@ -18,17 +20,23 @@ pub(super) async fn check(client: &Client, changes: &[PlannedChange]) -> Vec<Str
     let mut rejections = Vec::new();
     let mut countdown = Countdown::start("checking", changes.len() as u64);
     let mut created = BTreeSet::new();
+    let mut tenants = BTreeSet::new();
     for change in changes {
-        if let PlannedChange::CreateTopic(name, _) = change {
-            created.insert(name.as_str());
+        // The cluster checks a change against the tenants as they are, and not as the earlier changes leave them.
+        let mut is_in_changed_tenant = false;
+        match change {
+            PlannedChange::CreateTopic(name, _) => _ = created.insert(name.as_str()),
+            PlannedChange::CreateTenant(name, _) | PlannedChange::AlterTenant(name, _) => {
+                is_in_changed_tenant = parent_of(name).is_some_and(|it| tenants.contains(it));
+                tenants.insert(name.as_str());
+            }
+            _ => {}
         }
-        if !needs_new_topic(change, &created) {
-            rejections.extend(
-                send(client, &checkable(change, &created), true)
-                    .await
-                    .err()
-                    .map(|error| error.to_string()),
-            );
+        if !needs_new_topic(change, &created) && !is_in_changed_tenant {
+            let error = send(client, &checkable(change, &created), true).await.err();
+            let error = error
+                .filter(|it| tenants.is_empty() || it.code() != Some(ErrorCode::PolicyViolation));
+            rejections.extend(error.map(|it| it.to_string()));
         }
         countdown.add(1);
     }
@@ -143,14 +151,18 @@ async fn send(
             };
             all_succeeded(admin.create_partitions(&[more], validate_only).await?)
         }
-        PlannedChange::AlterConfigs(name, configs) | PlannedChange::AlterGroup(name, configs) => {
+        PlannedChange::AlterConfigs(name, configs)
+        | PlannedChange::AlterGroup(name, configs)
+        | PlannedChange::CreateTenant(name, configs)
+        | PlannedChange::AlterTenant(name, configs) => {
             let changes: Vec<_> = configs
                 .iter()
                 .map(|(name, _, new)| alteration(name, new.as_ref()))
                 .collect();
             let resource = match change {
                 PlannedChange::AlterGroup(..) => ConfigResource::Group(name.clone()),
-                _ => ConfigResource::Topic(name.clone()),
+                PlannedChange::AlterConfigs(..) => ConfigResource::Topic(name.clone()),
+                _ => ConfigResource::Tenant(name.clone()),
             };
             admin
                 .alter_configs(&resource, &changes, validate_only)
@@ -171,7 +183,11 @@ async fn send(
         PlannedChange::DeleteTopic(name) if !validate_only => {
             all_succeeded(admin.delete_topics(&[name]).await?)
         }
+        PlannedChange::DeleteTenant(name) if !validate_only => {
+            admin.delete_tenant(name, false, false).await
+        }
         PlannedChange::DeleteTopic(_)
+        | PlannedChange::DeleteTenant(_)
         | PlannedChange::CreateAcl(_)
         | PlannedChange::DeleteAcl(_) => Ok(()),
     }

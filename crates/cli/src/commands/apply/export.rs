@@ -10,6 +10,17 @@ use crate::quantities::format_quantity;
 
 pub(super) fn to_toml(definitions: &ClusterDefinitions) -> String {
     let mut sections: Vec<Vec<String>> = Vec::new();
+    for (name, configs) in &definitions.tenants {
+        let options = super::tenants::section(name, configs)
+            .into_iter()
+            .map(|(key, value)| line(key, value));
+        sections.push(
+            ["[[tenant]]".to_owned(), line("name", name)]
+                .into_iter()
+                .chain(options)
+                .collect(),
+        );
+    }
     for (name, topic) in &definitions.topics {
         let mut lines = vec!["[[topic]]".to_owned(), line("name", name)];
         lines.extend(

@@ -1,6 +1,6 @@
 //! Reads definitions from TOML files. docs/administration.md describes them.
 //!
-//! An unknown key is an error, and so is a topic, a quota or a group that is defined twice.
+//! An unknown key is an error, and so is a tenant, a topic, a quota or a group that is defined twice.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -29,6 +29,8 @@ const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct DefinitionsFile {
+    #[serde(default)]
+    tenant: Vec<BTreeMap<String, Value>>,
     #[serde(default)]
     topic: Vec<TopicSection>,
     #[serde(default)]
@@ -139,7 +141,11 @@ fn add_file(
     let decoded = decode(bytes).map_err(|error| error.to_string())?;
     let file: DefinitionsFile =
         toml_edit::de::from_str(&decoded.text).map_err(|error| error.to_string())?;
-    let with_free_names = file.acl.len() + file.quota.len() + file.group.len() + file.schema.len();
+    let with_free_names = file.tenant.len()
+        + file.acl.len()
+        + file.quota.len()
+        + file.group.len()
+        + file.schema.len();
     let count = with_free_names + file.topic.len();
     for GroupSection { name, config } in file.group {
         let configs = flattened(config).map_err(|error| format!("group {name:?}: {error}"))?;
@@ -149,6 +155,12 @@ fn add_file(
             ));
         } else if definitions.groups.insert(name.clone(), configs).is_some() {
             return Err(format!("group {name:?} is defined twice"));
+        }
+    }
+    for section in file.tenant {
+        let (name, configs) = super::tenants::parse(section)?;
+        if definitions.tenants.insert(name.clone(), configs).is_some() {
+            return Err(format!("tenant {name:?} is defined twice"));
         }
     }
     for section in file.schema {

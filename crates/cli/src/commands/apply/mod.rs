@@ -18,6 +18,7 @@ mod files;
 mod initial;
 mod run;
 mod schemas;
+mod tenants;
 
 pub(crate) use initial::InitialDefinitions;
 pub(crate) use run::ApplyArgs;

@@ -10,7 +10,7 @@ use super::definitions::{ClusterDefinitions, DefinitionKind};
 use super::dependents::dependent_topics;
 use super::diff::{PlannedChange, diff};
 use super::schemas::{self, SchemaChange};
-use super::{execute, export, files};
+use super::{execute, export, files, tenants};
 use crate::commands::schema::registry::{RegistryConnection, RegistryUrlArg};
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
@@ -19,7 +19,7 @@ use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::counted;
 
-/// Apply definitions of topics, ACLs, quotas, groups and schemas from TOML files, after showing the changes
+/// Apply definitions of tenants, topics, ACLs, quotas, groups and schemas from TOML files, after showing the changes
 ///
 /// The cluster validates the changes before any is applied. If a topic or a group is in the
 /// files, any config override
@@ -49,6 +49,11 @@ Example file:
   user = \"ann\"
   consumer-byte-rate = \"10M\"
 
+  [[tenant]]
+  name = \"acme\"
+  admin = [\"User:ann\"]
+  storage = \"500G\"
+
   [[group]]
   name = \"workers\"
   config.share.delivery.count.limit = 3
@@ -74,7 +79,7 @@ pub(crate) struct ApplyArgs {
     #[arg(long, conflicts_with = "yes")]
     check: bool,
 
-    /// Print the cluster's topics, ACLs, quotas and group settings as a TOML definition file
+    /// Print the cluster's tenants, topics, ACLs, quotas and group settings as a TOML definition file
     #[arg(long, conflicts_with_all = ["paths", "prune", "dry_run", "check", "json", "yes"])]
     export: bool,
 
@@ -94,7 +99,7 @@ pub(crate) struct ApplyArgs {
 
 impl ApplyArgs {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
-        let wanted = files::read(&self.paths)?;
+        let mut wanted = files::read(&self.paths)?;
         if !self.prune.is_empty() && wanted == ClusterDefinitions::default() {
             return Err(CommandError::Usage(
                 "--prune is rejected because the files define nothing, so it would delete everything of the \
@@ -106,6 +111,7 @@ impl ApplyArgs {
             return export_all(&client).await;
         }
         let mut present = ClusterDefinitions::of_cluster(&client, &wanted, &self.prune).await?;
+        tenants::add_topic_defaults(&client, &present, &mut wanted).await?;
         let kept = dependent_topics(&client, &present, &wanted).await?;
         for (name, owner) in kept {
             present.topics.remove(&name);
@@ -221,6 +227,13 @@ async fn export_all(client: &Client) -> Result<(), CommandError> {
             "warning: the settings of groups are not exported: {}",
             escaped(&error.to_string())
         );
+    }
+    match tenants::read(client).await {
+        Ok(tenants) => present.tenants = tenants,
+        Err(error) => eprintln!(
+            "warning: tenants are not exported: {}",
+            escaped(&error.to_string())
+        ),
     }
     let mut output = Output::new();
     output.bytes(export::to_toml(&present).as_bytes())?;

@@ -16,7 +16,6 @@ use super::manifest::{
     BackupPart,
 };
 use crate::failure::CommandError;
-use crate::survey::is_unsupported;
 use crate::topic_configs::{ConfigValues, read_topics, values_from};
 
 /// Without `topics`, all of them.
@@ -214,10 +213,11 @@ fn group_configs(entries: &[ConfigEntry]) -> ConfigValues {
 
 async fn add_configs(client: &Client, manifest: &mut BackupManifest) -> Result<(), ClientError> {
     let mut resources = match client.admin().list_config_resources().await {
-        Err(error) if is_unsupported(&error) => Vec::new(),
+        Err(error) if error.is_unsupported() => Vec::new(),
         resources => resources?,
     };
     resources.push(ConfigResource::AllBrokers);
+    manifest.tenants = client.admin().describe_tenants().await?;
     let mut outcome = Ok(());
     let visit = |resource: &ConfigResource, entries: Result<Vec<ConfigEntry>, ClientError>| match (
         resource, entries,

@@ -38,6 +38,9 @@ pub(in crate::commands) struct BackupManifest {
     /// The output of `ottla schema export`, or `None` if the registry was not read.
     #[serde(default)]
     pub(in crate::commands) schemas: Option<String>,
+    /// The configs of each tenant and namespace.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(in crate::commands) tenants: BTreeMap<String, ConfigValues>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
@@ -92,12 +95,12 @@ pub(in crate::commands) struct BackedUpQuotas {
 pub(in crate::commands) enum BackupPart {
     /// Consumer group and share group offsets
     Groups,
-    /// ACLs, including roles
+    /// ACLs, including roles; a restore without them also leaves out tenants
     Acls,
     /// The names of SCRAM users
     Users,
     Quotas,
-    /// Cluster-wide dynamic broker configs, group configs and client metrics configs
+    /// Cluster-wide dynamic broker configs, group configs, client metrics configs and tenants
     Configs,
     /// The schemas and settings of the built-in schema registry
     Schemas,
@@ -154,7 +157,10 @@ impl BackupManifest {
         match part {
             // Without its position, a job would deliver all records again.
             BackupPart::Groups => self.groups.retain(|it| it.id.starts_with(ID_PREFIX)),
-            BackupPart::Acls => self.acls.clear(),
+            BackupPart::Acls => {
+                self.acls.clear();
+                self.tenants.clear();
+            }
             BackupPart::Users => self.users.clear(),
             BackupPart::Quotas => self.quotas.clear(),
             BackupPart::Schemas => self.schemas = None,
@@ -163,6 +169,7 @@ impl BackupManifest {
                 self.secret_configs.clear();
                 self.group_configs.clear();
                 self.client_metrics.clear();
+                self.tenants.clear();
             }
         }
     }
@@ -170,7 +177,10 @@ impl BackupManifest {
     /// For example `2 topics, 1 group, 0 ACLs, 0 users, 0 quotas`.
     pub(in crate::commands) fn summary(&self) -> String {
         let counts = self.counts().map(|(noun, count)| counted(count, noun));
-        let counts = counts.join(", ");
+        let mut counts = counts.join(", ");
+        if !self.tenants.is_empty() {
+            counts = format!("{counts}, {}", counted(self.tenants.len(), "tenant"));
+        }
         match self.schema_count() {
             None | Some(0) => counts,
             Some(schemas) => format!("{counts}, {}", counted(schemas, "schema")),
@@ -188,6 +198,7 @@ impl BackupManifest {
             .flat_map(|it| it.omitted_offsets.values());
         let omitted = omitted.copied().fold(0, u64::saturating_add);
         object["omitted_offsets"] = serde_json::json!(omitted);
+        object["tenants"] = serde_json::json!(self.tenants.len());
         object["schemas"] = serde_json::json!(self.schema_count());
         object
     }

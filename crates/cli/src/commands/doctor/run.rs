@@ -13,7 +13,7 @@ use super::machine::{self, MachineFacts};
 use super::{bundle, diagnosis};
 use crate::commands::cluster::checks;
 use crate::failure::CommandError;
-use crate::findings;
+use crate::findings::{self, FindingSeverity};
 use crate::output::Output;
 use crate::quantities::format_bytes;
 use crate::survey::SurveyArgs;
@@ -86,6 +86,16 @@ impl DoctorArgs {
                     if survey.quorum.is_ok() {
                         machine.clock_ahead_ms = self.clock_ahead_ms(&client).await;
                     }
+                    // Other clusters have no tenants, and the user may lack the permission to see them.
+                    let tenants = self.survey.ask(client.admin().tenant_status("")).await;
+                    let next_step = "run `ottla tenant describe` to see the limits and rules; a topic that breaks a rule keeps working";
+                    let warnings = tenants
+                        .map(|it| it.warnings)
+                        .unwrap_or_default()
+                        .into_iter();
+                    of_cluster.extend(
+                        warnings.map(|it| FindingSeverity::Note.finding("tenants", it, next_step)),
+                    );
                     if self.bundle.is_some() {
                         details = bundle::cluster(&client, &self.survey, &survey).await;
                     }

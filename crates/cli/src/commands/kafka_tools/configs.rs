@@ -169,7 +169,7 @@ fn own_source(resource: &ConfigResource) -> ConfigSource {
         ConfigResource::BrokerLogger(_) => ConfigSource::BrokerLogger,
         ConfigResource::Group(_) => ConfigSource::Group,
         ConfigResource::ClientMetrics(_) => ConfigSource::ClientMetrics,
-        ConfigResource::Link(_) => ConfigSource::Default,
+        ConfigResource::Link(_) | ConfigResource::Tenant(_) => ConfigSource::Default,
     }
 }
 

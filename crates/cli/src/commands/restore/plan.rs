@@ -42,8 +42,14 @@ impl RestorePlan {
         let manifest = &self.manifest;
         let defaults = dynamic_defaults(&manifest.cluster_configs);
         let mut rejections = topics::check(client, &self.topics, &defaults).await?;
-        let cluster = rest::cluster_configs(client, manifest, true).await;
+        let cluster = rest::cluster_configs(client, manifest, true, true).await;
         rejections.extend(cluster.err().map(|error| error.to_string()));
+        rejections.extend(
+            rest::tenants(client, manifest, true)
+                .await
+                .err()
+                .map(|error| error.to_string()),
+        );
         rejections.extend(rest::configs_and_quotas(client, manifest, true).await);
         rejections.extend(rest::check_groups(client, manifest, self.rules.is_resumed).await?);
         rejections.extend(jobs::check(client, manifest).await);
@@ -94,7 +100,7 @@ impl RestorePlan {
         source: RestoreSource<'_>,
     ) -> Result<(), CommandError> {
         let manifest = &self.manifest;
-        rest::cluster_configs(client, manifest, false).await?;
+        rest::cluster_configs(client, manifest, false, false).await?;
         if let Some(schemas) = &self.schemas {
             schemas.run().await?;
         }
@@ -121,6 +127,8 @@ impl RestorePlan {
         {
             return Err(CommandError::Failed(rejection));
         }
+        rest::cluster_configs(client, manifest, true, false).await?;
+        rest::tenants(client, manifest, false).await?;
         Ok(rest::acls(client, manifest).await?)
     }
 }

@@ -8,6 +8,8 @@ use ottla_client::admin::{
     SHARE_GROUP, ScramAlteration,
 };
 use ottla_client::{Client, ClientError, TopicPartition};
+use ottla_metadata::policy::is_cluster_policy;
+use ottla_protocol::tenants::parent_of;
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_security::sasl::ScramMechanism;
 use ottla_security::secret::Secret;
@@ -17,13 +19,18 @@ use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset, BackupMan
 use crate::failure::CommandError;
 use crate::topic_configs::alteration;
 
-/// Sets the dynamic defaults of all brokers.
+/// Sets the dynamic defaults of all brokers. Topics can be older than the rules for topics, so the rules are set only
+/// `with_rules`, after the topics are complete.
 pub(super) async fn cluster_configs(
     client: &Client,
     manifest: &BackupManifest,
+    with_rules: bool,
     validate_only: bool,
 ) -> Result<(), ClientError> {
-    let configs = manifest.cluster_configs.iter();
+    let configs = manifest
+        .cluster_configs
+        .iter()
+        .filter(|it| with_rules || !is_cluster_policy(it.0));
     let changes: Vec<_> = configs
         .map(|(name, value)| alteration(name, Some(value)))
         .collect();
@@ -34,6 +41,26 @@ pub(super) async fn cluster_configs(
         .admin()
         .alter_configs(&ConfigResource::AllBrokers, &changes, validate_only)
         .await
+}
+
+/// Defines the tenants. They come after the topics, because a tenant can own more than its limits allow, or topics that break its rules.
+pub(super) async fn tenants(
+    client: &Client,
+    manifest: &BackupManifest,
+    validate_only: bool,
+) -> Result<(), ClientError> {
+    // The cluster cannot check a namespace before its tenant exists.
+    for (name, configs) in manifest
+        .tenants
+        .iter()
+        .filter(|it| !validate_only || parent_of(it.0).is_none())
+    {
+        client
+            .admin()
+            .alter_tenant(name, (&BTreeMap::new(), configs), validate_only)
+            .await?;
+    }
+    Ok(())
 }
 
 /// Sets the configs of groups and client metrics, and the quotas. Returns what the cluster has rejected.

@@ -308,7 +308,8 @@ impl RestoreArgs {
         let others = manifest
             .group_configs
             .values_mut()
-            .chain(manifest.client_metrics.values_mut());
+            .chain(manifest.client_metrics.values_mut())
+            .chain(manifest.tenants.values_mut());
         for configs in of_topics
             .chain(others)
             .chain([&mut manifest.cluster_configs, &mut manifest.topic_defaults])

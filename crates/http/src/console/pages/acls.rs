@@ -1,7 +1,7 @@
 //! ACLs, and the roles that they make.
 
 use maud::{Markup, html};
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_client::admin::AclBinding;
 use ottla_metadata::acl::{self, AclEntry, AclHost, PatternType, Permission, ResourceType, Role};
 
@@ -59,7 +59,7 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
             label.switch { input type="checkbox" name="principal" value=(principal) checked; "Only " (shown(principal)) }
         }
     };
-    let may_change = visit.may(Operation::Alter, AclResource::Cluster);
+    let may_change = visit.may_administer(Operation::Alter);
     let body = listing.render("ACL", filters, |acl| {
         html! {
             (acl_cells(acl))
@@ -126,7 +126,7 @@ fn page(visit: &PageRequest, body: Markup) -> hyper::Response<axum::body::Body> 
              would deny are logged but still allowed.")) }
         (body)
     };
-    let may_change = authorizer.is_enabled() && visit.may(Operation::Alter, AclResource::Cluster);
+    let may_change = authorizer.is_enabled() && visit.may_administer(Operation::Alter);
     let page = ConsolePage {
         buttons: html! { @if may_change { a.button.primary href=(paths::action("add-acl")) { "Add ACL" } } },
         tabs: vec![

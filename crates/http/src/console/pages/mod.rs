@@ -10,6 +10,7 @@ mod object_store;
 pub(super) mod schema_versions;
 pub(super) mod schemas;
 pub(super) mod settings;
+pub(super) mod tenants;
 pub(super) mod topic;
 pub(super) mod topics;
 pub(super) mod users;

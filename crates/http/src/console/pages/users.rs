@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::html;
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_client::admin::ScramUser;
 use ottla_metadata::acl::{AclEntry, Permission};
 
@@ -34,7 +34,7 @@ pub(in crate::console) async fn list(visit: &PageRequest) -> PageResult {
         ListColumn::text("Permissions"),
         ListColumn::text(""),
     ];
-    let may_change = visit.may(Operation::Alter, AclResource::Cluster);
+    let may_change = visit.may_administer(Operation::Alter);
     let listing = Listing::new(visit, columns, users, |it, fits| fits(&it.name));
     let table = listing.render("user", html! {}, |user| {
         let own = by_user.get(&*user.name).map_or(&[][..], Vec::as_slice);

@@ -75,7 +75,11 @@ fn acls_are_deleted_by_filters() {
         filter(PatternFilter::Match, "a"),
         filter(PatternFilter::Any, "a"),
     ];
-    let (records, deleted) = DeleteAcls { filters }.decide(&image, |_| true);
+    let (records, deleted) = DeleteAcls {
+        filters,
+        scope: None,
+    }
+    .decide(&image, |_| true);
     let counts: Vec<usize> = deleted.unwrap().iter().map(Vec::len).collect();
     assert_eq!((records.len(), counts), (2, vec![2, 1]));
     records.iter().for_each(|record| image.apply(record));

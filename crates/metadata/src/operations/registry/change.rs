@@ -1,5 +1,6 @@
 //! The input for all changes of the registry. A change is made completely or not at all.
 
+use ottla_protocol::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 
 use super::{AlterRegistrySettings, DeleteVersions, ImportSchemas, RegisterSchema};
@@ -8,6 +9,7 @@ use crate::record::{MetadataRecord, REGISTRY_LEVEL, SchemaContextRecord};
 use crate::registry::{
     DEFAULT_CONTEXT, RegistryError, RegistryErrorCode, RegistryState, SubjectName, SubjectVersion,
 };
+use crate::tenant::schema_bytes;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlterRegistry {
@@ -91,6 +93,7 @@ impl AlterRegistry {
                 message,
             ));
         }
+        check_tenants(image, &draft.state)?;
         if !fits(&draft.records) {
             let message = "The schema registry request is too large to store: split it into smaller \
                  requests.";
@@ -135,6 +138,29 @@ pub fn check_brokers_read_schemas(image: &MetadataImage) -> Result<(), RegistryE
             broker.id
         ))),
     }
+}
+
+/// An error if a change makes the subjects of a tenant larger than its limit.
+fn check_tenants(image: &MetadataImage, next: &RegistryState) -> Result<(), RegistryError> {
+    let tenants = image.tenants();
+    if tenants.is_empty() {
+        return Ok(());
+    }
+    let before = schema_bytes(tenants, image.registry());
+    for (name, after) in schema_bytes(tenants, next) {
+        let before = before.get(name).copied().unwrap_or(0);
+        if let Some(Err(error)) = tenants
+            .get(name)
+            .map(|it| it.check_use(TenantLimit::SchemaBytes, before, after))
+        {
+            let message = format!("The {}.", error.message);
+            return Err(RegistryError::new(
+                RegistryErrorCode::SchemaTooLarge,
+                message,
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn delete_context(

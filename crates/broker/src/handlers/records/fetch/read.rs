@@ -14,7 +14,6 @@ use std::time::Duration;
 
 use ottla_broker_state::access::Access;
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_broker_state::client_quotas::QuotaClient;
 use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::errors::read_error;
 use ottla_broker_state::fetch_session::{FetchPosition, FetchTarget, FetchTopicKey};
@@ -59,10 +58,7 @@ impl FetchRequestLimits {
         request: &FetchRequest,
     ) -> Result<FetchRequestLimits, ErrorCode> {
         let version = call.version();
-        let quotas = &call.broker.client_quotas;
-        let by_quota = quotas.fetch_bytes_max(QuotaClient::new(call.peer, call.header));
-        let allowed = call.broker.config.fetch.response_bytes_max;
-        let allowed = allowed.min(by_quota.unwrap_or(usize::MAX));
+        let allowed = call.fetch_bytes_max();
         let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(allowed);
         let replica_id = if version >= FIRST_WITH_REPLICA_STATE {
             request.replica_state.replica_id

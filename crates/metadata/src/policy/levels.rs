@@ -1,0 +1,305 @@
+//! Applies the rules of the cluster, of a tenant and of a namespace to a topic.
+//!
+//! A topic that exists keeps working when it breaks a rule. Only a change that makes a violation worse is rejected.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ottla_protocol::ErrorCode;
+use ottla_protocol::job_definition::MODULES_TOPIC;
+use ottla_protocol::links::MIRROR;
+use ottla_protocol::records::restored::RESTORING;
+use ottla_protocol::tenants::POLICY_CONFIGS;
+
+use super::bound::{PARTITIONS, REPLICATION_FACTOR};
+use super::rules::TopicRules;
+use crate::acl::ResourceType::Topic;
+use crate::config::{ConfigValue, TopicConfigDefaults};
+use crate::image::{ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage};
+use crate::operations::{CreationDefaults, MetadataError, TopicSpec};
+use crate::tenant::DEAD_LETTER_PREFIX;
+use crate::topic_name::is_internal;
+
+/// What turns the name of a tenant's rule into the broker setting for the whole cluster.
+pub const CLUSTER_POLICY_PREFIX: &str = "ottla.";
+
+/// Kafka Streams chooses these names itself.
+const STREAMS_SUFFIXES: [&str; 4] = [
+    "-changelog",
+    "-repartition",
+    "-subscription-registration-topic",
+    "-subscription-response-topic",
+];
+const STREAMS_JOIN_INFIX: &str = "-KTABLE-FK-JOIN-SUBSCRIPTION-";
+/// The ledger of a dead-letter topic has that topic's name and this suffix.
+const LEDGER_SUFFIX: &str = ".handled";
+
+/// The rules of all levels in one image. It compiles the rules of a level once.
+pub struct TopicPolicies<'a> {
+    image: &'a MetadataImage,
+    defaults: &'a CreationDefaults,
+    /// By tenant. The cluster has the empty name.
+    compiled: BTreeMap<&'a str, Arc<TopicRules>>,
+}
+
+/// What rules look at.
+#[derive(Clone, Copy)]
+pub(crate) struct TopicFacts<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) partitions: usize,
+    pub(crate) replication_factor: usize,
+    pub(crate) configs: &'a Configs,
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Violation {
+    /// A sentence that names the topic and the rule.
+    pub message: String,
+    /// Whether the rule is only tried out.
+    pub is_trial: bool,
+}
+
+struct Level<'n> {
+    /// For messages, such as `tenant acme`.
+    owner: String,
+    /// The part of the topic's name that the pattern does not see.
+    prefix: &'n str,
+    rules: Arc<TopicRules>,
+}
+
+impl<'a> TopicFacts<'a> {
+    pub(crate) fn of(topic: &'a TopicImage) -> TopicFacts<'a> {
+        TopicFacts {
+            name: &topic.name,
+            partitions: topic.partitions.len(),
+            replication_factor: topic.replication_factor(),
+            configs: &topic.configs,
+        }
+    }
+
+    fn value(&self, name: &str, defaults: &TopicConfigDefaults) -> Option<ConfigValue> {
+        match name {
+            PARTITIONS => Some(ConfigValue::Long(self.partitions as i64)),
+            REPLICATION_FACTOR => Some(ConfigValue::Long(self.replication_factor as i64)),
+            _ => match (
+                defaults.value_with(self.configs, name)?,
+                name.strip_prefix("local."),
+            ) {
+                // A local retention of -2 stands for the total retention.
+                (ConfigValue::Long(-2), Some(total)) => defaults.value_with(self.configs, total),
+                (value, _) => Some(value),
+            },
+        }
+    }
+}
+
+impl<'a> TopicPolicies<'a> {
+    pub fn new(image: &'a MetadataImage, defaults: &'a CreationDefaults) -> TopicPolicies<'a> {
+        TopicPolicies {
+            image,
+            defaults,
+            compiled: BTreeMap::new(),
+        }
+    }
+
+    /// All rules that an existing topic breaks.
+    pub fn violations_of(&mut self, topic: &TopicImage) -> Vec<Violation> {
+        self.violations(None, TopicFacts::of(topic))
+    }
+
+    /// The rules that the change of a topic has broken.
+    pub fn violations_by(&mut self, before: &TopicImage, after: &TopicImage) -> Vec<Violation> {
+        self.violations(Some(TopicFacts::of(before)), TopicFacts::of(after))
+    }
+
+    /// The defaults of all levels. The innermost level wins.
+    pub fn defaults_of(&mut self, topic: &str) -> Configs {
+        self.levels(topic)
+            .iter()
+            .flat_map(|it| it.rules.defaults.clone())
+            .collect()
+    }
+
+    /// The request with the defaults for what it does not set.
+    pub(crate) fn with_defaults(&mut self, topic: &TopicSpec) -> TopicSpec {
+        let mut topic = topic.clone();
+        // Records that come from elsewhere must not be deleted by a retention that they never had.
+        let has_records = topic.clone_of.is_some()
+            || topic
+                .configs
+                .iter()
+                .any(|it| it.0 == MIRROR || it.0 == RESTORING);
+        if has_records {
+            return topic;
+        }
+        for (name, value) in self.defaults_of(&topic.name) {
+            let is_placed = !topic.assignments.is_empty();
+            match &*name {
+                PARTITIONS if topic.num_partitions == -1 && !is_placed => {
+                    topic.num_partitions = value.parse().unwrap_or(-1)
+                }
+                REPLICATION_FACTOR if topic.replication_factor == -1 && !is_placed => {
+                    topic.replication_factor = value.parse().unwrap_or(-1);
+                    topic.auto_replication_factor = false;
+                }
+                PARTITIONS | REPLICATION_FACTOR => {}
+                _ if topic.configs.iter().any(|it| it.0 == name) => {}
+                _ => topic.configs.push((name, Some(value))),
+            }
+        }
+        topic
+    }
+
+    /// Checks a new topic, or the change of one.
+    pub(crate) fn check(
+        &mut self,
+        before: Option<TopicFacts<'_>>,
+        after: TopicFacts<'_>,
+    ) -> Result<(), MetadataError> {
+        let enforced = self
+            .violations(before, after)
+            .into_iter()
+            .find(|it| !it.is_trial);
+        enforced.map_or(Ok(()), |it| {
+            Err(MetadataError::new(ErrorCode::PolicyViolation, it.message))
+        })
+    }
+
+    fn violations(
+        &mut self,
+        before: Option<TopicFacts<'_>>,
+        after: TopicFacts<'_>,
+    ) -> Vec<Violation> {
+        // A mirror has the name and the configs of its source.
+        if after.configs.contains_key(MIRROR) {
+            return Vec::new();
+        }
+        let checks_name = before.is_none() && !self.has_derived_name(after.name);
+        // A restore turns retention off while it writes. The bounds are checked when it ends.
+        let is_restoring = |facts: &TopicFacts<'_>| {
+            facts
+                .configs
+                .get(RESTORING)
+                .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+        };
+        let before = before.filter(|it| !is_restoring(it));
+        let (name, defaults) = (after.name, &self.defaults.configs);
+        let mut violations = Vec::new();
+        for Level {
+            owner,
+            prefix,
+            rules,
+        } in self.levels(name)
+        {
+            let mut add = |message| {
+                violations.push(Violation {
+                    message,
+                    is_trial: rules.is_trial,
+                })
+            };
+            if let Some(pattern) = rules
+                .pattern
+                .as_ref()
+                .filter(|it| checks_name && !it.matches(&name[prefix.len()..]))
+            {
+                let part = if prefix.is_empty() {
+                    "a name".to_owned()
+                } else {
+                    format!("the part after \"{prefix}\"")
+                };
+                add(format!(
+                    "topic {name} breaks the naming rule of {owner}: {part} must match {}, as in {prefix}{}",
+                    pattern.text, pattern.example
+                ));
+            }
+            for bound in &rules.bounds {
+                let is_deferred = is_restoring(&after)
+                    && ![PARTITIONS, REPLICATION_FACTOR].contains(&&*bound.name);
+                let Some(value) = after
+                    .value(&bound.name, defaults)
+                    .filter(|it| !is_deferred && !bound.allows(it))
+                else {
+                    continue;
+                };
+                let old = before.and_then(|it| it.value(&bound.name, defaults));
+                if !old.is_some_and(|it| bound.tolerates(&it, &value)) {
+                    add(format!(
+                        "topic {name} breaks the rule {bound} of {owner} with {}={value}",
+                        bound.name
+                    ));
+                }
+            }
+        }
+        violations
+    }
+
+    /// The levels of a topic, from the outermost to the innermost.
+    fn levels<'n>(&mut self, topic: &'n str) -> Vec<Level<'n>> {
+        if is_internal(topic) || topic == MODULES_TOPIC {
+            return Vec::new();
+        }
+        let (image, defaults) = (self.image, self.defaults);
+        // The rules were validated when they were set.
+        let compile = |configs: &Configs| Arc::new(TopicRules::parse(configs).unwrap_or_default());
+        let all_brokers = ConfigResourceId {
+            kind: ResourceType::Broker,
+            name: String::new(),
+        };
+        let of_cluster = || {
+            compile(&cluster_rules(
+                &defaults.policy,
+                image.config(&all_brokers).map(|it| &**it),
+            ))
+        };
+        let rules = Arc::clone(self.compiled.entry("").or_insert_with(of_cluster));
+        let mut levels = vec![Level {
+            owner: "the cluster".to_owned(),
+            prefix: "",
+            rules,
+        }];
+        for (tenant, prefix) in image.tenants().owners_with_prefixes(Topic, topic) {
+            let rules = self
+                .compiled
+                .entry(&tenant.name)
+                .or_insert_with(|| compile(&tenant.configs));
+            levels.push(Level {
+                owner: tenant.to_string(),
+                prefix,
+                rules: Arc::clone(rules),
+            });
+        }
+        levels
+    }
+
+    /// Whether a program derives the name from another one, so that no user could make it fit a pattern.
+    fn has_derived_name(&self, name: &str) -> bool {
+        name.starts_with(DEAD_LETTER_PREFIX)
+            || name
+                .strip_suffix(LEDGER_SUFFIX)
+                .is_some_and(|it| self.image.topic(it).is_some())
+            || STREAMS_SUFFIXES.iter().any(|it| name.ends_with(it))
+            || (name.contains(STREAMS_JOIN_INFIX) && name.ends_with("-topic"))
+    }
+}
+
+/// Whether a broker setting is a rule for the topics of the whole cluster.
+pub fn is_cluster_policy(setting: &str) -> bool {
+    setting
+        .strip_prefix(CLUSTER_POLICY_PREFIX)
+        .is_some_and(|it| POLICY_CONFIGS.contains(&it))
+}
+
+/// The rules among the settings that the broker was started with and its cluster-wide dynamic settings, by the names that
+/// a tenant's rules have.
+pub(crate) fn cluster_rules(started: &Configs, dynamic: Option<&Configs>) -> Configs {
+    let settings = started.iter().chain(dynamic.into_iter().flatten());
+    let rules = settings.filter(|it| is_cluster_policy(it.0));
+    rules
+        .map(|(name, value)| {
+            (
+                name[CLUSTER_POLICY_PREFIX.len()..].to_owned(),
+                value.clone(),
+            )
+        })
+        .collect()
+}
