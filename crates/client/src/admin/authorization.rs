@@ -15,6 +15,8 @@ pub(super) fn check(
     let code = ErrorCode::from_code(code);
     let explained = match code {
         ErrorCode::None => return Ok(()),
+        // Ottla tells the admin of a tenant which rule the request breaks.
+        ErrorCode::ClusterAuthorizationFailed if let Some(rule) = message.filter(|it| it.contains("tenant")) => Some(format!("permission denied: {rule}")),
         ErrorCode::ClusterAuthorizationFailed | ErrorCode::DelegationTokenAuthorizationFailed => {
             Some(format!("permission denied: you need {needed}"))
         }

@@ -31,6 +31,8 @@ const STREAMS_SUFFIXES: [&str; 4] = [
     "-subscription-response-topic",
 ];
 const STREAMS_JOIN_INFIX: &str = "-KTABLE-FK-JOIN-SUBSCRIPTION-";
+/// `ottla retry create` adds these to the name of a group.
+const RETRY_SUFFIXES: [&str; 2] = [".retry", ".again"];
 /// The ledger of a dead-letter topic has that topic's name and this suffix.
 const LEDGER_SUFFIX: &str = ".handled";
 
@@ -277,7 +279,10 @@ impl<'a> TopicPolicies<'a> {
             || name
                 .strip_suffix(LEDGER_SUFFIX)
                 .is_some_and(|it| self.image.topic(it).is_some())
-            || STREAMS_SUFFIXES.iter().any(|it| name.ends_with(it))
+            || STREAMS_SUFFIXES
+                .iter()
+                .chain(&RETRY_SUFFIXES)
+                .any(|it| name.ends_with(it))
             || (name.contains(STREAMS_JOIN_INFIX) && name.ends_with("-topic"))
     }
 }
