@@ -38,6 +38,7 @@ mod registry;
 mod registry_clients;
 mod released;
 mod security;
+mod tenants;
 mod tool_runs;
 mod upgrade;
 
@@ -65,6 +66,7 @@ const SUITES: &[NamedSuite] = &[
     ("monitoring", monitoring::suite),
     ("machine", machine::suite),
     ("registry", registry::suite),
+    ("tenants", tenants::suite),
     ("gateway", gateway::suite),
     ("manual", manual::suite),
     ("cli", cli::suite),

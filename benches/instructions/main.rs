@@ -11,6 +11,7 @@
 
 mod acls;
 mod requests;
+mod tenants;
 mod tool;
 
 use std::path::{Path, PathBuf};
@@ -39,6 +40,9 @@ struct InstructionsOptions {
     /// Ask for permission with this many ACLs, each for another topic; without authorization by default
     #[arg(long)]
     acls: Option<usize>,
+    /// Define this many tenants, of which the client is a member of one; it needs --acls
+    #[arg(long, requires = "acls", default_value_t = 0)]
+    tenants: usize,
     /// Also count system calls, by strace
     #[arg(long)]
     system_calls: bool,
@@ -148,6 +152,7 @@ fn report(
         .map_err(|error| format!("cannot start a runtime: {error}"))?;
     runtime.block_on(async {
         acls::create(&broker, options.acls.unwrap_or_default()).await;
+        tenants::create(&broker, options.tenants).await;
         request.send(&broker, count).await;
     });
     let ended = broker.terminate()?;

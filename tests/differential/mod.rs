@@ -8,15 +8,15 @@
 //! docs/compatibility.md.
 
 mod allowed;
-mod batches;
+pub(crate) mod batches;
 mod broker_pair;
 mod codec;
 mod compare;
-mod connection;
+pub(crate) mod connection;
 mod findings;
 mod report;
 mod scenarios;
-mod schema;
+pub(crate) mod schema;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, OnceLock};

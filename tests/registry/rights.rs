@@ -7,12 +7,12 @@ use serde_json::json;
 
 use crate::registry::run::{NO_BODY, and, ottla, start_with};
 
-pub(super) const ADMIN: &str = "Authorization: Basic YWRtaW46c2VjcmV0"; // admin:secret
-pub(super) const ANN: &str = "Authorization: Basic YW5uOnNlY3JldA=="; // ann:secret
+pub(crate) const ADMIN: &str = "Authorization: Basic YWRtaW46c2VjcmV0"; // admin:secret
+pub(crate) const ANN: &str = "Authorization: Basic YW5uOnNlY3JldA=="; // ann:secret
 const ANN_WRONG: &str = "Authorization: Basic YW5uOndyb25n"; // ann:wrong
 const AS_ADMIN: &str = "-X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=SCRAM-SHA-512 -X sasl.username=admin -X sasl.password=secret";
 
-pub(super) fn settings() -> BrokerSettings {
+pub(crate) fn settings() -> BrokerSettings {
     BrokerSettings::quick()
         .with_listener("SASL_PLAINTEXT")
         .with("sasl.enabled.mechanisms", "SCRAM-SHA-512")

@@ -15,7 +15,13 @@ pub(super) fn add(suite: &mut Suite) {
     standalone_cases!(suite; every_route_of_the_http_port_obeys_its_permission_rule);
 }
 
-struct RouteRule<'a> {
+pub(crate) fn rule_lines() -> impl Iterator<Item = &'static str> {
+    RULES
+        .lines()
+        .filter(|it| !it.is_empty() && !it.starts_with('#'))
+}
+
+pub(crate) struct RouteRule<'a> {
     method: &'a str,
     /// With names in place of the parameters, and with the query.
     target: String,
@@ -24,7 +30,7 @@ struct RouteRule<'a> {
 }
 
 impl<'a> RouteRule<'a> {
-    fn parse(line: &'a str, guid: &str, cluster: &str) -> RouteRule<'a> {
+    pub(crate) fn parse(line: &'a str, guid: &str, cluster: &str) -> RouteRule<'a> {
         let mut parts = line.splitn(4, ' ');
         let mut next = || parts.next().unwrap_or_default();
         let (method, mut target, rule, mut body) = (next(), next().to_owned(), next(), next());
@@ -34,6 +40,7 @@ impl<'a> RouteRule<'a> {
             ("{group}", "accounting"),
             ("{job}", "forward.later"),
             ("{link}", "old"),
+            ("{tenant}", "finance"),
             ("{namespace}", "ottla"),
             ("{table}", "payroll"),
             ("{instance}", "reader"),
@@ -63,7 +70,7 @@ impl<'a> RouteRule<'a> {
         }
     }
 
-    fn send(&self, http: &RegistryClient) -> RegistryResponse {
+    pub(crate) fn send(&self, http: &RegistryClient) -> RegistryResponse {
         let http = if self.target.starts_with("/ui") {
             http.with("Content-Type: application/x-www-form-urlencoded")
         } else if self.target.starts_with("/topics/") && self.method == "POST" {
@@ -158,6 +165,7 @@ fn every_route_of_the_http_port_obeys_its_permission_rule() {
         &broker,
         "topic create later --config ottla.forward.to=payroll",
     );
+    administer(&broker, "tenant create finance");
     administer(&broker, "capture create payroll --topic payroll");
     // Nothing listens at the source's address, so the link only waits.
     administer(
@@ -173,11 +181,8 @@ fn every_route_of_the_http_port_obeys_its_permission_rule() {
         .as_str()
         .expect("it has an ID");
     let before = state(&broker, &admin);
-    let lines = RULES
-        .lines()
-        .filter(|it| !it.is_empty() && !it.starts_with('#'));
     let problems = Vec::from_iter(
-        lines.flat_map(|line| RouteRule::parse(line, guid, cluster).problems(&http)),
+        rule_lines().flat_map(|line| RouteRule::parse(line, guid, cluster).problems(&http)),
     );
     assert!(problems.is_empty(), "{}", problems.join("\n"));
     assert_eq!(state(&broker, &admin), before);

@@ -1,4 +1,4 @@
-//! Measures jobs and expected offsets on three brokers with three replicas. Run manually, not by CI.
+//! Measures jobs, expected offsets and tenants on three brokers with three replicas. Run manually, not by CI.
 #![allow(
     clippy::print_stdout,
     reason = "a command line tool talks to its terminal"
@@ -7,6 +7,7 @@
 mod conditional;
 mod delays;
 mod functions;
+mod tenants;
 
 use clap::Parser;
 use ottla_client::admin::NewTopic;
@@ -17,7 +18,7 @@ use ottla_tests::client::connect_to;
 use ottla_tests::process::kill_all_on_panic;
 use ottla_tests::{BrokerSettings, ClusterProcesses};
 
-/// Measures jobs and expected offsets.
+/// Measures jobs, expected offsets and tenants.
 #[derive(Parser)]
 enum Measurement {
     /// How late records arrive when 1,000 are due each second
@@ -40,6 +41,14 @@ enum Measurement {
     Function,
     /// The requests per second of a push subscription
     Push,
+    /// The rate of a tenant against its limit, with the load on one broker and on three
+    TenantRate,
+    /// The latency of a quiet tenant while another one sends as fast as it can
+    TenantNeighbor {
+        /// The produce rate of the other tenant
+        #[arg(long, default_value = "5M")]
+        limit: String,
+    },
 }
 
 #[tokio::main]
@@ -61,6 +70,10 @@ async fn main() {
         Measurement::Filter { records } => Box::pin(functions::filter(records)).await,
         Measurement::Function => Box::pin(functions::latency()).await,
         Measurement::Push => Box::pin(functions::push(300_000)).await,
+        Measurement::TenantRate => tokio::task::block_in_place(tenants::rate),
+        Measurement::TenantNeighbor { limit } => {
+            tokio::task::block_in_place(|| tenants::neighbor(&limit))
+        }
     }
 }
 

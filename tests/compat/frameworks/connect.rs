@@ -118,9 +118,9 @@ async fn write(path: std::path::PathBuf, lines: Vec<String>) {
 }
 
 /// A worker of Connect's distributed mode, the only one of its group.
-struct ConnectWorker {
-    address: String,
-    settings: std::path::PathBuf,
+pub(super) struct ConnectWorker {
+    pub(super) address: String,
+    pub(super) settings: std::path::PathBuf,
 }
 
 impl ConnectWorker {
@@ -146,7 +146,7 @@ impl ConnectWorker {
         ConnectWorker { address, settings }
     }
 
-    fn start(&self) -> ChildProcess {
+    pub(super) fn start(&self) -> ChildProcess {
         start_java(
             "org.apache.kafka.connect.cli.ConnectDistributed",
             &[&self.settings],
@@ -154,7 +154,7 @@ impl ConnectWorker {
     }
 
     /// Creates a connector. Retries while the worker is not ready or rebalances.
-    async fn put(&self, name: &str, config: &Value, running: &ChildProcess) {
+    pub(super) async fn put(&self, name: &str, config: &Value, running: &ChildProcess) {
         let began = Instant::now();
         loop {
             let result = self.try_put(name, config);

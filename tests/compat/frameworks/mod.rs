@@ -12,6 +12,7 @@ mod link_streams;
 mod mirror_maker;
 mod read;
 mod streams;
+mod tenant;
 
 use ottla_tests::suite::{broker_kinds, name_for};
 use ottla_tests::{BrokerKind, Requirement, Suite};
@@ -70,6 +71,16 @@ pub(crate) fn suite() -> Suite {
         &[Requirement::KafkaTools],
         "switchovers_lose_no_acknowledged_record",
         link_clients::switchovers,
+    );
+    suite.standalone_needing(
+        &[Requirement::JavaSuites],
+        "streams_runs_inside_a_tenant",
+        tenant::streams,
+    );
+    suite.standalone_needing(
+        &[Requirement::JavaSuites],
+        "connect_runs_inside_a_tenant",
+        tenant::connect,
     );
     suite.standalone("wrong_counts_are_found", streams::wrong_counts_are_found);
     suite

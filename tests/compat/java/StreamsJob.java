@@ -63,7 +63,7 @@ public final class StreamsJob {
         for (String setting : Arrays.copyOfRange(arguments, 4, arguments.length)) {
             settings.put(setting.split("=", 2)[0], setting.split("=", 2)[1]);
         }
-        KafkaStreams streams = new KafkaStreams(topology(), settings);
+        KafkaStreams streams = new KafkaStreams(topology(settings.getProperty("job.topic.prefix", "")), settings);
         streams.setUncaughtExceptionHandler(failure -> {
             failure.printStackTrace();
             return StreamThreadExceptionResponse.REPLACE_THREAD;
@@ -72,27 +72,27 @@ public final class StreamsJob {
         Thread.currentThread().join();
     }
 
-    private static Topology topology() {
+    private static Topology topology(String prefix) {
         StreamsBuilder builder = new StreamsBuilder();
-        KGroupedStream<String, String> words = builder.<String, String>stream("lines")
+        KGroupedStream<String, String> words = builder.<String, String>stream(prefix + "lines")
                 .flatMapValues(line -> Arrays.asList(line.split(" ")))
                 .groupBy((key, word) -> word, Grouped.as("words"));
         words.count(Named.as("count"), Materialized.as("counted"))
                 .toStream()
                 .mapValues(String::valueOf)
-                .to("counts");
+                .to(prefix + "counts");
         words.windowedBy(TimeWindows.ofSizeAndGrace(WINDOW, LONG))
                 .count(Named.as("count-windows"), Materialized.as("counted-windows"))
                 .toStream((word, count) -> word.key() + "@" + word.window().start())
                 .mapValues(String::valueOf)
-                .to("windows");
-        KStream<String, String> left = builder.stream("left");
+                .to(prefix + "windows");
+        KStream<String, String> left = builder.stream(prefix + "left");
         left.join(
-                        builder.<String, String>stream("right"),
+                        builder.<String, String>stream(prefix + "right"),
                         (one, other) -> one + "+" + other,
                         JoinWindows.ofTimeDifferenceAndGrace(Duration.ofHours(1), LONG),
                         StreamJoined.as("join"))
-                .to("joined");
+                .to(prefix + "joined");
         return builder.build();
     }
 }
