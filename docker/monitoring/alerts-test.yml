@@ -287,6 +287,20 @@ tests:
               runbook: docs/alerts.md#ottlalinkbehind
   - interval: 1m
     input_series:
+      - { series: 'ottla_tenant_used{instance="b1", tenant="acme", limit="storage"}', values: 70+1x30 }
+      - { series: 'ottla_tenant_limit{instance="b1", tenant="acme", limit="storage"}', values: 100+0x30 }
+      - { series: 'ottla_tenant_used{instance="b1", tenant="globex", limit="storage"}', values: 70+1x30 }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: OttlaTenantStorageFilling }
+      - eval_time: 25m
+        alertname: OttlaTenantStorageFilling
+        exp_alerts:
+          - exp_labels: { severity: warning, tenant: acme }
+            exp_annotations:
+              summary: "Tenant acme uses at least 80% of its storage limit."
+              runbook: docs/alerts.md#ottlatenantstoragefilling
+  - interval: 1m
+    input_series:
       - { series: 'ottla_tls_certificate_expiry_timestamp_seconds{instance="b1", listener="SSL"}', values: 86400+0x30 }
       - { series: 'ottla_tls_certificate_expiry_timestamp_seconds{instance="b2", listener="SSL"}', values: 8640000+0x30 }
     alert_rule_test:

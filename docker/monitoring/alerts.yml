@@ -148,6 +148,15 @@ groups:
         annotations:
           summary: "Link {{ $labels.link }} is not keeping up with its source."
           runbook: docs/alerts.md#ottlalinkbehind
+      - alert: OttlaTenantStorageFilling
+        expr: >-
+          max by (job, tenant) (ottla_tenant_used{limit="storage"})
+          >= 0.8 * max by (job, tenant) (ottla_tenant_limit{limit="storage"})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Tenant {{ $labels.tenant }} uses at least 80% of its storage limit."
+          runbook: docs/alerts.md#ottlatenantstoragefilling
       - alert: OttlaCertificateExpiring
         expr: ottla_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
