@@ -16,6 +16,7 @@
 pub mod acl;
 pub mod balance;
 pub mod config;
+pub mod doubling;
 pub mod growth;
 pub mod image;
 pub mod machine;

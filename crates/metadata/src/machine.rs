@@ -11,15 +11,15 @@ use serde::{Deserialize, Serialize};
 use crate::acl::AclEntry;
 use crate::image::MetadataImage;
 use crate::operations::{
-    AdvanceGeneration, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterReassignments,
-    AlterRegistry, AlterScramUsers, AlterStore, BootstrapCluster, CompleteReassignment, CreateAcls,
-    CreateClusterSecret, CreateDelegationToken, CreatePartitions, CreatePartitionsOutcome,
-    CreateTopicOutcome, CreateTopics, CreationDefaults, DeleteAcls, DeleteExpiredTokens,
-    DeleteTopicOutcome, DeleteTopics, DescribeObjectUse, ExpireDelegationToken, FenceBroker,
-    ForceLeaders, MetadataError, MutationBuckets, MutationGrant, ObjectUse, ProducerIdBlock,
-    QuotaOutcome, RegisterBroker, RegistryOutcome, ReplaceLogDirectory, ReportLostReplicas,
-    RevokeDirectories, ScramUserOutcome, SetRaftVoter, SetWitnesses, TakeMutations,
-    UnregisterBroker, UpdateFeatures,
+    AdvanceGeneration, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterGrowth,
+    AlterReassignments, AlterRegistry, AlterScramUsers, AlterStore, BootstrapCluster,
+    CompleteReassignment, CreateAcls, CreateClusterSecret, CreateDelegationToken, CreatePartitions,
+    CreatePartitionsOutcome, CreateTopicOutcome, CreateTopics, CreationDefaults, DeleteAcls,
+    DeleteExpiredTokens, DeleteTopicOutcome, DeleteTopics, DescribeObjectUse,
+    ExpireDelegationToken, FenceBroker, ForceLeaders, MetadataError, MutationBuckets,
+    MutationGrant, ObjectUse, ProducerIdBlock, QuotaOutcome, RegisterBroker, RegistryOutcome,
+    ReplaceLogDirectory, ReportLostReplicas, RevokeDirectories, ScramUserOutcome, SetRaftVoter,
+    SetWitnesses, TakeMutations, UnregisterBroker, UpdateFeatures,
 };
 use crate::record::MetadataRecord;
 use crate::registry::RegistryError;
@@ -76,6 +76,7 @@ pub enum MetadataInput {
     AlterRegistry(AlterRegistry),
     AlterStore(AlterStore),
     DescribeObjectUse(DescribeObjectUse),
+    AlterGrowth(AlterGrowth),
 }
 
 impl MetadataInput {
@@ -86,6 +87,7 @@ impl MetadataInput {
             MetadataInput::CreateTopics(topics) => &mut topics.defaults,
             MetadataInput::CreatePartitions(topics) => &mut topics.defaults,
             MetadataInput::AlterConfigs(configs) => &mut configs.defaults,
+            MetadataInput::AlterGrowth(growth) => &mut growth.defaults,
             MetadataInput::AlterStore(AlterStore::RestoreTopic { defaults, .. }) => defaults,
             _ => return self,
         };
@@ -150,6 +152,8 @@ pub enum MetadataReply {
     AlterRegistry(Result<RegistryOutcome, RegistryError>),
     AlterStore(Result<(), MetadataError>),
     DescribeObjectUse(ObjectUse),
+    /// Whether the step had an effect.
+    AlterGrowth(Result<bool, MetadataError>),
 }
 
 /// The state machine has no timers.
@@ -225,9 +229,18 @@ impl StateMachine for MetadataStateMachine {
                 MetadataReply::DeleteTopics(outcomes)
             }
             MetadataInput::CreatePartitions(topics) => {
-                let (records, outcomes) = topics.decide(image, |records| out.fits(records));
+                let (records, outcomes) =
+                    topics.decide_with_holds(image, now.0, |records| out.fits(records));
                 out.extend(records);
                 MetadataReply::CreatePartitions(outcomes)
+            }
+            MetadataInput::AlterGrowth(growth) => {
+                let decided = growth.decide(image, now.0, |records| out.fits(records));
+                MetadataReply::AlterGrowth(decided.map(|records| {
+                    let has_effect = !records.is_empty();
+                    out.extend(records);
+                    has_effect
+                }))
             }
             MetadataInput::AlterConfigs(configs) => {
                 let (records, outcomes) = configs.decide(image, |records| out.fits(records));

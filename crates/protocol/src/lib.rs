@@ -17,6 +17,7 @@
 //! - [`client_codec`] encodes requests and decodes responses for clients.
 //! - [`records`] validates record batches, and compresses and decompresses them within limits.
 //! - [`generation`] and [`recovery`] define what brokers exchange to detect copies and to recover from disasters.
+//! - [`growth`] names the configs and the status of topics that grow.
 //! - [`compatibility`] renders the list of supported APIs for the manual.
 
 pub mod api;
@@ -31,6 +32,7 @@ pub mod frame;
 pub mod frame_part;
 mod frame_writer;
 pub mod generation;
+pub mod growth;
 pub mod header;
 pub mod job_definition;
 pub mod jobs;

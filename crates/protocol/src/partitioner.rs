@@ -1,4 +1,19 @@
-//! The partition that the Java client chooses for a key.
+//! The partition that clients choose for a key.
+
+/// The hashes of a key that common clients divide by the number of partitions: murmur2 (Java, franz-go), CRC-32
+/// (librdkafka) and FNV-1a (Sarama).
+pub fn key_hashes(key: &[u8]) -> [u32; 3] {
+    let mut crc = flate2::Crc::new();
+    crc.update(key);
+    let fnv = key.iter().fold(0x811c_9dc5_u32, |hash, &byte| {
+        (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+    });
+    [
+        murmur2(key) & 0x7fff_ffff,
+        crc.sum(),
+        (fnv as i32).unsigned_abs(),
+    ]
+}
 
 /// The partition of a key in a topic of `partitions` partitions, as the Java client chooses it.
 pub fn partition_for_key(key: &[u8], partitions: usize) -> usize {
@@ -34,4 +49,16 @@ pub fn murmur2(bytes: &[u8]) -> u32 {
     hash ^= hash >> 13;
     hash = hash.wrapping_mul(MULTIPLIER);
     hash ^ hash >> 15
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hashes_of_a_key_are_the_published_ones() {
+        let fnv = (0xbf9c_f968_u32 as i32).unsigned_abs();
+        let murmur = -790_332_482_i32 as u32 & 0x7fff_ffff;
+        assert_eq!(key_hashes(b"foobar"), [murmur, 0x9ef6_1f95, fnv]);
+    }
 }

@@ -9,7 +9,7 @@ use super::image::DELETED_TOPICS_MAX;
 use super::{
     BrokerRegistration, ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage,
 };
-use crate::config::{MIRROR_HISTORY, needs_jobs_level};
+use crate::config::{MIRROR_HISTORY, needs_jobs_level, uses_growth};
 use crate::record::{
     BrokerRegistrationChangeRecord, ClusterRecord, ConfigRecord, FeatureLevelRecord,
     MetadataRecord, PartitionRecord, RegisterBrokerRecord, RemoveTopicRecord,
@@ -210,6 +210,11 @@ impl MetadataImage {
                 } else {
                     self.linked_topics.remove(&topic.id);
                 }
+                if uses_growth(&topic.configs) {
+                    self.growing_topics.insert(topic.id);
+                } else {
+                    self.growing_topics.remove(&topic.id);
+                }
                 if needs_jobs_level(&topic.configs) {
                     self.job_topics.insert(topic.id);
                 } else {
@@ -249,6 +254,7 @@ impl MetadataImage {
         self.names.remove(&topic.name);
         self.job_topics.remove(&topic.id);
         self.linked_topics.remove(&topic.id);
+        self.growing_topics.remove(&topic.id);
         for (partition, number) in topic.partitions.iter().zip(0..) {
             if partition.is_changing_members() {
                 self.changing_replicas.remove(&(topic.id, number));

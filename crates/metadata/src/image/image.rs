@@ -64,6 +64,8 @@ pub struct MetadataImage {
     pub(super) job_topics: OrdSet<TopicId>,
     /// The topics that are or were mirrors.
     pub(super) linked_topics: OrdSet<TopicId>,
+    /// The topics with a config of growth.
+    pub(super) growing_topics: OrdSet<TopicId>,
     pub(super) next_group_id: u64,
     pub(super) next_producer_id: i64,
     pub(super) cluster_secret: Option<ClusterSecret>,
@@ -147,6 +149,7 @@ impl Default for MetadataImage {
             partition_count: 0,
             job_topics: OrdSet::new(),
             linked_topics: OrdSet::new(),
+            growing_topics: OrdSet::new(),
             changing_replicas: OrdSet::new(),
             next_group_id: METADATA_GROUP_ID + 1,
             next_producer_id: 0,
@@ -349,6 +352,7 @@ impl MetadataImage {
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
             _ if !self.tenants.is_empty() => TENANTS_LEVEL,
+            _ if !self.growing_topics.is_empty() => TENANTS_LEVEL,
             _ if self.defined_jobs().next().is_some() => FUNCTIONS_LEVEL,
             _ if self.uses_links() => LINKS_LEVEL,
             _ if !self.job_topics.is_empty() => JOBS_LEVEL,

@@ -6,6 +6,7 @@ mod broker;
 mod defined_jobs;
 mod delegation_token;
 mod delta;
+mod growth;
 #[expect(
     clippy::module_inception,
     reason = "the image is what this module is about"

@@ -13,6 +13,7 @@ use ottla_protocol::types::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::defined_jobs::settle_job;
+use super::doubling::settle_growth;
 use super::forwarding::ForwardingPlan;
 use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::links::{keep_mirror, move_producer_ids, settle_link, settle_mirror};
@@ -134,6 +135,7 @@ impl AlterConfigs {
                     keep_mirror(&current, &mut next);
                 }
                 settle_mirror(image, &resource.name, &current, &mut next)?;
+                settle_growth(image, &resource.name, &mut next)?;
                 self.check_topic(image, &resource.name, &next)?;
                 if let Some(before) = image.topic(&resource.name).map(|it| TopicFacts::of(it)) {
                     plan.policies.check(

@@ -13,6 +13,7 @@ mod create_topics;
 mod defined_jobs;
 mod delegation_tokens;
 mod delete_topics;
+mod doubling;
 mod duplicates;
 mod error;
 mod forwarding;
@@ -46,6 +47,7 @@ pub use create_topics::{
 pub use defined_jobs::check_brokers_run_functions;
 pub use delegation_tokens::{CreateDelegationToken, DeleteExpiredTokens, ExpireDelegationToken};
 pub use delete_topics::{DeleteTopicOutcome, DeleteTopics, TopicReference};
+pub use doubling::{AlterGrowth, GrowthStep};
 pub use error::MetadataError;
 pub use forwarding::check_brokers_run_jobs;
 pub use limits::{AUTO_REPLICATION_FACTOR_MAX, CreationDefaults, TopicLimits};

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_protocol::error::ErrorCode;
 use ottla_protocol::types::TopicId;
 
+use super::doubling::settle_growth;
 use super::forwarding::ForwardingPlan;
 use super::links::{mirrored_id, settle_mirror};
 use super::partition_plan::PartitionPlan;
@@ -68,6 +69,7 @@ impl<'a> TopicPlan<'a> {
             .map_or((None, topic), |it| (Some(it.0), &it.1));
         let mut configs = self.check_configs(topic, source)?;
         settle_mirror(self.image, &topic.name, &Configs::new(), &mut configs)?;
+        settle_growth(self.image, &topic.name, &mut configs)?;
         let id = mirrored_id(self.image, &configs).unwrap_or(topic.id);
         let assignments = self.assign(topic)?;
         self.check_id(id)?;
