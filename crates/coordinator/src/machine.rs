@@ -10,14 +10,14 @@ use crate::operations::{
     AlterShareOffsets, CompleteTransaction, ConsumerHeartbeat, ConsumerHeartbeatReply,
     DeleteGroupResult, DeleteGroups, DescribeConsumerGroup, DescribeGroup, DescribeShareGroup,
     DescribeStreamsGroup, DescribedConsumerGroup, DescribedGroup, DescribedStreamsGroup,
-    ForgetShareTopics, GroupRejection, GroupStep, Heartbeat, JoinGroup, JoinGroupError,
-    JoinedGroup, LeaveGroup, LeaveMemberResult, ListGroups, ListedGroup, OffsetCommit,
-    OffsetCommitTopicResult, OffsetDelete, OffsetDeleteTopicResult, OffsetFetch,
+    FindTopicReaders, ForgetShareTopics, GroupRejection, GroupStep, Heartbeat, JoinGroup,
+    JoinGroupError, JoinedGroup, LeaveGroup, LeaveMemberResult, ListGroups, ListedGroup,
+    OffsetCommit, OffsetCommitTopicResult, OffsetDelete, OffsetDeleteTopicResult, OffsetFetch,
     OffsetFetchTopicResult, OperationContext, PatternsResolved, ShareDeletion, ShareHeartbeat,
     ShareHeartbeatReply, ShareInitialization, ShareInitialized, ShareTopicsDeleted,
-    StreamsHeartbeat, StreamsHeartbeatReply, SyncGroup, SyncedGroup, TopicsDeleted, expire_join,
-    expire_member, expire_offsets, expire_session, expire_sync, extend_initial_rebalance,
-    set_retention_timer, start_sessions,
+    StreamsHeartbeat, StreamsHeartbeatReply, SyncGroup, SyncedGroup, TopicReader, TopicsDeleted,
+    expire_join, expire_member, expire_offsets, expire_session, expire_sync,
+    extend_initial_rebalance, set_retention_timer, start_sessions,
 };
 use crate::record::GroupRecord;
 use crate::state::{GroupCoordinatorState, ShareGroup};
@@ -59,6 +59,8 @@ pub enum GroupInput {
     OffsetDelete(OffsetDelete),
     /// Topics were deleted: their offsets are removed.
     TopicsDeleted(TopicsDeleted),
+    /// A topic grows, or is about to.
+    FindTopicReaders(FindTopicReaders),
     /// The topics and settings as they are now; it gets no reply. Modern groups are
     /// served from the first one on.
     Cluster(Arc<ClusterFacts>),
@@ -141,6 +143,8 @@ pub enum GroupReply {
         /// again.
         complete: bool,
     },
+    /// It is `None` if the offsets of the new partitions did not fit one batch: send the input again.
+    TopicReaders(Option<Vec<TopicReader>>),
 }
 
 impl StateMachine for GroupStateMachine {
@@ -251,6 +255,7 @@ impl StateMachine for GroupStateMachine {
             }
             GroupInput::OffsetDelete(delete) => delete.decide(state, volatile, out),
             GroupInput::TopicsDeleted(deleted) => deleted.decide(state, out),
+            GroupInput::FindTopicReaders(find) => find.decide(state, volatile, now, out),
             GroupInput::Timer(GroupTimer::Retention) => expire_offsets(state, volatile, now, out),
             GroupInput::Timer(timer) => handle_group_timer(timer, state, volatile, now, out),
         }

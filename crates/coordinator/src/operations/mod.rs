@@ -25,6 +25,7 @@ mod share;
 mod static_member;
 mod streams;
 mod sync_group;
+mod topic_readers;
 mod topics_deleted;
 
 pub use complete_transaction::CompleteTransaction;
@@ -62,6 +63,7 @@ pub use streams::{
     StreamsHeartbeatReply, StreamsStatus, TaskList,
 };
 pub use sync_group::{MemberAssignment, SyncGroup, SyncedGroup};
+pub use topic_readers::{FindTopicReaders, ReaderKind, TopicReader};
 pub use topics_deleted::{TopicNameAndId, TopicsDeleted};
 
 pub use crate::volatile::MemberProtocol;
