@@ -220,6 +220,7 @@ mod tests {
             is_job: false,
             software: Default::default(),
             tenant: Default::default(),
+            used_topics: Default::default(),
         }
     }
 

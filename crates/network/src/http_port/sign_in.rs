@@ -197,6 +197,7 @@ pub fn http_peer(address: SocketAddr, principal: Principal) -> ClientPeer {
         is_job: false,
         software: Default::default(),
         tenant: Default::default(),
+        used_topics: Default::default(),
     }
 }
 

@@ -5,13 +5,14 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 
+use ottla_protocol::TopicId;
 use ottla_protocol::connection_report::{
     ConnectionReport, REPORTED_CONNECTIONS_MAX, ReportedConnection,
 };
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::server::ClientPeer;
+use crate::server::{ClientPeer, TopicUse};
 
 const CLIENT_ID_CHARACTERS_MAX: usize = 200;
 
@@ -52,6 +53,13 @@ impl ClientConnections {
             .insert(peer.connection_id, Arc::clone(&traffic));
         let all = ClientConnections(Arc::clone(&self.0));
         ListedConnection { all, traffic }
+    }
+
+    /// Closes the connections that have used a topic, each between two requests. Jobs read the metadata of their broker.
+    pub fn close_users_of(&self, topic: TopicId, used: TopicUse) {
+        for connection in self.0.lock().values().filter(|it| !it.peer.is_job) {
+            connection.peer.used_topics.close_if_used(topic, used);
+        }
     }
 
     pub fn report(&self) -> ConnectionReport {

@@ -30,6 +30,8 @@ pub(super) enum CloseReason {
     Shutdown,
     /// The client did not authenticate itself again in time, or its user was deleted.
     SessionEnded,
+    /// A topic that the client has used has more partitions: closing the connection makes the client request metadata.
+    TopicGrew,
 }
 
 impl CloseReason {
@@ -73,6 +75,9 @@ impl CloseReason {
             CloseReason::SessionEnded => {
                 tracing::info!(target: LOGGER, %peer, %listener, "Closed a connection: the SASL session expired (connections.max.reauth.ms), or the \
                      user was deleted")
+            }
+            CloseReason::TopicGrew => {
+                tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection, so that its client learns of the new partitions of a topic")
             }
             CloseReason::Shutdown => {
                 tracing::debug!(target: LOGGER, %peer, %listener, "Closed a connection: the broker is shutting down")

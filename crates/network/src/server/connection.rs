@@ -21,8 +21,8 @@ use ottla_protocol::request::{DecodeRequestError, Request, RequestHeader, decode
 use ottla_protocol::response::{
     Response, ResponseFrame, encode_response, unsupported_version_response,
 };
-use tokio::io::AsyncRead;
-use tokio::time::{Instant, sleep};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::SocketServer;
 use super::close_reason::CloseReason;
@@ -40,6 +40,9 @@ use super::work_time::WorkTime;
 use crate::limits::{IN_FLIGHT_PER_CONNECTION_MAX, STALLED_FRAME_MAX, UNSENT_RESPONSE_BYTES_MAX};
 use crate::metrics::ListedConnection;
 
+/// How long a connection that is closed because of a topic waits for its client.
+const LINGER_MAX: Duration = Duration::from_secs(1);
+
 /// Serves a connection until it is closed; returns the reason.
 pub(super) async fn run(
     stream: impl RequestStream,
@@ -55,9 +58,12 @@ pub(super) async fn run(
     let mut registered: Option<ConnectionRegistration> = None;
     let mut connection = ClientConnectionTask::new(stream, session, peer, network);
     let mut timer = pin!(sleep(tick));
-    poll_fn(|context| {
+    let end = poll_fn(|context| {
         loop {
-            registered.get_or_insert_with(|| registry.register(context.waker()));
+            registered.get_or_insert_with(|| {
+                connection.peer.used_topics.set_waker(context.waker());
+                registry.register(context.waker())
+            });
             if let Poll::Ready(end) = connection.poll(context) {
                 return Poll::Ready(end);
             }
@@ -77,7 +83,20 @@ pub(super) async fn run(
             timer.as_mut().reset(Instant::now() + tick);
         }
     })
-    .await
+    .await;
+    if let CloseReason::TopicGrew = end {
+        let _ = timeout(LINGER_MAX, Box::pin(linger(&mut connection.stream))).await;
+    }
+    end
+}
+
+/// Waits for the client to close its side. Closing a socket with unread requests resets the connection, and the client could
+/// then lose responses and write their records twice.
+async fn linger(stream: &mut impl RequestStream) -> std::io::Result<()> {
+    stream.shutdown().await?;
+    let mut discarded = [0; 4096];
+    while stream.read(&mut discarded).await? > 0 {}
+    Ok(())
 }
 
 /// What a client's requests are read from, and its responses written to.
@@ -213,6 +232,9 @@ impl<S: RequestStream> ClientConnectionTask<S> {
         if responded || sent || dispatched || read {
             self.last_active = Instant::now();
             return Ok(true);
+        }
+        if self.peer.used_topics.is_outdated() {
+            self.ending.get_or_insert(CloseReason::TopicGrew);
         }
         if self.has_nothing_outstanding() {
             if let Some(end) = self.ending.take() {

@@ -194,6 +194,7 @@ async fn accept(
             is_job: false,
             software: Default::default(),
             tenant: Default::default(),
+            used_topics: Default::default(),
         };
         let place = security.place(&network.unauthenticated).await;
         let greeting = (Arc::clone(&security), place);

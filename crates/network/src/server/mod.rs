@@ -13,6 +13,7 @@
 //! - [`relayed`]: connections that a broker opens for a user of its HTTP port;
 //! - [`frames`], [`send_queue`], [`memory`]: reading, writing and backpressure of a connection;
 //! - [`connection_quotas`], [`connection_registry`]: connection quotas, and the open connections;
+//! - [`used_topics`]: which connections are closed when a topic grows;
 //! - [`close_reason`]: why connections are closed, and how that is logged.
 
 mod client_groups;
@@ -38,6 +39,7 @@ mod tenant_membership;
 mod ticket_verifier;
 mod token_verifier;
 mod unauthenticated;
+mod used_topics;
 mod work_time;
 
 pub use client_groups::ClientGroups;
@@ -54,6 +56,7 @@ pub use sasl::{DelegationTokenLogin, ListenerSasl, StoredUsers};
 pub use tenant_membership::{MembershipSlot, TenantMembership, TenantMeter};
 pub use ticket_verifier::{TicketVerifier, UsedAuthenticators};
 pub use token_verifier::TokenVerifier;
+pub use used_topics::{TopicUse, UsedTopics};
 
 /// The logger of this module, by which users set its level.
 const LOGGER: &str = "ottla_broker::net";

@@ -125,6 +125,7 @@ pub struct ClientPeer {
     pub is_job: bool,
     pub software: super::ClientSoftware,
     pub tenant: super::MembershipSlot,
+    pub used_topics: super::UsedTopics,
 }
 
 /// Whether a request can be pipelined: handled while others of its connection are still in flight. That applies to

@@ -28,6 +28,7 @@ use super::{
 };
 use crate::metrics::Metrics;
 
+mod growth;
 mod sasl;
 mod tls;
 
@@ -41,6 +42,7 @@ struct MockService {
 
 /// A request that was passed to the service.
 struct Called {
+    peer: Arc<ClientPeer>,
     correlation_id: i32,
     answer: oneshot::Sender<ResponseAction>,
 }
@@ -48,7 +50,7 @@ struct Called {
 impl RequestHandler for MockService {
     fn handle(
         &self,
-        _: &Arc<ClientPeer>,
+        peer: &Arc<ClientPeer>,
         header: &RequestHeader,
         request: Request,
     ) -> HandlerReply {
@@ -57,6 +59,7 @@ impl RequestHandler for MockService {
         }
         let (response, later) = oneshot::channel();
         let called = Called {
+            peer: Arc::clone(peer),
             correlation_id: header.correlation_id,
             answer: response,
         };
