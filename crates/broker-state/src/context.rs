@@ -77,6 +77,8 @@ pub struct BrokerContext {
     pub jobs: JobBoard,
     /// The status of the links on this broker.
     pub links: crate::links::LinkBoard,
+    /// The status of the topics that grow.
+    pub growth: crate::growth::GrowthBoard,
     /// The sessions and locks of share groups.
     pub share: ShareManager,
     /// The transaction coordinators on this broker.

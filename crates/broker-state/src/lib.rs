@@ -12,6 +12,7 @@
 //! - [`metadata_runner`], [`groups`] and [`transactions`] run the state machines for the cluster metadata, groups
 //!   and transactions.
 //! - [`share`] runs the state machine for share groups, and manages their record locks and sessions.
+//! - [`growth`] does this broker's part when a topic doubles its partitions.
 //! - [`recovery`] keeps copies of log directories out of the cluster, and recovers from the loss of a majority.
 //! - [`internal_topics`] creates the topics that the broker itself needs, such as those of the coordinators.
 //! - [`min_in_sync`] waits for the replicas that `acks=all` requires.
@@ -40,6 +41,7 @@ pub mod dynamic_config;
 pub mod errors;
 pub mod fetch_session;
 pub mod groups;
+pub mod growth;
 pub mod internal_topics;
 pub mod jobs;
 pub mod leader;

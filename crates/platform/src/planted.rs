@@ -82,6 +82,12 @@ pub enum PlantedBug {
     OffsetsNotCompared,
     /// A capture deletes its files after a commit whose outcome is unknown.
     DeletedAfterUnknownOutcome,
+    /// The cut of a parent is taken when its child is added, before producers have moved their keys.
+    CutAtStart,
+    /// A follower serves the records of a held partition.
+    FollowerServesHeld,
+    /// The limit of a tenant is checked without the partitions that the same step of the controller has already granted.
+    GrantsNotCounted,
 }
 
 impl PlantedBug {
@@ -104,7 +110,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 38] = [
+        pub const ALL: [PlantedBug; 41] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -143,6 +149,9 @@ mod sim {
             PlantedBug::AcceptedBeforeResponse,
             PlantedBug::OffsetsNotCompared,
             PlantedBug::DeletedAfterUnknownOutcome,
+            PlantedBug::CutAtStart,
+            PlantedBug::FollowerServesHeld,
+            PlantedBug::GrantsNotCounted,
         ];
 
         /// Whether it is active.
@@ -196,6 +205,9 @@ mod sim {
                 PlantedBug::AcceptedBeforeResponse => "accepted-before-response",
                 PlantedBug::OffsetsNotCompared => "offsets-not-compared",
                 PlantedBug::DeletedAfterUnknownOutcome => "deleted-after-unknown-outcome",
+                PlantedBug::CutAtStart => "cut-at-start",
+                PlantedBug::FollowerServesHeld => "follower-serves-held",
+                PlantedBug::GrantsNotCounted => "grants-not-counted",
             }
         }
     }

@@ -1,9 +1,11 @@
 //! The broker's handle of a partition: propose, read, wait.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures::FutureExt;
 use openraft::async_runtime::WatchReceiver;
+use ottla_platform::planted::PlantedBug;
 use ottla_platform::work::blocking;
 use ottla_protocol::fetch::FetchAbortedTransaction;
 use ottla_protocol::records::CheckedBatch;
@@ -174,7 +176,11 @@ impl Partition {
             log_end_offset,
             ..
         } = self.state.log.state();
-        let (last_stable_offset, visible_end) = self.state.log.stable_offsets(high_watermark);
+        let (last_stable_offset, visible_end) = if self.is_held() {
+            (log_start_offset, log_start_offset)
+        } else {
+            self.state.log.stable_offsets(high_watermark)
+        };
         Watermarks {
             log_start_offset,
             // A transaction may have begun with records that have been deleted.
@@ -183,6 +189,18 @@ impl Partition {
             high_watermark: high_watermark.max(log_start_offset),
             log_end_offset,
         }
+    }
+
+    /// A held partition takes writes, but has no stable or visible record, and retention does not apply to it.
+    pub fn set_held(&self, is_held: bool) {
+        if self.state.is_held.swap(is_held, Ordering::AcqRel) != is_held {
+            self.wake_waiters();
+        }
+    }
+
+    fn is_held(&self) -> bool {
+        self.state.is_held.load(Ordering::Acquire)
+            && (!PlantedBug::FollowerServesHeld.is_active() || self.is_leader())
     }
 
     /// Proposes a batch. Batches enter the log in the order of the calls. A duplicate of one of its
@@ -406,7 +424,7 @@ impl Partition {
             self.log()
                 .advance_log_start(self.state.commits.high_watermark());
         }
-        if !self.is_leader() {
+        if !self.is_leader() || self.is_held() {
             return Ok(None);
         }
         let state = self.state.clone();

@@ -19,6 +19,7 @@ use super::quorum::QuorumTracker;
 use crate::context::BrokerContext;
 use crate::dynamic_config::DynamicConfig;
 use crate::groups::log_probes::LogProbe;
+use crate::growth::{self, GrowthQuestion};
 use crate::metadata_cache::MetadataCache;
 use crate::recovery::{RecoveryService, SurvivorRequest};
 use crate::shard::ShardHandle;
@@ -40,6 +41,8 @@ pub(crate) enum ControllerRequest {
     ReportTenantUse(crate::tenants::UseReport),
     /// The broker that leads a recovery asks another.
     Recovery(SurvivorRequest),
+    /// The controller asks a broker about a topic that grows.
+    Growth(GrowthQuestion),
 }
 
 /// A reply, and the end of the metadata log that an image has to cover to show its effect.
@@ -106,6 +109,7 @@ impl PeerRequestHandler for ControllerService {
                 return std::future::ready(broker.and_then(|it| it.answer_tenant_use(report)))
                     .boxed();
             }
+            Ok(ControllerRequest::Growth(question)) => return self.growth(question),
             Ok(ControllerRequest::Recovery(request)) => {
                 return self.recovery.handle_survivor_request(request);
             }
@@ -126,6 +130,15 @@ impl PeerRequestHandler for ControllerService {
 }
 
 impl ControllerService {
+    fn growth(&self, question: GrowthQuestion) -> ResponseFuture {
+        let broker = self.load_reporter.broker();
+        Box::pin(async move {
+            let answer = growth::answer(&broker.ok_or(PeerError::Unavailable)?, question).await;
+            let encoded = serde_json::to_vec(&answer.ok_or(PeerError::Unavailable)?);
+            encoded.map(Bytes::from).map_err(|_| PeerError::Malformed)
+        })
+    }
+
     fn quorum(&self) -> Result<Bytes, PeerError> {
         let view = self.quorum.state().ok_or(PeerError::Unavailable)?;
         let encoded = serde_json::to_vec(&view);

@@ -4,6 +4,7 @@
 //! - [`controller_service`]: how other brokers do;
 //! - [`controller`]: the controller: fencing of brokers, and members of the metadata quorum;
 //! - [`balancer`], [`load_report`]: moves of replicas and leaders by the load of brokers;
+//! - [`growth_controller`]: doubling the partitions of topics;
 //! - [`quorum`]: state of the metadata quorum, as its leader sees it;
 //! - [`reassignment_tracker`]: completion of reassignments, as the partitions' leaders see it;
 //! - [`record_level`]: completion of this broker's registration after an upgrade;
@@ -14,6 +15,7 @@
 mod balancer;
 mod controller;
 mod controller_service;
+mod growth_controller;
 mod handle;
 mod known_brokers;
 mod load_report;
@@ -29,6 +31,7 @@ pub use balancer::Balancer;
 pub use controller::Controller;
 pub use controller_service::ControllerService;
 pub(crate) use controller_service::{ControllerRequest, encode_request};
+pub use growth_controller::GrowthController;
 pub use handle::{ControllerRoute, MetadataHandle, MetadataResult};
 pub use load_report::LoadReporter;
 pub use peer_discovery::{BootstrapState, DiscoveryOptions, PeerDiscovery};

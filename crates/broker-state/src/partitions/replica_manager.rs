@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use futures::future::join_all;
+use ottla_metadata::doubling::PartitionHold;
 use ottla_metadata::image::Configs;
 use ottla_metadata::reconcile::{self, ReconcileAction, ReplicaId};
 use ottla_platform::seed::HashMap;
@@ -357,6 +358,8 @@ impl ReplicaManager {
             config: settings.log_config().clone(),
         };
         let partition = self.groups.open(spec).await?;
+        let hold = PartitionHold::of(&described.configs);
+        partition.set_held(hold.is_some_and(|it| it.holds(described.id.partition)));
         partition
             .set_throttle(settings.throttled_replicas(described.id.partition, &described.paced));
         Ok(HostedState::Open(OpenReplica {
@@ -513,6 +516,7 @@ impl ReplicaManager {
 
     fn configure(&self, topic_id: TopicId, partitions: i32, configs: &Arc<Configs>) {
         let settings = Arc::new((self.resolve)(configs));
+        let hold = PartitionHold::of(configs);
         let mut all = self.hosted.write();
         for number in 0..partitions {
             let Some(hosted) = all.get_mut(&(topic_id, number)) else {
@@ -521,6 +525,9 @@ impl ReplicaManager {
             hosted.described.configs = Arc::clone(configs);
             if let HostedState::Open(replica) = &mut hosted.state {
                 replica.partition.set_config(settings.log_config().clone());
+                replica
+                    .partition
+                    .set_held(hold.as_ref().is_some_and(|it| it.holds(number)));
                 replica
                     .partition
                     .set_throttle(settings.throttled_replicas(number, &hosted.described.paced));

@@ -4,7 +4,8 @@
 //!
 //! - `shards`: the state machines of the partitions of `__share_group_state` that are open here;
 //! - `coordinator`, `rpc`: requests to them and to the leaders of partitions, on whichever broker;
-//! - `tasks`: what the group coordinator has done there.
+//! - `tasks`: what the group coordinator has done there;
+//! - `growth`: what a topic that grows asks there.
 //!
 //! As leader of partitions:
 //!
@@ -20,6 +21,7 @@
 mod coordinator;
 mod dead_letters;
 mod group_config;
+mod growth;
 mod hosted;
 mod manager;
 mod metrics;
@@ -32,6 +34,7 @@ mod tasks;
 
 pub use coordinator::{ShareFailure, StateResult, end_offset, operate_here, operate_patiently};
 pub use group_config::{SHARE_VERSION, lock_duration_ms};
+pub(crate) use growth::ordered_start_offsets;
 pub use hosted::{HostedSharePartition, ShareWaiterRegistration};
 pub use manager::{ShareManager, ShareTasks};
 pub use reading::{FetchBudget, FetchedRecords, ReadInterruption};

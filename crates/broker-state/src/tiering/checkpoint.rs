@@ -41,6 +41,7 @@ pub(super) async fn write_metadata(
         if let MetadataRecord::Config(config) = it {
             return config.resource_type == LINK_RESOURCE
                 || is_mirror_config(&config.name)
+                || ottla_protocol::growth::is_growth_state(&config.name)
                 || is_job_secret(&config.name);
         }
         matches!(

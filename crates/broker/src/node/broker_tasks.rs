@@ -9,6 +9,8 @@ use ottla_broker_state::client_quotas::ClientQuotas;
 use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::fetch_session::FetchSessionCache;
 use ottla_broker_state::groups::LagMeter;
+use ottla_broker_state::growth::watch_cuts;
+use ottla_broker_state::metadata_runner::GrowthController;
 use ottla_broker_state::producer_ids::ProducerIds;
 use ottla_broker_state::purgatory::Purgatory;
 use ottla_broker_state::share::{ShareManager, ShareTasks};
@@ -60,6 +62,13 @@ pub(super) async fn start(
         Ok(())
     });
     load_reporter.start(&broker);
+    let mut growth = JoinSet::new();
+    growth.spawn(GrowthController::new(Arc::clone(&broker), load_reporter).run());
+    growth.spawn(watch_cuts(Arc::clone(&broker)));
+    subsystems.started("growth of topics", async move {
+        growth.shutdown().await;
+        Ok(())
+    });
     transaction_service.start(&broker);
     share_service.start(&broker);
     subsystems.started(
@@ -140,6 +149,7 @@ fn broker_context(
         share_coordinators,
         jobs: Default::default(),
         links: Default::default(),
+        growth: Default::default(),
         share: ShareManager::default(),
         topology_descriptions: Default::default(),
         telemetry: Default::default(),

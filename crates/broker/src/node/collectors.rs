@@ -35,6 +35,7 @@ pub(super) fn register(
             collect_controller(&broker, page);
             topics.lock().write(&broker, page);
             collect_groups(&broker, page);
+            broker.write_growth_metrics(page);
             broker.telemetry.write_metrics(page);
             broker.write_tiering_metrics(page);
             broker.write_tenant_metrics(page);

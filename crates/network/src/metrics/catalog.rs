@@ -3,6 +3,7 @@
 //! /metrics has no others, and docs/metrics.md is generated from them.
 
 mod disk;
+mod growth;
 mod jobs;
 mod links;
 mod tenants;
@@ -27,12 +28,13 @@ pub(super) fn definition(name: &str) -> &'static MetricDefinition {
 }
 
 /// The metrics by subject.
-pub const SECTIONS: [(&str, &[MetricDefinition]); 16] = [
+pub const SECTIONS: [(&str, &[MetricDefinition]); 17] = [
     ("Requests and connections", REQUESTS),
     ("Fetches", FETCHES),
     ("Cluster and partitions", PARTITIONS),
     ("Controller", CONTROLLER),
     ("Topics", TOPICS),
+    ("Topics that grow", growth::GROWTH),
     ("Groups and transactions", COORDINATORS),
     ("Share groups", SHARE_GROUPS),
     ("Jobs and expected offsets", jobs::JOBS),

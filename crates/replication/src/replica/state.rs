@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use ottla_platform::clock::Clock;
 use ottla_storage::{Log, LogId};
@@ -59,6 +60,8 @@ pub(crate) struct ReplicaState {
     pub(crate) throttle: Arc<RwLock<PartitionThrottle>>,
     pub(crate) witness_gate: WitnessGate,
     pub(crate) traffic: Arc<PartitionTraffic>,
+    /// Whether consumers see the partition as empty, because its topic is growing.
+    pub(crate) is_held: AtomicBool,
 }
 
 impl ReplicaState {
@@ -105,6 +108,7 @@ impl ReplicaState {
             throttle: Arc::default(),
             witness_gate: WitnessGate::default(),
             traffic: Arc::default(),
+            is_held: AtomicBool::new(false),
             observers,
             clock,
             log,

@@ -51,6 +51,8 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeConfigsRequest) 
             let mut entries = describe(call, kind, name, shown)?;
             if wants(WORKER_LOG) && kind == ConfigurableResource::Group {
                 entries.extend(super::jobs::log_entry(call, name)?);
+            } else if kind == ConfigurableResource::Topic {
+                entries.extend(super::growth::status_entry(call, &resource));
             }
             if wants(STATUS) && kind == ConfigurableResource::Tenant {
                 entries.extend(super::tenants::status_entry(call, name));

@@ -146,7 +146,7 @@ pub(super) fn log_entry(
     )])
 }
 
-fn read_only(name: String, value: String) -> DescribeConfigsResourceResult {
+pub(super) fn read_only(name: String, value: String) -> DescribeConfigsResourceResult {
     DescribeConfigsResourceResult::default()
         .with_name(StrBytes::from_string(name))
         .with_value(Some(StrBytes::from_string(value)))

@@ -9,6 +9,7 @@ pub mod alter_configs;
 mod alteration;
 pub mod describe_configs;
 mod entries;
+mod growth;
 pub mod incremental_alter_configs;
 mod jobs;
 mod key_stores;

@@ -3,8 +3,10 @@
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
+use ottla_coordinator::common::embedded::{CONSUMER_PROTOCOL_TYPE, subscribed_topics};
 use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
 use ottla_coordinator::operations::{JoinGroup, JoinGroupError, JoinedGroup, MemberProtocol};
+use ottla_network::server::TopicUse;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::join_group_response::JoinGroupResponseMember;
 use ottla_protocol::messages::{JoinGroupRequest, JoinGroupResponse, StrBytes};
@@ -23,6 +25,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: JoinGroupRequest) -> Rep
         };
         return access.now(rejected(rejection, version));
     }
+    note_subscription(call, &request);
     let group_id = request.group_id.to_string();
     let input = GroupInput::JoinGroup(input(call, request));
     let decision = call
@@ -39,6 +42,19 @@ pub(crate) fn handle(call: RequestContext<'_>, request: JoinGroupRequest) -> Rep
             Err(error) => rejected(JoinGroupError { error, member_id }, version),
         }
     })
+}
+
+/// Only the leader of a classic group assigns new partitions, and it may not fetch from their topic itself.
+fn note_subscription(call: RequestContext<'_>, request: &JoinGroupRequest) {
+    let protocol = request
+        .protocols
+        .first()
+        .filter(|_| *request.protocol_type == *CONSUMER_PROTOCOL_TYPE);
+    let names = protocol.and_then(|it| subscribed_topics(&it.metadata).ok());
+    let image = call.metadata_image();
+    for topic in names.iter().flatten().filter_map(|it| image.topic(it)) {
+        call.peer.used_topics.add(topic.id, TopicUse::Consume);
+    }
 }
 
 fn input(call: RequestContext<'_>, request: JoinGroupRequest) -> JoinGroup {

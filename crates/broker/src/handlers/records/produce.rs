@@ -20,7 +20,7 @@ use ottla_broker_state::limits::LEADER_LOOKUP_TIMEOUT;
 use ottla_broker_state::min_in_sync::{ReplicationWait, check_min_in_sync};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::is_internal;
-use ottla_network::server::ResponseAction;
+use ottla_network::server::{ResponseAction, TopicUse};
 use ottla_platform::seed::HashSet;
 use ottla_protocol::jobs::is_job_producer;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -326,6 +326,7 @@ fn find_topic<'i>(
     if is_internal(&topic.name) && !is_admin {
         return Err(ErrorCode::InvalidTopicException);
     }
+    call.peer.used_topics.add(topic.id, TopicUse::Produce);
     Ok(topic)
 }
 

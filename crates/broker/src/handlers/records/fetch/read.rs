@@ -20,6 +20,7 @@ use ottla_broker_state::fetch_session::{FetchPosition, FetchTarget, FetchTopicKe
 use ottla_broker_state::leader::{self, LeaderAddresses};
 use ottla_broker_state::partitions::{OpenReplica, ReplicaUnavailable};
 use ottla_metadata::image::{MetadataImage, TopicImage};
+use ottla_network::server::TopicUse;
 use ottla_protocol::messages::FetchRequest;
 use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicId};
 use ottla_replication::{
@@ -457,6 +458,7 @@ impl<'a> TopicFinder<'a> {
             .image
             .topic(name)
             .ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        self.call.peer.used_topics.add(topic.id, TopicUse::Consume);
         Ok(topic)
     }
 }

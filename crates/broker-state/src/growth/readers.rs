@@ -1,0 +1,90 @@
+//! What the group coordinators on this broker know of the groups that read a topic.
+//!
+//! A doubling waits for consumer groups with members, for share groups with members that deliver in the order of keys, and for
+//! functions that are not paused.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures::future::join_all;
+use ottla_coordinator::machine::{GroupInput, GroupReply};
+use ottla_coordinator::operations::{FindTopicReaders, ReaderKind, TopicNameAndId, TopicReader};
+use ottla_metadata::doubling::{GroupPosition, PartitionHold, ReaderReport};
+use ottla_metadata::image::{MetadataImage, TopicImage};
+use ottla_protocol::Offset;
+use ottla_protocol::job_definition::FUNCTION_TOPIC;
+
+use crate::context::BrokerContext;
+use crate::jobs::{is_paused, job_configs};
+use crate::share;
+
+pub(super) async fn report(
+    broker: &Arc<BrokerContext>,
+    image: &MetadataImage,
+    topic: &TopicImage,
+) -> ReaderReport {
+    let hold = PartitionHold::of(&topic.configs);
+    let count = topic.partitions.len() as i32;
+    let parents = hold.as_ref().map_or(count, |it| it.parents as i32);
+    let find = FindTopicReaders {
+        topic: TopicNameAndId {
+            name: topic.name.to_string(),
+            topic_id: topic.id,
+        },
+        new_partitions: parents..count,
+    };
+    let shards = broker.groups.loaded_shards().0.into_iter();
+    let asked = shards
+        .filter(|it| it.1.partition.is_leader())
+        .map(|((_, number), shard)| {
+            let reply = shard
+                .handle
+                .submit(GroupInput::FindTopicReaders(find.clone()));
+            async move { (number, reply.await) }
+        });
+    let mut report = ReaderReport::default();
+    for (number, reply) in join_all(Vec::from_iter(asked)).await {
+        let Ok(GroupReply::TopicReaders(Some(readers))) = reply else {
+            continue;
+        };
+        report.coordinators.insert(number);
+        for reader in readers {
+            if reader.kind == ReaderKind::Streams {
+                report.streams_group = Some(reader.group_id.clone());
+            }
+            let Some(offsets) = awaited_offsets(broker, image, (topic, parents), &reader).await
+            else {
+                continue;
+            };
+            for parent in 0..parents {
+                // Without an offset, a group has no lag, but may still have to read the whole parent.
+                let offset = offsets
+                    .get(&parent)
+                    .copied()
+                    .or(hold.as_ref().map(|_| Offset::ZERO));
+                if let Some(offset) = offset {
+                    let group = reader.group_id.clone();
+                    report.add_position(parent, GroupPosition { offset, group });
+                }
+            }
+        }
+    }
+    report
+}
+
+/// Returns `None` if a doubling does not wait for the group.
+async fn awaited_offsets(
+    broker: &Arc<BrokerContext>,
+    image: &MetadataImage,
+    (topic, parents): (&TopicImage, i32),
+    reader: &TopicReader,
+) -> Option<BTreeMap<i32, Offset>> {
+    let group = &reader.group_id;
+    if reader.kind == ReaderKind::Share {
+        return share::ordered_start_offsets(broker, group, topic.id, parents).await;
+    }
+    let source = job_configs(image, group).and_then(|it| it.get(FUNCTION_TOPIC));
+    let is_running_function =
+        source.is_some_and(|it| it.trim() == &*topic.name) && !is_paused(image, group);
+    (reader.is_active || is_running_function).then(|| reader.offsets.clone())
+}
