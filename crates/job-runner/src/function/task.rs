@@ -15,6 +15,7 @@ use ottla_jobs::function::batches::{FunctionOutput, FunctionRoutes, OutputTopic}
 use ottla_jobs::function::failures::{DEAD_LETTERS_IN_A_ROW_MAX, FailureAction, FailureStreak};
 use ottla_metadata::image::Configs;
 use ottla_protocol::Offset;
+use ottla_protocol::growth::PARTITIONS_MAX;
 use ottla_protocol::job_definition::{
     FunctionDefinition, JobDefinition, dead_letter_topic, job_source,
 };
@@ -248,12 +249,25 @@ fn plan(
             batch_bytes_max,
         })
     };
+    // Whether two topics have the same number of partitions can change if one of them grows, so records then go by their keys.
+    let mut names = work
+        .function
+        .targets
+        .iter()
+        .map(String::as_str)
+        .chain([&*job.name.topic]);
+    let can_grow = names.any(|name| {
+        image
+            .topic(name)
+            .is_some_and(|it| it.configs.contains_key(PARTITIONS_MAX))
+    });
     let routes = FunctionRoutes {
         group: job.group.clone(),
         source: job.name.topic.to_string(),
         source_id: job.topic_id.to_string(),
         source_partitions: image
             .topic_by_id(job.topic_id)
+            .filter(|_| !can_grow)
             .map_or(0, |it| it.partitions.len()),
         partition: job.name.partition as usize,
         targets: work

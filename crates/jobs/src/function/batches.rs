@@ -25,6 +25,7 @@ pub struct FunctionRoutes {
     pub source: String,
     /// As text.
     pub source_id: String,
+    /// It is 0 if records must not keep their partitions.
     pub source_partitions: usize,
     pub partition: usize,
     /// In the order of the function's definition.
