@@ -83,6 +83,7 @@ pub(crate) fn suggest_topic_configs<'a>(names: impl IntoIterator<Item = &'a Stri
             TOPIC_KEYS.iter().map(|it| it.name).filter(|it| {
                 *it != ottla_metadata::config::JOB_PRINCIPAL
                     && !ottla_protocol::links::is_mirror_config(it)
+                    && !ottla_protocol::growth::is_growth_state(it)
             }),
         ) {
             eprintln!(

@@ -3,6 +3,7 @@
 //! - `handle`: the handle;
 //! - `topics`: create, delete, add partitions;
 //! - `describe`: list and describe topics;
+//! - `growth`: double the partitions of a topic, and follow that;
 //! - `offsets`: look up offsets;
 //! - `records`: delete records;
 //! - `batches`: read and append single batches;
@@ -38,6 +39,7 @@ mod describe;
 mod features;
 mod group_offsets;
 mod groups;
+mod growth;
 mod handle;
 mod jobs;
 mod links;

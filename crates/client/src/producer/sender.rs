@@ -142,7 +142,10 @@ impl BatchSender {
         let view = self.client.view();
         // Only here: a connection may close at any time, also after batches were taken for it.
         for state in self.leaders.values_mut() {
-            state.connection.take_if(|it| it.is_closed());
+            // A broker closes it when a topic has new partitions.
+            if state.connection.take_if(|it| it.is_closed()).is_some() {
+                self.stale_topics.extend(self.accumulator.topics());
+            }
         }
         let mut unconnected = BTreeSet::new();
         let requests = self

@@ -50,8 +50,13 @@ pub(super) fn diff(
             changes.push(PlannedChange::CreateTopic(name.clone(), new.clone()));
             continue;
         };
+        // The file says with how many partitions such a topic begins.
+        let may_have_grown = [old, new].iter().any(|it| {
+            it.configs
+                .contains_key(ottla_protocol::growth::PARTITIONS_MAX)
+        });
         match old.partitions.zip(new.partitions) {
-            Some((old, new)) if new < old => {
+            Some((old, new)) if new < old && !may_have_grown => {
                 rejections.push(format!(
                     "topic {name} has {old} partitions, and the number of partitions cannot be \
                      reduced: set partitions = {old} in the file"

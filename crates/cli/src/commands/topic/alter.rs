@@ -18,6 +18,7 @@ use crate::topic_names::explained;
 /// Add partitions to topics, or change their replication factor
 ///
 /// After you add partitions, new records may go to a different partition than earlier records with the same key.
+/// `ottla topic grow` adds partitions and keeps the order of each key.
 ///
 /// New replicas go to the racks and brokers that have the fewest. When replicas are removed, those that are not in
 /// sync go first, and the command asks for confirmation.

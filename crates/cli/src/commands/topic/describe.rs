@@ -7,6 +7,7 @@ use clap::Args;
 use ottla_client::admin::{ConfigEntry, ConfigResource, ConfigSource};
 use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_protocol::growth::GrowthStatus;
 use ottla_protocol::{NodeId, Offset};
 use serde_json::{Value, json};
 
@@ -52,6 +53,7 @@ pub(crate) struct DescribeTopicArgs {
 struct TopicDetails {
     topic: Arc<TopicMetadata>,
     configs: Vec<ConfigEntry>,
+    growth: Option<GrowthStatus>,
     partitions: Vec<DescribedPartition>,
 }
 
@@ -129,8 +131,13 @@ async fn describe(client: &Client, topic: Arc<TopicMetadata>) -> Result<TopicDet
         admin.list_offsets(questions.collect(), IsolationLevel::ReadUncommitted)
     };
     let configs = admin.describe_configs(&resource, false);
-    let (configs, starts, ends) =
-        tokio::join!(configs, ask(OffsetSpec::Earliest), ask(OffsetSpec::Latest));
+    let growth = admin.growth_status(&topic.name);
+    let (configs, growth, starts, ends) = tokio::join!(
+        configs,
+        growth,
+        ask(OffsetSpec::Earliest),
+        ask(OffsetSpec::Latest)
+    );
     let partitions = (0..).zip(&topic.partitions).map(|(number, partition)| {
         let name = TopicPartition::new(topic.name.clone(), number);
         let offset = |found: &BTreeMap<_, Result<ottla_client::admin::ListedOffset, _>>| {
@@ -145,6 +152,7 @@ async fn describe(client: &Client, topic: Arc<TopicMetadata>) -> Result<TopicDet
     Ok(TopicDetails {
         partitions: partitions.collect(),
         configs: configs?.into_iter().filter(differs_from_default).collect(),
+        growth: growth?,
         topic,
     })
 }
@@ -213,13 +221,17 @@ impl TopicDetails {
                 "source": source_name(config.source),
             })
         });
-        json!({
+        let mut object = json!({
             "name": self.topic.name.as_ref(),
             "id": self.topic.id.to_string(),
             "internal": self.topic.is_internal,
             "configs": configs.collect::<Vec<Value>>(),
             "partitions": partitions.collect::<Vec<Value>>(),
-        })
+        });
+        if let Some(growth) = &self.growth {
+            object["growth"] = json!(growth);
+        }
+        object
     }
 
     fn to_lines(&self) -> Vec<String> {
@@ -238,6 +250,7 @@ impl TopicDetails {
                 source_name(config.source)
             ));
         }
+        lines.extend(self.growth.iter().map(|it| format!("  growth: {it}")));
         let mut heads = vec![
             ">PARTITION",
             ">LEADER",
@@ -337,6 +350,7 @@ mod tests {
                 })
                 .collect(),
             configs: vec![config],
+            growth: None,
             topic: Arc::new(topic),
         }
     }

@@ -7,6 +7,7 @@ mod clone;
 mod create;
 mod delete;
 mod describe;
+mod grow;
 mod list;
 mod run;
 mod sizes;

@@ -2,11 +2,11 @@
 
 use clap::Subcommand;
 
-use super::{alter, analyze, clone, create, delete, describe, list, trim};
+use super::{alter, analyze, clone, create, delete, describe, grow, list, trim};
 use crate::commands::{consume, produce};
 use crate::failure::CommandError;
 
-/// Create, clone, list, describe, analyze, alter, trim and delete topics
+/// Create, clone, list, describe, analyze, alter, grow, trim and delete topics
 #[derive(Debug, Subcommand)]
 pub(crate) enum TopicCommand {
     Create(create::CreateTopicArgs),
@@ -15,6 +15,7 @@ pub(crate) enum TopicCommand {
     Describe(describe::DescribeTopicArgs),
     Analyze(analyze::AnalyzeTopicArgs),
     Alter(alter::AlterTopicArgs),
+    Grow(grow::GrowTopicArgs),
     Trim(trim::TrimTopicArgs),
     Delete(delete::DeleteTopicArgs),
     // Users of rpk look for these two here.
@@ -33,6 +34,7 @@ impl TopicCommand {
             TopicCommand::Describe(describe) => describe.run().await,
             TopicCommand::Analyze(analyze) => analyze.run().await,
             TopicCommand::Alter(alter) => alter.run().await,
+            TopicCommand::Grow(grow) => grow.run().await,
             TopicCommand::Trim(trim) => trim.run().await,
             TopicCommand::Produce(produce) => Box::pin(produce.run()).await,
             TopicCommand::Consume(consume) => Box::pin(consume.run()).await,

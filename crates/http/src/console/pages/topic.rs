@@ -136,6 +136,7 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
             (schema(visit, topic, "key", "Key schema"))
             (schema(visit, topic, "value", "Value schema"))
         }
+        (growth(visit, topic))
         (table)
     };
     Ok(ConsolePage {
@@ -143,6 +144,18 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
         ..topic_page(visit, topic, body)
     }
     .respond(visit))
+}
+
+/// Whether the topic grows, and why not.
+fn growth(visit: &PageRequest, topic: &TopicImage) -> Markup {
+    let mut status = visit.broker().growth.status(&visit.image, topic);
+    status.take_if(|_| !visit.may(Operation::DescribeConfigs, AclResource::Topic(&topic.name)));
+    if let Some(status) = &mut status {
+        status
+            .group
+            .take_if(|it| !visit.may(Operation::Describe, AclResource::Group(it)));
+    }
+    html! { @if let Some(status) = status { p { "Growth: " (status) "." } } }
 }
 
 fn replicas(topic: &TopicImage, status: &PartitionStatus) -> Markup {
