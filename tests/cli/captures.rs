@@ -40,6 +40,7 @@ pub(crate) fn add(suite: &mut Suite) {
         waiting,
     );
     suite.standalone("capture_merges_manifests_and_sweeps_unused_files", upkeep);
+    suite.standalone("capture_includes_the_partitions_of_a_doubling", growing);
     suite.standalone("capture_includes_tiered_records", tiered);
 }
 
@@ -124,6 +125,22 @@ impl Lake {
         values.sort();
         values
     }
+}
+
+fn growing() {
+    let (lake, broker) = Lake::start();
+    broker.run("config alter topic in --set ottla.partitions.quiet.ms=1000");
+    broker.run("capture create c --topic in --from latest");
+    broker.run("topic grow in");
+    for (partition, value) in [(0, "parent"), (1, "child")] {
+        broker
+            .tool(&format!("produce in --partition {partition}"))
+            .stdin(value)
+            .succeed();
+    }
+    until("the table has both records", SETTLED_WITHIN, || {
+        (lake.column(&broker, "value") == ["child", "parent"]).then_some(())
+    });
 }
 
 fn life_cycle() {

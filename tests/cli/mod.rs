@@ -23,6 +23,7 @@ mod function_programs;
 mod function_seams;
 mod functions;
 mod groups;
+mod growth;
 mod health;
 mod job_backups;
 pub(crate) mod job_broker;
@@ -119,5 +120,6 @@ pub(crate) fn suite() -> Suite {
     function_seams::add(&mut suite);
     push::add(&mut suite);
     captures::add(&mut suite);
+    growth::add(&mut suite);
     suite
 }

@@ -2,10 +2,11 @@
 //! Streams with exactly_once_v2, and Kafka Connect with exactly-once sources. Both are unmodified.
 //! The input is known, so the expected output is known to the record. MirrorMaker runs without
 //! faults. The clients of delayed records and expected offsets go through the same kills. Other
-//! applications move from one cluster to another over a link.
+//! applications move from one cluster to another over a link, or use a topic while it grows.
 
 mod broker_kills;
 mod connect;
+mod growth;
 mod jobs;
 mod link_clients;
 mod link_streams;
@@ -81,6 +82,15 @@ pub(crate) fn suite() -> Suite {
         &[Requirement::JavaSuites],
         "connect_runs_inside_a_tenant",
         tenant::connect,
+    );
+    suite.standalone_needing(
+        &[
+            Requirement::JavaSuites,
+            Requirement::PythonProgram,
+            Requirement::GoProgram,
+        ],
+        "keys_stay_in_order_while_a_topic_grows",
+        growth::run,
     );
     suite.standalone("wrong_counts_are_found", streams::wrong_counts_are_found);
     suite

@@ -45,6 +45,9 @@ func run(arguments []string) int {
 	case len(arguments) == 3 && arguments[0] == "move":
 		runThroughFailover(strings.Split(arguments[1], ","), arguments[2])
 		return 0
+	case len(arguments) == 3 && arguments[0] == "number":
+		runThroughGrowth(strings.Split(arguments[1], ","), arguments[2])
+		return 0
 	case len(arguments) == 2:
 		return runCase(allCases(), arguments[0], arguments[1])
 	}

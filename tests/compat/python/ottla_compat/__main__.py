@@ -7,6 +7,7 @@ place where each thread was. What librdkafka logs goes to stderr.
 `python3 -m ottla_compat member …` is a member of a group: see `group_member`.
 `python3 -m ottla_compat jobs …` uses delayed records and expected offsets: see `job_client`.
 `python3 -m ottla_compat move …` runs through a failover: see `moving_client`.
+`python3 -m ottla_compat number …` uses a topic that grows: see `numbering_client`.
 `python3 -m ottla_compat registry list` and `… registry CASE HOST:PORT URL` are the same as the first two for
 the cases with a schema registry, which Apache Kafka does not have.
 """
@@ -26,6 +27,7 @@ from . import (
     group_member,
     job_client,
     moving_client,
+    numbering_client,
     offset_cases,
     producer_cases,
     share_cases,
@@ -57,6 +59,9 @@ def main(arguments: list[str]) -> int:
         return job_client.main(arguments[1:])
     if arguments[:1] == ["move"]:
         moving_client.run(*arguments[1:])
+        return 0
+    if arguments[:1] == ["number"]:
+        numbering_client.run(*arguments[1:])
         return 0
     if arguments[:1] == ["registry"]:
         return registry_main(arguments[1:])
