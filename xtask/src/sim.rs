@@ -33,6 +33,7 @@ const RECOVERY_OPTION: &str = "--workload=recovery";
 const POWER_OPTION: &str = "--workload=power";
 const CAPTURES_OPTION: &str = "--workload=captures";
 const FUNCTIONS_OPTION: &str = "--workload=functions";
+const GROWTH_OPTION: &str = "--workload=growth";
 const JOBS_OPTION: &str = "--workload=jobs";
 const LINKS_OPTION: &str = "--workload=links";
 
@@ -59,8 +60,9 @@ pub(crate) struct SimArgs {
     /// `recovery`: short runs with copies of brokers, moves, lost majorities and stalled disks; `power`: short runs
     /// with power cuts while records are only in write-ahead logs; `jobs`: short runs with delayed records, retries and
     /// expected offsets; `functions`: short runs with a function and a push subscription;
-    /// `captures`: short runs with a capture and a failing store; `links`: two clusters with a failover or switchovers
-    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups", "queue", "witness", "tiered", "recovery", "power", "jobs", "functions", "captures", "links"])]
+    /// `captures`: short runs with a capture and a failing store; `links`: two clusters with a failover or switchovers;
+    /// `growth`: a topic that grows while a group reads it
+    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups", "queue", "witness", "tiered", "recovery", "power", "jobs", "functions", "captures", "links", "growth"])]
     workload: Option<String>,
     /// Compute the trace of a run from everything that is sent and no log lines, to compare it with
     /// that of another commit
@@ -136,6 +138,7 @@ fn simulator_options(arguments: &SimArgs) -> Vec<&'static str> {
         Some("jobs") => simulator_options.push(JOBS_OPTION),
         Some("functions") => simulator_options.push(FUNCTIONS_OPTION),
         Some("captures") => simulator_options.push(CAPTURES_OPTION),
+        Some("growth") => simulator_options.push(GROWTH_OPTION),
         Some("links") => simulator_options.push(LINKS_OPTION),
         Some("power") => simulator_options.push(POWER_OPTION),
         Some(_) => simulator_options.push(GROUPS_OPTION),

@@ -34,6 +34,14 @@ pub struct DynamicConfig {
 impl DynamicConfig {
     /// Starts with the static configuration.
     pub fn new(static_config: Arc<Config>, topics: CreationDefaults) -> Self {
+        #[cfg(ottla_sim)]
+        let topics = CreationDefaults {
+            limits: ottla_metadata::operations::TopicLimits {
+                forgets_grants: ottla_platform::planted::PlantedBug::GrantsNotCounted.is_active(),
+                ..topics.limits
+            },
+            ..topics
+        };
         let (key_store_checks, checks) = mpsc::channel(1);
         DynamicConfig {
             key_store_checks,

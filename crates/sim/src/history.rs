@@ -310,6 +310,7 @@ pub struct RunHistory {
     pub jobs: JobHistory,
     pub functions: FunctionHistory,
     pub capture: CaptureHistory,
+    pub growth: crate::growth_history::GrowthHistory,
     pub links: LinkHistory,
     pub recovery: RecoveryHistory,
     /// What clients observed, in order.

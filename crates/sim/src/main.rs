@@ -22,7 +22,7 @@ fn main() -> std::process::ExitCode {
     }
     let Some(seed) = arguments.first().and_then(|seed| seed.parse().ok()) else {
         eprintln!(
-            "usage: ottla-sim SEED [--bank | --workload=groups|queue|witness|tiered|recovery|power|jobs|functions|captures|links] [--bytes | --traffic] [PLANTED] [error|warn|info|debug|trace]"
+            "usage: ottla-sim SEED [--bank | --workload=groups|queue|witness|tiered|recovery|power|jobs|functions|captures|links|growth] [--bytes | --traffic] [PLANTED] [error|warn|info|debug|trace]"
         );
         eprintln!("       ottla-sim planted      lists what can be planted");
         return std::process::ExitCode::FAILURE;
@@ -46,6 +46,7 @@ fn main() -> std::process::ExitCode {
             (None, Err(_)) if argument == "--workload=functions" => about = RunFocus::Functions,
             (None, Err(_)) if argument == "--workload=captures" => about = RunFocus::Captures,
             (None, Err(_)) if argument == "--workload=jobs" => about = RunFocus::Jobs,
+            (None, Err(_)) if argument == "--workload=growth" => about = RunFocus::Growth,
             (None, Err(_)) if argument == "--workload=links" => about = RunFocus::Links,
             (None, Err(_)) => {
                 eprintln!("{argument} is neither a fault that can be planted nor a log level");

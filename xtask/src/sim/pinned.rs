@@ -3,13 +3,13 @@
 //! | column | contents |
 //! |---|---|
 //! | seed | the seed |
-//! | kind | `ordinary`, `bank` for a run with `--bank`, or `groups`, `queue`, `witness`, `tiered`, `recovery`, `power`, `jobs`, `functions`, `captures` or `links` for one with that `--workload` |
+//! | kind | `ordinary`, `bank` for a run with `--bank`, or `groups`, `queue`, `witness`, `tiered`, `recovery`, `power`, `jobs`, `functions`, `captures`, `links` or `growth` for one with that `--workload` |
 //! | found | the fault |
 
 use super::seeds::SeedRun;
 use super::{
-    CAPTURES_OPTION, FUNCTIONS_OPTION, GROUPS_OPTION, JOBS_OPTION, LINKS_OPTION, POWER_OPTION,
-    QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION, WITNESS_OPTION,
+    CAPTURES_OPTION, FUNCTIONS_OPTION, GROUPS_OPTION, GROWTH_OPTION, JOBS_OPTION, LINKS_OPTION,
+    POWER_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION, WITNESS_OPTION,
 };
 use crate::shell::{self, CommandResult};
 
@@ -37,6 +37,7 @@ fn parse(line: &str, options: &[&'static str]) -> Option<SeedRun> {
         "tiered" => options.push(TIERED_OPTION),
         "recovery" => options.push(RECOVERY_OPTION),
         "functions" => options.push(FUNCTIONS_OPTION),
+        "growth" => options.push(GROWTH_OPTION),
         "captures" => options.push(CAPTURES_OPTION),
         "jobs" => options.push(JOBS_OPTION),
         "links" => options.push(LINKS_OPTION),

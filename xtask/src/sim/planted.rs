@@ -7,8 +7,8 @@ use std::sync::Mutex;
 
 use super::seeds::{run_one, side_by_side};
 use super::{
-    CAPTURES_OPTION, FUNCTIONS_OPTION, GROUPS_OPTION, JOBS_OPTION, LINKS_OPTION, POWER_OPTION,
-    QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION,
+    CAPTURES_OPTION, FUNCTIONS_OPTION, GROUPS_OPTION, GROWTH_OPTION, JOBS_OPTION, LINKS_OPTION,
+    POWER_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION,
 };
 use crate::shell::{self, CommandResult};
 
@@ -45,6 +45,8 @@ const OF_JOBS: [&str; 5] = [
 ];
 /// The faults of functions and push subscriptions.
 const OF_FUNCTIONS: [&str; 2] = ["failed-results-kept", "accepted-before-response"];
+/// The faults of topics that grow, and of the limits of tenants.
+const OF_GROWTH: [&str; 3] = ["cut-at-start", "follower-serves-held", "grants-not-counted"];
 /// The faults of captures.
 const OF_CAPTURES: [&str; 2] = ["offsets-not-compared", "deleted-after-unknown-outcome"];
 /// The faults of links.
@@ -91,6 +93,7 @@ fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &
         _ if OF_JOBS.contains(&planted) => &[JOBS_OPTION],
         _ if OF_FUNCTIONS.contains(&planted) => &[FUNCTIONS_OPTION],
         _ if OF_CAPTURES.contains(&planted) => &[CAPTURES_OPTION],
+        _ if OF_GROWTH.contains(&planted) => &[GROWTH_OPTION],
         _ if OF_LINKS.contains(&planted) => &[LINKS_OPTION],
         _ => options,
     };

@@ -64,6 +64,9 @@ pub struct TopicLimits {
     pub records_per_request_max: usize,
     /// The maximum number of partitions in the cluster.
     pub partitions_total_max: usize,
+    /// The simulator's `PlantedBug::GrantsNotCounted`, which a pure crate cannot ask for.
+    #[cfg(ottla_sim)]
+    pub forgets_grants: bool,
 }
 
 impl Default for TopicLimits {
@@ -72,6 +75,8 @@ impl Default for TopicLimits {
             partitions_per_request_max: 10_000,
             records_per_request_max: 10_000,
             partitions_total_max: 200_000,
+            #[cfg(ottla_sim)]
+            forgets_grants: false,
         }
     }
 }

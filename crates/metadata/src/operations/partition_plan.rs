@@ -103,6 +103,10 @@ impl<'a> PartitionPlan<'a> {
         topic: &str,
         additional: usize,
     ) -> Result<(), MetadataError> {
+        #[cfg(ottla_sim)]
+        if self.limits.forgets_grants {
+            self.of_tenants = TenantBudget::new(self.image, TenantLimit::Partitions);
+        }
         self.of_tenants.take(ResourceType::Topic, topic, additional)
     }
 

@@ -2,7 +2,7 @@
 
 use super::{
     acked_never_lost, captures, commits_stay, everything_progresses_after_heal, functions,
-    group_one_owner, hw_monotone, jobs, links, newest_stays, no_aborted_read, no_duplicate,
+    group_one_owner, growth, hw_monotone, jobs, links, newest_stays, no_aborted_read, no_duplicate,
     no_stuck_lso, nothing_damaged, nothing_invented, nothing_twice, nothing_unseen,
     offsets_gapless, queue_finished_stays, queue_key_order, queue_lock_exclusive,
     queue_nothing_lost, raft_log_matching, reads_stay, recovery, replicas_agree, tiering,
@@ -66,6 +66,8 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
     ("mirror_is_prefix", links::mirror_is_prefix),
     ("switchover_loses_nothing", links::switchover_loses_nothing),
     ("offsets_never_ahead", links::offsets_never_ahead),
+    ("key_order_across_growth", growth::key_order_across_growth),
+    ("counts_within_limits", growth::counts_within_limits),
     ("no_stuck_lso", no_stuck_lso::check),
     (
         "everything_progresses_after_heal",

@@ -7,6 +7,7 @@ mod commits_stay;
 mod everything_progresses_after_heal;
 pub(crate) mod functions;
 mod group_one_owner;
+mod growth;
 mod hw_monotone;
 mod jobs;
 mod judge;

@@ -153,6 +153,17 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     if swarm.has_captures {
         set.push("ottla.capture.url=s3://lake".to_owned());
     }
+    if swarm.has_growth {
+        set.extend(
+            [
+                "group.consumer.assignment.interval.ms=0",
+                // Tenants need an authorizer.
+                "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "super.users=User:ANONYMOUS",
+            ]
+            .map(str::to_owned),
+        );
+    }
     if swarm.modern_group.is_some() {
         set.extend(workload::broker_settings());
     }

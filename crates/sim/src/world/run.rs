@@ -26,6 +26,8 @@ const FAULTY_PHASE: Duration = Duration::from_secs(40);
 const GROUP_FAULTY_PHASE: Duration = Duration::from_secs(9);
 /// The same with only a queue or a tiered topic, whose seconds cost more.
 const QUEUE_FAULTY_PHASE: Duration = Duration::from_secs(7);
+/// The same with a topic that grows: two doublings.
+const GROWTH_FAULTY_PHASE: Duration = Duration::from_secs(16);
 /// The time that one step simulates. Messages arrive between steps; timers are exact with any.
 const STEP: Duration = Duration::from_millis(1);
 /// The same in a run with few clients, where most steps would find nothing to do.
@@ -88,6 +90,8 @@ pub enum RunFocus {
     Captures,
     /// Two linked clusters, with a failover or switchovers.
     Links,
+    /// A topic that grows while a group reads it, in a short run.
+    Growth,
 }
 
 /// Simulates a cluster with this seed.
@@ -104,6 +108,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Jobs => RunConfig::with_jobs(seed),
             RunFocus::Functions => RunConfig::with_functions(seed),
             RunFocus::Captures => RunConfig::with_captures(seed),
+            RunFocus::Growth => RunConfig::with_growth(seed),
             RunFocus::Links => return links::run(seed),
             RunFocus::Recovery => return recovery::run(seed),
             RunFocus::Power => return recovery::run_power_cuts(seed),
@@ -251,6 +256,8 @@ impl SimulationRun {
         let began = self.sim.elapsed();
         let faulty_phase = if !self.swarm.is_focused() {
             FAULTY_PHASE
+        } else if self.swarm.has_growth {
+            GROWTH_FAULTY_PHASE
         } else if self.swarm.queue.is_some() || self.swarm.is_tiered {
             QUEUE_FAULTY_PHASE
         } else {
@@ -353,4 +360,5 @@ fn acknowledged(history: &RunHistory) -> usize {
         + history.jobs.accepted.len()
         + history.functions.inputs.len()
         + history.capture.inputs.len()
+        + history.growth.written.len()
 }

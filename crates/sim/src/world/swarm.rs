@@ -99,6 +99,8 @@ pub(super) struct RunConfig {
     pub(super) has_jobs: bool,
     pub(super) has_functions: bool,
     pub(super) has_captures: bool,
+    /// Whether the only clients are those of a topic that grows.
+    pub(super) has_growth: bool,
     /// Whether the disks can sync a whole file system at once, as some can.
     pub(super) has_whole_sync: bool,
     /// The size of the write-ahead log; 0 if there is none.
@@ -171,6 +173,7 @@ impl RunConfig {
             has_jobs: false,
             has_functions: false,
             has_captures: false,
+            has_growth: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
             bankers: match random.below(3) {
@@ -241,6 +244,7 @@ impl RunConfig {
             has_jobs: false,
             has_functions: false,
             has_captures: false,
+            has_growth: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
         }
@@ -282,6 +286,15 @@ impl RunConfig {
         RunConfig {
             modern_group: None,
             has_captures: true,
+            ..RunConfig::with_only_group(seed)
+        }
+    }
+
+    /// The same with a topic that grows.
+    pub(super) fn with_growth(seed: u64) -> RunConfig {
+        RunConfig {
+            modern_group: None,
+            has_growth: true,
             ..RunConfig::with_only_group(seed)
         }
     }

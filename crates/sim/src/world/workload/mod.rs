@@ -12,6 +12,7 @@
 //! - `queue`: the producer and the workers of a share group, all on one host;
 //! - `tiered`: the clients of a tiered topic and its clones, all on one host;
 //! - `jobs`: the clients of delayed records, retries and expected offsets, all on one host;
+//! - `growth`: the clients of a topic that grows, all on one host;
 //! - `topic_creator`: creates and deletes topics;
 //! - `reassigner`: reassigns replicas and changes the voters of the metadata partition.
 
@@ -21,6 +22,7 @@ mod compacted_writer;
 mod connect;
 mod group_member;
 mod groups;
+mod growth;
 mod jobs;
 mod offset_prober;
 mod queue;

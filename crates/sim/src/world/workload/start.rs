@@ -7,8 +7,8 @@ use tokio::time::timeout;
 use turmoil::Sim;
 
 use super::{
-    bank, committer, compacted_writer, group_member, groups, jobs, offset_prober, queue, reader,
-    reassigner, record_deleter, topic_creator, writer,
+    bank, committer, compacted_writer, group_member, groups, growth, jobs, offset_prober, queue,
+    reader, reassigner, record_deleter, topic_creator, writer,
 };
 use crate::world::nemesis::InjectedFault;
 use crate::world::shared::RunState;
@@ -39,6 +39,13 @@ pub(in crate::world) fn start_clients(
         sim.client(
             name("functions".to_owned()),
             jobs::run_functions(shared.clone()),
+        );
+        return names;
+    }
+    if swarm.has_growth {
+        sim.client(
+            name("growth".to_owned()),
+            growth::run_growth(shared.clone()),
         );
         return names;
     }

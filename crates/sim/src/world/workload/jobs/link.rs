@@ -13,12 +13,12 @@ use tokio::time::sleep;
 use crate::world::shared::RunState;
 use crate::world::workload::connect::{RETRY_DELAY, connect};
 
-pub(super) fn now_ms() -> i64 {
+pub(in crate::world::workload) fn now_ms() -> i64 {
     SimClock::default().now_ms()
 }
 
 /// The numbers in a key, a value or a header, which are separated by spaces.
-pub(super) fn numbers_in(bytes: Option<&[u8]>) -> Vec<u64> {
+pub(in crate::world::workload) fn numbers_in(bytes: Option<&[u8]>) -> Vec<u64> {
     let text = String::from_utf8_lossy(bytes.unwrap_or_default());
     text.split_whitespace()
         .map(|it| it.parse().expect("the clients write only numbers"))
@@ -26,14 +26,18 @@ pub(super) fn numbers_in(bytes: Option<&[u8]>) -> Vec<u64> {
 }
 
 /// An idempotent producer for one partition.
-pub(super) struct PartitionWriter {
+pub(in crate::world::workload) struct PartitionWriter {
     client: Client,
     partition: TopicPartition,
     stamp: ProducerStamp,
 }
 
 impl PartitionWriter {
-    pub(super) async fn new(shared: &RunState, topic: &str, partition: i32) -> PartitionWriter {
+    pub(in crate::world::workload) async fn new(
+        shared: &RunState,
+        topic: &str,
+        partition: i32,
+    ) -> PartitionWriter {
         let client = connect(shared).await;
         PartitionWriter {
             stamp: new_producer(&client).await,
@@ -43,7 +47,10 @@ impl PartitionWriter {
     }
 
     /// Returns `None` if the batch has an unexpected offset.
-    pub(super) async fn append(&mut self, fill: impl FnOnce(&mut BatchBuilder)) -> Option<Offset> {
+    pub(in crate::world::workload) async fn append(
+        &mut self,
+        fill: impl FnOnce(&mut BatchBuilder),
+    ) -> Option<Offset> {
         let mut builder = BatchBuilder::new(Compression::None).with_producer(self.stamp);
         fill(&mut builder);
         let batch = builder.build().expect("it is not compressed");

@@ -18,6 +18,7 @@ mod scheduler;
 
 pub(in crate::world) use capture::run_capture;
 pub(super) use functions::run_functions;
-pub(super) use run::run_jobs;
+pub(super) use link::{PartitionWriter, now_ms, numbers_in};
+pub(super) use run::{create_topics, run_jobs};
 
 pub(in crate::world) const WAITING_TOPICS: [&str; 2] = [scheduler::WAITING, failing::RETRY];

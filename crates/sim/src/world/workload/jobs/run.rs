@@ -100,7 +100,10 @@ fn has_all_arrived(jobs: &JobHistory) -> bool {
             .all(|it| it.len() >= jobs.expected_retries.len())
 }
 
-pub(super) async fn create_topics(client: &Client, topics: &[(&str, i32, &str)]) {
+pub(in crate::world::workload) async fn create_topics(
+    client: &Client,
+    topics: &[(&str, i32, &str)],
+) {
     for &(name, partitions, configs) in topics {
         let configs = configs
             .split_whitespace()
