@@ -18,6 +18,9 @@ use crate::context::BrokerContext;
 use crate::jobs::{is_paused, job_configs};
 use crate::share;
 
+/// How long new partitions take to reach the metadata of all brokers.
+const SPREAD_MS: i64 = 1_000;
+
 pub(super) async fn report(
     broker: &Arc<BrokerContext>,
     image: &MetadataImage,
@@ -32,6 +35,7 @@ pub(super) async fn report(
             topic_id: topic.id,
         },
         new_partitions: parents..count,
+        known_since_ms: hold.as_ref().map(|it| it.started_ms + SPREAD_MS),
     };
     let shards = broker.groups.loaded_shards().0.into_iter();
     let asked = shards

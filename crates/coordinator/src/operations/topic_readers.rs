@@ -1,5 +1,7 @@
 //! The groups that read a topic which grows. They get offset 0 in its new partitions, because a consumer with
 //! `auto.offset.reset=latest` would otherwise skip the first records there.
+//!
+//! A classic group also rebalances. librdkafka would otherwise assign the new partitions only after its periodic refresh.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -8,13 +10,13 @@ use ottla_protocol::jobs::ID_PREFIX;
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_statemachine::{Outbox, Timestamp};
 
-use super::TopicNameAndId;
 use super::offset_fetch::belongs_to;
 use super::retention::try_records;
+use super::{OperationContext, TopicNameAndId};
 use crate::machine::{GroupReply, GroupStateMachine};
 use crate::record::{GroupRecord, OffsetCommitKey, OffsetCommitValue, StreamsProtocol};
 use crate::state::{GroupCoordinatorState, LoggedGroup, ModernProtocol};
-use crate::volatile::{ClassicGroup, GroupVolatileState};
+use crate::volatile::{ClassicGroup, GroupPhase, GroupVolatileState};
 
 /// The name of the assignor of Kafka Streams in a classic group.
 const STREAMS_ASSIGNOR: &str = "stream";
@@ -25,6 +27,8 @@ const STREAMS_METADATA_PREFIXES: [&str; 2] = ["AQAAA", "AgAAA"];
 pub struct FindTopicReaders {
     pub topic: TopicNameAndId,
     pub new_partitions: Range<i32>,
+    /// An assignment from before this time may lack the new partitions.
+    pub known_since_ms: Option<i64>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -48,12 +52,24 @@ impl FindTopicReaders {
     pub(crate) fn decide(
         self,
         state: &GroupCoordinatorState,
-        volatile: &GroupVolatileState,
+        volatile: &mut GroupVolatileState,
         now: Timestamp,
         out: &mut Outbox<GroupStateMachine>,
     ) {
         let mut readers = Vec::new();
         for (group_id, logged) in state.groups() {
+            let is_outdated = |it: &ClassicGroup| {
+                it.phase == GroupPhase::Stable
+                    && it.is_subscribed_to(&self.topic.name)
+                    && it.phase_since_ms < self.known_since_ms
+            };
+            if volatile.group(group_id).is_some_and(is_outdated)
+                && let Some(mut context) =
+                    OperationContext::take(state, volatile, group_id, now, out)
+            {
+                context.prepare_rebalance();
+                context.put(volatile);
+            }
             let Some(reader) = self.reader(group_id, logged, volatile.group(group_id)) else {
                 continue;
             };
@@ -159,6 +175,7 @@ mod tests {
             topic_id: TopicId::ZERO,
         };
         match harness.execute(GroupInput::FindTopicReaders(FindTopicReaders {
+            known_since_ms: (!new_partitions.is_empty()).then_some(i64::MAX),
             topic,
             new_partitions,
         })) {
@@ -191,6 +208,10 @@ mod tests {
             .commit(commit_as(&members[0], generation, 3))
             .unwrap();
         assert!(find(&mut harness, "t", 0..0).unwrap()[0].is_active);
+        assert_eq!(harness.state(), "Stable");
+        // It still counts while it rebalances because of new partitions.
+        assert!(find(&mut harness, "t", 1..2).unwrap()[0].is_active);
+        assert_eq!(harness.state(), "PreparingRebalance");
     }
 
     #[test]
