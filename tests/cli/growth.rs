@@ -168,8 +168,12 @@ fn overdue() {
     site.wait_for("topic describe t", "growth: steady");
     assert_eq!(readable(&site, 1), moved(20..60));
 
-    site.run("config alter topic t --set ottla.partitions.hold.max.ms=4000");
-    site.run("topic grow t --wait");
+    site.run("topic grow t");
+    site.wait_for(
+        "topic describe t",
+        "holding 1 new partition, because a group has not committed partition 1",
+    );
+    site.run("config alter topic t --set ottla.partitions.hold.max.ms=1");
     until("the release is counted", SETTLED_WITHIN, || {
         (metric(&broker, "ottla_growth_overdue_releases_total") == Ok(1.0)).then_some(())
     });
