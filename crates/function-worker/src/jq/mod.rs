@@ -3,11 +3,15 @@
 //! - [`program`] compiles a program and runs it on each record.
 //! - [`builtins`] adds, replaces and removes some of jaq's functions.
 //! - [`record`] converts a record to the program's input, and its outputs to results.
+//! - [`selection`] finds the members of the value that a filtering program needs.
+//! - [`reader`] reads JSON.
 //! - [`json`] writes values as standard JSON.
 
 mod builtins;
 mod json;
 mod program;
+mod reader;
 mod record;
+mod selection;
 
 pub(crate) use program::run;

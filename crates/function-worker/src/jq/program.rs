@@ -21,12 +21,12 @@ pub(crate) fn run(start: &WorkerStart, mut channel: Channel) -> io::Result<()> {
         Ok(program) => program,
         Err(reason) => return channel.reject_program(&reason),
     };
-    let (env, shape) = (
+    let (env, mut shape) = (
         builtins::set_environment(&start.env),
         RecordShape::new(start),
     );
     while channel.advance()? {
-        if let Err(reason) = apply(&program, (&env, &shape), &mut channel) {
+        if let Err(reason) = apply(&program, (&env, &mut shape), &mut channel) {
             channel.fail(&reason);
         }
     }
@@ -35,7 +35,7 @@ pub(crate) fn run(start: &WorkerStart, mut channel: Channel) -> io::Result<()> {
 
 fn apply(
     program: &Filter<Data>,
-    (env, shape): (&Val, &RecordShape),
+    (env, shape): (&Val, &mut RecordShape),
     channel: &mut Channel,
 ) -> Result<(), String> {
     let record = channel.record().expect("the channel has advanced").clone();

@@ -9,12 +9,17 @@ use ottla_protocol::job_definition::PartFormat;
 use ottla_protocol::records::{Record, RecordHeader};
 
 use super::json::to_json;
+use super::reader::JsonReader;
+use super::selection::selecting_members;
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 pub(super) struct RecordShape {
     key_format: PartFormat,
     value_format: PartFormat,
+    /// The members of the value that the program looks at, if it only selects records.
+    value_members: Option<Vec<String>>,
+    reader: JsonReader,
 }
 
 fn object<const MEMBERS: usize>(members: [(&'static str, Val); MEMBERS]) -> Val {
@@ -39,11 +44,13 @@ impl RecordShape {
         RecordShape {
             key_format: start.key_format,
             value_format: start.value_format,
+            value_members: selecting_members(&String::from_utf8_lossy(&start.code)),
+            reader: JsonReader::default(),
         }
     }
 
     pub(super) fn input(
-        &self,
+        &mut self,
         (topic, partition): (&str, i32),
         record: &Record,
     ) -> Result<Val, String> {
@@ -56,12 +63,17 @@ impl RecordShape {
             ("partition", integer(partition.into())),
             ("offset", integer(record.offset.0)),
         ];
+        let (reader, names) = (&mut self.reader, self.value_members.as_deref());
+        let key = decoded(reader, ("key", self.key_format), record.key.as_ref(), None)?;
+        let value = decoded(
+            reader,
+            ("value", self.value_format),
+            record.value.as_ref(),
+            names,
+        )?;
         Ok(object([
-            ("key", decoded("key", record.key.as_ref(), self.key_format)?),
-            (
-                "value",
-                decoded("value", record.value.as_ref(), self.value_format)?,
-            ),
+            ("key", key),
+            ("value", value),
             ("headers", Val::obj(headers.collect())),
             ("timestamp", integer(record.timestamp)),
             ("source", object(source)),
@@ -123,18 +135,23 @@ fn is_same(old: &Val, new: &Val) -> bool {
         || old == new
 }
 
-fn decoded(part: &str, data: Option<&Bytes>, format: PartFormat) -> Result<Val, String> {
+fn decoded(
+    reader: &mut JsonReader,
+    (part, format): (&str, PartFormat),
+    data: Option<&Bytes>,
+    names: Option<&[String]>,
+) -> Result<Val, String> {
     match (data, format) {
         (None, _) | (_, PartFormat::Text) => Ok(text(data)),
         (Some(data), PartFormat::Bytes) => Ok(BASE64_STANDARD.encode(data).into()),
         (Some(data), PartFormat::Json | PartFormat::Schema) => {
-            let parsed =
-                jaq_json::read::parse_single(data.strip_prefix(BYTE_ORDER_MARK).unwrap_or(data));
+            let json = data.slice_ref(data.strip_prefix(BYTE_ORDER_MARK).unwrap_or(data));
             let advice = if data.first() == Some(&0) {
                 ". It seems to have a schema ID: use the format schema"
             } else {
                 ""
             };
+            let parsed = reader.read(&json, names);
             parsed.map_err(|why| format!("the {part} is not valid JSON: {why}{advice}"))
         }
     }
