@@ -55,7 +55,7 @@ def speed(lab: Lab) -> None:
     before, writer, done = cpu_seconds(site) + time.process_time(), None, 0
     while done < count:
         rows = [
-            {"_partition": it.partition(), "_offset": it.offset(), "_timestamp": it.timestamp()[1], "_key": it.key()}
+            {"_kafka_partition": it.partition(), "_offset": it.offset(), "_timestamp": it.timestamp()[1], "_key": it.key()}
             | fastavro.schemaless_reader(io.BytesIO(it.value()[5:]), parsed)
             for it in consumer.consume(min(16_000, count - done), 30)
         ]

@@ -65,14 +65,14 @@ def disturb(site: Site, **properties: Any) -> None:
     table = site.table("c", **properties)
     for condition, holds in [
         ("_offset >= 0", lambda it: True),
-        ("_partition = 3 and _offset < 900", lambda it: it[0] == 3 and it[1] < 900),
+        ("_kafka_partition = 3 and _offset < 900", lambda it: it[0] == 3 and it[1] < 900),
         ("_timestamp < '2026-12-27T00:00:00+00:00'", lambda it: it[2] < FIRST_DAY_MS - 3 * DAY_MS),
         ("_timestamp >= '2026-12-29T12:00:00+00:00'", lambda it: it[2] >= FIRST_DAY_MS - DAY_MS // 2),
     ]:
         wanted = list(filter(holds, expected))
-        of_duckdb = sorted(site.query("c", "_partition, _offset, epoch_ms(_timestamp), value", condition))
+        of_duckdb = sorted(site.query("c", "_kafka_partition, _offset, epoch_ms(_timestamp), value", condition))
         rows = table.scan(row_filter=condition).to_arrow().to_pylist()
-        of_pyiceberg = sorted((it["_partition"], it["_offset"], round(it["_timestamp"].timestamp() * 1000), it["value"]) for it in rows)
+        of_pyiceberg = sorted((it["_kafka_partition"], it["_offset"], round(it["_timestamp"].timestamp() * 1000), it["value"]) for it in rows)
         claim = f"DuckDB and pyiceberg read the same {len(wanted)} rows where {condition}"
         check(bool(wanted) and of_duckdb == wanted == of_pyiceberg, claim, (len(of_duckdb), len(of_pyiceberg)))
 

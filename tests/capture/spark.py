@@ -31,7 +31,9 @@ def spark(lab: Lab, uri: str, *statements: str) -> list[str]:
     """Returns the first row of each result."""
     finished = subprocess.run([*java("SparkSql"), uri, *statements], capture_output=True, text=True, cwd=lab.directory)
     if finished.returncode != 0:
-        raise AssertionError(finished.stderr[-4000:])
+        # The messages of the exception and its causes, without the stack frames.
+        lines = finished.stderr.partition("Exception in thread")[2].splitlines()
+        raise AssertionError("\n".join(it for it in lines if not it.startswith("\t")) or finished.stderr[-4000:])
     return [it.removeprefix("row: ") for it in finished.stdout.splitlines() if it.startswith("row: ")]
 
 

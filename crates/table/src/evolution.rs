@@ -11,6 +11,19 @@ use crate::columns::{
 
 /// It counts nested columns too.
 const COLUMNS_MAX: i32 = 2000;
+/// The names of Iceberg's metadata columns. Spark cannot rewrite a table that has one of them at its top level.
+const RESERVED_NAMES: [&str; 10] = [
+    "_change_ordinal",
+    "_change_type",
+    "_commit_snapshot_id",
+    "_deleted",
+    "_file",
+    "_last_updated_sequence_number",
+    "_partition",
+    "_pos",
+    "_row_id",
+    "_spec_id",
+];
 
 /// Where the values of a column come from.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -29,7 +42,7 @@ impl TableColumns {
     /// The table would have too many columns. It must not be used then.
     pub fn bind(&mut self, fields: &[DataField]) -> Result<Binding, String> {
         let (mut columns, last_id) = (std::mem::take(&mut self.columns), self.last_id);
-        let binding = self.bind_struct(&mut columns, fields);
+        let binding = self.bind_struct(&mut columns, fields, &RESERVED_NAMES);
         self.columns = columns;
         if self.last_id > COLUMNS_MAX.max(last_id) {
             return Err(format!(
@@ -39,7 +52,12 @@ impl TableColumns {
         Ok(binding)
     }
 
-    fn bind_struct(&mut self, columns: &mut Vec<Column>, fields: &[DataField]) -> Binding {
+    fn bind_struct(
+        &mut self,
+        columns: &mut Vec<Column>,
+        fields: &[DataField],
+        reserved: &[&str],
+    ) -> Binding {
         let mut chosen: Vec<Option<usize>> = vec![None; columns.len()];
         let mut unmatched = Vec::from_iter(0..fields.len());
         let ranks: [fn(&DataField) -> &[String]; 3] = [
@@ -68,7 +86,7 @@ impl TableColumns {
         self.last_id += unmatched.len() as i32;
         for (id, position) in (first_id..).zip(unmatched) {
             let (name, column_type) = (
-                free_name(columns, &fields[position].name),
+                free_name(columns, &fields[position].name, reserved),
                 self.new_type(&fields[position].data_type),
             );
             columns.push(Column {
@@ -111,7 +129,7 @@ impl TableColumns {
             }
             ColumnType::Nested(nested) => match (&mut **nested, data_type) {
                 (NestedType::Struct { fields: columns }, DataType::Struct(fields)) => {
-                    self.bind_struct(columns, fields)
+                    self.bind_struct(columns, fields, &[])
                 }
                 (
                     NestedType::List {
@@ -198,7 +216,7 @@ fn widest(held: &DataType, new: &DataType) -> Option<DataType> {
 }
 
 /// Most engines ignore letter case, and some take a dot for a step into a struct.
-fn free_name(columns: &[Column], field: &str) -> String {
+fn free_name(columns: &[Column], field: &str, reserved: &[&str]) -> String {
     let base = if field.is_empty() {
         "_".to_owned()
     } else {
@@ -208,7 +226,7 @@ fn free_name(columns: &[Column], field: &str) -> String {
         std::iter::once(base.clone()).chain((2..).map(|number| format!("{base}_{number}")));
     let is_free = |name: &String| {
         let name = name.to_lowercase();
-        columns.iter().all(|it| it.name.to_lowercase() != name)
+        !reserved.contains(&&*name) && columns.iter().all(|it| it.name.to_lowercase() != name)
     };
     names.find(is_free).expect("they do not end")
 }

@@ -51,7 +51,7 @@ pub fn row_fields(value: Option<&DataType>) -> Vec<DataField> {
         DataField::new("value", DataType::Binary),
     ]);
     let own = [
-        ("_partition", DataType::Int),
+        ("_kafka_partition", DataType::Int),
         ("_offset", DataType::Long),
         ("_timestamp", DataType::Timestamp { is_utc: true }),
         ("_key", DataType::Binary),

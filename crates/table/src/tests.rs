@@ -114,6 +114,23 @@ fn a_field_is_matched_by_tag_name_or_alias_and_never_by_position() {
     );
 }
 
+#[test]
+fn no_column_has_a_name_that_iceberg_reserves() {
+    let own = crate::rows::row_fields(None);
+    let mut columns = TableColumns::default();
+    columns.bind(&own).unwrap();
+    assert!(
+        own.iter()
+            .zip(&columns.columns)
+            .all(|it| it.0.name == it.1.name)
+    );
+    let deleted = DataField::new("_deleted", DataType::Int);
+    let nested = DataField::new("_File", DataType::Struct(vec![deleted.clone()]));
+    let bound = bound(&mut columns, &[deleted, nested]);
+    assert_eq!(bound[0], "_deleted_2 int");
+    assert!(bound[1].starts_with("_File_2 ") && !bound[1].contains("_deleted_2"));
+}
+
 fn source() -> CaptureSource {
     CaptureSource {
         cluster_id: "c".to_owned(),
