@@ -11,7 +11,7 @@
 //! - [`delivery`] sends them in a transaction, and finds out which ones the target rejects.
 //! - [`cleanup`] tells each replica which records it may delete.
 //! - [`function`] runs functions, [`push`] runs push subscriptions, and [`capture`] runs captures.
-//! - [`clients`] lends connections, and [`metrics`] reports on all of this.
+//! - [`clients`] lends connections, [`trust`] loads CA certificates, and [`metrics`] reports on all of this.
 
 mod capture;
 mod cleanup;
@@ -29,6 +29,7 @@ mod service;
 mod session;
 mod settings;
 mod status;
+mod trust;
 
 #[cfg(not(ottla_sim))]
 pub use host::SystemHost;

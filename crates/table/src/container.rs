@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use ottla_protocol::records::write_varlong;
+use ottla_protocol::records::{read_varlong, write_varlong};
 use ottla_schema::{JsonStyle, Schema, SchemaType};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -72,15 +72,7 @@ impl<'a> FileReader<'a> {
     }
 
     fn long(&mut self) -> Result<i64, &'static str> {
-        let mut number = 0_u64;
-        for shift in (0..64).step_by(7) {
-            let byte = self.take(1)?[0];
-            number |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok((number >> 1) as i64 ^ -((number & 1) as i64));
-            }
-        }
-        Err("the Avro file has an invalid number")
+        read_varlong(&mut self.0).map_err(|_| "the Avro file has a truncated or invalid number")
     }
 
     fn bytes(&mut self) -> Result<&'a [u8], &'static str> {

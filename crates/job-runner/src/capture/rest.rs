@@ -1,6 +1,5 @@
 //! A client of an Iceberg REST catalog.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,9 +9,7 @@ use ottla_http_client::{
     transfer_json,
 };
 use ottla_jobs::function::frames::shortened;
-use ottla_platform::files::read_limited;
-use ottla_platform::work::blocking;
-use ottla_security::tls::{ClientConfig, FILE_BYTES_MAX, web_client_config};
+use ottla_security::tls::ClientConfig;
 use ottla_table::metadata::{METADATA_BYTES_MAX, TableMetadata, check_size};
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -21,6 +18,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
 use super::table::LoadedTable;
+use crate::trust::load_trust;
 
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
 const SESSION_SECONDS_MAX: u64 = 1800;
@@ -162,14 +160,8 @@ impl RestCatalog {
             .iter()
             .any(|it| parse_url(it).is_ok_and(|it| is_encrypted(&it)))
         {
-            let trust_store = settings.trust_store.clone();
-            let loading = blocking(move || {
-                web_client_config(trust_store, |path: &Path| {
-                    read_limited(path, FILE_BYTES_MAX)
-                })
-            });
-            let loaded = loading.await.map_err(|it| it.to_string())?;
-            session.tls = Some(loaded.map_err(|why| format!("the CA certificates cannot be loaded (see ottla.capture.catalog.ssl.ca.location): {why}"))?);
+            let setting = "ottla.capture.catalog.ssl.ca.location";
+            session.tls = Some(load_trust(settings.trust_store.clone(), setting).await?);
         }
         match (&settings.token, &settings.credential) {
             (Some(token), _) => session.authorization = Some(bearer(token.expose())?),

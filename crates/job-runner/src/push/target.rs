@@ -1,6 +1,5 @@
 //! The endpoint of a push subscription with its secrets.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,17 +8,15 @@ use ottla_broker_state::context::BrokerContext;
 use ottla_http_client::HttpError;
 use ottla_jobs::push::request::{PushOutcome, RequestHeaders, parse_headers};
 use ottla_metadata::image::Configs;
-use ottla_platform::files::read_limited;
-use ottla_platform::work::blocking;
 use ottla_protocol::job_definition::{
     PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PushDefinition, dead_letter_topic,
 };
 use ottla_security::destinations::parse_web_url;
-use ottla_security::tls::{FILE_BYTES_MAX, web_client_config};
 use ottla_security::webhooks::SigningKey;
 
 use crate::host::PushEndpoint;
 use crate::service::JobRunner;
+use crate::trust::load_trust;
 
 pub(super) struct PushTarget {
     pub(super) definition: PushDefinition,
@@ -101,18 +98,8 @@ impl PushTarget {
         }
         let mut tls = None;
         if destination.url.scheme() == "https" {
-            let trust_store = limits.push_trust_store.clone();
-            let loading = blocking(move || {
-                web_client_config(trust_store, |path: &Path| {
-                    read_limited(path, FILE_BYTES_MAX)
-                })
-            });
-            let loaded = loading.await.map_err(|it| it.to_string())?;
-            tls = Some(loaded.map_err(|why| {
-                format!(
-                    "the CA certificates cannot be loaded (see ottla.push.ssl.ca.location): {why}"
-                )
-            })?);
+            let setting = "ottla.push.ssl.ca.location";
+            tls = Some(load_trust(limits.push_trust_store.clone(), setting).await?);
         }
         let endpoint = runner.host.endpoint(
             destination,
