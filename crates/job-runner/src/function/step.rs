@@ -13,7 +13,7 @@ use ottla_protocol::job_definition::FunctionDefinition;
 use ottla_protocol::records::Record;
 
 /// A step ends with the record that reaches one of these sizes.
-const INPUT_BYTES: usize = 2 << 20;
+const INPUT_BYTES: usize = 3 << 20;
 const OUTPUT_BYTES: usize = 4 << 20;
 
 /// What a step depends on.

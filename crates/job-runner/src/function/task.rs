@@ -32,8 +32,8 @@ use crate::status::{Failing, RETRY_DELAY_MIN};
 
 /// A record that blocks its partition is tried again this often, if a schema or the config of a topic is the cause.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
-/// The results of a fetch of this size usually fit in one batch for each target.
-const FETCH_BYTES: i32 = 900 << 10;
+/// Each step is a transaction, which costs the brokers more than moving a megabyte. A fetch of this size usually fits in a step.
+const FETCH_BYTES: i32 = 2 << 20;
 
 struct FunctionSession {
     producer: TransactionalProducer,
