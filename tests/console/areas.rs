@@ -70,7 +70,9 @@ pub(crate) fn dead_letters() {
 }
 
 pub(crate) fn jobs() {
-    browse("jobs", &[&start(secured())]);
+    let lake = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", lake.path().display());
+    browse("jobs", &[&start(secured().with("ottla.capture.url", &url))]);
 }
 
 pub(crate) fn charts() {

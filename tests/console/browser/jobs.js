@@ -1,6 +1,6 @@
 // Jobs: their states, why they wait, and pausing them.
 
-const { assert, jsonLines, ottla, scenario, shell } = require("./lab.js");
+const { assert, jsonLines, ottla, run, scenario, shell } = require("./lab.js");
 
 const job = () => jsonLines(ottla("job", "describe", "forward.later", "--json"))[0];
 
@@ -50,3 +50,23 @@ scenario("a function shows its program and its output as text", async (visitor) 
   await visitor.goTo("Jobs");
   assert.match(await visitor.text(), /tidy\s+function/);
 });
+
+scenario("a capture shows its rows and the query for its table", async (visitor) => {
+  ottla("topic", "create", "sales");
+  ottla("produce", "sales", "--value", "1");
+  ottla("capture", "create", "report", "--topic", "sales");
+  ottla("capture", "flush", "report");
+  const table = () => jsonLines(ottla("job", "describe", "report", "--json"))[0].table;
+  for (let tries = 0; tries < 300 && table()?.rows !== 1; tries++) await new Promise((done) => setTimeout(done, 100));
+  await visitor.signIn();
+  await visitor.open("/ui/");
+  await visitor.goTo("Jobs");
+  assert.match(await visitor.text(), /report\s+capture\s+Running/);
+  await visitor.follow("report");
+  const text = await visitor.text();
+  assert.match(text, /Rows\s+1\s+Rows with errors\s+0\s+Missed offsets\s+0/i);
+  assert.match(text, /duckdb -c .*iceberg_scan.*file:\/\/.*\/report/);
+  await visitor.look("capture");
+});
+
+run();
