@@ -17,14 +17,18 @@ const PASSWORD: &str = "secret, and long";
 pub(crate) const APPLIED_WITHIN: Duration = Duration::from_secs(10);
 
 pub(crate) struct AuthorizedBroker {
-    broker: BrokerProcess,
+    pub(crate) broker: BrokerProcess,
     directory: TempDir,
 }
 
 impl AuthorizedBroker {
     /// Of the same kind as another one.
     pub(crate) fn like(shared: &BrokerProcess) -> AuthorizedBroker {
-        let mut settings = BrokerSettings::quick()
+        AuthorizedBroker::start(shared.kind(), BrokerSettings::quick())
+    }
+
+    pub(crate) fn start(kind: BrokerKind, settings: BrokerSettings) -> AuthorizedBroker {
+        let mut settings = settings
             .with_listener(LISTENER)
             .with("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512")
             .with("ottla.founding.user", FOUNDER)
@@ -34,7 +38,7 @@ impl AuthorizedBroker {
                 "authorizer.class.name",
                 "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             );
-        if shared.kind() == BrokerKind::Kafka {
+        if kind == BrokerKind::Kafka {
             settings = settings.with("super.users", "User:ANONYMOUS");
             for mechanism in ["scram-sha-256", "scram-sha-512"] {
                 settings = settings.with(
@@ -44,7 +48,7 @@ impl AuthorizedBroker {
             }
         }
         AuthorizedBroker {
-            broker: BrokerProcess::start(shared.kind(), settings).expect("the broker starts"),
+            broker: BrokerProcess::start(kind, settings).expect("the broker starts"),
             directory: tempfile::tempdir().expect("there is room for a folder"),
         }
     }

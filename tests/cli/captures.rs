@@ -5,6 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::thread::sleep;
 
+use ottla_client::ProducerRecord;
 use ottla_table::manifest::read_list;
 use ottla_table::metadata::TableMetadata;
 use ottla_tests::registry::{RegistryClient, avro_record};
@@ -16,6 +17,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::cli::job_broker::{JobBroker, QUIET};
+use crate::cli::records::RecordAccess;
 use crate::cli::run::SETTLED_WITHIN;
 
 pub(crate) fn add(suite: &mut Suite) {
@@ -40,6 +42,7 @@ pub(crate) fn add(suite: &mut Suite) {
         waiting,
     );
     suite.standalone("capture_merges_manifests_and_sweeps_unused_files", upkeep);
+    suite.standalone("capture_has_nulls_or_errors_for_times_out_of_range", times);
     suite.standalone("capture_includes_tiered_records", tiered);
 }
 
@@ -235,6 +238,33 @@ fn schemas() {
     }
 }
 
+fn times() {
+    let (lake, broker) = Lake::start();
+    let schema = json!({"type": "long", "logicalType": "timestamp-millis"}).to_string();
+    RegistryClient::of(&broker.0).register("in-value", &json!({"schema": schema}));
+    broker.run("config alter topic in --set retention.ms=-1 --set message.timestamp.after.max.ms=9223372036854775807");
+    // The last value is the largest long, which overflows in microseconds.
+    let (small, large) = (
+        b"\0\0\0\0\x01\x02",
+        b"\0\0\0\0\x01\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01",
+    );
+    let records = [(-1, &small[..]), (253_402_300_800_000, small), (0, large)];
+    let records = records.map(|(timestamp, value)| ProducerRecord {
+        topic: "in",
+        timestamp: Some(timestamp),
+        value: Some(value),
+        ..ProducerRecord::default()
+    });
+    RecordAccess::at(&broker.0.bootstrap()).write(&[], records);
+    broker.run("capture create c --topic in");
+    let nulls = |name| Vec::from_iter(lake.column(&broker, name).iter().map(|it| it == "null"));
+    assert_eq!(nulls("_timestamp"), [false, true, true]);
+    assert_eq!(nulls("value"), [false, false, true]);
+    broker.expect_job("c", "3, of which 1 have errors");
+    // One file is for the first day of 1970, and one for the null partition.
+    assert_eq!(fs::read_dir(lake.path("data")).unwrap().count(), 2);
+}
+
 fn rejected() {
     let (lake, broker) = Lake::start();
     fs::create_dir(lake.path("")).unwrap();
@@ -247,7 +277,10 @@ fn rejected() {
     ] {
         broker.expect_error(&format!("capture create {line}"), error);
     }
-    broker.run("capture create d --topic in");
+    broker.run("config alter topic in --set cleanup.policy=compact");
+    broker
+        .run("capture create d --topic in")
+        .expect_error_text("min.compaction.lag.ms");
     broker.expect_error(
         "config alter group ottla.job.d --set ottla.capture.partition.by=hour",
         "cannot be changed",
@@ -287,6 +320,14 @@ fn retention() {
     assert_eq!(lake.column(&broker, "value"), ["1"]);
     broker.expect_job("c", "2 offsets were deleted before they were captured");
     broker.expect_metric("ottla_capture_missed_offsets_total", 2.0);
+
+    broker.run("job pause c");
+    broker.run("config alter topic in --set retention.ms=-1");
+    broker.feed("4\n5\n");
+    broker.run("topic trim in --before 4 --yes");
+    broker.run("job resume c");
+    assert_eq!(lake.column(&broker, "value"), ["1", "5"]);
+    broker.expect_job("c", "3 offsets were deleted before they were captured");
 }
 
 fn waiting() {

@@ -8,6 +8,7 @@ mod backup_faults;
 mod backup_settings;
 mod bad_disks;
 mod balance;
+mod capture_seams;
 mod captures;
 mod clones;
 mod cluster;
@@ -119,5 +120,6 @@ pub(crate) fn suite() -> Suite {
     function_seams::add(&mut suite);
     push::add(&mut suite);
     captures::add(&mut suite);
+    capture_seams::add(&mut suite);
     suite
 }

@@ -1,4 +1,4 @@
-//! A web server on the loopback address, for push subscriptions.
+//! A web server on the loopback address, for push subscriptions and the catalogs of captures.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -11,6 +11,8 @@ use crate::cli::run::SETTLED_WITHIN;
 
 #[derive(Clone, Debug)]
 pub(crate) struct PushedRequest {
+    /// The method, the target and the version.
+    pub(crate) line: String,
     pub(crate) headers: BTreeMap<String, String>,
     pub(crate) body: String,
 }
@@ -75,24 +77,20 @@ impl TestEndpoint {
 }
 
 fn read_request(stream: &mut BufReader<TcpStream>) -> io::Result<PushedRequest> {
-    let lines = stream
+    let mut lines = stream
         .lines()
         .map_while(Result::ok)
         .take_while(|it| !it.is_empty());
+    let line = lines.next().ok_or(io::ErrorKind::UnexpectedEof)?;
     let headers = BTreeMap::from_iter(lines.filter_map(|it| {
         it.split_once(": ")
             .map(|it| (it.0.to_owned(), it.1.to_owned()))
     }));
-    let mut body = vec![
-        0;
-        headers
-            .get("content-length")
-            .ok_or(io::ErrorKind::UnexpectedEof)?
-            .parse()
-            .unwrap()
-    ];
+    let length = headers.get("content-length");
+    let mut body = vec![0; length.map_or(0, |it| it.parse().unwrap())];
     stream.read_exact(&mut body)?;
     Ok(PushedRequest {
+        line,
         headers,
         body: String::from_utf8_lossy(&body).into_owned(),
     })

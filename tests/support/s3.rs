@@ -53,6 +53,8 @@ pub struct ProxyState {
     pub fault: Option<(StoreFault, u64)>,
     /// Only requests with this in their first line have the fault.
     pub only: &'static str,
+    /// A write whose condition does not hold is reported as a success.
+    pub ignores_conditions: bool,
     pub requests: u64,
     pub faulty_requests: u64,
     pub signed_requests: u64,
@@ -186,6 +188,9 @@ fn forward(mut client: &TcpStream, server: &str, state: &Mutex<ProxyState>) -> i
     server.write_all(format!("{}\r\nconnection: close\r\n\r\n", head.trim_end()).as_bytes())?;
     server.write_all(&body)?;
     server.read_to_end(&mut answer)?;
+    if answer.starts_with(b"HTTP/1.1 412") && state.lock().is_ok_and(|it| it.ignores_conditions) {
+        return reject("200 OK\r\netag: \"1\"");
+    }
     let body_at = answer
         .windows(4)
         .position(|it| it == b"\r\n\r\n")

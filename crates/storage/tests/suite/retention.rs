@@ -1,7 +1,7 @@
 //! Retention by time and size, and the rules for rolling segments.
 
 use ottla_protocol::Offset;
-use ottla_storage::{Log, LogConfig, LogIndex, RaftOnly};
+use ottla_storage::{Log, LogConfig, LogIndex, RaftOnly, RetentionHold};
 
 use crate::support::*;
 
@@ -32,6 +32,34 @@ fn delete_records_before(harness: &StorageHarness, log: &Log, offset: i64) {
     if let Some(snapshot) = log.snapshot_for_purge(log.state().next_index - 1).unwrap() {
         log.purge_through(snapshot.last.unwrap()).unwrap();
     }
+}
+
+#[test]
+fn a_hold_delays_retention_unless_the_disk_is_nearly_full() {
+    let harness = StorageHarness::new(1);
+    let log = harness.log(&LogConfig {
+        retention_ms: Some(HOUR),
+        segment_ms: HOUR / 2,
+        ..LogConfig::default()
+    });
+    (0..2).for_each(|n| append_at(&log, NOW + n * HOUR, 10));
+    commit(&harness, &log);
+    log.set_retention_hold(Some(RetentionHold {
+        from: Offset(1),
+        extra_ms: 24 * HOUR,
+    }));
+    let target = |hours: i64, free_percent: u64| {
+        let capacity = harness.disk.used_bytes() * 100 / (100 - free_percent);
+        harness
+            .disk
+            .set_faults(|it| it.capacity_bytes = Some(capacity));
+        harness.dir.maintain().unwrap();
+        log.retention_target(NOW + hours * HOUR, Offset(2)).unwrap()
+    };
+    assert_eq!(target(26, 20), Some(Offset(1)));
+    assert_eq!(target(27, 20), Some(Offset(2)));
+    assert_eq!(target(3, 5), Some(Offset(2)));
+    assert_eq!(target(3, 20), Some(Offset(1)));
 }
 
 #[test]
