@@ -69,6 +69,10 @@ def outside_catalog(lab: Lab) -> None:
     site = Site(lab, [f"ottla.capture.catalog.uri={uri}"])
     site.ottla("topic create in -p 4")
     site.ottla("capture create c --topic in --every 2s --writers 2 --catalog")
+    site.ottla("capture flush c")
+    # The writers commit about once a second, so Spark can lose the race more often than the four times that it allows by default.
+    table = load_catalog("outside", type="rest", uri=uri).load_table("ottla.c")
+    table.transaction().set_properties({"commit.retry.num-retries": "100", "commit.retry.max-wait-ms": "500"}).commit_transaction()
     upkeep = [
         "call c.system.rewrite_data_files(table => 'ottla.c', options => map('rewrite-all', 'true'))",
         "call c.system.expire_snapshots(table => 'ottla.c', older_than => timestamp '2100-01-01', retain_last => 1)",
@@ -85,5 +89,5 @@ def outside_catalog(lab: Lab) -> None:
     producer.flush()
     site.ottla("capture flush c")
     check(spark(lab, uri, SUMMARY) == [summary_of(count + 1)], f"Spark reads each of {count + 1} records once")
-    values = load_catalog("outside", type="rest", uri=uri).load_table("ottla.c").scan().to_arrow()["value"].to_pylist()
+    values = table.refresh().scan().to_arrow()["value"].to_pylist()
     check(sorted(map(int, values)) == list(range(count + 1)), "so does pyiceberg")
