@@ -16,7 +16,7 @@ use ottla_table::rows::{MissingColumns, NamedSchemas, RowDecoder, valid_timestam
 use ottla_tiering::MultipartUpload;
 
 use super::folder::DATA;
-use super::table::{Table, computed};
+use super::table::Table;
 
 /// S3 needs at least 5 MiB, and some stores need parts of equal size.
 const PART_BYTES: usize = 5 << 20;
@@ -172,7 +172,7 @@ impl<'a> DataFiles<'a> {
                 .encoder
                 .take()
                 .expect("the files are not used after an error");
-            let working = computed(move || {
+            let working = self.table.runner.captures.threads.run(move || {
                 Ok((
                     encoder.encode(&mut records, &schemas, &mut next)?,
                     encoder,
@@ -231,7 +231,13 @@ impl<'a> DataFiles<'a> {
             |it| it.0.clone(),
         );
         let location = folder.location_of(&path);
-        let (mut rest, described) = computed(move || file.finish(location, partition)).await?;
+        let (mut rest, described) = self
+            .table
+            .runner
+            .captures
+            .threads
+            .run(move || file.finish(location, partition))
+            .await?;
         if self.uploads.contains_key(&partition) {
             while !rest.is_empty() {
                 self.upload_part(partition, rest.split_to(rest.len().min(PART_BYTES)))

@@ -17,7 +17,6 @@ use tokio::time::Instant;
 
 use super::files::DataFiles;
 use super::round::Writer;
-use super::table::computed;
 use crate::defined::with_schemas;
 
 /// If no partition has made progress for this long, what has been read is committed.
@@ -167,7 +166,7 @@ impl Writer<'_> {
             self.job.runner.captures.turn_bytes / 16,
             self.definition.value_format == PartFormat::Schema,
         );
-        let taking = computed(move || {
+        let taking = self.job.runner.captures.threads.run(move || {
             let taken = take_records(&mut fetched, bytes_max)?;
             let names = BTreeSet::from_iter(
                 taken

@@ -19,6 +19,7 @@ use tokio::time::timeout;
 use super::folder::TableFolder;
 use super::rest::RestCatalog;
 use super::table::Table;
+use super::threads::EncodingThreads;
 use crate::service::JobRunner;
 
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
@@ -32,6 +33,7 @@ pub(crate) struct Captures {
     turns_max: usize,
     /// The memory for one turn.
     pub(super) turn_bytes: usize,
+    pub(super) threads: EncodingThreads,
     loads: Semaphore,
     store: OnceLock<Store>,
     pub(super) catalog: Option<RestCatalog>,
@@ -50,6 +52,7 @@ impl Captures {
             turns: Semaphore::new(settings.threads),
             turns_max: settings.threads,
             turn_bytes: settings.memory_bytes / settings.threads,
+            threads: EncodingThreads::default(),
             loads: Semaphore::new(LOADS_MAX),
             store: OnceLock::new(),
             catalog: settings.catalog.clone().map(RestCatalog::new),
