@@ -8,6 +8,7 @@ mod backup_faults;
 mod backup_settings;
 mod bad_disks;
 mod balance;
+mod capture_seams;
 mod captures;
 mod clones;
 mod cluster;
@@ -121,5 +122,6 @@ pub(crate) fn suite() -> Suite {
     push::add(&mut suite);
     captures::add(&mut suite);
     growth::add(&mut suite);
+    capture_seams::add(&mut suite);
     suite
 }
