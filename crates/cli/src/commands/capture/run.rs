@@ -10,7 +10,7 @@ use ottla_protocol::job_definition::{
     CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HOLD, CAPTURE_INTERVAL, CAPTURE_PARTITION_BY,
     CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS, FLUSH, PartFormat, TimePartitioning,
 };
-use ottla_protocol::jobs::JobState;
+use ottla_protocol::jobs::{JobState, PAUSED};
 use tokio::time::{Instant, sleep};
 
 use crate::commands::consume::start::ConsumeStart;
@@ -232,18 +232,17 @@ impl Patience {
         job: &Job,
     ) -> Result<JobDescription, CommandError> {
         let (described, name) = (client.admin().describe_job(job.clone()).await?, &job.name);
-        if described.state() == JobState::Paused {
+        let is_paused = described.state() == JobState::Paused;
+        let has_waited = self.0.is_some_and(|it| it.elapsed() >= WAITING_TIME_MAX);
+        // For a moment, a new job can show the state of a deleted one with the same name.
+        if is_paused && (has_waited || job.configs.contains_key(PAUSED)) {
             return Err(CommandError::Failed(format!(
                 "job {name} is paused: continue it with `ottla job resume {name}`"
             )));
         }
-        self.0 = described
-            .reason()
-            .map(|_| self.0.unwrap_or_else(Instant::now));
-        match described
-            .reason()
-            .filter(|_| self.0.is_some_and(|it| it.elapsed() >= WAITING_TIME_MAX))
-        {
+        let is_stuck = is_paused || described.reason().is_some();
+        self.0 = is_stuck.then(|| self.0.unwrap_or_else(Instant::now));
+        match described.reason().filter(|_| has_waited) {
             Some(reason) => Err(CommandError::Failed(format!(
                 "job {name} is waiting: {}",
                 escaped(reason)
