@@ -71,7 +71,7 @@ pub(crate) enum OttlaCommand {
     #[command(subcommand)]
     Link(link::LinkCommand),
     #[command(subcommand)]
-    Tenant(tenant::TenantCommand),
+    Tenant(Box<tenant::TenantCommand>),
     #[command(subcommand)]
     Config(config::ConfigCommand),
     #[command(subcommand)]

@@ -90,20 +90,11 @@ pub(super) fn diff(
         wanted,
         prune.contains(&DefinitionKind::Groups),
     ));
-    let pruned = present
-        .quotas
-        .keys()
-        .filter(|_| prune.contains(&DefinitionKind::Quotas));
-    for entity in wanted.quotas.keys().chain(pruned).collect::<BTreeSet<_>>() {
-        let none = QuotaValues::new();
-        let values = changed(
-            present.quotas.get(entity).unwrap_or(&none),
-            wanted.quotas.get(entity).unwrap_or(&none),
-        );
-        changes.extend(
-            (!values.is_empty()).then(|| PlannedChange::AlterQuotas(entity.clone(), values)),
-        );
-    }
+    changes.extend(quota_changes(
+        present,
+        wanted,
+        prune.contains(&DefinitionKind::Quotas),
+    ));
     changes.extend(
         wanted
             .acls
@@ -187,6 +178,26 @@ fn group_changes(
         (!configs.is_empty()).then(|| PlannedChange::AlterGroup(name.clone(), configs))
     });
     changes.collect()
+}
+
+fn quota_changes(
+    present: &ClusterDefinitions,
+    wanted: &ClusterDefinitions,
+    prunes: bool,
+) -> Vec<PlannedChange> {
+    let mut changes = Vec::new();
+    let pruned = present.quotas.keys().filter(|_| prunes);
+    for entity in wanted.quotas.keys().chain(pruned).collect::<BTreeSet<_>>() {
+        let none = QuotaValues::new();
+        let values = changed(
+            present.quotas.get(entity).unwrap_or(&none),
+            wanted.quotas.get(entity).unwrap_or(&none),
+        );
+        changes.extend(
+            (!values.is_empty()).then(|| PlannedChange::AlterQuotas(entity.clone(), values)),
+        );
+    }
+    changes
 }
 
 fn allows_changing_acls(acl: &&AclEntry) -> bool {
