@@ -132,12 +132,13 @@ impl JobRunner {
             self.broker.cluster_time_ms(),
             BTreeMap::<String, JobSummary>::new(),
         );
-        for ((group, _), status) in self.broker.jobs.statuses.lock().iter() {
+        for ((group, _), published) in self.broker.jobs.statuses.lock().iter() {
+            let status = &published.status;
             let job = jobs
                 .entry(group.strip_prefix(ID_PREFIX).unwrap_or(group).to_owned())
                 .or_default();
             job.partitions[status.state as usize] += 1;
-            job.pending_records += status.pending_records.unwrap_or(0);
+            job.pending_records += published.pending_records().unwrap_or(0);
             job.late_ms = job
                 .late_ms
                 .max(status.next_due_ms.map_or(0, |it| now_ms.saturating_sub(it)));

@@ -4,8 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::context::BrokerContext;
+use ottla_broker_state::jobs::PublishedStatus;
 use ottla_client::TopicPartition;
+use ottla_protocol::Offset;
 use ottla_protocol::jobs::{ID_PREFIX, JobState, JobStatus};
+use ottla_replication::Partition;
 use tokio::time::Instant;
 
 pub(crate) const RETRY_DELAY_MIN: Duration = Duration::from_millis(20);
@@ -35,7 +38,7 @@ impl ShownStatus {
             .jobs
             .statuses
             .lock()
-            .insert(key.clone(), JobStatus::default());
+            .insert(key.clone(), PublishedStatus::default());
         ShownStatus {
             broker: Arc::clone(broker),
             key,
@@ -44,7 +47,17 @@ impl ShownStatus {
     }
 
     /// The state follows from `is_paused` and from whether the status has a reason.
-    pub(crate) fn publish(&self, is_paused: bool, mut status: JobStatus) {
+    pub(crate) fn publish(&self, is_paused: bool, status: JobStatus) {
+        self.publish_at(is_paused, status, None);
+    }
+
+    /// With a position, the pending records are counted whenever the status is read.
+    pub(crate) fn publish_at(
+        &self,
+        is_paused: bool,
+        mut status: JobStatus,
+        position: Option<(Partition, Offset)>,
+    ) {
         status.state = match status.reason {
             _ if is_paused => JobState::Paused,
             Some(_) => JobState::Waiting,
@@ -57,12 +70,12 @@ impl ShownStatus {
             .jobs
             .statuses
             .lock()
-            .insert(self.key.clone(), status);
+            .insert(self.key.clone(), PublishedStatus { status, position });
         let (job, partition) = (
             self.key.0.strip_prefix(ID_PREFIX).unwrap_or_default(),
             &self.partition,
         );
-        match (before.and_then(|it| it.reason), reason) {
+        match (before.and_then(|it| it.status.reason), reason) {
             (None, Some(reason)) => {
                 tracing::warn!(job, %partition, ?reason, "A job is waiting, and its records are kept")
             }

@@ -11,6 +11,7 @@ use ottla_network::metrics::Counter;
 use ottla_protocol::job_definition::TEXT_BYTES_MAX;
 use ottla_protocol::jobs::JobStatus;
 use ottla_protocol::{NodeId, Offset};
+use ottla_replication::Partition;
 use ottla_replication::transport::PeerRequestKind;
 use parking_lot::Mutex;
 use tokio::time::timeout;
@@ -25,7 +26,7 @@ const READING_WAIT_MAX: Duration = Duration::from_millis(250);
 pub struct JobBoard {
     clock: Mutex<ClusterClock>,
     /// By group and partition.
-    pub statuses: Mutex<BTreeMap<(String, i32), JobStatus>>,
+    pub statuses: Mutex<BTreeMap<(String, i32), PublishedStatus>>,
     pub unexpected_offsets: Counter,
     /// The job runner sets it when it starts.
     pub definition_check: OnceLock<DefinitionCheck>,
@@ -35,6 +36,14 @@ pub struct JobBoard {
     pub worker_logs: Mutex<BTreeMap<String, VecDeque<u8>>>,
     /// Why the last request for a pushed record has failed, by group, partition and offset.
     push_failures: Mutex<BTreeMap<(String, i32, Offset), String>>,
+}
+
+/// What a job has last said about one partition.
+#[derive(Default)]
+pub struct PublishedStatus {
+    pub status: JobStatus,
+    /// The partition and the job's next offset, if every record from there on is pending.
+    pub position: Option<(Partition, Offset)>,
 }
 
 /// Checks what only a broker can check of a function or a push subscription with these configs, such as its program.
@@ -50,6 +59,27 @@ pub type TableLoader = Box<
 
 /// Beyond this number, a dead letter may lack the status of its last request.
 const PUSH_FAILURES_MAX: usize = 10_000;
+
+impl PublishedStatus {
+    /// Counts the records that have arrived since, because a job publishes nothing during a step, however long it takes.
+    pub fn pending_records(&self) -> Option<u64> {
+        let Some((partition, next)) = &self.position else {
+            return self.status.pending_records;
+        };
+        let watermarks = partition.watermarks();
+        let pending = watermarks
+            .last_stable_offset
+            .saturating_sub(watermarks.log_start_offset.max(*next));
+        Some(pending.max(0).unsigned_abs())
+    }
+
+    pub fn current(&self) -> JobStatus {
+        JobStatus {
+            pending_records: self.pending_records(),
+            ..self.status.clone()
+        }
+    }
+}
 
 impl JobBoard {
     pub fn add_worker_output(&self, group: &str, output: &[u8]) {

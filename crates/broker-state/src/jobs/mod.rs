@@ -8,7 +8,7 @@ mod board;
 mod principal;
 mod runs;
 
-pub use board::{DefinitionCheck, JobBoard, TableLoader};
+pub use board::{DefinitionCheck, JobBoard, PublishedStatus, TableLoader};
 pub(crate) use principal::reserved_verdict;
 pub use principal::{JobPrincipal, is_paused, job_configs};
 pub use runs::maintain_runs;

@@ -402,23 +402,15 @@ fn publish(
         };
         format!("the record at offset {offset} of {} has failed{remedy}", job.name)
     });
-    let watermarks = job.partition.watermarks();
-    let pending = |it: &FunctionSession| {
-        watermarks
-            .last_stable_offset
-            .saturating_sub(it.next.max(watermarks.log_start_offset))
-            .max(0)
-            .unsigned_abs()
-    };
     let status = JobStatus {
         reason: obstacle.or(reason),
         detail: blocked.map(|it| it.error.clone()),
         rejected_offset: blocked.map(|it| it.offset),
         principal: settings.principal.clone(),
-        pending_records: session.map(pending),
         ..JobStatus::default()
     };
     // It counts as paused only when its last transaction has ended.
+    let position = session.map(|it| (job.partition.clone(), it.next));
     job.status
-        .publish(settings.is_paused && session.is_some(), status);
+        .publish_at(settings.is_paused && session.is_some(), status, position);
 }

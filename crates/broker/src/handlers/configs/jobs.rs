@@ -97,7 +97,7 @@ pub(super) fn status_entries(
     let statuses = call.broker.jobs.statuses.lock();
     let of_group = statuses.range((group.to_owned(), 0)..=(group.to_owned(), i32::MAX));
     let entries = of_group.map(|((_, partition), status)| {
-        let mut status = status.clone();
+        let mut status = status.current();
         if let (Some(reason), Some(detail)) = (
             &mut status.reason,
             status.detail.as_ref().filter(|_| may_read),
