@@ -3,6 +3,7 @@
 //! Applying never fails: a record that refers to something unknown changes nothing. The state
 //! machine never writes one, and a corrupt log is detected by checksums in the storage layer.
 
+use ottla_protocol::records::restored::RESTORING;
 use std::sync::Arc;
 
 use super::image::DELETED_TOPICS_MAX;
@@ -210,6 +211,11 @@ impl MetadataImage {
                 } else {
                     self.linked_topics.remove(&topic.id);
                 }
+                if topic.configs.contains_key(RESTORING) {
+                    self.restoring_topics.insert(topic.id);
+                } else {
+                    self.restoring_topics.remove(&topic.id);
+                }
                 if uses_growth(&topic.configs) {
                     self.growing_topics.insert(topic.id);
                 } else {
@@ -254,6 +260,7 @@ impl MetadataImage {
         self.names.remove(&topic.name);
         self.job_topics.remove(&topic.id);
         self.linked_topics.remove(&topic.id);
+        self.restoring_topics.remove(&topic.id);
         self.growing_topics.remove(&topic.id);
         for (partition, number) in topic.partitions.iter().zip(0..) {
             if partition.is_changing_members() {

@@ -64,6 +64,8 @@ pub struct MetadataImage {
     pub(super) job_topics: OrdSet<TopicId>,
     /// The topics that are or were mirrors.
     pub(super) linked_topics: OrdSet<TopicId>,
+    /// The topics that a restore writes to. Its batches can have the same gaps as those of a mirror.
+    pub(super) restoring_topics: OrdSet<TopicId>,
     /// The topics with a config of growth.
     pub(super) growing_topics: OrdSet<TopicId>,
     pub(super) next_group_id: u64,
@@ -149,6 +151,7 @@ impl Default for MetadataImage {
             partition_count: 0,
             job_topics: OrdSet::new(),
             linked_topics: OrdSet::new(),
+            restoring_topics: OrdSet::new(),
             growing_topics: OrdSet::new(),
             changing_replicas: OrdSet::new(),
             next_group_id: METADATA_GROUP_ID + 1,
@@ -354,7 +357,7 @@ impl MetadataImage {
             _ if !self.tenants.is_empty() => TENANTS_LEVEL,
             _ if !self.growing_topics.is_empty() => TENANTS_LEVEL,
             _ if self.defined_jobs().next().is_some() => FUNCTIONS_LEVEL,
-            _ if self.uses_links() => LINKS_LEVEL,
+            _ if self.uses_links() || !self.restoring_topics.is_empty() => LINKS_LEVEL,
             _ if !self.job_topics.is_empty() => JOBS_LEVEL,
             _ if self.recovery.is_some() || self.store_ownership.is_some() => RECOVERY_LEVEL,
             _ if self.store_state.is_some() => TIERING_LEVEL,

@@ -1,9 +1,9 @@
 //! The cluster's secret: written once, by the first operation that may.
 
-use ottla_protocol::error::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use super::MetadataError;
+use super::old_brokers::check_brokers_support;
 use super::partition_plan::too_large;
 use crate::image::MetadataImage;
 use crate::record::{ClusterSecret, ClusterSecretRecord, MetadataRecord, SECURITY_LEVEL};
@@ -59,15 +59,5 @@ pub(super) fn in_one_batch(
 
 /// An error if a registered broker would stop at the records of [`SECURITY_LEVEL`].
 pub fn check_brokers_read_security(image: &MetadataImage) -> Result<(), MetadataError> {
-    match image.broker_below(SECURITY_LEVEL) {
-        None => Ok(()),
-        Some(broker) => Err(MetadataError::new(
-            ErrorCode::UnsupportedVersion,
-            format!(
-                "broker {} is too old to read users, ACLs and quotas: upgrade it to a newer Ottla version. If \
-                 that broker no longer exists, unregister it",
-                broker.id
-            ),
-        )),
-    }
+    check_brokers_support(image, SECURITY_LEVEL, "users, ACLs and quotas")
 }

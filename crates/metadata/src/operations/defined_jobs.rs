@@ -11,6 +11,7 @@ use ottla_protocol::job_definition::{
 use ottla_protocol::jobs::ID_PREFIX;
 
 use super::forwarding::ForwardingPlan;
+use super::old_brokers::check_brokers_support;
 use super::{ConfigAlteration, MetadataError};
 use crate::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, MirrorConfig};
 use crate::image::{Configs, MetadataImage};
@@ -36,14 +37,11 @@ impl ConfigAlteration {
 
 /// An error if a registered broker is too old for functions, push subscriptions and captures.
 pub fn check_brokers_run_functions(image: &MetadataImage) -> Result<(), MetadataError> {
-    image.broker_below(FUNCTIONS_LEVEL).map_or(Ok(()), |broker| {
-        let text = format!(
-            "broker {} is too old for functions, push subscriptions and captures: upgrade it to a newer Ottla version. If that broker \
-             no longer exists, unregister it",
-            broker.id
-        );
-        Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
-    })
+    check_brokers_support(
+        image,
+        FUNCTIONS_LEVEL,
+        "functions, push subscriptions and captures",
+    )
 }
 
 /// Checks what the next configs of a group say about a job, and completes them.

@@ -6,6 +6,7 @@ use ottla_protocol::growth::{HELD_PARTITIONS, PARTITIONS_MAX, REQUESTED_PARTITIO
 use ottla_protocol::{ErrorCode, TopicId};
 use serde::{Deserialize, Serialize};
 
+use super::old_brokers::check_brokers_support;
 use super::{
     CreatePartitions, CreatePartitionsOutcome, CreationDefaults, MetadataError,
     PartitionCountIncrease,
@@ -196,15 +197,8 @@ pub(super) fn settle_growth(
             "the internal topic {name} cannot grow: do not set {PARTITIONS_MAX} or the configs that go with it"
         );
         Err(MetadataError::new(ErrorCode::InvalidConfig, text))
-    } else if let Some(broker) = image.broker_below(TENANTS_LEVEL) {
-        let text = format!(
-            "broker {} is too old for topics that grow: upgrade it to a newer Ottla version. If that broker no longer exists, \
-             unregister it",
-            broker.id
-        );
-        Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
     } else {
-        Ok(())
+        check_brokers_support(image, TENANTS_LEVEL, "topics that grow")
     }
 }
 

@@ -7,6 +7,7 @@ use ottla_protocol::job_definition::{job_source, job_targets};
 use ottla_protocol::jobs::{EXPECTED_OFFSETS, FORWARD_BY_KEY};
 
 use super::MetadataError;
+use super::old_brokers::check_brokers_support;
 use crate::config::{forwarding_targets, needs_jobs_level};
 use crate::image::{Configs, MetadataImage, TopicImage};
 use crate::record::JOBS_LEVEL;
@@ -26,20 +27,14 @@ pub fn check_brokers_run_jobs(
     image: &MetadataImage,
     configs: &Configs,
 ) -> Result<(), MetadataError> {
-    match image
-        .broker_below(JOBS_LEVEL)
-        .filter(|_| needs_jobs_level(configs))
-    {
-        None => Ok(()),
-        Some(broker) => Err(MetadataError::new(
-            ErrorCode::UnsupportedVersion,
-            format!(
-                "broker {} is too old for delayed delivery, retries and expected offsets: upgrade it to a newer Ottla \
-                 version. If that broker no longer exists, unregister it",
-                broker.id
-            ),
-        )),
+    if !needs_jobs_level(configs) {
+        return Ok(());
     }
+    check_brokers_support(
+        image,
+        JOBS_LEVEL,
+        "delayed delivery, retries and expected offsets",
+    )
 }
 
 /// A key would move to a partition that knows nothing of its earlier records.

@@ -7,6 +7,7 @@ use ottla_protocol::links::{
 use ottla_protocol::records::restored::RESTORING;
 use ottla_protocol::{BrokerEpoch, ErrorCode, NodeId, TopicId};
 
+use super::old_brokers::check_brokers_support;
 use super::{ConfigAlteration, MetadataError};
 use crate::config::{MIRROR_HISTORY, MirrorConfig};
 use crate::image::{Configs, MetadataImage};
@@ -24,14 +25,7 @@ fn invalid(text: impl Into<String>) -> MetadataError {
 }
 
 fn check_brokers(image: &MetadataImage) -> Result<(), MetadataError> {
-    image.broker_below(LINKS_LEVEL).map_or(Ok(()), |broker| {
-        let text = format!(
-            "broker {} is too old for links and mirrors: upgrade it to a newer Ottla version. If that broker no longer exists, \
-             unregister it",
-            broker.id
-        );
-        Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
-    })
+    check_brokers_support(image, LINKS_LEVEL, "links and mirrors")
 }
 
 /// Checks the next configs of a link, and completes them. A link is deleted by removing its servers.

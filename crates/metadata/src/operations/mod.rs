@@ -20,6 +20,7 @@ mod forwarding;
 mod limits;
 mod links;
 mod mutation_quota;
+mod old_brokers;
 mod partition_plan;
 mod producer_ids;
 mod recovery;

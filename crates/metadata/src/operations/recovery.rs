@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::MetadataError;
+use super::old_brokers::too_old;
 use super::replicas::{dismiss_witness, record};
 use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration};
 use crate::placement::directory_for;
@@ -125,7 +126,7 @@ impl ForceLeaders {
 impl ChosenLeader {
     fn decide(&self, image: &MetadataImage) -> Result<PartitionRegistration, MetadataError> {
         if let Some(old) = image.broker_below(RECOVERY_LEVEL) {
-            return Err(too_old(old));
+            return Err(too_old(old, "this recovery"));
         }
         let outdated = |reason: String| {
             let message = format!("{reason}; check the partition again");
@@ -207,15 +208,6 @@ fn fence(broker: &Arc<BrokerRegistration>) -> MetadataRecord {
         fenced: Some(true),
         ..BrokerRegistrationChangeRecord::unchanged(broker.id, broker.epoch)
     })
-}
-
-fn too_old(broker: &BrokerRegistration) -> MetadataError {
-    let message = format!(
-        "broker {} is too old for this recovery: upgrade it to a newer Ottla version. If that broker no longer \
-         exists, unregister it",
-        broker.id
-    );
-    MetadataError::new(ErrorCode::UnsupportedVersion, message)
 }
 
 #[cfg(test)]

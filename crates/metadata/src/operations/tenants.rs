@@ -6,6 +6,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::tenants::{KEEP_RESOURCES, PREFIXES};
 
 use super::MetadataError;
+use super::old_brokers::check_brokers_support;
 use crate::acl::ResourceType;
 use crate::image::{Configs, MetadataImage};
 use crate::record::TENANTS_LEVEL;
@@ -23,14 +24,7 @@ pub(super) struct TenantPlan<'a> {
 
 /// An error if a registered broker is too old for tenants.
 pub fn check_brokers_know_tenants(image: &MetadataImage) -> Result<(), MetadataError> {
-    image.broker_below(TENANTS_LEVEL).map_or(Ok(()), |broker| {
-        let text = format!(
-            "broker {} is too old for tenants and rules for topics: upgrade it to a newer Ottla version. If that broker no longer \
-             exists, unregister it",
-            broker.id
-        );
-        Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
-    })
+    check_brokers_support(image, TENANTS_LEVEL, "tenants and rules for topics")
 }
 
 impl<'a> TenantPlan<'a> {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::clones::GENERATIONS_MAX;
+use super::old_brokers::check_brokers_support;
 use super::partition_plan::too_large;
 use super::topic_plan::TopicPlan;
 use super::{CreationDefaults, MetadataError, TopicSpec};
@@ -216,26 +217,12 @@ impl DescribeObjectUse {
 
 /// An error if a registered broker would stop at the records and frames of [`TIERING_LEVEL`].
 pub fn check_brokers_read_tiering(image: &MetadataImage) -> Result<(), MetadataError> {
-    image.broker_below(TIERING_LEVEL).map_or(Ok(()), |broker| {
-        let text = format!(
-            "broker {} is too old for tiered storage and clones: upgrade it to a newer Ottla \
-            version. If that broker no longer exists, unregister it",
-            broker.id
-        );
-        Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
-    })
+    check_brokers_support(image, TIERING_LEVEL, "tiered storage and clones")
 }
 
 /// An error if a registered broker does not know proofs of ownership and the `ottla store` commands.
 pub fn check_brokers_read_ownership(image: &MetadataImage) -> Result<(), MetadataError> {
-    image.broker_below(RECOVERY_LEVEL).map_or(Ok(()), |broker| {
-        let text = format!(
-            "broker {} is too old for the `ottla store` commands: upgrade it to a newer Ottla version. If that \
-             broker no longer exists, unregister it",
-            broker.id
-        );
-        Err(MetadataError::new(ErrorCode::UnsupportedVersion, text))
-    })
+    check_brokers_support(image, RECOVERY_LEVEL, "the `ottla store` commands")
 }
 
 /// Whether a topic may get a configuration. `before` is the topic as it is, or the source of a clone.

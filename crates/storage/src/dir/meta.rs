@@ -27,7 +27,7 @@
 //! | 6 | records of level 5 in the metadata log: disaster recovery. Like 5, it comes with a roster |
 //! | 7 | a [write-ahead log](crate::wal). It lasts only while that exists: `ottla.format.without.wal` has the format to return to |
 //! | 8 | topics with a job or with expected offsets, whose configs older programs would ignore. Like 5, it comes with a roster |
-//! | 9 | links and mirrors ([`crate::mirror`]), functions and push subscriptions. Like 5, it comes with a roster |
+//! | 9 | links and mirrors ([`crate::mirror`]), restored offsets, functions, push subscriptions, captures, tenants and topics that grow. Like 5, it comes with a roster |
 
 use std::io;
 use std::path::Path;
@@ -79,7 +79,7 @@ impl DirectoryMeta {
     pub const WITH_RECOVERY: u32 = 6;
     /// Format of the first directory of a broker whose cluster has had a topic with a job or with expected offsets.
     pub const WITH_JOBS: u32 = 8;
-    /// Format of the first directory of a broker whose cluster has had a link, a mirror, a function or a push subscription.
+    /// Format of the first directory of a broker whose cluster has used links, or any of the later features in the table above.
     pub const WITH_LINKS: u32 = 9;
 
     /// Reads the directory's identity; `None` if it has none yet.
