@@ -57,6 +57,11 @@ impl DynamicConfig {
         self.broker_config.subscribe()
     }
 
+    /// The broker's capacity in bytes per second where it is known, in the order of `TenantLimit::RATES`.
+    pub fn capacities(&self) -> [Option<u64>; 3] {
+        self.broker_config.borrow().capacity.by_rate()
+    }
+
     /// Checks that the listeners could use the key stores of this configuration. See [`KeyStoreCheck`].
     ///
     /// # Errors

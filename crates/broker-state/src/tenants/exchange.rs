@@ -33,8 +33,11 @@ pub async fn exchange_tenant_use(broker: Arc<BrokerContext>) {
         }
     }
     let mut reported_at = broker.clock.monotonic();
+    let mut checked_version = 0;
     for round in (0..ROUNDS_PER_SIZES).cycle() {
         sleep(ROUND_INTERVAL).await;
+        // The version is read before the image, so that no change is missed.
+        let version = broker.metadata_cache.tenants_version();
         let (image, now) = (broker.metadata_cache.current(), broker.clock.monotonic());
         let times_ms = (
             milliseconds(now.saturating_sub(reported_at)),
@@ -53,13 +56,17 @@ pub async fn exchange_tenant_use(broker: Arc<BrokerContext>) {
         } else {
             broker.send_use(report).await
         };
+        let has_sizes = answer.as_ref().is_some_and(|it| it.storage_bytes.is_some());
         if let Some(answer) = answer {
             broker.apply_shares(&image, &answer.active, &active, others);
             let mut totals = broker.tenants.totals.lock();
             totals.active = Some(answer.active);
             totals.storage_bytes = answer.storage_bytes.or(totals.storage_bytes.take());
         }
-        broker.update_full_tenants(&image);
+        if has_sizes || version != checked_version {
+            broker.update_full_tenants(&image);
+            checked_version = version;
+        }
     }
 }
 
@@ -159,12 +166,7 @@ impl BrokerContext {
         used: &BTreeMap<String, BrokerUse>,
         others: BrokerUse,
     ) {
-        let capacities = self
-            .dynamic_config
-            .watch_broker_config()
-            .borrow()
-            .capacity
-            .by_rate();
+        let capacities = self.dynamic_config.capacities();
         let (meters, now_ms) = (
             self.tenants.meters.lock(),
             milliseconds(self.clock.monotonic()),

@@ -115,12 +115,7 @@ impl BrokerContext {
     }
 
     fn capacity_warnings(&self, image: &MetadataImage) -> Vec<String> {
-        let capacities = self
-            .dynamic_config
-            .watch_broker_config()
-            .borrow()
-            .capacity
-            .by_rate();
+        let capacities = self.dynamic_config.capacities();
         let brokers = image.surviving_brokers().count() as u128;
         let warnings = TenantLimit::RATES.into_iter().zip(capacities).filter_map(|(limit, capacity)| {
             let tenants = image.tenants().iter().filter(|it| it.parent().is_none());
@@ -136,7 +131,8 @@ impl BrokerContext {
         let image = self.metadata_cache.current();
         page.sample("ottla_tenants", image.tenants().iter().len());
         let mut statuses = Vec::new();
-        if self.has_tenants() && self.metadata.is_controller() {
+        if self.has_tenants() && self.metadata.is_controller() && page.includes("ottla_tenant_used")
+        {
             statuses = self.tenant_statuses(&image, image.tenants().iter().map(|it| &**it));
         }
         let mut by_limit =

@@ -154,7 +154,6 @@ async fn record_history(metrics: Arc<Metrics>, clock: Arc<dyn Clock>) {
             wait_ms
         };
         tokio::time::sleep(Duration::from_millis(wait_ms.unsigned_abs())).await;
-        let page = metrics.render();
-        metrics.history.lock().record(&page, clock.now_ms());
+        metrics.record_history(clock.now_ms());
     }
 }

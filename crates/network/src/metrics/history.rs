@@ -221,6 +221,13 @@ impl PointRing {
     }
 }
 
+/// Whether the history has a series of this metric, or of a part of this histogram.
+pub(super) fn is_recorded(name: &str) -> bool {
+    RECORDED
+        .iter()
+        .any(|it| matches!(it.0.strip_prefix(name), Some("" | "_sum" | "_count")))
+}
+
 fn combine(total: &mut f64, metric: usize, value: f64) {
     *total = match RECORDED[metric].1 {
         Combined::Sum => *total + value,

@@ -16,12 +16,15 @@ use std::fmt::{Display, Write};
 
 use super::catalog::{MetricDefinition, definition};
 use super::histogram::HistogramSnapshot;
+use super::history::is_recorded;
 
 /// A page under construction.
 #[derive(Debug, Default)]
 pub struct MetricsPage {
     text: String,
     names: BTreeSet<&'static str>,
+    /// Whether it has only the metrics that the history records.
+    is_for_history: bool,
 }
 
 /// The type of a metric.
@@ -39,9 +42,22 @@ pub enum MetricType {
 pub struct MetricFamily<'a> {
     page: &'a mut MetricsPage,
     metric: &'static MetricDefinition,
+    is_included: bool,
 }
 
 impl MetricsPage {
+    pub(super) fn for_history() -> MetricsPage {
+        MetricsPage {
+            is_for_history: true,
+            ..MetricsPage::default()
+        }
+    }
+
+    /// The page ignores the samples of other metrics. A collector asks this before it does expensive work.
+    pub fn includes(&self, name: &str) -> bool {
+        !self.is_for_history || is_recorded(name)
+    }
+
     /// Starts the family of a metric of the catalog.
     ///
     /// # Panics
@@ -53,9 +69,15 @@ impl MetricsPage {
     fn start_family(&mut self, metric: &'static MetricDefinition) -> MetricFamily<'_> {
         let name = metric.name;
         debug_assert!(self.names.insert(name), "{name} is on the page already");
-        self.line(format_args!("# HELP {name} {}", escape(metric.help, false)));
-        self.line(format_args!("# TYPE {name} {}", metric.kind.name()));
-        MetricFamily { page: self, metric }
+        if !self.is_for_history {
+            self.line(format_args!("# HELP {name} {}", escape(metric.help, false)));
+            self.line(format_args!("# TYPE {name} {}", metric.kind.name()));
+        }
+        MetricFamily {
+            is_included: self.includes(name),
+            page: self,
+            metric,
+        }
     }
 
     /// A counter or gauge without labels.
@@ -130,7 +152,9 @@ impl MetricFamily<'_> {
     /// Adds a sample. The value has to be finite: leave out the sample of one that is not.
     pub fn sample(&mut self, labels: &[(&str, &str)], value: impl Display) -> &mut Self {
         self.check_labels(labels);
-        self.write(self.metric.name, labels, value);
+        if self.is_included {
+            self.write(self.metric.name, labels, value);
+        }
         self
     }
 
@@ -141,6 +165,9 @@ impl MetricFamily<'_> {
         snapshot: &HistogramSnapshot,
     ) -> &mut Self {
         self.check_labels(labels);
+        if !self.is_included {
+            return self;
+        }
         let name = self.metric.name;
         let bounds = snapshot.bounds_seconds.iter().map(f64::to_string);
         let bounds = bounds.chain(["+Inf".to_owned()]);

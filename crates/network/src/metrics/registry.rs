@@ -49,7 +49,18 @@ impl Metrics {
 
     /// All metrics in the Prometheus text format.
     pub fn render(&self) -> String {
-        let mut page = MetricsPage::default();
+        let mut page = self.fill(MetricsPage::default());
+        aliases::write(&mut page);
+        page.into_text()
+    }
+
+    /// Adds the current values to the history. It leaves out the other metrics, which can have thousands of series.
+    pub fn record_history(&self, now_ms: i64) {
+        let page = self.fill(MetricsPage::for_history()).into_text();
+        self.history.lock().record(&page, now_ms);
+    }
+
+    fn fill(&self, mut page: MetricsPage) -> MetricsPage {
         page.family("ottla_build_info")
             .sample(&[("version", env!("CARGO_PKG_VERSION"))], 1);
         self.requests.write(&mut page);
@@ -66,8 +77,7 @@ impl Metrics {
             collector(&mut page);
         }
         process::write(&mut page);
-        aliases::write(&mut page);
-        page.into_text()
+        page
     }
 }
 
@@ -89,6 +99,19 @@ mod tests {
         let samples = parse(&metrics.render());
         let found = samples.iter().find(|(name, _)| name == series);
         found.unwrap_or_else(|| panic!("{series} in {samples:?}")).1
+    }
+
+    #[test]
+    fn the_page_for_the_history_has_only_what_it_records() {
+        let metrics = Metrics::new();
+        metrics.register_collector(|page| page.sample("ottla_tenants", 7));
+        let page = metrics.fill(MetricsPage::for_history());
+        assert!(page.includes("ottla_log_flush_seconds") && !page.includes("ottla_tenants"));
+        let text = page.into_text();
+        assert!(
+            text.contains("ottla_connections") && !text.contains("ottla_tenants"),
+            "{text}"
+        );
     }
 
     #[test]

@@ -61,13 +61,7 @@ pub(super) fn check_change(
             "tenants need an authorizer: start the brokers with {setting}"
         ));
     }
-    let capacities = call
-        .broker
-        .dynamic_config
-        .watch_broker_config()
-        .borrow()
-        .capacity
-        .by_rate();
+    let capacities = call.broker.dynamic_config.capacities();
     for ((limit, setting), capacity) in TenantLimit::RATES
         .into_iter()
         .zip(CAPACITY_SETTINGS)
