@@ -6,6 +6,9 @@
 use std::path::Path;
 use std::process::Command;
 
+/// `cargo xtask link-order` writes this linker script.
+const LINK_ORDER: &str = "link-order.ld";
+
 fn main() {
     set_linker_options();
     println!("cargo::rerun-if-env-changed=OTTLA_COMMIT");
@@ -40,6 +43,28 @@ fn set_linker_options() {
     if is_native && glibc_version().is_some_and(|version| version >= (2, 36)) {
         println!("cargo::rustc-link-arg-bins=-Wl,-z,pack-relative-relocs");
     }
+    // The kernel maps 64 KiB around each page of code that runs. An idle broker needs much less memory if its code is in one place.
+    println!("cargo::rerun-if-changed={LINK_ORDER}");
+    let script = Path::new(&variable("CARGO_MANIFEST_DIR")).join(LINK_ORDER);
+    let option = format!("-Wl,-T,{}", script.display());
+    if variable("PROFILE") == "release" && is_native && can_link_with(&option) {
+        println!("cargo::rustc-link-arg-bins={option}");
+    }
+}
+
+/// Links an empty program, because only some linkers support the script.
+fn can_link_with(option: &str) -> bool {
+    let variable = |name| std::env::var(name).unwrap_or_default();
+    let source = Path::new(&variable("OUT_DIR")).join("probe.rs");
+    let mut compiler = Command::new(variable("RUSTC"));
+    compiler
+        .args(variable("CARGO_ENCODED_RUSTFLAGS").split_terminator('\x1f'))
+        .args(std::env::var("RUSTC_LINKER").map(|it| format!("-Clinker={it}")))
+        .arg(format!("-Clink-arg={option}"))
+        .args(["--out-dir", &variable("OUT_DIR")])
+        .arg(&source);
+    std::fs::write(&source, "fn main() {}").is_ok()
+        && compiler.output().is_ok_and(|it| it.status.success())
 }
 
 fn glibc_version() -> Option<(u32, u32)> {
