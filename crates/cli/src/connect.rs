@@ -24,10 +24,11 @@ const RECONNECT_INTERVAL: Duration = Duration::from_millis(250);
 const SERVERS_SETTING: &str = "bootstrap.servers";
 const REGISTRY_SETTING: &str = "schema.registry.url";
 const SERVERS_VARIABLE: &str = "OTTLA_BOOTSTRAP_SERVERS";
+/// Each option names it, because a heading for the whole struct would also apply to the options that follow it.
+const HEADING: &str = "Connection";
 
 /// Options of every command that connects to a cluster.
 #[derive(Args, Clone, Debug)]
-#[command(next_help_heading = "Connection")]
 pub(crate) struct ConnectArgs {
     /// The brokers to use for the initial connection; only one needs to be reachable [default: 127.0.0.1:9092]
     #[arg(
@@ -35,16 +36,17 @@ pub(crate) struct ConnectArgs {
         long,
         value_name = "HOST:PORT,…",
         env = SERVERS_VARIABLE,
-        value_parser = SourcedParser(StringValueParser::new())
+        value_parser = SourcedParser(StringValueParser::new()),
+        help_heading = HEADING
     )]
     bootstrap_server: Option<Sourced<String>>,
 
     /// A properties file with Kafka client settings
-    #[arg(long, value_name = "FILE", env = "OTTLA_COMMAND_CONFIG", value_parser = SourcedParser(PathBufValueParser::new()))]
+    #[arg(long, value_name = "FILE", env = "OTTLA_COMMAND_CONFIG", value_parser = SourcedParser(PathBufValueParser::new()), help_heading = HEADING)]
     command_config: Option<Sourced<PathBuf>>,
 
     /// A Kafka client setting, such as security.protocol=SSL; may be repeated
-    #[arg(short = 'X', long, value_name = "NAME=VALUE", value_parser = ClientPropertyParser)]
+    #[arg(short = 'X', long, value_name = "NAME=VALUE", value_parser = ClientPropertyParser, help_heading = HEADING)]
     pub(crate) property: Vec<ClientProperty>,
 
     /// Kafka's tools wait for a broker to start, and only warn about unknown settings. Scripts rely on both.

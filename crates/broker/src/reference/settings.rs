@@ -5,7 +5,7 @@ use ottla_config::{
 };
 use ottla_metadata::config::{
     ConfigVisibility, FOLLOWER_THROTTLED_RATE, GroupConfigDefaults, LEADER_THROTTLED_RATE,
-    TOPIC_KEYS, dynamic_topic_default_setting,
+    LOG_DIR_MOVE_RATE, TOPIC_KEYS, dynamic_topic_default_setting,
 };
 
 use super::markdown::{code, table, text};
@@ -123,7 +123,12 @@ exists. For example, `consumer.session.timeout.ms` defaults to the broker's `gro
 ";
 
 /// Settings that the file, the environment and the flags cannot have.
-static ONLY_DYNAMIC: [SettingDefinition; 2] = [
+static ONLY_DYNAMIC: [SettingDefinition; 3] = [
+    only_dynamic(
+        LOG_DIR_MOVE_RATE,
+        "The maximum rate, in bytes per second, at which a broker moves logs between its log directories. This can only be \
+         set dynamically.",
+    ),
     only_dynamic(
         FOLLOWER_THROTTLED_RATE,
         "The maximum rate, in bytes per second, at which a broker receives data for throttled follower \

@@ -215,8 +215,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         Some("false"),
         SettingValidator::Any,
         "Whether /metrics also reports some metrics under the names that the Prometheus JMX exporter and \
-         kafka_exporter use for Kafka, so that existing dashboards can show them. Unlike kafka_exporter, the lag \
-         metric covers only partitions that have an in-sync replica on the group's coordinator.",
+         kafka_exporter use for Kafka, so that existing dashboards can show them.",
     ),
     SettingDefinition::new(
         "ottla.slow.request.ms",

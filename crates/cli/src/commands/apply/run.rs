@@ -21,10 +21,10 @@ use crate::quantities::counted;
 
 /// Apply definitions of tenants, topics, ACLs, quotas, groups and schemas from TOML files, after showing the changes
 ///
-/// The cluster validates the changes before any is applied. If a topic or a group is in the
-/// files, any config override
-/// that they do not list is removed from it. Topics, ACLs and quotas that are not in the files are kept, unless
-/// you use --prune. Pruning keeps the .handled topic of a dead-letter topic that is in the files, and the
+/// The cluster validates the changes before any is applied. If a topic or a group is in the files, any config
+/// override that they do not list is removed from it. Whatever is not in the files is kept, unless you use --prune.
+/// Pruning groups also removes functions, push subscriptions and captures, which are configs of groups.
+/// Pruning keeps the .handled topic of a dead-letter topic that is in the files, and the
 /// internal topics of a Kafka Streams application whose group exists.
 #[derive(Args, Debug)]
 #[command(after_help = "\

@@ -125,7 +125,7 @@ struct LinkOptions {
     #[arg(long, value_name = "BYTES", value_parser = parse_quantity)]
     buffer: Option<f64>,
 
-    /// Refuse connections on these listeners while the other cluster is the primary
+    /// Reject connections on these listeners while the other cluster is the primary
     #[arg(long, value_name = "LISTENER,…", value_delimiter = ',')]
     standby_listener: Vec<String>,
 

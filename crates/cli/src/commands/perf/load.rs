@@ -35,7 +35,7 @@ pub(super) struct PerfLoadArgs {
     #[arg(short, long, value_name = "RECORDS/S", value_parser = parse_rate)]
     pub(super) rate: Option<f64>,
 
-    /// Acknowledgements to wait for: 0 (none), 1 (the leader) or all (all in-sync replicas) [default: all]
+    /// Acknowledgements to wait for: 0 (none), 1 or all; with both, Ottla waits for a majority of the replicas [default: all]
     #[arg(long, value_name = "0|1|all")]
     acks: Option<Acks>,
 

@@ -105,7 +105,7 @@ pub(crate) struct ProduceArgs {
     #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
 
-    /// The acknowledgements to wait for: 0 (none), 1 (the leader) or all (all in-sync replicas) [default: all]
+    /// The acknowledgements to wait for: 0 (none), 1 or all; with both, Ottla waits for a majority of the replicas [default: all]
     #[arg(long, value_name = "0|1|all")]
     acks: Option<Acks>,
 

@@ -64,7 +64,7 @@ pub(crate) struct FindHangingArgs {
 /// Abort a hanging transaction in one partition
 ///
 /// The command writes an abort marker to the partition, which requires CLUSTER_ACTION or ALTER permission on the
-/// cluster. It refuses if a coordinator still manages the transaction.
+/// cluster. It fails if a coordinator still manages the transaction.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

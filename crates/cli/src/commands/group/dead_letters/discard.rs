@@ -19,7 +19,7 @@ Examples:
   ottla group dead-letters discard mailers --until -7d
   ottla group dead-letters discard mailers --letter 0:17 --execute")]
 pub(crate) struct DiscardArgs {
-    /// The share group ID
+    /// The group ID; that of a job is ottla.job.NAME
     #[arg(value_name = "GROUP")]
     group: String,
 

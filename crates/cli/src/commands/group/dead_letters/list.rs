@@ -42,7 +42,7 @@ Examples:
   ottla group dead-letters list mailers --cause expired --since -2h
   ottla group dead-letters list mailers --json | jq -r .cause | sort | uniq -c")]
 pub(crate) struct ListLettersArgs {
-    /// The share group ID
+    /// The group ID; that of a job is ottla.job.NAME
     #[arg(value_name = "GROUP")]
     group: String,
 

@@ -17,6 +17,8 @@ use crate::quantities::counted;
 /// Write dead-lettered records back to their original topic, each at most once; without --execute, only count
 /// them
 ///
+/// The dead letters of a waiting topic or a retry topic go to its target instead.
+///
 /// It is safe to interrupt the command, to run it again, and to run it twice at the same time. Each run first
 /// completes the dead letters that another run left pending, regardless of the filters. A record keeps its key,
 /// value, headers and partition, and gains the header ottla-redriven-from. Every group that reads the topic
@@ -29,7 +31,7 @@ Examples:
   ottla group dead-letters redrive mailers --cause expired --since -2h --rate 100 --execute
   ottla group dead-letters redrive mailers --to mails-retry --execute")]
 pub(crate) struct RedriveArgs {
-    /// The share group ID
+    /// The group ID; that of a job is ottla.job.NAME
     #[arg(value_name = "GROUP")]
     group: String,
 

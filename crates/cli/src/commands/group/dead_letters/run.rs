@@ -5,7 +5,7 @@ use clap::Subcommand;
 use super::{discard, list, redrive, show};
 use crate::failure::CommandError;
 
-/// List, show, redrive and discard dead letters: records that a share group failed to process
+/// List, show, redrive and discard dead letters: records that a group or a job failed to process
 ///
 /// Dead letters are stored in the topic given by the group config errors.deadletterqueue.topic.name. A second
 /// topic, with the same name and the suffix .handled, tracks which of them have been redriven or discarded.

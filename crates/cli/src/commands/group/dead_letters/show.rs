@@ -27,7 +27,7 @@ Examples:
   ottla group dead-letters show mailers 0:17
   ottla group dead-letters show mailers 0:17 --json | jq -r .value")]
 pub(crate) struct ShowLetterArgs {
-    /// The share group ID
+    /// The group ID; that of a job is ottla.job.NAME
     #[arg(value_name = "GROUP")]
     group: String,
 
