@@ -8,11 +8,12 @@
 )]
 
 mod bulk;
+mod linear;
 mod loopback;
 mod requests;
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Parser;
 use requests::SyncCall;
@@ -26,6 +27,9 @@ struct FloorsOptions {
     /// The folder for the files; the system's temporary folder by default
     #[arg(long)]
     folder: Option<PathBuf>,
+    /// Measure only how the time grows with the amount of work
+    #[arg(long)]
+    only_linear: bool,
 }
 
 fn main() -> io::Result<()> {
@@ -34,14 +38,10 @@ fn main() -> io::Result<()> {
     let mut rounds = Vec::new();
     for round in 1..=options.rounds {
         let folder = tempfile::tempdir_in(&parent)?;
-        let mut figures = Vec::new();
-        for rate in requests::RATES {
-            for call in SyncCall::ALL {
-                figures.extend(requests::measure(folder.path(), call, rate)?);
-            }
+        let mut figures = vec![linear::measure()];
+        if !options.only_linear {
+            figures.extend(measure_requests(folder.path())?);
         }
-        figures.push(requests::measure_single(folder.path())?);
-        figures.extend(bulk::measure(folder.path())?);
         rounds.push(figures);
         println!("round {round} of {}", options.rounds);
     }
@@ -53,4 +53,16 @@ fn main() -> io::Result<()> {
         println!("{title:<60} {median:>8.3} {least:>8.3} {most:>8.3}");
     }
     Ok(())
+}
+
+fn measure_requests(folder: &Path) -> io::Result<Vec<(String, f64)>> {
+    let mut figures = Vec::new();
+    for rate in requests::RATES {
+        for call in SyncCall::ALL {
+            figures.extend(requests::measure(folder, call, rate)?);
+        }
+    }
+    figures.push(requests::measure_single(folder)?);
+    figures.extend(bulk::measure(folder)?);
+    Ok(figures)
 }

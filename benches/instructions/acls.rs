@@ -7,7 +7,7 @@ use ottla_protocol::messages::create_acls_request::AclCreation;
 use ottla_tests::BrokerProcess;
 use ottla_tests::client::connect;
 
-use crate::requests::TOPIC;
+use crate::requests::{TOPIC, WARM_UP_TOPIC};
 
 const EVERYBODY: &str = "User:*";
 /// Kafka's codes.
@@ -19,11 +19,16 @@ const ALLOW: i8 = 3;
 /// The ACLs in a request.
 const AT_ONCE: usize = 1_000;
 
-/// Creates ACLs that concern the client: one for the topic that it uses, and others.
+/// Creates ACLs that concern the client: one for the topic that it uses, and others. The topic of the warm-up gets one more.
 pub(crate) async fn create(broker: &BrokerProcess, count: usize) {
     let others = (1..count).map(|number| format!("topic-{number}"));
     let names: Vec<String> = others
-        .chain((count > 0).then(|| TOPIC.to_owned()))
+        .chain(
+            [TOPIC, WARM_UP_TOPIC]
+                .into_iter()
+                .filter(|_| count > 0)
+                .map(str::to_owned),
+        )
         .collect();
     let client = connect(broker).await;
     let address = client.config().bootstrap[0].clone();

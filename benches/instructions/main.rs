@@ -3,7 +3,8 @@
 //!
 //! The broker runs under each tool once with `count` requests and once with twice as many; the
 //! difference between the two runs is the cost of the requests. Only one request is in flight at a
-//! time, so that requests are never combined.
+//! time, so that requests are never combined. Callgrind does not count the start, the set-up or the stop, whose cost varies
+//! by more than that of all the requests.
 #![allow(
     clippy::print_stdout,
     reason = "a command line tool talks to its terminal"
@@ -153,8 +154,11 @@ fn report(
     runtime.block_on(async {
         acls::create(&broker, options.acls.unwrap_or_default()).await;
         tenants::create(&broker, options.tenants).await;
-        request.send(&broker, count).await;
-    });
+        let client = request.prepare(&broker).await;
+        tool.switch(broker.process_id(), true)?;
+        request.send(&client, count).await;
+        tool.switch(broker.process_id(), false)
+    })?;
     let ended = broker.terminate()?;
     if !ended.success() {
         return Err(format!(

@@ -9,6 +9,9 @@ use ottla_tests::BrokerProcess;
 use ottla_tests::client::{connect, create_topic};
 
 pub(crate) const TOPIC: &str = "counted";
+pub(crate) const WARM_UP_TOPIC: &str = "warm-up";
+const WARM_UP_REQUESTS: u32 = 200;
+const SETTLING_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum CountedRequest {
@@ -48,24 +51,38 @@ impl CountedRequest {
         }
     }
 
-    /// Sends `count` requests, each after the response to the previous one.
-    pub(crate) async fn send(self, broker: &BrokerProcess, count: u32) {
+    /// Creates the topic, and waits until the work that follows a start and a first write has ended.
+    pub(crate) async fn prepare(self, broker: &BrokerProcess) -> Client {
         let client = connect(broker).await;
         create_topic(&client, TOPIC, 1, &[]).await;
+        if self != CountedRequest::Metadata {
+            create_topic(&client, WARM_UP_TOPIC, 1, &[]).await;
+            let producer = producer(&client);
+            for _ in 0..WARM_UP_REQUESTS {
+                write(&producer, WARM_UP_TOPIC, &[b'v'; 100]).await;
+            }
+            producer.close().await;
+        }
+        tokio::time::sleep(SETTLING_TIME).await;
+        client
+    }
+
+    /// Sends `count` requests, each after the response to the previous one.
+    pub(crate) async fn send(self, client: &Client, count: u32) {
         match self {
-            CountedRequest::Metadata => metadata(&client, count).await,
-            CountedRequest::ProduceSmall => produce(&client, count, 100).await,
-            CountedRequest::ProduceBatch => produce(&client, count, 65_000).await,
+            CountedRequest::Metadata => metadata(client, count).await,
+            CountedRequest::ProduceSmall => produce(client, count, 100).await,
+            CountedRequest::ProduceBatch => produce(client, count, 65_000).await,
             CountedRequest::ProduceAndFetchBatch => {
-                produce(&client, count, 65_000).await;
-                let mut consumer = consumer(&client);
+                produce(client, count, 65_000).await;
+                let mut consumer = consumer(client);
                 for _ in 0..count {
                     next(&mut consumer).await;
                 }
             }
-            CountedRequest::EndToEnd => end_to_end(&client, count).await,
+            CountedRequest::EndToEnd => end_to_end(client, count).await,
         }
-        Client::close(&client);
+        Client::close(client);
     }
 }
 
@@ -80,7 +97,7 @@ async fn produce(client: &Client, count: u32, bytes: usize) {
     let producer = producer(client);
     let value = vec![b'v'; bytes];
     for _ in 0..count {
-        write(&producer, &value).await;
+        write(&producer, TOPIC, &value).await;
     }
     producer.close().await;
 }
@@ -89,7 +106,7 @@ async fn end_to_end(client: &Client, count: u32) {
     let producer = producer(client);
     let mut consumer = consumer(client);
     for _ in 0..count {
-        write(&producer, &[b'v'; 100]).await;
+        write(&producer, TOPIC, &[b'v'; 100]).await;
         next(&mut consumer).await;
     }
     producer.close().await;
@@ -113,16 +130,16 @@ fn consumer(client: &Client) -> Consumer {
     Consumer::new(client, config, [(partition, StartFrom::Earliest)])
 }
 
-async fn write(producer: &Producer, value: &[u8]) {
+async fn write(producer: &Producer, topic: &str, value: &[u8]) {
     let record = ProducerRecord {
-        topic: TOPIC,
+        topic,
         partition: Some(0),
         value: Some(value),
         ..ProducerRecord::default()
     };
     let outcome = async { producer.send(record).await?.wait().await };
     if let Err(error) = outcome.await {
-        panic!("{TOPIC}: {error}");
+        panic!("{topic}: {error}");
     }
 }
 

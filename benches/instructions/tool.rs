@@ -1,6 +1,7 @@
 //! The programs that count, and what their reports say.
 
 use std::path::Path;
+use std::process::Command;
 
 /// Runs the broker and writes a report when it ends.
 #[derive(Clone, Copy, Debug)]
@@ -15,7 +16,7 @@ impl CountingTool {
     pub(crate) fn command_prefix(self, report: &Path) -> Vec<String> {
         let (words, report_option) = match self {
             CountingTool::Callgrind => (
-                "valgrind --tool=callgrind --compress-strings=no",
+                "valgrind --tool=callgrind --instr-atstart=no --compress-strings=no",
                 "--callgrind-out-file",
             ),
             // With -D the broker stays the process that was started, and gets its signals.
@@ -25,6 +26,25 @@ impl CountingTool {
         words
             .chain([format!("{report_option}={}", report.display())])
             .collect()
+    }
+
+    /// Starts or stops the counting in a process. Only callgrind can be switched, and strace counts all the time.
+    pub(crate) fn switch(self, process_id: u32, is_on: bool) -> Result<(), String> {
+        if let CountingTool::Strace = self {
+            return Ok(());
+        }
+        let option = if is_on { "--instr=on" } else { "--instr=off" };
+        let output = Command::new("callgrind_control")
+            .args([option, &process_id.to_string()])
+            .output();
+        let output = output.map_err(|error| format!("cannot run callgrind_control: {error}"))?;
+        let said =
+            String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+        // It reports some failures only in its output.
+        if !output.status.success() || said.contains("Error") {
+            return Err(format!("callgrind_control {option} has failed: {said}"));
+        }
+        Ok(())
     }
 
     /// The instructions or system calls in a report; `None` if it is not complete.

@@ -375,6 +375,11 @@ impl BrokerProcess {
         data_directory(self.directory.path(), &self.settings)
     }
 
+    /// Panics if the broker is not running.
+    pub fn process_id(&self) -> u32 {
+        self.process.as_ref().expect("the broker is running").id()
+    }
+
     /// The process IDs of the workers of functions.
     pub fn children(&self) -> Vec<u32> {
         self.process
