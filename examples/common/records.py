@@ -52,9 +52,9 @@ def write(bootstrap: str, topic: str, records: Iterable[tuple[str, Any]]) -> Non
         raise KafkaException(error)
 
 
-def read(bootstrap: str, topic: str) -> list[Message]:
+def read(bootstrap: str, topic: str, security: dict[str, Any] | None = None) -> list[Message]:
     """Returns the committed records of a topic, after waiting for the transactions that are open now."""
-    common = {**settings(bootstrap), "group.id": "reader", "enable.auto.commit": False, "fetch.wait.max.ms": 10}
+    common = {**settings(bootstrap), **(security or {}), "group.id": "reader", "enable.auto.commit": False, "fetch.wait.max.ms": 10}
     with Consumer({**common, "isolation.level": "read_uncommitted"}) as consumer:
         ends = end_offsets(consumer, topic)
     records = []

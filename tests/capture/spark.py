@@ -68,9 +68,9 @@ def outside_catalog(lab: Lab) -> None:
     until("the catalog is ready", lambda: "ready" in log.read_text())
     site = Site(lab, [f"ottla.capture.catalog.uri={uri}"])
     site.ottla("topic create in -p 4")
-    site.ottla("capture create c --topic in --every 2s --writers 2 --catalog")
+    site.ottla("capture create c --topic in --every 8s --writers 2 --catalog")
     site.ottla("capture flush c")
-    # The writers commit about once a second, so Spark can lose the race more often than the four times that it allows by default.
+    # The writers commit every few seconds, so Spark can lose the race more often than the four times that it allows by default.
     table = load_catalog("outside", type="rest", uri=uri).load_table("ottla.c")
     table.transaction().set_properties({"commit.retry.num-retries": "100", "commit.retry.max-wait-ms": "500"}).commit_transaction()
     upkeep = [

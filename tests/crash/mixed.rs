@@ -3,7 +3,7 @@
 //!
 //! After the first and after the second broker is upgraded, each of the three is killed while it
 //! leads a partition. The other two must then acknowledge records without it, so each version has to
-//! take over from the other and replicate to it.
+//! take over from the other and replicate to it. The cluster can then return to the release, again one broker at a time.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -26,18 +26,18 @@ const STEP_WITHIN: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs the upgrade, and panics at the first violation.
-pub(crate) fn run(plan: &CrashPlan) {
+pub(crate) fn run(plan: &CrashPlan, rolls_back: bool) {
     let released = std::env::var_os(RELEASED_PROGRAM);
     let released = released.unwrap_or_else(|| panic!("{RELEASED_PROGRAM} is not set"));
     println!("rolling upgrade, OTTLA_CRASH_SEED={}", plan.seed);
     tokio::runtime::Runtime::new()
         .expect("a runtime can be started")
-        .block_on(upgrade(plan, released.into()));
+        .block_on(upgrade(plan, released.into(), rolls_back));
 }
 
-async fn upgrade(plan: &CrashPlan, released: PathBuf) {
+async fn upgrade(plan: &CrashPlan, released: PathBuf, rolls_back: bool) {
     let mut settings = plan.settings.clone();
-    settings.launch.program = Some(released);
+    settings.launch.program = Some(released.clone());
     let cluster = ClusterProcesses::start(BROKERS, settings);
     let mut cluster = cluster.unwrap_or_else(|reason| panic!("{reason}"));
     let client = connect_to(&cluster.bootstrap()).await;
@@ -62,11 +62,21 @@ async fn upgrade(plan: &CrashPlan, released: PathBuf) {
         }
     }
     wait_for_acknowledgements(&book, RECORDS_PER_STEP).await;
+    for (id, broker) in (1..).zip(cluster.brokers()).filter(|_| rolls_back) {
+        broker.set_program(Some(released.clone()));
+        block_in_place(|| broker.restart()).unwrap_or_else(|reason| panic!("{reason}"));
+        wait_until_in_sync(&client).await;
+        wait_for_acknowledgements(&book, RECORDS_PER_STEP).await;
+        println!("broker {id} has returned to the release");
+    }
     load.finish().await;
     let ends = end_offsets(&client, TOPIC, PARTITIONS).await;
     read_all(&client, plan, &book).await;
     let acknowledged: usize = book.copy().iter().map(Vec::len).sum();
     assert_eq!(i64::try_from(acknowledged), Ok(ends.iter().sum()));
+    println!(
+        "each of the {acknowledged} acknowledged records is in its partition once, and in order"
+    );
 }
 
 /// Kills a broker while it leads a partition, and starts it again after the others have taken over.

@@ -43,6 +43,11 @@ pub(crate) fn suite() -> Suite {
         "a_cluster_of_released_and_new_brokers_loses_no_acknowledged_records",
         a_cluster_of_released_and_new_brokers_loses_no_acknowledged_records,
     );
+    suite.with_outcome(
+        &[],
+        "a_cluster_that_is_rolled_back_to_a_release_loses_no_acknowledged_records",
+        a_cluster_that_is_rolled_back_to_a_release_loses_no_acknowledged_records,
+    );
     value::add(&mut suite);
     wal::add(&mut suite);
     suite
@@ -83,12 +88,21 @@ fn a_rolling_restart_of_three_brokers_loses_no_records() {
 
 /// Three brokers of a release are upgraded one by one, and leaders of both versions are killed.
 fn a_cluster_of_released_and_new_brokers_loses_no_acknowledged_records() -> Outcome {
+    upgrade_from_release(false)
+}
+
+/// After the same upgrade, each broker is shut down cleanly and started with the release again.
+fn a_cluster_that_is_rolled_back_to_a_release_loses_no_acknowledged_records() -> Outcome {
+    upgrade_from_release(true)
+}
+
+fn upgrade_from_release(rolls_back: bool) -> Outcome {
     if std::env::var_os("OTTLA_RELEASED_BIN").is_none() {
         return Ok(Completion::ignored_with(
             "needs the program of a release in OTTLA_RELEASED_BIN",
         ));
     }
-    mixed::run(&plan(BrokerSettings::default()));
+    mixed::run(&plan(BrokerSettings::default()), rolls_back);
     Ok(Completion::Completed)
 }
 
