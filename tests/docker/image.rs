@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use ottla_tests::folders;
+use ottla_tests::{Tool, folders};
 
 use crate::engine::TestEngine;
 
@@ -36,6 +36,24 @@ impl<'a> TestImage<'a> {
         assert!(says("{{json .Config.Healthcheck.Test}}").contains(r#""/bin/ottla","health""#));
         println!("image {stage}: {} bytes, user 10001", says("{{.Size}}"));
         image
+    }
+
+    /// Writes a compressed file from which `docker load` makes the image `ottla:TAG`.
+    pub(crate) fn save(&self, tag: &str, directory: &Path) {
+        let (name, file) = (
+            format!("ottla:{tag}"),
+            directory.join(format!("ottla-{tag}-image.tar")),
+        );
+        self.engine.docker(&["tag", &self.name, &name]).succeed();
+        self.engine
+            .docker(&["save", &name, "--output"])
+            .arg(&file)
+            .within(BUILT_WITHIN)
+            .succeed();
+        Tool::program("gzip")
+            .arg(&file)
+            .within(BUILT_WITHIN)
+            .succeed();
     }
 
     pub(crate) fn name(&self) -> &str {

@@ -48,6 +48,12 @@ enum DockerTestCommand {
     Probe,
     /// Build an image from this folder and test it
     Prove { context: PathBuf },
+    /// Build both images from the first folder, tag them with the version, and write them to files in the second
+    Save {
+        context: PathBuf,
+        version: String,
+        directory: PathBuf,
+    },
 }
 
 fn main() -> ExitCode {
@@ -63,8 +69,22 @@ fn main() -> ExitCode {
 fn run(options: DockerTestOptions) -> Result<(), String> {
     let engine = TestEngine::open(options.docker, options.own_engine.as_deref())?;
     let composes = Compose::find(&engine)?;
-    let DockerTestCommand::Prove { context } = options.command else {
-        return engine.check();
+    let context = match options.command {
+        DockerTestCommand::Probe => return engine.check(),
+        DockerTestCommand::Save {
+            context,
+            version,
+            directory,
+        } => {
+            for (stage, tag) in [
+                ("ottla", version.clone()),
+                ("shell", format!("{version}-shell")),
+            ] {
+                TestImage::build(&engine, &context, stage).save(&tag, &directory);
+            }
+            return Ok(());
+        }
+        DockerTestCommand::Prove { context } => context,
     };
     let clients = Clients::find(context.join("base/bin/ottla"))?;
     let image = TestImage::build(&engine, &context, "ottla");

@@ -65,9 +65,7 @@ pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
     };
     if matches!(program, "links" | "timers") {
         package = "ottla-tests";
-        if std::env::var_os("OTTLA_BIN").is_none() {
-            command.env("OTTLA_BIN", shell::release_program()?);
-        }
+        command.env("OTTLA_BIN", shell::broker_under_test()?);
     }
     shell::run(
         command

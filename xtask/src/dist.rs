@@ -1,201 +1,110 @@
-//! `cargo xtask dist`: the packages for users without this checkout.
+//! `cargo xtask dist`: all files of a release.
 //!
 //! | file in the build directory's `dist` | contents |
 //! |---|---|
 //! | `ottla-VERSION-ARCH-linux.tar.gz` | `bin`, `etc`, `lib`, `share`: to be unpacked over /usr/local or anywhere |
 //! | `ottla_VERSION_ARCH.deb` | the same for Debian and its derivatives, with a service |
+//! | `ottla-VERSION-image.tar.gz`, `ottla-VERSION-shell-image.tar.gz` | the images for this machine's architecture, for `docker load` |
+//! | `ottla-VERSION.tgz` | the Helm chart |
+//! | `DEPENDENCIES.txt` | the libraries in the program, with their licences |
+//! | `SHA256SUMS` | the checksums of the other files |
 //!
-//! Both contain the static program, which has no dependencies, manual pages, completions, a systemd
-//! unit, and a server.properties with every setting in a comment. [`install`] tests each on a root
-//! file system of its own.
+//! [`install`] tests the archives and the package, each on a root file system of its own.
 
 mod install;
+mod licences;
+mod packages;
 
 use std::fs;
-use std::io;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::Args;
+use packages::PackageSources;
 
-use crate::docker::{BuildProfile, build_static};
+use crate::docker::{self, BuildProfile, build_static, build_static_for_arm, has_arm_toolchain};
 use crate::shell::{self, CommandResult};
 
-/// The first lines of the installed server.properties, with the service's data directory.
-const SETTINGS_HEAD: &str = "\
-# Settings of Ottla, by Kafka's names. `ottla serve --config FILE --print-config` tells what holds.
-log.dirs=/var/lib/ottla
-";
-
-/// The package's maintainer scripts.
-const SCRIPTS: [&str; 2] = ["postinst", "prerm"];
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// With where to get each.
+const NEEDED_PROGRAMS: [(&str, &str); 2] = [
+    ("dpkg-deb", "install Debian's package dpkg"),
+    ("helm", "see https://helm.sh"),
+];
 
 #[derive(Args)]
 pub(crate) struct DistArgs {
-    /// Install each on a clean root file system and have it serve there (needs root, and debootstrap for Debian's)
+    /// Install each package on a clean root file system and have it serve there (needs root, debootstrap, and qemu-user-static for aarch64)
     #[arg(long)]
     prove: bool,
-    /// With an unoptimised program, which is made sooner
+    /// Use an unoptimized program, which is built sooner
     #[arg(long)]
     quick: bool,
+    /// Leave out the packages for aarch64, even if its toolchain is installed
+    #[arg(long)]
+    native_only: bool,
 }
 
-/// The built packages.
-struct BuiltPackages {
-    archive: PathBuf,
-    /// `None` without dpkg-deb.
-    package: Option<PathBuf>,
-}
-
-/// Builds both, and tests them if requested.
 pub(crate) fn run(arguments: &DistArgs) -> CommandResult {
-    let program = build_static(if arguments.quick {
+    for (name, advice) in NEEDED_PROGRAMS {
+        shell::find_program(name).ok_or_else(|| format!("{name} is missing: {advice}"))?;
+    }
+    let profile = if arguments.quick {
         BuildProfile::Dev
     } else {
         BuildProfile::Release
-    })?;
-    let directory = shell::build_directory().join("dist");
-    let made = build_packages(&directory, &program)?;
-    println!("{}", made.archive.display());
-    match &made.package {
-        Some(package) => println!("{}", package.display()),
-        None => println!("no Debian package: dpkg-deb is not installed"),
+    };
+    let [directory, work] = &["dist", "dist-work"].map(|it| shell::build_directory().join(it));
+    [directory, work]
+        .into_iter()
+        .try_for_each(|it| shell::clear_directory(it))?;
+    let (program, licences) = (&build_static(profile)?, &directory.join("DEPENDENCIES.txt"));
+    write(licences, &licences::of_dependencies()?)?;
+    let sources = PackageSources {
+        native_program: program,
+        licences,
+        work,
+    };
+    let native = packages::build(&sources, (std::env::consts::ARCH, program), directory)?;
+    let mut arm = None;
+    if !arguments.native_only && std::env::consts::ARCH != "aarch64" {
+        match has_arm_toolchain() {
+            Ok(()) => {
+                arm = Some(packages::build(
+                    &sources,
+                    ("aarch64", &build_static_for_arm(profile)?),
+                    directory,
+                )?)
+            }
+            Err(reason) => println!("There are no packages for aarch64, because {reason}"),
+        }
     }
+    docker::save_images(program, VERSION, directory)?;
+    let mut chart = shell::command("helm");
+    chart.args([
+        "package",
+        "docker/chart",
+        "--version",
+        VERSION,
+        "--app-version",
+        VERSION,
+        "--destination",
+    ]);
+    shell::run(chart.arg(directory))?;
+    let sums = shell::output_of(
+        shell::command("sh")
+            .args(["-c", "sha256sum *"])
+            .current_dir(directory),
+    )?;
+    write(&directory.join("SHA256SUMS"), &sums)?;
+    print!("The files are in {}:\n{sums}", directory.display());
     if arguments.prove {
-        install::test_installations(&directory, &made.archive, made.package.as_deref())
-    } else {
-        Ok(())
+        install::test_installations(work, &native.archive, &native.debian)?;
+        arm.iter()
+            .try_for_each(|it| install::test_emulated(work, &it.archive))?;
     }
+    Ok(())
 }
 
-fn build_packages(directory: &Path, program: &Path) -> CommandResult<BuiltPackages> {
-    let version = env!("CARGO_PKG_VERSION");
-    let architecture = std::env::consts::ARCH;
-    let name = format!("ottla-{version}-{architecture}-linux");
-    let tree = directory.join(&name);
-    let failed = |error: io::Error| format!("cannot fill {}: {error}", tree.display());
-    clear(directory).map_err(failed)?;
-    fill(&tree, program)?;
-    let archive = directory.join(format!("{name}.tar.gz"));
-    let mut pack = shell::command("tar");
-    pack.args(["--owner=0", "--group=0", "--numeric-owner", "-czf"]);
-    shell::run(pack.arg(&archive).arg("-C").arg(directory).arg(&name))?;
-    let package = match shell::find_program("dpkg-deb") {
-        Some(_) => Some(debian(directory, &tree, version)?),
-        None => None,
-    };
-    Ok(BuiltPackages { archive, package })
-}
-
-fn clear(directory: &Path) -> io::Result<()> {
-    if directory.exists() {
-        fs::remove_dir_all(directory)?;
-    }
-    fs::create_dir_all(directory)
-}
-
-/// Writes the files of the archive. The program prints all texts except those in xtask/package.
-fn fill(tree: &Path, program: &Path) -> CommandResult {
-    let output_of_program =
-        |arguments: &[&str]| shell::output_of(shell::command(program).args(arguments));
-    let completions = |shell| output_of_program(&["completions", shell]);
-    let manual = tree.join("share/man/man1");
-    let settings = format!(
-        "{SETTINGS_HEAD}\n{}",
-        output_of_program(&["serve", "--print-template"])?
-    );
-    let read = |file: PathBuf| {
-        fs::read_to_string(&file).map_err(|error| format!("{}: {error}", file.display()))
-    };
-    let unit = read(package_directory().join("ottla.service"))?;
-    let texts = [
-        (
-            "share/bash-completion/completions/ottla",
-            completions("bash")?,
-        ),
-        ("share/zsh/site-functions/_ottla", completions("zsh")?),
-        (
-            "share/fish/vendor_completions.d/ottla.fish",
-            completions("fish")?,
-        ),
-        ("lib/systemd/system/ottla.service", unit),
-        ("etc/ottla/server.properties", settings),
-        (
-            "share/doc/ottla/README.md",
-            read(shell::root().join("README.md"))?,
-        ),
-        (
-            "share/doc/ottla/copyright",
-            read(shell::root().join("LICENSE"))?,
-        ),
-    ];
-    let write = || -> io::Result<()> {
-        for (name, text) in &texts {
-            put(&tree.join(name), text.as_bytes(), 0o644)?;
-        }
-        fs::create_dir_all(&manual)?;
-        put(&tree.join("bin/ottla"), &fs::read(program)?, 0o755)
-    };
-    write().map_err(|error| format!("cannot fill {}: {error}", tree.display()))?;
-    output_of_program(&["man", &manual.display().to_string()]).map(drop)
-}
-
-fn package_directory() -> PathBuf {
-    shell::root().join("xtask/package")
-}
-
-fn put(file: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    fs::create_dir_all(file.parent().expect("it is a file's"))?;
-    fs::write(file, bytes)?;
-    fs::set_permissions(file, PermissionsExt::from_mode(mode))
-}
-
-/// Builds the Debian package: the same files where Debian expects them, with the control files.
-fn debian(directory: &Path, tree: &Path, version: &str) -> CommandResult<PathBuf> {
-    let architecture = shell::output_of(shell::command("dpkg").arg("--print-architecture"))?;
-    let architecture = architecture.trim();
-    let root = directory.join("debian");
-    let write_tree = || -> io::Result<()> {
-        for (from, to) in [
-            ("bin", "usr/bin"),
-            ("share", "usr/share"),
-            ("lib", "usr/lib"),
-            ("etc", "etc"),
-        ] {
-            copy(&tree.join(from), &root.join(to))?;
-        }
-        let control = format!(
-            "Package: ottla\nVersion: {version}\nArchitecture: {architecture}\nSection: net\nPriority: optional\n\
-             Maintainer: The Ottla project <ottla@localhost>\nDepends: passwd\n\
-             Description: log broker that speaks the Kafka protocol\n \
-             One static program: a broker that any Kafka client can use, a cluster of\n \
-             them without any other service, and the command line for both.\n"
-        );
-        put(&root.join("DEBIAN/control"), control.as_bytes(), 0o644)?;
-        let conffiles = b"/etc/ottla/server.properties\n";
-        put(&root.join("DEBIAN/conffiles"), conffiles, 0o644)?;
-        for script in SCRIPTS {
-            let text = fs::read(package_directory().join(script))?;
-            put(&root.join("DEBIAN").join(script), &text, 0o755)?;
-        }
-        Ok(())
-    };
-    write_tree().map_err(|error| format!("cannot fill {}: {error}", root.display()))?;
-    let package = directory.join(format!("ottla_{version}_{architecture}.deb"));
-    let mut build = shell::command("dpkg-deb");
-    build.args(["--root-owner-group", "--build"]);
-    shell::run(build.arg(&root).arg(&package))?;
-    Ok(package)
-}
-
-fn copy(from: &Path, to: &Path) -> io::Result<()> {
-    if from.is_dir() {
-        fs::create_dir_all(to)?;
-        for entry in fs::read_dir(from)? {
-            let name = entry?.file_name();
-            copy(&from.join(&name), &to.join(&name))?;
-        }
-        return Ok(());
-    }
-    fs::copy(from, to).map(drop)
+fn write(file: &Path, text: &str) -> CommandResult {
+    fs::write(file, text).map_err(|error| format!("cannot write {}: {error}", file.display()))
 }

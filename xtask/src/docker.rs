@@ -7,11 +7,11 @@ mod context;
 mod engine;
 mod program;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use engine::DockerEngine;
-pub(crate) use program::{BuildProfile, build_static};
+pub(crate) use program::{BuildProfile, build_static, build_static_for_arm, has_arm_toolchain};
 
 use crate::shell::{self, CommandResult};
 
@@ -62,6 +62,19 @@ pub(crate) fn run(arguments: &DockerArgs) -> CommandResult {
     let mut prove = engine.test_command(&test_program);
     prove.arg("prove").arg(context::prepare(&program)?);
     shell::run(&mut prove)
+}
+
+/// Writes both images of the program to files in the directory.
+pub(crate) fn save_images(program: &Path, version: &str, directory: &Path) -> CommandResult {
+    let test_program = build_test_program()?;
+    let engine = DockerEngine::find(&test_program)?;
+    let mut save = engine.test_command(&test_program);
+    shell::run(
+        save.arg("save")
+            .arg(context::prepare(program)?)
+            .arg(version)
+            .arg(directory),
+    )
 }
 
 /// Builds the test program, which is then next to this one.

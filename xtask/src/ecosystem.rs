@@ -26,8 +26,8 @@ pub(crate) fn run(arguments: &EcosystemArgs) -> CommandResult {
         .env("PYTHONDONTWRITEBYTECODE", "1");
     if arguments.list {
         command.arg("--list");
-    } else if std::env::var_os("OTTLA_BIN").is_none() {
-        command.env("OTTLA_BIN", shell::release_program()?);
+    } else {
+        command.env("OTTLA_BIN", shell::broker_under_test()?);
     }
     shell::run(&mut command)
 }

@@ -8,6 +8,7 @@
 )]
 
 mod bench;
+mod campaign;
 mod compat;
 mod conventions;
 mod dependency_rules;
@@ -16,7 +17,9 @@ mod docker;
 mod docs;
 mod ecosystem;
 mod fix;
+mod link_order;
 mod prove;
+mod releases;
 mod results;
 mod shell;
 mod sim;
@@ -53,10 +56,14 @@ enum XtaskCommand {
     /// Build the image of docker/ and test it with a Docker engine: alone, and as a cluster with
     /// compose
     Docker(docker::DockerArgs),
-    /// Build the packages for users: an archive and a Debian package
+    /// Build all files of a release: archives, Debian packages, images, the Helm chart, licences and checksums
     Dist(dist::DistArgs),
+    /// Update the list of functions that the linker puts together, so that an idle broker uses less memory
+    LinkOrder,
     /// Run one of the long tests: crash, chaos, bulk-java, bulk-client, churn, members, fuzz and others
     Prove(prove::ProveArgs),
+    /// Run all long tests that a release needs; a second call continues where the first has stopped
+    Campaign(campaign::CampaignArgs),
     /// Install Debezium, Flink, Spark and other programs, and run each against three brokers
     Ecosystem(ecosystem::EcosystemArgs),
     /// Simulate clusters, each from its seed, and check the invariants
@@ -73,7 +80,9 @@ fn main() -> ExitCode {
         XtaskCommand::Docs(arguments) => docs::run(&arguments),
         XtaskCommand::Docker(arguments) => docker::run(&arguments),
         XtaskCommand::Dist(arguments) => dist::run(&arguments),
+        XtaskCommand::LinkOrder => link_order::run(),
         XtaskCommand::Prove(arguments) => prove::run(&arguments),
+        XtaskCommand::Campaign(arguments) => campaign::run(&arguments),
         XtaskCommand::Ecosystem(arguments) => ecosystem::run(&arguments),
         XtaskCommand::Sim(arguments) => sim::run(&arguments),
         XtaskCommand::Bench(arguments) => bench::run(&arguments),

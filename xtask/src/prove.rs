@@ -4,180 +4,17 @@
 //! `frameworks`, `queues` and `rolls` of `ottla-tests`, the random runs of the coordinator, and the fuzz
 //! targets. Each run, good or bad, adds a line to [`results`](crate::results).
 
+mod arguments;
+
 use std::path::PathBuf;
+use std::process::Command;
 
-use clap::{Args, Subcommand};
+use arguments::{BulkArgs, LongTest};
+pub(crate) use arguments::{FUZZ_TARGETS, ProveArgs};
 
+use crate::releases::{self, LATEST_RELEASE};
 use crate::results::{new_seed, run_and_record};
 use crate::shell::{self, CommandResult};
-
-const FUZZ_TARGETS: [&str; 11] = [
-    "frame_and_header",
-    "request_body",
-    "record_batch",
-    "decompression",
-    "greeting",
-    "jaas",
-    "key_stores",
-    "certificates",
-    "kerberos",
-    "http_inputs",
-    "schemas",
-];
-
-/// The faults that the chaos test can inject.
-const NEMESES: [&str; 12] = [
-    "kill",
-    "power-cut",
-    "pause",
-    "partition",
-    "slow-disk",
-    "full-disk",
-    "failing-disk",
-    "clock",
-    "rot",
-    "crowded",
-    "store",
-    "mixed",
-];
-
-#[derive(Args)]
-pub(crate) struct ProveArgs {
-    #[command(subcommand)]
-    test: LongTest,
-}
-
-#[derive(Subcommand)]
-enum LongTest {
-    /// Kill a broker with kill -9 at random points during produce; no acknowledged record may be
-    /// lost or duplicated, no offset missing
-    Crash {
-        /// How often the broker is killed
-        #[arg(long, default_value_t = 50)]
-        rounds: u32,
-        /// Seed of the kill times and payloads; a new one each time by default
-        #[arg(long)]
-        seed: Option<u64>,
-    },
-    /// Kill each of three brokers with kill -9 in turn, then restart them one by one, under load
-    /// and with a group of Java consumers: no acknowledged record may be lost or duplicated, no
-    /// offset missing, no committed offset lost
-    Cluster {
-        /// How often a broker is stopped, each way
-        #[arg(long, default_value_t = 50)]
-        rounds: u32,
-        /// Seed of the times and payloads; a new one each time by default
-        #[arg(long)]
-        seed: Option<u64>,
-    },
-    /// Inject faults into three brokers while clients write and read, and check what the clients
-    /// observed; some faults need root, and the program is built with fail points
-    Chaos {
-        /// How long faults are injected
-        #[arg(long, default_value_t = 10)]
-        minutes: u64,
-        /// The faults to inject
-        #[arg(long, default_value = "mixed", value_parser = NEMESES)]
-        nemesis: String,
-        /// Seed of the faults; a new one each time by default
-        #[arg(long)]
-        seed: Option<u64>,
-    },
-    /// Fill a topic with Kafka's producer-perf-test and count it back with the Java consumer
-    BulkJava(BulkArgs),
-    /// Fill a topic with Ottla's client and seeded payloads; a Java consumer must compute the same
-    /// checksums
-    BulkClient(BulkArgs),
-    /// Let a hundred Java consumers of one group join, leave and be killed at random
-    Churn {
-        /// How long members join and leave
-        #[arg(long, default_value_t = 10)]
-        minutes: u64,
-        /// Seed of who leaves when, and how; a new one each time by default
-        #[arg(long)]
-        seed: Option<u64>,
-    },
-    /// Kill, pause, add and remove members of groups that read and commit, with a group for each
-    /// client and protocol: no partition may be owned twice or unowned for too long, no committed
-    /// offset lost
-    Members {
-        /// How long members are disturbed
-        #[arg(long, default_value_t = 10)]
-        minutes: u64,
-        /// Seed of the faults; a new one each time by default
-        #[arg(long)]
-        seed: Option<u64>,
-        /// Only these, side by side: java-eager, java-cooperative, java-consumer, franz-go,
-        /// librdkafka, streams-classic, streams
-        kinds: Vec<String>,
-    },
-    /// Restart Java consumers one by one from the classic protocol to the consumer protocol and
-    /// back, under load: records have to be read in each second, and none skipped
-    Migration {
-        /// How long the change is repeated
-        #[arg(long, default_value_t = 3)]
-        minutes: u64,
-    },
-    /// Count words with Kafka Streams, exactly once and with the streams protocol, while instances
-    /// and brokers are killed: the counts have to equal the input
-    WordCount {
-        /// How long input is written
-        #[arg(long, default_value_t = 5)]
-        minutes: u32,
-    },
-    /// Let fifty Java workers of a share group misbehave, kill and pause them, and kill brokers: each
-    /// record has to be accepted or a dead letter, and none may come back after its acceptance
-    Queue {
-        /// How long the faults go on
-        #[arg(long, default_value_t = 10)]
-        minutes: u64,
-        /// Seed of the faults; a new one each time by default
-        #[arg(long)]
-        seed: Option<u64>,
-    },
-    /// Kill a redrive of dead letters half way and run it again: each record has to be written once
-    Redrive {
-        /// How many dead letters there are
-        #[arg(long, default_value_t = 100_000)]
-        letters: u32,
-    },
-    /// Roll and delete the segments of a busy partition while consumers and followers read it; no
-    /// resources may leak
-    Rolls {
-        /// How many segments are rolled
-        #[arg(long, default_value_t = 500)]
-        rolls: u32,
-    },
-    /// Take the state machine of groups through random steps, with changes of leadership; replaying
-    /// the log must result in the same state each time
-    Groups {
-        /// The number of steps
-        #[arg(long, default_value_t = 1_000_000)]
-        steps: u64,
-        /// Seed of the first run; a new one each time by default
-        #[arg(long)]
-        seed: Option<u64>,
-    },
-    /// Run the fuzz targets one after the other (needs nightly Rust and cargo-fuzz)
-    Fuzz {
-        /// How long each target runs
-        #[arg(long, default_value_t = 10)]
-        minutes: u64,
-        /// Only these targets
-        #[arg(value_parser = FUZZ_TARGETS)]
-        targets: Vec<String>,
-    },
-}
-
-#[derive(Args)]
-struct BulkArgs {
-    /// How much to produce, in GiB
-    #[arg(long, default_value_t = 10.0)]
-    gib: f64,
-    /// More options of the program; see `-- --help`
-    #[arg(last = true)]
-    more: Vec<String>,
-}
 
 /// Builds what is needed for release, runs the test and records the result.
 pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
@@ -199,6 +36,13 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
             nemesis,
             seed,
         } => chaos(*minutes, nemesis, seed.unwrap_or_else(new_seed)),
+        LongTest::Everything {
+            minutes,
+            seed,
+            steady,
+        } => everything(*minutes, seed.unwrap_or_else(new_seed), *steady),
+        LongTest::Upgrade { from, roll_back } => upgrade(from, *roll_back),
+        LongTest::Differential => differential(),
         LongTest::BulkJava(bulk) => run_bulk("java", bulk),
         LongTest::BulkClient(bulk) => run_bulk("client", bulk),
         LongTest::Churn { minutes, seed } => churn(*minutes, seed.unwrap_or_else(new_seed)),
@@ -311,7 +155,7 @@ fn queue(minutes: u64, seed: u64) -> CommandResult {
 
 /// The program only starts and watches processes, so it needs no optimised build.
 fn run_watcher(test: &str, [program, subcommand]: [&str; 2], options: &[String]) -> CommandResult {
-    let broker = broker_under_test()?;
+    let broker = shell::broker_under_test()?;
     let program = ["--package", "ottla-tests", "--bin", program];
     shell::run(shell::cargo().arg("build").args(program))?;
     let mut command = shell::cargo();
@@ -326,28 +170,61 @@ fn run_watcher(test: &str, [program, subcommand]: [&str; 2], options: &[String])
 }
 
 fn word_count(minutes: u32) -> CommandResult {
-    let broker = broker_under_test()?;
+    let mut command = cases_of_suites(&["frameworks::streams_protocol"])?;
+    command.env("OTTLA_STREAMS_SECONDS", (minutes * 60).to_string());
+    run_and_record("word-count", &format!("minutes={minutes}"), || {
+        shell::run(&mut command)
+    })
+}
+
+fn everything(minutes: u64, seed: u64, is_steady: bool) -> CommandResult {
+    let mut command = shell::command(shell::root().join("tests/everything/run"));
+    command
+        .args([format!("--minutes={minutes}"), format!("--seed={seed}")])
+        .args(is_steady.then_some("--steady"))
+        .arg("--released")
+        .arg(releases::program_of(LATEST_RELEASE)?)
+        .env("OTTLA_BIN", shell::broker_under_test()?);
+    let what = format!(
+        "minutes={minutes} seed={seed}{}",
+        if is_steady { " steady" } else { "" }
+    );
+    run_and_record("everything", &what, || shell::run(&mut command))
+}
+
+fn upgrade(release: &str, rolls_back: bool) -> CommandResult {
+    let (test, case) = if rolls_back {
+        ("rollback", "rolled_back_to_a_release")
+    } else {
+        ("upgrade", "released_and_new")
+    };
+    let mut command = cases_of_suites(&[case, "--nocapture"])?;
+    command.env("OTTLA_RELEASED_BIN", releases::program_of(release)?);
+    run_and_record(test, &format!("release={release}"), || {
+        shell::run(&mut command)
+    })
+}
+
+fn differential() -> CommandResult {
+    let mut command = cases_of_suites(&["differential::", "tool_runs::"])?;
+    run_and_record("differential", "all", || shell::run(&mut command))
+}
+
+/// Builds the suites, and returns the command that runs some of their cases. They only drive the broker, so they need no
+/// optimized build.
+fn cases_of_suites(arguments: &[&str]) -> CommandResult<Command> {
+    let broker = shell::broker_under_test()?;
     let tests = ["--package", "ottla-tests", "--test", "suites"];
     shell::run(shell::cargo().args(["test", "--no-run"]).args(tests))?;
     let mut command = shell::cargo();
     command
         .arg("test")
         .args(tests)
-        .args(["--", "frameworks::streams_protocol"])
-        .env("CI", "true") // without Java the test has to fail, not be ignored
-        .env("OTTLA_BIN", broker)
-        .env("OTTLA_STREAMS_SECONDS", (minutes * 60).to_string());
-    run_and_record("word-count", &format!("minutes={minutes}"), || {
-        shell::run(&mut command)
-    })
-}
-
-/// The program in `OTTLA_BIN`, or else an optimised build.
-fn broker_under_test() -> CommandResult<PathBuf> {
-    if let Some(program) = std::env::var_os("OTTLA_BIN") {
-        return std::path::absolute(program).map_err(|error| format!("OTTLA_BIN: {error}"));
-    }
-    shell::release_program()
+        .arg("--")
+        .args(arguments)
+        .env("CI", "true") // Without Java, a case has to fail, and must not be ignored.
+        .env("OTTLA_BIN", broker);
+    Ok(command)
 }
 
 fn run_rolls(rolls: u32) -> CommandResult {

@@ -1,5 +1,5 @@
 //! The results of the long tests: tests/results.tsv. Each run, good or bad, adds a line, so that
-//! results of many short sessions add up.
+//! the results of many short runs add up.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -30,7 +30,7 @@ pub(crate) fn new_seed() -> u64 {
 }
 
 /// The tested commit, with a `+` if there are uncommitted changes.
-fn commit() -> CommandResult<String> {
+pub(crate) fn commit() -> CommandResult<String> {
     let head = shell::output_of(shell::command("git").args(["rev-parse", "--short=12", "HEAD"]))?;
     let changed = shell::output_of(shell::command("git").args([
         "status",
@@ -38,21 +38,33 @@ fn commit() -> CommandResult<String> {
         "--",
         ".",
         &format!(":!{FILE}"),
+        &format!(":!{}", crate::campaign::FILE),
     ]))?;
     let mark = if changed.trim().is_empty() { "" } else { "+" };
     Ok(format!("{}{mark}", head.trim()))
 }
 
 fn add(commit: &str, proof: &str, what: &str, minutes: f64, good: bool) -> CommandResult {
-    let verdict = if good { "good" } else { "bad" };
-    let line = format!("{commit}\t{proof}\t{what}\t{minutes:.1}\t{verdict}\n");
-    let path = shell::root().join(FILE);
+    let line = format!(
+        "{commit}\t{proof}\t{what}\t{minutes:.1}\t{}\n",
+        verdict(good)
+    );
+    append_line(FILE, &line)
+}
+
+pub(crate) fn verdict(is_good: bool) -> &'static str {
+    if is_good { "good" } else { "bad" }
+}
+
+/// The name of the file is relative to the root.
+pub(crate) fn append_line(file: &str, line: &str) -> CommandResult {
+    let path = shell::root().join(file);
     OpenOptions::new()
         .append(true)
         .create(true)
         .open(path)
         .and_then(|mut file| file.write_all(line.as_bytes()))
-        .map_err(|error| format!("cannot write {FILE}: {error}"))?;
-    print!("recorded in {FILE}: {line}");
+        .map_err(|error| format!("cannot write {file}: {error}"))?;
+    print!("recorded in {file}: {line}");
     Ok(())
 }

@@ -85,6 +85,27 @@ pub(crate) fn release_program() -> CommandResult<PathBuf> {
     Ok(build_directory().join("release").join("ottla"))
 }
 
+/// The program in `OTTLA_BIN`, or else an optimized build.
+pub(crate) fn broker_under_test() -> CommandResult<PathBuf> {
+    match std::env::var_os("OTTLA_BIN") {
+        Some(program) => {
+            std::path::absolute(program).map_err(|error| format!("OTTLA_BIN: {error}"))
+        }
+        None => release_program(),
+    }
+}
+
+/// Makes it an empty directory.
+pub(crate) fn clear_directory(directory: &Path) -> CommandResult {
+    let removed = if directory.exists() {
+        std::fs::remove_dir_all(directory)
+    } else {
+        Ok(())
+    };
+    let created = removed.and_then(|()| std::fs::create_dir_all(directory));
+    created.map_err(|error| format!("cannot empty {}: {error}", directory.display()))
+}
+
 /// The first executable of this name on PATH.
 pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
     find_programs(name).into_iter().next()

@@ -19,23 +19,29 @@ use crate::shell::{self, CommandResult};
 /// The flags for the simulated I/O, and for seeding tokio's own random choices.
 const FLAGS: &str = "--cfg ottla_sim --cfg tokio_unstable";
 
-/// The simulator's option for short runs with only a consumer or streams group.
-const GROUPS_OPTION: &str = "--workload=groups";
-/// The same with only a share group.
-const QUEUE_OPTION: &str = "--workload=queue";
-/// The option for ordinary runs with witnesses.
-const WITNESS_OPTION: &str = "--workload=witness";
-/// The option for short runs with a tiered topic.
-const TIERED_OPTION: &str = "--workload=tiered";
-/// The option for short runs with copies, moves and recoveries.
-const RECOVERY_OPTION: &str = "--workload=recovery";
-/// The option for short runs with power cuts that test the write-ahead log.
-const POWER_OPTION: &str = "--workload=power";
-const CAPTURES_OPTION: &str = "--workload=captures";
-const FUNCTIONS_OPTION: &str = "--workload=functions";
-const GROWTH_OPTION: &str = "--workload=growth";
-const JOBS_OPTION: &str = "--workload=jobs";
-const LINKS_OPTION: &str = "--workload=links";
+/// The simulator's options for its workloads. The help of `--workload` describes them.
+const WORKLOAD_OPTIONS: [&str; 12] = [
+    "--workload=groups",
+    "--workload=queue",
+    "--workload=witness",
+    "--workload=tiered",
+    "--workload=recovery",
+    "--workload=power",
+    "--workload=jobs",
+    "--workload=functions",
+    "--workload=captures",
+    "--workload=links",
+    "--workload=growth",
+    "--workload=everything",
+];
+
+pub(crate) fn workloads() -> [&'static str; WORKLOAD_OPTIONS.len()] {
+    WORKLOAD_OPTIONS.map(|it| it.trim_start_matches("--workload="))
+}
+
+fn workload_option(name: &str) -> Option<&'static str> {
+    Some(WORKLOAD_OPTIONS[workloads().iter().position(|it| *it == name)?])
+}
 
 #[derive(Args)]
 pub(crate) struct SimArgs {
@@ -61,8 +67,8 @@ pub(crate) struct SimArgs {
     /// with power cuts while records are only in write-ahead logs; `jobs`: short runs with delayed records, retries and
     /// expected offsets; `functions`: short runs with a function and a push subscription;
     /// `captures`: short runs with a capture and a failing store; `links`: two clusters with a failover or switchovers;
-    /// `growth`: a topic that grows while a group reads it
-    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = ["groups", "queue", "witness", "tiered", "recovery", "power", "jobs", "functions", "captures", "links", "growth"])]
+    /// `growth`: a topic that grows while a group reads it; `everything`: all features at once, with a standby cluster
+    #[arg(long, conflicts_with_all = ["bank", "pinned"], value_parser = workloads())]
     workload: Option<String>,
     /// Compute the trace of a run from everything that is sent and no log lines, to compare it with
     /// that of another commit
@@ -130,20 +136,7 @@ fn simulator_options(arguments: &SimArgs) -> Vec<&'static str> {
     if arguments.bank {
         simulator_options.push("--bank");
     }
-    match arguments.workload.as_deref() {
-        Some("queue") => simulator_options.push(QUEUE_OPTION),
-        Some("witness") => simulator_options.push(WITNESS_OPTION),
-        Some("tiered") => simulator_options.push(TIERED_OPTION),
-        Some("recovery") => simulator_options.push(RECOVERY_OPTION),
-        Some("jobs") => simulator_options.push(JOBS_OPTION),
-        Some("functions") => simulator_options.push(FUNCTIONS_OPTION),
-        Some("captures") => simulator_options.push(CAPTURES_OPTION),
-        Some("growth") => simulator_options.push(GROWTH_OPTION),
-        Some("links") => simulator_options.push(LINKS_OPTION),
-        Some("power") => simulator_options.push(POWER_OPTION),
-        Some(_) => simulator_options.push(GROUPS_OPTION),
-        None => {}
-    }
+    simulator_options.extend(arguments.workload.as_deref().and_then(workload_option));
     if arguments.traffic {
         simulator_options.push("--traffic");
     }
@@ -158,10 +151,7 @@ pub(crate) fn lint() -> CommandResult {
 
 /// Runs the tests that `cargo test` skips, because they need simulated I/O.
 pub(crate) fn test() -> CommandResult {
-    shell::run(cargo("test", "sim")?.args(["--test", "replay"]))?;
-    // The unit tests are short, so it does not pay to optimize the crate a second time.
-    let unoptimized = "--config=profile.sim.package.ottla-sim.opt-level=0";
-    shell::run(cargo("test", "sim")?.args(["--lib", unoptimized]))
+    shell::run(cargo("test", "sim")?.args(["--test", "replay", "--lib"]))
 }
 
 fn build(profile: &str) -> CommandResult<PathBuf> {

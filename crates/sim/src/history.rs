@@ -311,6 +311,7 @@ pub struct RunHistory {
     pub functions: FunctionHistory,
     pub capture: CaptureHistory,
     pub growth: crate::growth_history::GrowthHistory,
+    pub everything: crate::everything_history::EverythingHistory,
     pub links: LinkHistory,
     pub recovery: RecoveryHistory,
     /// What clients observed, in order.

@@ -13,6 +13,20 @@ fn main() -> std::process::ExitCode {
     use ottla_platform::planted::PlantedBug;
     use ottla_sim::world::{RunFocus, TraceScope, run, show};
 
+    let workloads = [
+        ("groups", RunFocus::Groups),
+        ("queue", RunFocus::Queue),
+        ("witness", RunFocus::Witnesses),
+        ("tiered", RunFocus::Tiered),
+        ("recovery", RunFocus::Recovery),
+        ("power", RunFocus::Power),
+        ("jobs", RunFocus::Jobs),
+        ("functions", RunFocus::Functions),
+        ("captures", RunFocus::Captures),
+        ("links", RunFocus::Links),
+        ("growth", RunFocus::Growth),
+        ("everything", RunFocus::Everything),
+    ];
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if arguments.first().is_some_and(|first| first == "planted") {
         for planted in PlantedBug::ALL {
@@ -22,7 +36,8 @@ fn main() -> std::process::ExitCode {
     }
     let Some(seed) = arguments.first().and_then(|seed| seed.parse().ok()) else {
         eprintln!(
-            "usage: ottla-sim SEED [--bank | --workload=groups|queue|witness|tiered|recovery|power|jobs|functions|captures|links|growth] [--bytes | --traffic] [PLANTED] [error|warn|info|debug|trace]"
+            "usage: ottla-sim SEED [--bank | --workload={}] [--bytes | --traffic] [PLANTED] [error|warn|info|debug|trace]",
+            workloads.map(|it| it.0).join("|")
         );
         eprintln!("       ottla-sim planted      lists what can be planted");
         return std::process::ExitCode::FAILURE;
@@ -37,17 +52,13 @@ fn main() -> std::process::ExitCode {
             (None, Err(_)) if argument == "--bytes" => depth = TraceScope::Bytes,
             (None, Err(_)) if argument == "--traffic" => depth = TraceScope::Traffic,
             (None, Err(_)) if argument == "--bank" => about = RunFocus::Transactions,
-            (None, Err(_)) if argument == "--workload=groups" => about = RunFocus::Groups,
-            (None, Err(_)) if argument == "--workload=queue" => about = RunFocus::Queue,
-            (None, Err(_)) if argument == "--workload=witness" => about = RunFocus::Witnesses,
-            (None, Err(_)) if argument == "--workload=tiered" => about = RunFocus::Tiered,
-            (None, Err(_)) if argument == "--workload=recovery" => about = RunFocus::Recovery,
-            (None, Err(_)) if argument == "--workload=power" => about = RunFocus::Power,
-            (None, Err(_)) if argument == "--workload=functions" => about = RunFocus::Functions,
-            (None, Err(_)) if argument == "--workload=captures" => about = RunFocus::Captures,
-            (None, Err(_)) if argument == "--workload=jobs" => about = RunFocus::Jobs,
-            (None, Err(_)) if argument == "--workload=growth" => about = RunFocus::Growth,
-            (None, Err(_)) if argument == "--workload=links" => about = RunFocus::Links,
+            (None, Err(_))
+                if let Some(it) = workloads
+                    .iter()
+                    .find(|it| argument.strip_prefix("--workload=") == Some(it.0)) =>
+            {
+                about = it.1
+            }
             (None, Err(_)) => {
                 eprintln!("{argument} is neither a fault that can be planted nor a log level");
                 return std::process::ExitCode::FAILURE;

@@ -1,5 +1,5 @@
 //! Installs the packages, and what `cargo install` builds from the repository, each on a root file
-//! system without any trace of Ottla. There it starts a broker, produces a record and consumes it.
+//! system without any trace of Ottla. There it starts a broker, and runs the first example of the README.
 //!
 //! The root file system for the archive has nothing else but a source of randomness. The others are
 //! Debian's smallest.
@@ -14,17 +14,18 @@ const SMOKE_TEST: &str = r#"
 set -e
 "$1" serve --listen 127.0.0.1:19592 --peer-listen 127.0.0.1:0 --http none --data /tmp/ottla-$$ 2>/tmp/ottla.log &
 broker=$!
-trap 'kill $broker' EXIT
-until "$1" health -b 127.0.0.1:19592 >/dev/null 2>&1; do kill -0 $broker; done
-echo 'a record' | "$1" produce installed -b 127.0.0.1:19592
-test "$("$1" consume installed -b 127.0.0.1:19592 --from earliest --exit-at-end)" = 'a record'
+trap 'kill $broker; wait' EXIT
+export OTTLA_BOOTSTRAP_SERVERS=127.0.0.1:19592
+until "$1" health >/dev/null 2>&1; do kill -0 $broker; done
+echo hello | "$1" produce greetings
+test "$("$1" consume greetings --from earliest --exit-at-end)" = hello
 "$1" --version
 "#;
 
 pub(super) fn test_installations(
     directory: &Path,
     archive: &Path,
-    package: Option<&Path>,
+    package: &Path,
 ) -> CommandResult {
     install_archive(&directory.join("root-archive"), archive)?;
     let debian = directory.join("root-debian");
@@ -35,7 +36,6 @@ pub(super) fn test_installations(
     )?;
     let cargo = install_with_cargo(&debian)?;
     println!("installed by cargo: {}", cargo.display());
-    let package = package.ok_or("there is no package to install")?;
     let inside = debian.join("tmp/ottla.deb");
     std::fs::copy(package, &inside).map_err(|error| error.to_string())?;
     run_in_chroot(&debian, &["dpkg", "--install", "/tmp/ottla.deb"])?;
@@ -55,6 +55,38 @@ pub(super) fn test_installations(
     Ok(())
 }
 
+/// Runs the program for aarch64 in an emulator, as the broker and as its client.
+pub(super) fn test_emulated(directory: &Path, archive: &Path) -> CommandResult {
+    const EMULATOR: &str = "qemu-aarch64-static";
+    shell::find_program(EMULATOR).ok_or_else(|| {
+        format!("{EMULATOR} is missing. On Debian, run: apt-get install qemu-user-static")
+    })?;
+    let root = directory.join("root-aarch64");
+    shell::clear_directory(&root)?;
+    unpack(archive, &root)?;
+    let script = SMOKE_TEST
+        .replace("\"$1\"", &format!("{EMULATOR} \"$1\""))
+        .replace("/tmp/", "./");
+    shell::run(
+        shell::command("sh")
+            .args(["-c", &script, "sh", "bin/ottla"])
+            .current_dir(&root),
+    )?;
+    println!("installed from the archive for aarch64, and run in an emulator");
+    Ok(())
+}
+
+fn unpack(archive: &Path, root: &Path) -> CommandResult {
+    shell::run(
+        shell::command("tar")
+            .arg("-xzf")
+            .arg(archive)
+            .arg("--strip-components=1")
+            .arg("-C")
+            .arg(root),
+    )
+}
+
 /// There is no shell in this root file system: the broker runs inside, and its clients outside.
 fn install_archive(root: &Path, archive: &Path) -> CommandResult {
     for directory in ["tmp", "dev"] {
@@ -66,9 +98,7 @@ fn install_archive(root: &Path, archive: &Path) -> CommandResult {
         make.args(["-m", "444"]).arg(root.join("dev").join(name));
         shell::run(make.args(["c", "1", minor]))?;
     }
-    let mut unpack = shell::command("tar");
-    unpack.arg("-xzf").arg(archive).arg("--strip-components=1");
-    shell::run(unpack.arg("-C").arg(root))?;
+    unpack(archive, root)?;
     let script = SMOKE_TEST.replacen("\"$1\" serve", "chroot \"$2\" /bin/ottla serve", 1);
     let program = root.join("bin/ottla");
     shell::run(

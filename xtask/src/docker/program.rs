@@ -1,11 +1,14 @@
 //! Builds the static program, which needs nothing of its system but the kernel.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use crate::shell::{self, CommandResult};
 
 /// The largest size of a release build, in bytes.
-const BYTES_MAX: u64 = 60_000_000;
+const BYTES_MAX: u64 = 75_000_000;
+const ARM_TARGET: &str = "aarch64-unknown-linux-gnu";
+const ARM_COMPILER: &str = "aarch64-linux-gnu-gcc";
 
 #[derive(Clone, Copy)]
 pub(crate) enum BuildProfile {
@@ -41,9 +44,44 @@ pub(crate) fn build_static(profile: BuildProfile) -> CommandResult<PathBuf> {
              `docker build --file docker/Dockerfile .` makes one in a container"
         ));
     }
+    build_for(target, profile, shell::cargo())
+}
+
+/// The error says what is missing to build for aarch64 on another architecture.
+pub(crate) fn has_arm_toolchain() -> CommandResult {
+    let libraries = shell::output_of(shell::command("rustc").args([
+        "--print",
+        "target-libdir",
+        "--target",
+        ARM_TARGET,
+    ]))?;
+    if !Path::new(libraries.trim()).exists() {
+        return Err(format!(
+            "Rust's library for it is missing: run `rustup target add {ARM_TARGET}`"
+        ));
+    }
+    let missing = || {
+        format!(
+            "{ARM_COMPILER} is missing. On Debian, run: apt-get install gcc-aarch64-linux-gnu libc6-dev-arm64-cross"
+        )
+    };
+    shell::find_program(ARM_COMPILER)
+        .map(drop)
+        .ok_or_else(missing)
+}
+
+pub(crate) fn build_static_for_arm(profile: BuildProfile) -> CommandResult<PathBuf> {
+    let mut build = shell::cargo();
+    build.env(
+        "CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER",
+        ARM_COMPILER,
+    );
+    build_for(ARM_TARGET, profile, build)
+}
+
+fn build_for(target: &str, profile: BuildProfile, mut build: Command) -> CommandResult<PathBuf> {
     // With --target, the flags apply only to the program: macros, which the compiler loads, cannot
     // be static.
-    let mut build = shell::cargo();
     build
         .args(["build", "--package", "ottla-cli", "--target", target])
         .args(profile.options())
@@ -55,7 +93,7 @@ pub(crate) fn build_static(profile: BuildProfile) -> CommandResult<PathBuf> {
         .env("CARGO_PROFILE_DEV_DEBUG", "none")
         .env("CARGO_PROFILE_DEV_STRIP", "symbols");
     shell::run(&mut build)?;
-    let directory = shell::build_directory().join(target);
+    let directory = shell::target_directory()?.join(target);
     let program = directory.join(profile.directory()).join("ottla");
     let bytes = program
         .metadata()

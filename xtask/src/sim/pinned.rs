@@ -3,14 +3,11 @@
 //! | column | contents |
 //! |---|---|
 //! | seed | the seed |
-//! | kind | `ordinary`, `bank` for a run with `--bank`, or `groups`, `queue`, `witness`, `tiered`, `recovery`, `power`, `jobs`, `functions`, `captures`, `links` or `growth` for one with that `--workload` |
+//! | kind | `ordinary`, `bank` for a run with `--bank`, or the name of a `--workload` |
 //! | found | the fault |
 
 use super::seeds::SeedRun;
-use super::{
-    CAPTURES_OPTION, FUNCTIONS_OPTION, GROUPS_OPTION, GROWTH_OPTION, JOBS_OPTION, LINKS_OPTION,
-    POWER_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION, WITNESS_OPTION,
-};
+use super::workload_option;
 use crate::shell::{self, CommandResult};
 
 const FILE: &str = "tests/seeds.tsv";
@@ -31,18 +28,7 @@ fn parse(line: &str, options: &[&'static str]) -> Option<SeedRun> {
     match columns.next()? {
         "ordinary" => {}
         "bank" => options.push("--bank"),
-        "groups" => options.push(GROUPS_OPTION),
-        "queue" => options.push(QUEUE_OPTION),
-        "witness" => options.push(WITNESS_OPTION),
-        "tiered" => options.push(TIERED_OPTION),
-        "recovery" => options.push(RECOVERY_OPTION),
-        "functions" => options.push(FUNCTIONS_OPTION),
-        "growth" => options.push(GROWTH_OPTION),
-        "captures" => options.push(CAPTURES_OPTION),
-        "jobs" => options.push(JOBS_OPTION),
-        "links" => options.push(LINKS_OPTION),
-        "power" => options.push(POWER_OPTION),
-        _ => return None,
+        workload => options.push(workload_option(workload)?),
     }
     columns.next()?;
     Some(SeedRun { seed, options })

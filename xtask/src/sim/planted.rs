@@ -6,10 +6,7 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use super::seeds::{run_one, side_by_side};
-use super::{
-    CAPTURES_OPTION, FUNCTIONS_OPTION, GROUPS_OPTION, GROWTH_OPTION, JOBS_OPTION, LINKS_OPTION,
-    POWER_OPTION, QUEUE_OPTION, RECOVERY_OPTION, TIERED_OPTION,
-};
+use super::workload_option;
 use crate::shell::{self, CommandResult};
 
 /// The faults that are always looked for in runs with only a group: many others have none.
@@ -84,19 +81,23 @@ pub(super) fn find(
 }
 
 fn is_detected(program: &Path, planted: &str, first: u64, seeds: u64, options: &[&str]) -> bool {
-    let options = match planted {
-        _ if OF_GROUPS.contains(&planted) => &[GROUPS_OPTION],
-        _ if OF_QUEUES.contains(&planted) => &[QUEUE_OPTION],
-        _ if OF_TIERING.contains(&planted) => &[TIERED_OPTION],
-        _ if OF_RECOVERY.contains(&planted) => &[RECOVERY_OPTION],
-        _ if OF_POWER.contains(&planted) => &[POWER_OPTION],
-        _ if OF_JOBS.contains(&planted) => &[JOBS_OPTION],
-        _ if OF_FUNCTIONS.contains(&planted) => &[FUNCTIONS_OPTION],
-        _ if OF_CAPTURES.contains(&planted) => &[CAPTURES_OPTION],
-        _ if OF_GROWTH.contains(&planted) => &[GROWTH_OPTION],
-        _ if OF_LINKS.contains(&planted) => &[LINKS_OPTION],
-        _ => options,
-    };
+    let by_workload: [(&str, &[&str]); 10] = [
+        ("groups", &OF_GROUPS),
+        ("queue", &OF_QUEUES),
+        ("tiered", &OF_TIERING),
+        ("recovery", &OF_RECOVERY),
+        ("power", &OF_POWER),
+        ("jobs", &OF_JOBS),
+        ("functions", &OF_FUNCTIONS),
+        ("captures", &OF_CAPTURES),
+        ("growth", &OF_GROWTH),
+        ("links", &OF_LINKS),
+    ];
+    let workload = by_workload
+        .iter()
+        .find(|it| it.1.contains(&planted))
+        .and_then(|it| workload_option(it.0));
+    let options = workload.as_ref().map_or(options, std::slice::from_ref);
     let found = Mutex::new(None);
     side_by_side(first, seeds, |seed| {
         let Err(output) = run_one(program, seed, &[options, &[planted]].concat()) else {

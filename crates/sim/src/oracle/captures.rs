@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::history::RunHistory;
 
 /// Each record is exactly one row.
-pub(super) fn captured_once(history: &RunHistory) -> Vec<String> {
+pub(crate) fn captured_once(history: &RunHistory) -> Vec<String> {
     let (capture, mut seen) = (&history.capture, BTreeSet::new());
     let surplus = capture
         .rows

@@ -1,9 +1,9 @@
 //! Checks all invariants, one after the other.
 
 use super::{
-    acked_never_lost, captures, commits_stay, everything_progresses_after_heal, functions,
-    group_one_owner, growth, hw_monotone, jobs, links, newest_stays, no_aborted_read, no_duplicate,
-    no_stuck_lso, nothing_damaged, nothing_invented, nothing_twice, nothing_unseen,
+    acked_never_lost, captures, commits_stay, everything, everything_progresses_after_heal,
+    functions, group_one_owner, growth, hw_monotone, jobs, links, newest_stays, no_aborted_read,
+    no_duplicate, no_stuck_lso, nothing_damaged, nothing_invented, nothing_twice, nothing_unseen,
     offsets_gapless, queue_finished_stays, queue_key_order, queue_lock_exclusive,
     queue_nothing_lost, raft_log_matching, reads_stay, recovery, replicas_agree, tiering,
     txn_atomic,
@@ -68,6 +68,8 @@ const INVARIANTS: &[(&str, InvariantCheck)] = &[
     ("offsets_never_ahead", links::offsets_never_ahead),
     ("key_order_across_growth", growth::key_order_across_growth),
     ("counts_within_limits", growth::counts_within_limits),
+    ("standby_is_equal", everything::standby_is_equal),
+    ("only_valid_records", everything::only_valid_records),
     ("no_stuck_lso", no_stuck_lso::check),
     (
         "everything_progresses_after_heal",

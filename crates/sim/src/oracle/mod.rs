@@ -2,8 +2,9 @@
 //! violations.
 
 mod acked_never_lost;
-mod captures;
+pub(crate) mod captures;
 mod commits_stay;
+mod everything;
 mod everything_progresses_after_heal;
 pub(crate) mod functions;
 mod group_one_owner;

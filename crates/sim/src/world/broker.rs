@@ -14,8 +14,10 @@ use ottla_job_runner::JobService;
 use ottla_platform::disk::Disk;
 use ottla_platform::seed::Random;
 use ottla_platform::sim::{SimClock, with_random};
+use ottla_service::Service;
 use tokio::time::sleep;
 
+use super::job_host::SimulatedHost;
 use super::nemesis::{BrokerHandle, InjectedFault};
 use super::store::store_for;
 use super::swarm::{FlushMode, RunConfig};
@@ -142,12 +144,12 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         set.push("log.retention.check.interval.ms=1000".to_owned());
     }
     if swarm.has_functions {
+        set.push("ottla.push.allowed.urls=http://hooks.example".to_owned());
         set.extend(
-            [
-                "ottla.push.allowed.urls=http://hooks.example",
-                "share.coordinator.state.topic.num.partitions=2",
-            ]
-            .map(str::to_owned),
+            swarm
+                .queue
+                .is_none()
+                .then(|| "share.coordinator.state.topic.num.partitions=2".to_owned()),
         );
     }
     if swarm.has_captures {
@@ -170,7 +172,7 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
     if let Some(state) = swarm.queue {
         set.extend(workload::queue_broker_settings(state));
     }
-    if swarm.is_tiered {
+    if swarm.is_tiered || swarm.has_everything {
         set.extend(
             [
                 "ottla.remote.url=simulated",
@@ -190,15 +192,19 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         );
     }
     let config = config_of(broker, &host_name(broker), &seeds(broker, swarm), set);
+    let mut services: Vec<Box<dyn Service>> = Vec::new();
+    if swarm.has_jobs || swarm.has_functions || swarm.has_captures {
+        services.push(Box::new(JobService(Arc::new(SimulatedHost(store_for(
+            &handle.store,
+            broker,
+        ))))));
+    }
+    if swarm.has_everything {
+        services.push(Box::new(workload::SchemaRegistrar));
+    }
     NodeOptions {
         object_store: Some(store_for(&handle.store, broker)),
-        services: if swarm.has_jobs || swarm.has_functions || swarm.has_captures {
-            vec![Box::new(JobService(std::sync::Arc::new(
-                super::job_host::SimulatedHost(store_for(&handle.store, broker)),
-            )))]
-        } else {
-            Vec::new()
-        },
+        services,
         ..node_options(config, handle)
     }
 }

@@ -92,6 +92,8 @@ pub enum RunFocus {
     Links,
     /// A topic that grows while a group reads it, in a short run.
     Growth,
+    /// Tenants, schemas, transactions, compaction, tiering, a queue, jobs, a capture, growth and a link, all at once.
+    Everything,
 }
 
 /// Simulates a cluster with this seed.
@@ -109,6 +111,7 @@ pub fn run(seed: u64, about: RunFocus, depth: TraceScope) -> RunReport {
             RunFocus::Functions => RunConfig::with_functions(seed),
             RunFocus::Captures => RunConfig::with_captures(seed),
             RunFocus::Growth => RunConfig::with_growth(seed),
+            RunFocus::Everything => RunConfig::with_everything(seed),
             RunFocus::Links => return links::run(seed),
             RunFocus::Recovery => return recovery::run(seed),
             RunFocus::Power => return recovery::run_power_cuts(seed),
@@ -170,7 +173,9 @@ impl SimulationRun {
             });
         }
         let shared = RunState::new(&swarm);
-        let clients = if swarm.is_tiered {
+        let clients = if swarm.has_everything {
+            workload::start_everything(&mut sim, mix(seed ^ 4), &swarm, &shared, store)
+        } else if swarm.is_tiered {
             let disks = brokers
                 .iter()
                 .map(|(id, it)| (*id, it.disk.clone()))

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::broker::BROKERS;
 use super::evidence::{Evidence, LossEpoch};
+use super::nemesis::InjectedFault;
 use super::sequences::SequenceTracker;
 use super::swarm::RunConfig;
 use crate::history::{
@@ -41,6 +42,8 @@ pub(super) struct RunState(Arc<Mutex<RunStateInner>>);
 
 struct RunStateInner {
     phase: RunPhase,
+    /// While this is set, the clients of single features cannot start the faults.
+    is_start_held: bool,
     history: RunHistory,
     evidence: Evidence,
     numbers: SequenceTracker,
@@ -67,9 +70,12 @@ struct RunStateInner {
 
 impl RunState {
     pub(super) fn new(swarm: &RunConfig) -> RunState {
+        let mut history = RunHistory::default();
+        history.jobs.has_clock_jumps = swarm.faults.contains(&InjectedFault::ClockJump);
         RunState(Arc::new(Mutex::new(RunStateInner {
             phase: RunPhase::Starting,
-            history: RunHistory::default(),
+            is_start_held: swarm.has_everything,
+            history,
             evidence: Evidence::default(),
             numbers: SequenceTracker::default(),
             in_flight: BTreeSet::new(),
@@ -90,8 +96,17 @@ impl RunState {
         self.0.lock().phase
     }
 
+    /// A run never returns to an earlier phase.
     pub(super) fn enter(&self, phase: RunPhase) {
-        self.0.lock().phase = phase;
+        let state = &mut *self.0.lock();
+        if !state.is_start_held {
+            state.phase = state.phase.max(phase);
+        }
+    }
+
+    pub(super) fn release_start(&self) {
+        self.0.lock().is_start_held = false;
+        self.enter(RunPhase::Faulty);
     }
 
     pub(super) fn record(&self, event: HistoryEvent) {

@@ -101,6 +101,8 @@ pub(super) struct RunConfig {
     pub(super) has_captures: bool,
     /// Whether the only clients are those of a topic that grows.
     pub(super) has_growth: bool,
+    /// Whether the clients of all features run side by side, with a standby cluster.
+    pub(super) has_everything: bool,
     /// Whether the disks can sync a whole file system at once, as some can.
     pub(super) has_whole_sync: bool,
     /// The size of the write-ahead log; 0 if there is none.
@@ -174,6 +176,7 @@ impl RunConfig {
             has_functions: false,
             has_captures: false,
             has_growth: false,
+            has_everything: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
             bankers: match random.below(3) {
@@ -245,6 +248,7 @@ impl RunConfig {
             has_functions: false,
             has_captures: false,
             has_growth: false,
+            has_everything: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
         }
@@ -296,6 +300,20 @@ impl RunConfig {
             modern_group: None,
             has_growth: true,
             ..RunConfig::with_only_group(seed)
+        }
+    }
+
+    /// The same with all features at once.
+    pub(super) fn with_everything(seed: u64) -> RunConfig {
+        RunConfig {
+            bankers: 1,
+            writes_compacted_topic: true,
+            has_jobs: true,
+            has_functions: true,
+            has_captures: true,
+            has_growth: true,
+            has_everything: true,
+            ..RunConfig::with_only_queue(seed)
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ottla_client::admin::{AlterConfigOp, ConfigResource};
 use ottla_client::backoff::Backoff;
 use ottla_client::{Address, Client, ClientConfig};
 use ottla_platform::seed::Random;
@@ -48,5 +49,22 @@ pub(in crate::world) fn client_config(hosts: Vec<String>) -> ClientConfig {
         },
         seed: Some(with_random(Random::next_u64)),
         ..ClientConfig::new(brokers.collect())
+    }
+}
+
+/// Sets configs, which are separated by spaces. It tries until it succeeds.
+pub(super) async fn set_configs(client: &Client, resource: &ConfigResource, configs: &str) {
+    let changes = configs
+        .split_whitespace()
+        .filter_map(|it| it.split_once('='));
+    let changes =
+        Vec::from_iter(changes.map(|(name, value)| AlterConfigOp::new(name, Some(value))));
+    while let Err(error) = client
+        .admin()
+        .alter_configs(resource, &changes, false)
+        .await
+    {
+        tracing::debug!(?resource, %error, "The configs are set again");
+        sleep(RETRY_DELAY).await;
     }
 }

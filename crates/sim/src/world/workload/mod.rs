@@ -13,6 +13,7 @@
 //! - `tiered`: the clients of a tiered topic and its clones, all on one host;
 //! - `jobs`: the clients of delayed records, retries and expected offsets, all on one host;
 //! - `growth`: the clients of a topic that grows, all on one host;
+//! - `everything`: the clients of all features side by side, and a standby cluster;
 //! - `topic_creator`: creates and deletes topics;
 //! - `reassigner`: reassigns replicas and changes the voters of the metadata partition.
 
@@ -20,6 +21,7 @@ mod bank;
 mod committer;
 mod compacted_writer;
 mod connect;
+mod everything;
 mod group_member;
 mod groups;
 mod growth;
@@ -36,6 +38,7 @@ mod writer;
 
 pub(super) use bank::{EndOutcome, SimTransactionalProducer, TransactionVersion};
 pub(super) use connect::{RETRY_DELAY, client_config};
+pub(super) use everything::{SchemaRegistrar, start_everything};
 pub(super) use groups::{broker_settings, chance, now, random_below, random_duration};
 pub(super) use jobs::{WAITING_TOPICS, run_capture};
 pub(super) use queue::queue_broker_settings;

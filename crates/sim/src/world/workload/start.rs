@@ -10,7 +10,6 @@ use super::{
     bank, committer, compacted_writer, group_member, groups, growth, jobs, offset_prober, queue,
     reader, reassigner, record_deleter, topic_creator, writer,
 };
-use crate::world::nemesis::InjectedFault;
 use crate::world::shared::RunState;
 use crate::world::swarm::RunConfig;
 
@@ -29,9 +28,6 @@ pub(in crate::world) fn start_clients(
         text
     };
     if swarm.has_jobs {
-        shared.with_history(|it| {
-            it.jobs.has_clock_jumps = swarm.faults.contains(&InjectedFault::ClockJump)
-        });
         sim.client(name("jobs".to_owned()), jobs::run_jobs(shared.clone()));
         return names;
     }

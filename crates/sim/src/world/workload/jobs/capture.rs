@@ -16,6 +16,7 @@ use tokio::time::sleep;
 use super::functions::alter;
 use super::link::{PartitionWriter, now_ms};
 use super::run::{aim_faults, create_topics, finish};
+use super::scheduler::TARGET;
 use crate::history::{RecordValue, RunHistory};
 use crate::world::shared::{RunPhase, RunState};
 use crate::world::store::SharedStore;
@@ -48,6 +49,30 @@ pub(in crate::world) async fn run_capture(shared: RunState, store: SharedStore) 
     let has_all_arrived = |it: &RunHistory| it.capture.rows.len() >= it.capture.inputs.len();
     tokio::select! { biased; _ = reading => {}, () = finish(shared, writing, has_all_arrived) => {} }
     Ok(())
+}
+
+/// Captures the target of the delayed records, whose clients run beside this. It ends when the caller drops it.
+pub(in crate::world::workload) async fn capture_delivered_records(
+    shared: &RunState,
+    client: &Client,
+    store: &SharedStore,
+) {
+    alter(
+        client,
+        "table",
+        &format!("ottla.capture.topic={TARGET} ottla.capture.interval.ms=700"),
+    )
+    .await;
+    let expecting = async {
+        loop {
+            sleep(Duration::from_millis(100)).await;
+            shared.with_history(|it| {
+                let arrivals = it.jobs.arrivals.get("read_committed").into_iter().flatten();
+                it.capture.inputs.extend(arrivals.map(|it| it.value));
+            });
+        }
+    };
+    tokio::join!(watch(shared, store), operate(shared, client), expecting);
 }
 
 /// For a moment, the old and the new writers have the same partitions.
@@ -177,7 +202,7 @@ fn values_in(file: Bytes) -> Vec<RecordValue> {
     let rows = RowIter::from_file_into(Box::new(
         SerializedFileReader::new(file).expect("the file is valid"),
     ));
-    rows.map(|row| row.ok()?.get_string(VALUE_COLUMN).ok()?.parse().ok())
+    rows.map(|row| row.ok()?.get_string(VALUE_COLUMN).ok()?.trim().parse().ok())
         .collect::<Option<_>>()
         .expect("each row has a number")
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use ottla_client::admin::{AlterConfigOp, ConfigResource};
+use ottla_client::admin::ConfigResource;
 use ottla_client::{Client, IsolationLevel};
 use ottla_protocol::jobs::ID_PREFIX;
 use tokio::time::sleep;
@@ -15,7 +15,7 @@ use crate::job_history::{FUNCTION_DEAD_LETTERS, FUNCTION_TARGETS};
 use crate::oracle::functions::{pushed_or_dead, transformed_once};
 use crate::world::job_host::PUSHED;
 use crate::world::shared::{RunPhase, RunState};
-use crate::world::workload::connect::{RETRY_DELAY, connect};
+use crate::world::workload::connect::{connect, set_configs};
 use crate::world::workload::{chance, random_below, random_duration};
 
 const SOURCE: &str = "raw";
@@ -76,16 +76,12 @@ pub(in crate::world::workload) async fn run_functions(shared: RunState) -> turmo
 }
 
 pub(super) async fn alter(client: &Client, job: &str, configs: &str) {
-    let changes = configs
-        .split_whitespace()
-        .filter_map(|it| it.split_once('='));
-    let changes =
-        Vec::from_iter(changes.map(|(name, value)| AlterConfigOp::new(name, Some(value))));
-    let group = ConfigResource::Group(format!("{ID_PREFIX}{job}"));
-    while let Err(error) = client.admin().alter_configs(&group, &changes, false).await {
-        tracing::debug!(job, %error, "The configs of a job are set again");
-        sleep(RETRY_DELAY).await;
-    }
+    set_configs(
+        client,
+        &ConfigResource::Group(format!("{ID_PREFIX}{job}")),
+        configs,
+    )
+    .await;
 }
 
 /// Updates the function, and pauses and resumes both jobs.

@@ -16,6 +16,7 @@ mod link;
 mod run;
 mod scheduler;
 
+pub(super) use capture::capture_delivered_records;
 pub(in crate::world) use capture::run_capture;
 pub(super) use functions::run_functions;
 pub(super) use link::{PartitionWriter, now_ms, numbers_in};

@@ -1,0 +1,194 @@
+//! `cargo xtask campaign`: all long tests before a release, in steps that can be resumed.
+//!
+//! Each step is a command of xtask. tests/campaign.tsv gets a line for each run of a step, with the commit, the step, the minutes
+//! and the verdict. A step whose last line is good is skipped, so a second call continues the campaign and repeats what has failed.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::time::Instant;
+
+use clap::Args;
+
+use crate::prove::FUZZ_TARGETS;
+use crate::releases::{LATEST_RELEASE, RELEASES};
+use crate::results::{append_line, commit, verdict};
+use crate::shell::{self, CommandResult};
+use crate::sim;
+
+pub(crate) const FILE: &str = "tests/campaign.tsv";
+const HEADING: &str = "commit\tstep\tminutes\tverdict\n";
+/// Choose a new one for each release, and delete the file.
+const FIRST_SEED: u64 = 7_400_001;
+/// Most steps of the simulator take a few minutes. They use its release build, which is several times as fast.
+const SEEDS_PER_STEP: u64 = 100;
+/// With the minutes for each. The scenario with all features adds a step of its own.
+const CHAOS: [(&str, u64); 5] = [
+    ("mixed", 10),
+    ("power-cut", 10),
+    ("store", 10),
+    ("partition", 5),
+    ("kill", 5),
+];
+
+#[derive(Args)]
+pub(crate) struct CampaignArgs {
+    /// Run only the steps that contain one of these texts, such as `fuzz`
+    filters: Vec<String>,
+    /// Start no further step after this many minutes
+    #[arg(long)]
+    minutes: Option<u64>,
+    /// Only print the steps with their results so far
+    #[arg(long)]
+    list: bool,
+}
+
+pub(crate) fn run(arguments: &CampaignArgs) -> CommandResult {
+    let (recorded, began) = (
+        fs::read_to_string(shell::root().join(FILE)).unwrap_or_default(),
+        Instant::now(),
+    );
+    let mut verdicts = last_verdicts(&recorded);
+    if recorded.is_empty() && !arguments.list {
+        fs::write(shell::root().join(FILE), HEADING)
+            .map_err(|error| format!("cannot write {FILE}: {error}"))?;
+    }
+    let all = steps();
+    let is_chosen = |step: &&String| {
+        arguments.filters.is_empty() || arguments.filters.iter().any(|it| step.contains(it))
+    };
+    let chosen = Vec::from_iter(all.iter().filter(is_chosen));
+    if chosen.is_empty() {
+        return Err("no step contains any of these texts: use --list to see the steps".to_owned());
+    }
+    for (number, step) in (1..).zip(&chosen) {
+        let result = verdicts.get(step.as_str()).copied();
+        if arguments.list {
+            println!("{:8} cargo xtask {step}", result.map_or("not run", verdict));
+        } else if result != Some(true)
+            && arguments
+                .minutes
+                .is_none_or(|it| began.elapsed().as_secs() < it * 60)
+        {
+            println!("step {number} of {}: cargo xtask {step}", chosen.len());
+            verdicts.insert(step, run_step(step)?);
+        }
+    }
+    let count = |result| {
+        chosen
+            .iter()
+            .filter(|it| verdicts.get(it.as_str()).copied() == result)
+            .count()
+    };
+    let (good, bad, left) = (count(Some(true)), count(Some(false)), count(None));
+    println!("{good} steps are good, {bad} are bad, and {left} have not run");
+    if bad > 0 && !arguments.list {
+        return Err(
+            "some steps have failed: fix the cause, and run this command again to repeat them"
+                .to_owned(),
+        );
+    }
+    Ok(())
+}
+
+/// Returns whether it has passed.
+fn run_step(step: &str) -> CommandResult<bool> {
+    let directory = shell::build_directory().join("campaign");
+    let log = directory.join(format!(
+        "{}.log",
+        step.replace(" --", " ").replace([' ', '='], "-")
+    ));
+    let failed = |error| {
+        format!(
+            "cannot run `{step}` with its output in {}: {error}",
+            log.display()
+        )
+    };
+    let output = fs::create_dir_all(&directory)
+        .and_then(|()| File::create(&log))
+        .map_err(failed)?;
+    println!("  its output is in {}", log.display());
+    let (commit, began) = (commit()?, Instant::now());
+    // A step can build this program again, so its own path may be gone.
+    let mut command = shell::cargo();
+    command
+        .arg("xtask")
+        .args(step.split(' '))
+        .stderr(output.try_clone().map_err(failed)?)
+        .stdout(output);
+    let is_good = command.status().map_err(failed)?.success();
+    let minutes = began.elapsed().as_secs_f64() / 60.0;
+    append_line(
+        FILE,
+        &format!("{commit}\t{step}\t{minutes:.1}\t{}\n", verdict(is_good)),
+    )?;
+    Ok(is_good)
+}
+
+fn last_verdicts(recorded: &str) -> BTreeMap<&str, bool> {
+    let rows = recorded
+        .lines()
+        .map(|line| Vec::from_iter(line.split('\t')));
+    rows.filter_map(|row| Some((*row.get(1)?, row.get(3)?.trim() == verdict(true))))
+        .collect()
+}
+
+/// The steps that are most likely to find something come first.
+fn steps() -> Vec<String> {
+    let mut steps = vec![format!("prove everything --minutes=20 --seed={FIRST_SEED}")];
+    steps.extend(RELEASES.map(|it| format!("prove upgrade --from={it}")));
+    steps.push(format!("prove upgrade --from={LATEST_RELEASE} --roll-back"));
+    // Two steps of each kind, and two more of ordinary runs, make 3,000 seeds.
+    let workloads = sim::workloads()
+        .into_iter()
+        .rev()
+        .map(|it| format!(" --workload={it}"));
+    let kinds = workloads.chain([" --bank", "", ""].map(str::to_owned));
+    let firsts = (FIRST_SEED..).step_by(SEEDS_PER_STEP as usize);
+    let batches = kinds.flat_map(|it| [it.clone(), it]).zip(firsts);
+    steps.extend(batches.map(|(kind, first)| {
+        format!("sim{kind} --seeds={SEEDS_PER_STEP} --first={first} --release --unrecorded")
+    }));
+    steps.extend(CHAOS.map(|(nemesis, minutes)| {
+        format!("prove chaos --nemesis={nemesis} --minutes={minutes} --seed={FIRST_SEED}")
+    }));
+    steps.extend(FUZZ_TARGETS.map(|it| format!("prove fuzz --minutes=5 {it}")));
+    steps.extend(["prove differential", "ecosystem"].map(str::to_owned));
+    steps.push(format!(
+        "prove everything --steady --minutes=60 --seed={FIRST_SEED}"
+    ));
+    steps
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use clap::Parser;
+
+    use super::*;
+
+    #[test]
+    fn each_step_is_a_valid_command_and_differs_from_the_others() {
+        for step in steps() {
+            let parsed =
+                crate::XtaskCli::try_parse_from(["xtask"].into_iter().chain(step.split(' ')));
+            assert!(parsed.is_ok(), "{step}");
+        }
+        assert_eq!(BTreeSet::from_iter(steps()).len(), steps().len());
+        assert_eq!(
+            steps().iter().filter(|it| it.starts_with("sim")).count() as u64 * SEEDS_PER_STEP,
+            3_000
+        );
+    }
+
+    #[test]
+    fn the_last_run_of_a_step_counts() {
+        let verdicts = last_verdicts(
+            "a\tone\t1.0\tbad\na\ttwo\t1.0\tgood\r\nb\tone\t1.0\tgood\nb\tthree\t2.0\tbad\nb\tfour",
+        );
+        assert_eq!(
+            verdicts,
+            [("one", true), ("two", true), ("three", false)].into()
+        );
+    }
+}

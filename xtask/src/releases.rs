@@ -1,0 +1,53 @@
+//! Builds the program of an earlier release, for the tests of upgrades.
+
+use std::path::PathBuf;
+
+use crate::shell::{self, CommandResult};
+
+/// The commits of the releases, oldest first.
+pub(crate) const RELEASES: [&str; 2] = ["2701a18", "f878ecf9"];
+pub(crate) const LATEST_RELEASE: &str = RELEASES[RELEASES.len() - 1];
+
+/// Returns the path of the program, which is kept for the next call.
+pub(crate) fn program_of(commit: &str) -> CommandResult<PathBuf> {
+    let directory = shell::build_directory().join("releases");
+    let (program, source) = (
+        directory.join(format!("ottla-{commit}")),
+        directory.join("source"),
+    );
+    if program.exists() {
+        return Ok(program);
+    }
+    shell::clear_directory(&source)?;
+    let archive = source.join("source.tar");
+    shell::run(
+        shell::command("git")
+            .args(["archive", commit, "--output"])
+            .arg(&archive),
+    )?;
+    shell::run(
+        shell::command("tar")
+            .arg("-xf")
+            .arg(&archive)
+            .current_dir(&source),
+    )?;
+    let mut build = shell::cargo();
+    build
+        .args([
+            "build",
+            "--release",
+            "--locked",
+            "--package",
+            "ottla-cli",
+            "--target-dir",
+            "target",
+        ])
+        .current_dir(&source)
+        .env("OTTLA_COMMIT", commit)
+        .env_remove("CARGO_BUILD_TARGET"); // It would change the path of the program.
+    shell::run(&mut build)?;
+    std::fs::rename(source.join("target/release/ottla"), &program)
+        .map_err(|error| format!("cannot keep {}: {error}", program.display()))?;
+    shell::clear_directory(&source)?;
+    Ok(program)
+}
