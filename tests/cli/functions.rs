@@ -20,6 +20,10 @@ pub(crate) fn add(suite: &mut Suite) {
     );
     suite.standalone("function_waits_at_a_failed_record", waiting);
     suite.standalone("function_stops_making_dead_letters_after_a_hundred", streak);
+    suite.standalone(
+        "function_counts_the_records_that_arrive_during_a_step",
+        long_step,
+    );
     suite.standalone("function_that_exceeds_a_limit_loses_no_record", limits);
     suite.standalone(
         "function_waits_for_its_topics_and_reports_deleted_records",
@@ -218,6 +222,16 @@ fn streak() {
     broker.expect_values("out", &[r#"{"id":1}"#; 50]);
     broker.run("group dead-letters redrive ottla.job.f --execute");
     broker.expect_values("out", &[r#"{"id":1}"#; 250]);
+}
+
+fn long_step() {
+    let broker = JobBroker::with_settings(&[("ottla.functions.record.cpu.ms", "60000")]);
+    broker.function(CREATE, "last(repeat(1))").succeed();
+    broker.wait_until_idle("f");
+    for count in 1..=2 {
+        broker.feed("1\n");
+        assert_eq!(broker.job("f")["pending_records"], count);
+    }
 }
 
 fn limits() {

@@ -74,9 +74,6 @@ async fn upgrade(plan: &CrashPlan, released: PathBuf, rolls_back: bool) {
     read_all(&client, plan, &book).await;
     let acknowledged: usize = book.copy().iter().map(Vec::len).sum();
     assert_eq!(i64::try_from(acknowledged), Ok(ends.iter().sum()));
-    println!(
-        "each of the {acknowledged} acknowledged records is in its partition once, and in order"
-    );
 }
 
 /// Kills a broker while it leads a partition, and starts it again after the others have taken over.
