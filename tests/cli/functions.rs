@@ -285,6 +285,9 @@ fn missing_topics() {
     broker.feed("1\n2\n3\n");
     broker.expect_job("f", "topic out does not exist");
     broker.run("topic trim in --before 2 --yes");
+    // The function tries again and again meanwhile, and must count the deleted records only once.
+    broker.expect_metric(r#"ottla_function_records_total{outcome="expired"}"#, 2.0);
+    std::thread::sleep(std::time::Duration::from_millis(1_500));
     broker.run("topic create out");
     broker.expect_values("out", &["3"]);
     broker.expect_metric(r#"ottla_function_records_total{outcome="expired"}"#, 2.0);

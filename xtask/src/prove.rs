@@ -206,8 +206,12 @@ fn upgrade(release: &str, rolls_back: bool) -> CommandResult {
 }
 
 fn differential() -> CommandResult {
-    let mut command = cases_of_suites(&["differential::", "tool_runs::"])?;
-    run_and_record("differential", "all", || shell::run(&mut command))
+    ["differential", "tool_runs"]
+        .into_iter()
+        .try_for_each(|suite| {
+            let mut command = cases_of_suites(&[&format!("{suite}::")])?;
+            run_and_record(suite, "all", || shell::run(&mut command))
+        })
 }
 
 /// Builds the suites, and returns the command that runs some of their cases. They only drive the broker, so they need no

@@ -54,6 +54,8 @@ struct Progress {
     /// Steps have one record each up to this offset.
     single_below: Offset,
     streak: FailureStreak,
+    /// The deleted records below this offset are reported. A session that fails before its commit finds them again.
+    reported_below: Offset,
     /// With the time of the next attempt, if there is to be one.
     blocked: Option<(BlockedRecord, Option<Instant>)>,
 }
@@ -116,6 +118,7 @@ impl Progress {
             *self = Progress {
                 configs: Arc::clone(&settings.configs),
                 blocked,
+                reported_below: self.reported_below,
                 ..Progress::default()
             };
         }
@@ -166,7 +169,7 @@ async fn step(
     progress: &mut Progress,
 ) -> Result<bool, CommitError> {
     let watermarks = job.partition.watermarks();
-    skip_deleted(job, session, watermarks.log_start_offset);
+    skip_deleted(job, session, progress, watermarks.log_start_offset);
     progress.blocked.take_if(|it| it.0.offset < session.next);
     let is_blocked = progress.blocked.as_ref().is_some_and(|(record, retry_at)| {
         record.offset == session.next && retry_at.is_none_or(|it| Instant::now() < it)
@@ -213,8 +216,14 @@ async fn step(
 }
 
 /// Retention does not wait for a function.
-fn skip_deleted(job: &Instance, session: &mut FunctionSession, log_start: Offset) {
-    let lost = log_start.saturating_sub(session.next);
+fn skip_deleted(
+    job: &Instance,
+    session: &mut FunctionSession,
+    progress: &mut Progress,
+    log_start: Offset,
+) {
+    let lost = log_start.saturating_sub(session.next.max(progress.reported_below));
+    progress.reported_below = log_start;
     if lost > 0 && session.saved.is_some() {
         job.runner.metrics.function_expired.add(lost.unsigned_abs());
         tracing::warn!(
