@@ -1,5 +1,7 @@
 //! The images, built from assembled files, and their configuration.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -50,6 +52,8 @@ impl<'a> TestImage<'a> {
             .arg(&file)
             .within(BUILT_WITHIN)
             .succeed();
+        // Docker lets only the owner read it.
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).expect("the file exists");
         Tool::program("gzip")
             .arg(&file)
             .within(BUILT_WITHIN)
