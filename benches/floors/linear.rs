@@ -1,7 +1,7 @@
 //! How much longer five times as much work takes, if it keeps all cores busy and has no fixed part.
 //!
-//! A failover is such work, so this is the least ratio between the failovers of 5,000 and 1,000 partitions that has no idle time
-//! in it. It is above 5 on a virtual machine whose host allows bursts.
+//! A failover is such work. The spread of this ratio shows how precisely the machine can compare the failovers of 5,000 and 1,000
+//! partitions.
 
 use std::hint::black_box;
 use std::thread;
