@@ -19,9 +19,9 @@ pub(crate) const FILE: &str = "tests/campaign.tsv";
 const HEADING: &str = "commit\tstep\tminutes\tverdict\n";
 /// Choose a new one for each release, and delete the file.
 const FIRST_SEED: u64 = 7_400_001;
-/// Most steps of the simulator take a few minutes. They use its release build, which is several times as fast.
+/// The seeds run in batches, so that an interrupted campaign loses little.
 const SEEDS_PER_STEP: u64 = 100;
-/// With the minutes for each. The scenario with all features adds a step of its own.
+/// Each kind of fault, with the minutes for which it runs. The scenario with all features has a step of its own.
 const CHAOS: [(&str, u64); 5] = [
     ("mixed", 10),
     ("power-cut", 10),
