@@ -6,7 +6,7 @@
 
 mod arguments;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use arguments::{BulkArgs, LongTest};
@@ -92,15 +92,8 @@ fn crash(test: &str, tests: &str, rounds: u32, seed: u64) -> CommandResult {
 }
 
 fn chaos(minutes: u64, nemesis: &str, seed: u64) -> CommandResult {
-    let program = build_with_fail_points()?;
-    let tests = ["--release", "--package", "ottla-tests", "--test", "suites"];
-    shell::run(shell::cargo().args(["test", "--no-run"]).args(tests))?;
-    let mut command = shell::cargo();
+    let mut command = cases_with(&build_with_fail_points()?, &["chaos::"])?;
     command
-        .arg("test")
-        .args(tests)
-        .args(["--", "chaos::"])
-        .env("OTTLA_BIN", program)
         .env("OTTLA_CHAOS_SECONDS", (minutes * 60).to_string())
         .env("OTTLA_CHAOS_NEMESIS", nemesis)
         .env("OTTLA_CHAOS_SEED", seed.to_string());
@@ -214,10 +207,13 @@ fn differential() -> CommandResult {
         })
 }
 
+fn cases_of_suites(arguments: &[&str]) -> CommandResult<Command> {
+    cases_with(&shell::broker_under_test()?, arguments)
+}
+
 /// Builds the suites, and returns the command that runs some of their cases. They only drive the broker, so they need no
 /// optimized build.
-fn cases_of_suites(arguments: &[&str]) -> CommandResult<Command> {
-    let broker = shell::broker_under_test()?;
+fn cases_with(broker: &Path, arguments: &[&str]) -> CommandResult<Command> {
     let tests = ["--package", "ottla-tests", "--test", "suites"];
     shell::run(shell::cargo().args(["test", "--no-run"]).args(tests))?;
     let mut command = shell::cargo();
