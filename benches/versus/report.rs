@@ -15,7 +15,7 @@ const BASE: Contender = Contender::Kafka;
 pub(crate) fn table(results: &VersusResults, contenders: &[Contender]) -> String {
     let mut text = String::new();
     let mut line = |first: &str, cells: Vec<String>| {
-        write!(text, "{first:<44}").expect("a string takes all that is written");
+        write!(text, "{first:<54}").expect("a string takes all that is written");
         for cell in cells {
             write!(text, " {cell:>32}").expect("a string takes all that is written");
         }
@@ -64,7 +64,7 @@ fn ratio(row: &FigureRow, contender: Contender, than: Contender) -> Option<Strin
             .filter(|_| contender != than)?,
     );
     Some(match row.times_better_range(contender, than) {
-        Some((worst, best)) => format!("{times}× {}–{}", significant(worst), significant(best)),
+        Some((worst, best)) => format!("{times}×, {}–{}", significant(worst), significant(best)),
         None => format!("{times}×"),
     })
 }
@@ -85,6 +85,7 @@ pub(crate) fn json(results: &VersusResults, options: &VersusOptions) -> String {
         let of_contender = |&contender: &Contender| {
             json!({
                 "contender": contender.to_string(),
+                "text": cell(row, contender),
                 "median": row.median(contender),
                 "values": row.values(contender),
                 "times_better_than_kafka": row.times_better(contender, BASE),
@@ -96,7 +97,7 @@ pub(crate) fn json(results: &VersusResults, options: &VersusOptions) -> String {
     };
     let scenarios = results.scenarios().map(|(scenario, rows)| {
         let figures: Vec<Value> = rows.iter().map(of_row).collect();
-        json!({ "scenario": scenario.title(), "figures": figures })
+        json!({ "name": scenario.name(), "scenario": scenario.title(), "figures": figures })
     });
     let scenarios: Vec<Value> = scenarios.collect();
     let whole = json!({ "description": machine::description(options), "scenarios": scenarios });
@@ -123,9 +124,9 @@ mod tests {
             }
         }
         let table = table(&results, &contenders);
-        assert!(table.contains("2.00 ±50% (4.00× 2.00–9.00)"), "{table}");
+        assert!(table.contains("2.00 ±50% (4.00×, 2.00–9.00)"), "{table}");
         let to_peer = table.lines().find(|line| line.contains("than the peer"));
-        assert!(to_peer.unwrap().contains("1.50× 1.00–2.00"), "{table}");
+        assert!(to_peer.unwrap().contains("1.50×, 1.00–2.00"), "{table}");
     }
 
     #[test]

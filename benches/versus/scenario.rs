@@ -104,12 +104,17 @@ pub(crate) enum VersusScenario {
 }
 
 impl VersusScenario {
+    /// The name on the command line.
+    pub(crate) fn name(self) -> String {
+        let value = self.to_possible_value().expect("none is hidden");
+        value.get_name().to_owned()
+    }
+
     /// The title in the table.
     pub(crate) fn title(self) -> String {
         let value = self.to_possible_value().expect("none is hidden");
-        let name = value.get_name().to_owned();
         let help = value.get_help().map(ToString::to_string);
-        format!("{name}: {}", help.unwrap_or_default())
+        format!("{}: {}", self.name(), help.unwrap_or_default())
     }
 
     /// The number of brokers.

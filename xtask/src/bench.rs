@@ -2,6 +2,13 @@
 //!
 //! This file has only the command lines; the programs are in `ottla-benches` and `ottla-tests`.
 
+mod chart;
+mod figures;
+mod pages;
+mod published;
+
+use std::process::Command;
+
 use clap::{Args, Subcommand};
 
 use crate::shell::{self, CommandResult};
@@ -14,6 +21,10 @@ pub(crate) struct BenchArgs {
 
 #[derive(Subcommand)]
 enum Measurement {
+    /// The benchmarks of the manual, all with one program; a second call continues where the first has stopped
+    All(published::PublishedArgs),
+    /// Write the tables and the chart of the manual from the results of `all`
+    Pages,
     /// Three brokers of which one is killed, paused or hands over: until the next acknowledged write; and
     /// 1,000 topics with three replicas
     Cluster {
@@ -54,8 +65,9 @@ enum Measurement {
 
 /// Builds for release and runs the benchmark, which builds the broker if it has to.
 pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
-    let (mut package, mut command) = ("ottla-benches", shell::cargo());
     let (program, options) = match &arguments.measurement {
+        Measurement::All(arguments) => return published::run(arguments),
+        Measurement::Pages => return pages::write(),
         Measurement::Cluster { options } => ("cluster", options),
         Measurement::Floors { options } => ("floors", options),
         Measurement::Instructions { options } => ("instructions", options),
@@ -63,14 +75,17 @@ pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
         Measurement::Timers { options } => ("timers", options),
         Measurement::Versus { options } => ("versus", options),
     };
+    shell::run(command_of(program)?.args(options))
+}
+
+fn command_of(program: &str) -> CommandResult<Command> {
+    let (mut package, mut command) = ("ottla-benches", shell::cargo());
     if matches!(program, "links" | "timers") {
         package = "ottla-tests";
         command.env("OTTLA_BIN", shell::broker_under_test()?);
     }
-    shell::run(
-        command
-            .args(["run", "--release", "--package", package])
-            .args(["--bin", program, "--"])
-            .args(options),
-    )
+    command
+        .args(["run", "--release", "--package", package])
+        .args(["--bin", program, "--"]);
+    Ok(command)
 }

@@ -49,8 +49,7 @@ pub(crate) fn run(arguments: &CampaignArgs) -> CommandResult {
     );
     let mut verdicts = last_verdicts(&recorded);
     if recorded.is_empty() && !arguments.list {
-        fs::write(shell::root().join(FILE), HEADING)
-            .map_err(|error| format!("cannot write {FILE}: {error}"))?;
+        shell::write(&shell::root().join(FILE), HEADING)?;
     }
     let all = steps();
     let is_chosen = |step: &&String| {

@@ -15,9 +15,6 @@ mod install;
 mod licences;
 mod packages;
 
-use std::fs;
-use std::path::Path;
-
 use clap::Args;
 use packages::PackageSources;
 
@@ -58,7 +55,7 @@ pub(crate) fn run(arguments: &DistArgs) -> CommandResult {
         .into_iter()
         .try_for_each(|it| shell::clear_directory(it))?;
     let (program, licences) = (&build_static(profile)?, &directory.join("DEPENDENCIES.txt"));
-    write(licences, &licences::of_dependencies()?)?;
+    shell::write(licences, &licences::of_dependencies()?)?;
     let sources = PackageSources {
         native_program: program,
         licences,
@@ -95,7 +92,7 @@ pub(crate) fn run(arguments: &DistArgs) -> CommandResult {
             .args(["-c", "sha256sum *"])
             .current_dir(directory),
     )?;
-    write(&directory.join("SHA256SUMS"), &sums)?;
+    shell::write(&directory.join("SHA256SUMS"), &sums)?;
     print!("The files are in {}:\n{sums}", directory.display());
     if arguments.prove {
         install::test_installations(work, &native.archive, &native.debian)?;
@@ -103,8 +100,4 @@ pub(crate) fn run(arguments: &DistArgs) -> CommandResult {
             .try_for_each(|it| install::test_emulated(work, &it.archive))?;
     }
     Ok(())
-}
-
-fn write(file: &Path, text: &str) -> CommandResult {
-    fs::write(file, text).map_err(|error| format!("cannot write {}: {error}", file.display()))
 }

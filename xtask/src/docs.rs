@@ -78,8 +78,7 @@ fn rendered(package: &str, example: &str, argument: Option<&str>) -> CommandResu
 }
 
 fn write(file: &str, text: &str) -> CommandResult {
-    std::fs::write(shell::root().join(file), text)
-        .map_err(|error| format!("cannot write {file}: {error}"))?;
+    shell::write(&shell::root().join(file), text)?;
     println!("wrote {file}");
     Ok(())
 }

@@ -52,8 +52,7 @@ pub(crate) fn run() -> CommandResult {
         "/* The code that a broker runs while it starts and idles. `cargo xtask link-order` writes this file. */\n\
          SECTIONS {{ .text : {{\n*(\n{sections})\n*(.text._R* .text.unlikely.*)\n*(.text .text.*)\n}} }} INSERT BEFORE .fini;\n"
     );
-    fs::write(shell::root().join(FILE), script)
-        .map_err(|error| format!("cannot write {FILE}: {error}"))?;
+    shell::write(&shell::root().join(FILE), &script)?;
     println!("{FILE} lists {} functions", names.len());
     Ok(())
 }

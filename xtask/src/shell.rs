@@ -95,6 +95,10 @@ pub(crate) fn broker_under_test() -> CommandResult<PathBuf> {
     }
 }
 
+pub(crate) fn write(file: &Path, text: &str) -> CommandResult {
+    std::fs::write(file, text).map_err(|error| format!("cannot write {}: {error}", file.display()))
+}
+
 /// Makes it an empty directory.
 pub(crate) fn clear_directory(directory: &Path) -> CommandResult {
     let removed = if directory.exists() {

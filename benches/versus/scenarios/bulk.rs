@@ -22,8 +22,8 @@ const PRODUCE_CPU: Figure = lower_is_better("produce, CPU s/GiB");
 const RECORD_CPU: Figure = lower_is_better("produce, CPU s per million records");
 const CONSUME_SPEED: Figure = higher_is_better("consume, MiB/s");
 const CONSUME_CPU: Figure = lower_is_better("consume, CPU s/GiB");
-const LOADED: Figure = lower_is_better("memory after it, resident, MiB");
-const LOADED_ANONYMOUS: Figure = lower_is_better("memory after it, no file's, MiB");
+const LOADED: Figure = lower_is_better("memory afterward, MiB");
+const LOADED_ANONYMOUS: Figure = lower_is_better("anonymous memory afterward, MiB");
 
 /// The part of the load that each step of the warm-up sends.
 const WARM_UP_PART: f64 = 0.2;

@@ -14,7 +14,7 @@ use crate::load::topics::create;
 
 const SPEED: Figure = higher_is_better("compact, MiB/s");
 const CPU: Figure = lower_is_better("compact, CPU s/GiB");
-const LEFT: Figure = lower_is_better("what is left of it, %");
+const LEFT: Figure = lower_is_better("remaining data, %");
 
 /// Makes the log cleaner start at once.
 pub(crate) const SETTINGS: &[(&str, &str)] = &[("log.cleaner.backoff.ms", "100")];

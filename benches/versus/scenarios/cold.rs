@@ -15,8 +15,8 @@ use crate::load::paced::PacedLoad;
 use crate::load::reading::read_all;
 use crate::load::topics::create;
 
-pub(super) const QUIET: Figure = lower_is_better("p99 of the producer alone, ms");
-pub(super) const BESIDE: Figure = lower_is_better("p99 of the producer beside it, ms");
+pub(super) const QUIET: Figure = lower_is_better("producer p99 alone, ms");
+pub(super) const BESIDE: Figure = lower_is_better("producer p99 beside the other load, ms");
 pub(super) const SPEED: Figure = higher_is_better("consume, MiB/s");
 
 pub(super) const PACE: PacedLoad = PacedLoad {

@@ -22,12 +22,12 @@ use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, lower_is_better};
 use crate::load::topics::create;
 
-const CREATE: Figure = lower_is_better("create and write to each partition, s");
-const ROUND: Figure = lower_is_better("a record to each partition, s");
-const MEMORY: Figure = lower_is_better("memory of a broker, no file's, MiB");
-const FAILOVER: Figure = lower_is_better("the same from kill -9 of a broker, s");
+const CREATE: Figure = lower_is_better("create the partitions and write to each, s");
+const ROUND: Figure = lower_is_better("write to each partition, s");
+const MEMORY: Figure = lower_is_better("anonymous memory of each broker, MiB");
+const FAILOVER: Figure = lower_is_better("write to each after kill -9 of a broker, s");
 const RESTART: Figure = lower_is_better("restart until all replicas are in sync, s");
-const REPLICA_MEMORY: Figure = lower_is_better("memory of each replica, no file's, KiB");
+const REPLICA_MEMORY: Figure = lower_is_better("anonymous memory of each replica, KiB");
 
 const PARTITIONS_PER_TOPIC: usize = 1_000;
 const PRODUCE_VERSION: i16 = 12;

@@ -18,10 +18,10 @@ use crate::figures::{Figure, MeasuredFigures, lower_is_better};
 use crate::latencies::Latencies;
 use crate::load::topics;
 
-const CPU: Figure = lower_is_better("CPU, µs/heartbeat");
-const JOIN: Figure = lower_is_better("a join with a new assignment, ms");
-const JOIN_MAX: Figure = lower_is_better("the slowest of 10 such joins, ms");
-const MEMORY: Figure = lower_is_better("memory that the group adds, no file's, MiB");
+const CPU: Figure = lower_is_better("CPU µs/heartbeat");
+const JOIN: Figure = lower_is_better("time to join, ms");
+const JOIN_MAX: Figure = lower_is_better("slowest of 10 joins, ms");
+const MEMORY: Figure = lower_is_better("anonymous memory for the group, MiB");
 
 const GROUP: &str = "measured";
 const MEMBERS: usize = 1_000;

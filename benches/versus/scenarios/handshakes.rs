@@ -5,7 +5,7 @@ use ottla_client::{BrokerConnection, ConnectionOptions, ConnectionSecurity};
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, lower_is_better};
 
-const CPU: Figure = lower_is_better("CPU, ms/connection");
+const CPU: Figure = lower_is_better("CPU ms/connection");
 const CONNECTIONS: u32 = 2_000;
 
 pub(crate) async fn measure(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {

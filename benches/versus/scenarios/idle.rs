@@ -11,11 +11,11 @@ use crate::brokers::{ContenderBrokers, MeasuredUsage};
 use crate::figures::{Figure, MeasuredFigures, lower_is_better};
 use crate::load::topics::create_many;
 
-const STARTED: Figure = lower_is_better("start to first Metadata answer, s");
-const RESIDENT: Figure = lower_is_better("idle: memory, resident, MiB");
-const ANONYMOUS: Figure = lower_is_better("idle: memory, no file's, MiB");
-const CPU: Figure = lower_is_better("idle: CPU, % of a core");
-const CREATED: Figure = lower_is_better("creating them, s");
+const STARTED: Figure = lower_is_better("time to the first response, s");
+const RESIDENT: Figure = lower_is_better("idle memory, MiB");
+const ANONYMOUS: Figure = lower_is_better("idle anonymous memory, MiB");
+const CPU: Figure = lower_is_better("idle CPU time, % of a core");
+const CREATED: Figure = lower_is_better("time to create the topics, s");
 
 /// The time for a broker to become idle, and the duration of the measurement.
 const IDLE_AFTER: Duration = Duration::from_secs(5);
@@ -43,13 +43,13 @@ pub(crate) async fn topics(brokers: &ContenderBrokers) -> Result<MeasuredFigures
 pub(crate) async fn connections(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {
     const SOME: (usize, Figure, Figure) = (
         1_000,
-        lower_is_better("1,000: memory of each, no file's, KiB"),
-        lower_is_better("1,000: CPU, % of a core"),
+        lower_is_better("anonymous memory for each of 1,000, KiB"),
+        lower_is_better("CPU time with 1,000, % of a core"),
     );
     const MANY: (usize, Figure, Figure) = (
         10_000,
-        lower_is_better("10,000: memory of each, no file's, KiB"),
-        lower_is_better("10,000: CPU, % of a core"),
+        lower_is_better("anonymous memory for each of 10,000, KiB"),
+        lower_is_better("CPU time with 10,000, % of a core"),
     );
     let before = measure_idle(brokers).await?.after.anonymous_bytes;
     let mut turn = MeasuredFigures::new();

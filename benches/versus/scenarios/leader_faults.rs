@@ -13,8 +13,8 @@ use crate::figures::{Figure, MeasuredFigures, lower_is_better};
 use crate::latencies::Latencies;
 use crate::load::topics::{create, wait_until};
 
-const KILLED: Figure = lower_is_better("kill -9 to the next acknowledged write, median, s");
-const PAUSED: Figure = lower_is_better("SIGSTOP to a new leader in metadata, median, s");
+const KILLED: Figure = lower_is_better("time from kill -9 to the next acknowledged write, s");
+const PAUSED: Figure = lower_is_better("time from SIGSTOP to a new leader, s");
 
 const KILLS: usize = 3;
 const PAUSES: usize = 2;

@@ -16,8 +16,8 @@ use crate::load::reading::follow;
 use crate::load::topics::create;
 
 const REQUESTS: Figure = higher_is_better("requests/s");
-pub(super) const REQUEST_CPU: Figure = lower_is_better("CPU, µs/request");
-const RECORD_CPU: Figure = lower_is_better("CPU, µs/record");
+pub(super) const REQUEST_CPU: Figure = lower_is_better("CPU µs/request");
+const RECORD_CPU: Figure = lower_is_better("CPU µs/record");
 
 const DURATION: Duration = Duration::from_secs(10);
 

@@ -18,9 +18,9 @@ use crate::machine::disk_written_bytes;
 
 const PRODUCE_CPU: Figure = lower_is_better("produce, CPU µs/record");
 const DISK: Figure = lower_is_better("written to the disk, bytes/record");
-const CONSUME_RECORDS: Figure = higher_is_better("group, records/s");
-const CONSUME_CPU: Figure = lower_is_better("group, CPU µs/record");
-const MEMORY: Figure = lower_is_better("memory after producing, no file's, MiB");
+const CONSUME_RECORDS: Figure = higher_is_better("consume, records/s");
+const CONSUME_CPU: Figure = lower_is_better("consume, CPU µs/record");
+const MEMORY: Figure = lower_is_better("anonymous memory after producing, MiB");
 
 const WARM_UP_STEP: Duration = Duration::from_secs(3);
 const MEASURED: Duration = Duration::from_secs(15);

@@ -26,11 +26,11 @@ use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better}
 use crate::load::bulk::BulkLoad;
 use crate::load::topics;
 
-const BATCH_SPEED: Figure = higher_is_better("500 records a fetch, records/s");
-const BATCH_CPU: Figure = higher_is_better("500 records a fetch, records per CPU s");
-const SINGLE_SPEED: Figure = higher_is_better("one record a fetch, records/s");
-const SINGLE_CPU: Figure = higher_is_better("one record a fetch, records per CPU s");
-const MEMORY: Figure = lower_is_better("memory that 1,000 share partitions add, no file's, MiB");
+const BATCH_SPEED: Figure = higher_is_better("500 records per fetch, records/s");
+const BATCH_CPU: Figure = higher_is_better("500 records per fetch, records per CPU second");
+const SINGLE_SPEED: Figure = higher_is_better("one record per fetch, records/s");
+const SINGLE_CPU: Figure = higher_is_better("one record per fetch, records per CPU second");
+const MEMORY: Figure = lower_is_better("anonymous memory for 1,000 share partitions, MiB");
 
 const WORKERS: usize = 16;
 /// Groups that read a topic before the one that is measured.

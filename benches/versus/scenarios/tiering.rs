@@ -18,10 +18,10 @@ use crate::load::bulk::BulkLoad;
 use crate::load::reading::read_all;
 use crate::load::topics::create;
 
-const COPY_SPEED: Figure = higher_is_better("copy, MiB/s");
-const COPY_CPU: Figure = lower_is_better("copy, CPU s/GiB");
+const COPY_SPEED: Figure = higher_is_better("upload, MiB/s");
+const COPY_CPU: Figure = lower_is_better("upload, CPU s/GiB");
 const READ_CPU: Figure = lower_is_better("consume, CPU s/GiB");
-const SHARE: Figure = higher_is_better("consume, % of reading the store's files");
+const SHARE: Figure = higher_is_better("consume, % of the speed of reading the files");
 
 /// Copied while nothing else happens, and read again.
 const ALONE: &str = "copied-alone";

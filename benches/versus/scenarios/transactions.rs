@@ -13,7 +13,7 @@ use crate::load::topics::create;
 use crate::load::transactions::{TransactionLoad, commit};
 
 const RECORDS_PER_SECOND: Figure = higher_is_better("records/s");
-const TRANSACTION_CPU: Figure = lower_is_better("CPU, µs/transaction");
+const TRANSACTION_CPU: Figure = lower_is_better("CPU µs/transaction");
 
 const PRODUCERS: i32 = 4;
 const TRANSACTIONS: u32 = 1_000;

@@ -17,8 +17,8 @@ use crate::load::values::avro_schema;
 /// Each is also the name of its topic.
 const LEVELS: [(&str, Figure); 3] = [
     ("none", lower_is_better("produce, CPU s/GiB")),
-    ("id", lower_is_better("validated by id, CPU s/GiB")),
-    ("full", lower_is_better("validated in full, CPU s/GiB")),
+    ("id", lower_is_better("with validation by ID, CPU s/GiB")),
+    ("full", lower_is_better("with full validation, CPU s/GiB")),
 ];
 /// The levels take turns, so that changes in the machine's speed affect all of them.
 const TURNS: u32 = 6;

@@ -1,0 +1,177 @@
+//! Reads the figures that `versus --json` has written, and selects the headlines.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::shell::CommandResult;
+
+/// Kafka and Ottla with their default settings, as `versus` names them.
+pub(super) const KAFKA: &str = "kafka";
+pub(super) const OTTLA: &str = "ottla (fsync)";
+
+/// The rows of the README and of the chart: the title, the unit, the scenario and its figure.
+const HEADLINES: [[&str; 4]; 11] = [
+    [
+        "Time from start to the first response",
+        "s",
+        "start",
+        "time to the first response, s",
+    ],
+    [
+        "Memory of an idle broker",
+        "MiB",
+        "start",
+        "idle memory, MiB",
+    ],
+    ["Producing large batches", "MiB/s", "bulk", "produce, MiB/s"],
+    ["Consuming large batches", "MiB/s", "bulk", "consume, MiB/s"],
+    [
+        "Producing small batches to 1,000 partitions",
+        "records/s",
+        "small-1000",
+        "produce, records/s",
+    ],
+    [
+        "CPU time for each of those records",
+        "µs",
+        "small-1000",
+        "produce, CPU µs/record",
+    ],
+    [
+        "Disk writes for each of those records",
+        "bytes",
+        "small-1000",
+        "written to the disk, bytes/record",
+    ],
+    [
+        "Latency from producer to consumer, median",
+        "ms",
+        "end-to-end",
+        "p50, ms",
+    ],
+    [
+        "Latency from producer to consumer, p99",
+        "ms",
+        "end-to-end",
+        "p99, ms",
+    ],
+    [
+        "Producing large batches to three brokers",
+        "MiB/s",
+        "cluster-bulk",
+        "produce, MiB/s",
+    ],
+    [
+        "Failover after a broker is killed",
+        "s",
+        "cluster-deaths",
+        "time from kill -9 to the next acknowledged write, s",
+    ],
+];
+
+/// The rows of each scenario.
+#[derive(Default)]
+pub(super) struct BenchResults(BTreeMap<String, Vec<ResultRow>>);
+
+pub(super) struct ResultRow {
+    pub(super) label: String,
+    /// Only the contenders that were measured.
+    pub(super) cells: BTreeMap<String, ResultCell>,
+}
+
+pub(super) struct ResultCell {
+    /// The median, followed by the spread and the ratio to Kafka.
+    pub(super) text: String,
+    times_better: Option<f64>,
+}
+
+pub(super) struct Headline {
+    pub(super) title: &'static str,
+    pub(super) kafka: String,
+    pub(super) ottla: String,
+    /// Below 1, Kafka is better.
+    pub(super) times_better: f64,
+}
+
+impl BenchResults {
+    pub(super) fn read(directory: &Path) -> CommandResult<BenchResults> {
+        let mut results = BenchResults::default();
+        let files = fs::read_dir(directory)
+            .map_err(|error| format!("cannot read {}: {error}", directory.display()))?;
+        let files = files.flatten().map(|it| it.path());
+        for file in files.filter(|it| it.extension().is_some_and(|it| it == "json")) {
+            let failed =
+                |error: &dyn std::fmt::Display| format!("cannot read {}: {error}", file.display());
+            let text = fs::read_to_string(&file).map_err(|error| failed(&error))?;
+            results.add(&serde_json::from_str(&text).map_err(|error| failed(&error))?);
+        }
+        Ok(results)
+    }
+
+    pub(super) fn add(&mut self, file: &Value) {
+        for scenario in items(&file["scenarios"]) {
+            let rows = items(&scenario["figures"]).map(ResultRow::new);
+            self.0.insert(text(&scenario["name"]), rows.collect());
+        }
+    }
+
+    pub(super) fn rows(&self, scenario: &str) -> CommandResult<&[ResultRow]> {
+        let rows = self.0.get(scenario).map(Vec::as_slice);
+        rows.ok_or_else(|| {
+            format!("the scenario {scenario} has no results: run `cargo xtask bench all`")
+        })
+    }
+
+    pub(super) fn headlines(&self) -> CommandResult<Vec<Headline>> {
+        let headline = |[title, unit, scenario, label]: [&'static str; 4]| {
+            let row = self.rows(scenario)?.iter().find(|it| it.label == label);
+            let headline = row.and_then(|row| {
+                let (kafka, ottla) = (row.cells.get(KAFKA)?, row.cells.get(OTTLA)?);
+                Some(Headline {
+                    title,
+                    kafka: format!("{} {unit}", kafka.median()),
+                    ottla: format!("{} {unit}", ottla.median()),
+                    times_better: ottla.times_better?,
+                })
+            });
+            headline.ok_or_else(|| {
+                format!("the results of {scenario} lack the figure {label:?} for Kafka or Ottla")
+            })
+        };
+        HEADLINES.into_iter().map(headline).collect()
+    }
+}
+
+impl ResultRow {
+    fn new(figure: &Value) -> ResultRow {
+        let measured = items(&figure["contenders"]).filter(|it| !it["median"].is_null());
+        let cells = measured.map(|it| {
+            let cell = ResultCell {
+                text: text(&it["text"]),
+                times_better: it["times_better_than_kafka"].as_f64(),
+            };
+            (text(&it["contender"]), cell)
+        });
+        ResultRow {
+            label: text(&figure["figure"]),
+            cells: cells.collect(),
+        }
+    }
+}
+
+impl ResultCell {
+    fn median(&self) -> &str {
+        self.text.split(' ').next().unwrap_or_default()
+    }
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
