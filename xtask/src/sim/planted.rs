@@ -30,8 +30,12 @@ const OF_RECOVERY: [&str; 6] = [
     "returning-replica-votes",
     "stalled-leader-announces",
 ];
-/// The faults of the write-ahead log that ordinary runs rarely reach.
-const OF_POWER: [&str; 2] = ["replay-restores-truncated", "wal-damage-ignored"];
+/// The faults of the write-ahead log.
+const OF_POWER: [&str; 3] = [
+    "wal-reused-early",
+    "replay-restores-truncated",
+    "wal-damage-ignored",
+];
 /// The faults of jobs and expected offsets.
 const OF_JOBS: [&str; 5] = [
     "position-after-transaction",

@@ -38,7 +38,7 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     key((CAPTURE_HOLD, ConfigType::Long, "86400000", GroupValueRule::Within(0, 1 << 45)), "How much longer retention keeps \
         records that are not captured yet."),
     key((CAPTURE_INTERVAL, ConfigType::Long, "300000", GroupValueRule::Within(10, 86_400_000)), "How often new records are \
-        committed to the table, at most once a day."),
+        committed to the table. The longest interval is one day."),
     key((CAPTURE_PARTITION_BY, ConfigType::String, "day", GroupValueRule::OneOf(&TimePartitioning::NAMES)), "How a new table \
         is partitioned by the timestamps of the records: day, hour or none. It cannot be changed."),
     text(CAPTURE_TOPIC, "The topic whose records become the rows of a table. It cannot be changed."),

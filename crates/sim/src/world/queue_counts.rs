@@ -56,7 +56,7 @@ impl fmt::Display for QueueCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} elections, {} deliveries, {} locks, {} acceptances, {} refusals, {} letters, {} pruned",
+            "{} elections, {} deliveries, {} locks, {} acceptances, {} rejections, {} letters, {} pruned",
             self.elections,
             self.deliveries,
             self.locks,
