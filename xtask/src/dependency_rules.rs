@@ -234,6 +234,7 @@ const PURE: &[&str] = &[
     "ottla-jobs",
     "ottla-schema",
     "ottla-table",
+    "ottla-java-pattern",
 ];
 
 /// A word that may only be used in some directories.
@@ -287,6 +288,9 @@ const fn in_pure_crates(word: &'static str) -> WordRule {
             "transactions/",
             "share/",
             "schema/",
+            "jobs/",
+            "table/",
+            "java-pattern/",
         ],
         allowed_in: &[],
     }

@@ -89,11 +89,7 @@ impl ClientQuotas {
     pub fn count_response(&self, request: HandledRequest<'_>, response: &Response) -> Duration {
         let client = QuotaClient::new(request.peer, request.header);
         let consumed = |bytes| self.take(QuotaKey::ConsumerByteRate, client, bytes as f64);
-        let for_bytes = match response {
-            Response::Fetch(response) => consumed(response.records_bytes()),
-            Response::ShareFetch(response) => consumed(response.records_bytes()),
-            _ => Duration::ZERO,
-        };
+        let for_bytes = consumed_bytes(response).map_or(Duration::ZERO, consumed);
         let percent_seconds = request.work_time.as_secs_f64() * 100.0;
         let for_work = self.take(QuotaKey::RequestPercentage, client, percent_seconds);
         for_bytes.max(for_work)
@@ -151,4 +147,13 @@ pub(crate) const WORK_DEBT_MAX_MS: f64 = 1000.0;
 
 pub(crate) fn milliseconds(time: Duration) -> f64 {
     time.as_secs_f64() * 1000.0
+}
+
+/// The size of the records in a response that counts as consuming.
+pub(crate) fn consumed_bytes(response: &Response) -> Option<usize> {
+    match response {
+        Response::Fetch(response) => Some(response.records_bytes()),
+        Response::ShareFetch(response) => Some(response.records_bytes()),
+        _ => None,
+    }
 }

@@ -8,7 +8,7 @@ use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::jobs::{JobPrincipal, is_paused};
 use ottla_broker_state::schemas::{SubjectRights, readable_schema_key};
 use ottla_jobs::function::codec::SchemaLookup;
-use ottla_metadata::config::JOB_PRINCIPAL;
+use ottla_metadata::config::{JOB_PRINCIPAL, is_true};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_network::server::ClientPeer;
 use ottla_platform::work::blocking;
@@ -142,9 +142,7 @@ pub(crate) async fn check(
     configs: Configs,
 ) -> Result<(), String> {
     let runner = runner.ok_or("the broker is stopping")?;
-    let is_paused = configs
-        .get(PAUSED)
-        .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
+    let is_paused = is_true(configs.get(PAUSED));
     match JobDefinition::parse(&configs)? {
         Some(JobDefinition::Function(definition)) => {
             match Box::pin(runner.workers.check(

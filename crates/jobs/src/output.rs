@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ottla_protocol::Offset;
 use ottla_protocol::partitioner::partition_for_key;
 use ottla_protocol::records::{BatchBuilder, Compression, RecordView};
+use ottla_share::batches::FailureKind;
 use ottla_share::dead_letter as letter;
 
 use crate::intake::RECORD_OVERHEAD_BYTES;
@@ -127,26 +128,27 @@ impl Output {
         rejection: Option<&str>,
         now_ms: i64,
     ) {
-        let (cause, message, reason) = match rejection {
-            Some(error) => ("rejected", letter::REJECTED_MESSAGE, Some(error)),
+        let (cause, reason) = match rejection {
+            Some(error) => (FailureKind::Rejected, error),
             None => (
-                "released",
-                letter::DELIVERY_LIMIT_MESSAGE,
-                record.header(letter::REASON),
+                FailureKind::Released,
+                record
+                    .header(letter::REASON)
+                    .unwrap_or(letter::DELIVERY_LIMIT_MESSAGE),
             ),
         };
-        let added = [
-            (letter::TOPIC, routes.source.name.clone()),
-            (letter::PARTITION, routes.partition.to_string()),
-            (letter::OFFSET, record.offset.to_string()),
-            (letter::GROUP, routes.group.clone()),
-            (letter::DELIVERY_COUNT, record.failures().max(1).to_string()),
-            (letter::MESSAGE, message.to_owned()),
-            (letter::CAUSE, cause.to_owned()),
-            (letter::REASON, reason.unwrap_or(message).to_owned()),
-            (letter::SOURCE, format!("{}:0", routes.source_id)),
-            (RETURN_TO, routes.target.name.clone()),
-        ];
+        let own = letter::LetterHeaders {
+            topic: &routes.source.name,
+            partition: &routes.partition,
+            offset: record.offset,
+            group: &routes.group,
+            delivery_count: record.failures().max(1),
+            cause,
+            reason,
+            source: &format!("{}:0", routes.source_id),
+        };
+        let mut added = Vec::from(own.entries());
+        added.push((RETURN_TO, routes.target.name.clone()));
         let kept = record
             .headers
             .iter()

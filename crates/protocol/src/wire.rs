@@ -128,13 +128,6 @@ pub fn put_unsigned_varint<B: BufMut>(buffer: &mut B, mut value: u32) {
     buffer.put_u8(value as u8);
 }
 
-/// The number of bytes that [`put_unsigned_varint`] writes for `value`.
-#[inline]
-pub fn unsigned_varint_bytes(value: u32) -> usize {
-    let bits = (u32::BITS - value.leading_zeros()).max(1);
-    bits.div_ceil(7) as usize
-}
-
 #[cfg(test)]
 mod tests {
     use bytes::BytesMut;
@@ -162,7 +155,8 @@ mod tests {
         ] {
             let mut buffer = BytesMut::new();
             put_unsigned_varint(&mut buffer, value);
-            assert_eq!(buffer.len(), unsigned_varint_bytes(value), "{value}");
+            let bits = (u32::BITS - value.leading_zeros()).max(1);
+            assert_eq!(buffer.len(), bits.div_ceil(7) as usize, "{value}");
             assert_eq!(read(&buffer), Ok(value));
         }
     }

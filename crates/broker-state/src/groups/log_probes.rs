@@ -12,12 +12,10 @@ use ottla_platform::work::blocking;
 use ottla_protocol::records::{Batches, TimestampType};
 use ottla_protocol::{NodeId, Offset, TopicId};
 use ottla_replication::cluster::Cluster;
-use ottla_replication::transport::PeerRequestKind;
 use ottla_replication::{FetchIsolation, Partition};
 use serde::{Deserialize, Serialize};
-use tokio::time::timeout;
 
-use crate::metadata_runner::{ControllerRequest, METADATA_GROUP_ID, encode_request};
+use crate::metadata_runner::{ControllerRequest, ask_peer};
 use crate::partitions::ReplicaManager;
 
 const PROBES_PER_REQUEST_MAX: usize = 2_000;
@@ -96,11 +94,13 @@ impl LogProber {
         if node == self.peers.me() {
             return self.probe_here(probes).await;
         }
-        let request = encode_request(&ControllerRequest::ProbeLogs(probes));
-        let asked = self
-            .peers
-            .request(node, PeerRequestKind::Metadata, METADATA_GROUP_ID, request);
-        serde_json::from_slice(&timeout(RESPONSE_WAIT_MAX, asked).await.ok()?.ok()?).ok()
+        ask_peer(
+            &self.peers,
+            node,
+            &ControllerRequest::ProbeLogs(probes),
+            RESPONSE_WAIT_MAX,
+        )
+        .await
     }
 
     /// Uses the replicas on this broker.

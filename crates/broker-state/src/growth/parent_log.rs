@@ -1,12 +1,13 @@
 //! What a doubling reads from the log of a parent. All of it blocks.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use ottla_metadata::doubling::{KeySample, UnreadRecords};
 use ottla_protocol::Offset;
 use ottla_protocol::records::{Batch, Batches};
 use ottla_replication::{FetchIsolation, Partition, ReadData};
+
+use crate::partitions::committed::CommittedFilter;
 
 const SAMPLE_RECORDS: i64 = 256;
 const READ_BYTES: usize = 1 << 20;
@@ -111,21 +112,8 @@ pub(super) fn unread_records(partition: &Partition, position: Offset) -> UnreadR
 
 /// The first batch with records that a consumer with `read_committed` receives.
 fn first_committed(data: &ReadData) -> Option<Batch> {
-    let mut aborted = Vec::from_iter(&data.aborted);
-    aborted.sort_by_key(|it| std::cmp::Reverse(it.first_offset));
-    let mut aborting = BTreeSet::new();
-    batches_of(data).find(|Batch { header, .. }| {
-        while let Some(begun) = aborted.pop_if(|it| it.first_offset < header.next_offset()) {
-            aborting.insert(begun.producer_id);
-        }
-        if header.attributes.is_control() {
-            aborting.remove(&header.producer_id);
-            return false;
-        }
-        let is_aborted =
-            header.attributes.is_transactional() && aborting.contains(&header.producer_id);
-        !is_aborted && header.record_count > 0
-    })
+    let mut filter = CommittedFilter::new(data);
+    batches_of(data).find(|it| filter.is_visible(&it.header))
 }
 
 fn batches_of(data: &ReadData) -> impl Iterator<Item = Batch> {

@@ -12,12 +12,10 @@ use ottla_protocol::job_definition::TEXT_BYTES_MAX;
 use ottla_protocol::jobs::JobStatus;
 use ottla_protocol::{NodeId, Offset};
 use ottla_replication::Partition;
-use ottla_replication::transport::PeerRequestKind;
 use parking_lot::Mutex;
-use tokio::time::timeout;
 
 use crate::context::BrokerContext;
-use crate::metadata_runner::{ControllerRequest, METADATA_GROUP_ID, encode_request};
+use crate::metadata_runner::{ControllerRequest, ask_peer};
 
 /// A reading is too low by the time that its response takes, so a slow one is not used.
 const READING_WAIT_MAX: Duration = Duration::from_millis(250);
@@ -165,11 +163,13 @@ impl BrokerContext {
         let wall_ms = if node == self.node_id {
             self.clock.now_ms()
         } else {
-            let request = encode_request(&ControllerRequest::ReadClock);
-            let asked =
-                self.peers
-                    .request(node, PeerRequestKind::Metadata, METADATA_GROUP_ID, request);
-            serde_json::from_slice(&timeout(READING_WAIT_MAX, asked).await.ok()?.ok()?).ok()?
+            ask_peer(
+                &self.peers,
+                node,
+                &ControllerRequest::ReadClock,
+                READING_WAIT_MAX,
+            )
+            .await?
         };
         Some(ClockReading {
             wall_ms,

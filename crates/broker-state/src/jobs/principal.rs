@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use ottla_metadata::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, forwarding_targets};
+use ottla_metadata::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, forwarding_targets, is_true};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_metadata::operations::{
     MetadataError, check_brokers_run_functions, check_brokers_run_jobs,
@@ -252,7 +252,5 @@ pub fn job_configs<'a>(image: &'a MetadataImage, group: &str) -> Option<&'a Conf
 }
 
 pub fn is_paused(image: &MetadataImage, group: &str) -> bool {
-    job_configs(image, group)
-        .and_then(|it| it.get(PAUSED))
-        .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+    is_true(job_configs(image, group).and_then(|it| it.get(PAUSED)))
 }

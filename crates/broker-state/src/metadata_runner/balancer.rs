@@ -16,12 +16,11 @@ use ottla_platform::clock::Clock;
 use ottla_protocol::NodeId;
 use ottla_replication::Partition;
 use ottla_replication::cluster::Cluster;
-use ottla_replication::transport::PeerRequestKind;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
-use super::controller_service::{ControllerRequest, encode_request};
+use super::MetadataHandle;
+use super::controller_service::{ControllerRequest, ask_peer};
 use super::load_report::{LoadReport, LoadReporter, loads_between};
-use super::{METADATA_GROUP_ID, MetadataHandle};
 use crate::dynamic_config::DynamicConfig;
 use crate::metadata_cache::MetadataCache;
 use crate::preferred_leader::{ElectionDeadlines, elect};
@@ -115,11 +114,13 @@ impl Balancer {
         if node == self.peers.me() {
             return self.load_reporter.report().await;
         }
-        let request = encode_request(&ControllerRequest::DescribeLoad);
-        let asked = self
-            .peers
-            .request(node, PeerRequestKind::Metadata, METADATA_GROUP_ID, request);
-        serde_json::from_slice(&timeout(PEER_TIMEOUT, asked).await.ok()?.ok()?).ok()
+        ask_peer(
+            &self.peers,
+            node,
+            &ControllerRequest::DescribeLoad,
+            PEER_TIMEOUT,
+        )
+        .await
     }
 
     fn input(

@@ -2,16 +2,20 @@
 //! changes. A [`ControllerRequest`] and its response travel as JSON.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
 use ottla_metadata::machine::{MetadataInput, MetadataReply, MetadataStateMachine};
 use ottla_network::metrics::{HistoryPoints, HistoryQuery, Metrics};
 use ottla_protocol::{NodeId, Offset};
+use ottla_replication::cluster::Cluster;
 use ottla_replication::transport::{
     IncomingRequest, PeerError, PeerRequestHandler, PeerRequestKind, RemoteBroker, ResponseFuture,
 };
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 
 use super::METADATA_GROUP_ID;
 use super::load_report::LoadReporter;
@@ -152,16 +156,35 @@ impl BrokerContext {
         &self,
         node: NodeId,
         query: &HistoryQuery,
+        wait_max: Duration,
     ) -> Option<Vec<HistoryPoints>> {
         if node == self.node_id {
             return Some(self.metrics.history.lock().query(query));
         }
-        let request = encode_request(&ControllerRequest::DescribeHistory(query.clone()));
-        let asked = self
-            .peers
-            .request(node, PeerRequestKind::Metadata, METADATA_GROUP_ID, request);
-        serde_json::from_slice(&asked.await.ok()?).ok()
+        ask_peer(
+            &self.peers,
+            node,
+            &ControllerRequest::DescribeHistory(query.clone()),
+            wait_max,
+        )
+        .await
     }
+}
+
+/// Returns `None` if the other broker fails or does not respond in time.
+pub(crate) async fn ask_peer<T: DeserializeOwned>(
+    peers: &Cluster,
+    node: NodeId,
+    request: &ControllerRequest,
+    wait_max: Duration,
+) -> Option<T> {
+    let asked = peers.request(
+        node,
+        PeerRequestKind::Metadata,
+        METADATA_GROUP_ID,
+        encode_request(request),
+    );
+    serde_json::from_slice(&timeout(wait_max, asked).await.ok()?.ok()?).ok()
 }
 
 pub(crate) fn encode_request(request: &ControllerRequest) -> Bytes {

@@ -19,12 +19,10 @@ use ottla_metadata::operations::{AlterGrowth, GrowthStep};
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_protocol::growth::{GrowthState, GrowthStatus};
 use ottla_protocol::{ErrorCode, NodeId, TopicId};
-use ottla_replication::transport::PeerRequestKind;
-use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::load_report::{LoadReport, LoadReporter, loads_between};
-use super::{ControllerRequest, METADATA_GROUP_ID, encode_request};
+use super::{ControllerRequest, ask_peer};
 use crate::context::BrokerContext;
 use crate::growth::{self, GrowthAnswer, GrowthQuestion, LOGGER, ParentQuestion, TopicSize};
 
@@ -169,7 +167,13 @@ impl GrowthController {
                 let report = if node == self.broker.node_id {
                     self.load_reporter.report().await
                 } else {
-                    self.ask_peer(node, &ControllerRequest::DescribeLoad).await
+                    ask_peer(
+                        &self.broker.peers,
+                        node,
+                        &ControllerRequest::DescribeLoad,
+                        PEER_TIMEOUT,
+                    )
+                    .await
                 };
                 Some((node, report?))
             });
@@ -405,26 +409,11 @@ impl GrowthController {
                         .await
                         .ok()?
                 } else {
-                    self.ask_peer(node, &ControllerRequest::Growth(question.clone()))
-                        .await
+                    let request = ControllerRequest::Growth(question.clone());
+                    ask_peer(&self.broker.peers, node, &request, PEER_TIMEOUT).await
                 }
             });
         }
         join_all(asked).await
-    }
-
-    async fn ask_peer<T: DeserializeOwned>(
-        &self,
-        node: NodeId,
-        request: &ControllerRequest,
-    ) -> Option<T> {
-        let peers = &self.broker.peers;
-        let asked = peers.request(
-            node,
-            PeerRequestKind::Metadata,
-            METADATA_GROUP_ID,
-            encode_request(request),
-        );
-        serde_json::from_slice(&timeout(PEER_TIMEOUT, asked).await.ok()?.ok()?).ok()
     }
 }

@@ -30,7 +30,7 @@ mod recovery_requests;
 pub use balancer::Balancer;
 pub use controller::Controller;
 pub use controller_service::ControllerService;
-pub(crate) use controller_service::{ControllerRequest, encode_request};
+pub(crate) use controller_service::{ControllerRequest, ask_peer, encode_request};
 pub use growth_controller::GrowthController;
 pub use handle::{ControllerRoute, MetadataHandle, MetadataResult};
 pub use load_report::LoadReporter;

@@ -10,6 +10,7 @@
 //! - [`plan_task`]: the task;
 //! - [`log_mover`]: moves of logs between this node's directories.
 
+pub(crate) mod committed;
 mod log_mover;
 mod plan_task;
 mod replica_manager;

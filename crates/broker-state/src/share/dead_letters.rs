@@ -16,8 +16,7 @@ use ottla_protocol::records::{
 };
 use ottla_protocol::{ErrorCode, Offset, TopicId};
 use ottla_replication::{FetchIsolation, Partition};
-use ottla_share::batches::FailureKind;
-use ottla_share::dead_letter::{DELIVERY_LIMIT_MESSAGE, HEADERS, REJECTED_MESSAGE};
+use ottla_share::dead_letter::{HEADERS, LetterHeaders};
 use ottla_share::partition::DeadRecords;
 use ottla_storage::ReadError;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -309,29 +308,25 @@ impl LetterWriter {
         if to.record_count() > 0 && bytes > room.min(BATCH_BYTES_MAX) {
             return Ok(false);
         }
-        let message = match dead.cause {
-            FailureKind::Rejected => REJECTED_MESSAGE,
-            _ => DELIVERY_LIMIT_MESSAGE,
-        };
-        let values: [&str; HEADERS.len()] = [
-            &self.topic,
-            &self.partition,
-            &offset.0.to_string(),
-            &self.group,
-            &dead.delivery_count.to_string(),
-            message,
-            dead.cause.name(),
-            &format!("{reason}{remark}"),
-            &self.source,
-        ];
+        let own = LetterHeaders {
+            topic: &self.topic,
+            partition: &self.partition,
+            offset,
+            group: &self.group,
+            delivery_count: dead.delivery_count.into(),
+            cause: dead.cause,
+            reason: &format!("{reason}{remark}"),
+            source: &self.source,
+        }
+        .entries();
         let copied = record.iter().flat_map(|it| &it.headers);
         let copied: Vec<_> = copied
             .map(|it| (String::from_utf8_lossy(&it.key), it.value.as_deref()))
             .collect();
         let copied = copied.iter().map(|(key, value)| (&**key, *value));
-        let own = HEADERS
-            .into_iter()
-            .zip(values.map(|it| Some(it.as_bytes())));
+        let own = own
+            .iter()
+            .map(|(name, value)| (*name, Some(value.as_bytes())));
         let headers: Vec<_> = copied
             .filter(|(key, _)| !HEADERS.contains(key))
             .chain(own)

@@ -1,7 +1,6 @@
 //! How a fetch gets records of one share partition: it reads the log where there may be some, and offers the
 //! batches. No lock is held during a read.
 
-use std::collections::BTreeSet;
 use std::hash::BuildHasher;
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,6 +23,7 @@ use super::manager::ShareManager;
 use super::sessions::SessionPartition;
 use crate::context::BrokerContext;
 use crate::limits::SHARE_UNPACKED_BYTES_MAX;
+use crate::partitions::committed::CommittedFilter;
 
 /// The reads of one pass over one partition, on a thread that must not block and on one that may.
 const CACHED_READS_MAX: usize = 8;
@@ -293,25 +293,15 @@ fn locate(
     keys: Option<(Offset, &Hashing)>,
     may_block: bool,
 ) -> Result<Vec<LocatedBatch>, ReadInterruption> {
-    let mut aborted: Vec<_> = data.aborted.iter().collect();
-    aborted.sort_by_key(|it| std::cmp::Reverse(it.first_offset));
-    let mut aborting = BTreeSet::new();
+    let mut filter = CommittedFilter::new(data);
     let (mut located, mut end) = (Vec::new(), from);
     for (slice, part) in data.records.slices.iter().enumerate() {
         let mut at = 0;
         for batch in Batches(part.bytes.clone()) {
             let batch = batch.map_err(|_| ErrorCode::KafkaStorageError)?;
-            let (header, attributes) = (&batch.header, batch.header.attributes);
+            let header = &batch.header;
             end = header.next_offset();
-            while let Some(begun) = aborted.pop_if(|it| it.first_offset < end) {
-                aborting.insert(begun.producer_id);
-            }
-            if attributes.is_control() {
-                aborting.remove(&header.producer_id);
-            }
-            let is_aborted =
-                attributes.is_transactional() && aborting.contains(&header.producer_id);
-            let is_skipped = attributes.is_control() || is_aborted || header.record_count == 0;
+            let is_skipped = !filter.is_visible(header);
             let keys = match keys.filter(|(from, _)| !is_skipped && end > *from) {
                 Some(_) if !may_block => return Err(ReadInterruption::WouldBlock),
                 Some((_, hashing)) => keys_of(&batch, hashing),

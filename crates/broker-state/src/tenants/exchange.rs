@@ -11,13 +11,13 @@ use ottla_metadata::image::MetadataImage;
 use ottla_metadata::tenant::{RateClaim, inflate_shares, is_storage_full};
 use ottla_network::server::TenantMeter;
 use ottla_protocol::tenants::TenantLimit;
-use ottla_replication::transport::{PeerError, PeerRequestKind};
-use tokio::time::{sleep, timeout};
+use ottla_replication::transport::PeerError;
+use tokio::time::sleep;
 
 use super::ledger::{BrokerUse, TenantTotals, UseAnswer, UseReport};
 use crate::client_quotas::milliseconds;
 use crate::context::BrokerContext;
-use crate::metadata_runner::{ControllerRequest, METADATA_GROUP_ID, encode_request};
+use crate::metadata_runner::{ControllerRequest, METADATA_GROUP_ID, ask_peer};
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
 /// Sizes take a visit to every partition, so only one of this many rounds reports them.
@@ -105,14 +105,13 @@ impl BrokerContext {
         if controller == self.node_id {
             return self.record_use(report);
         }
-        let request = encode_request(&ControllerRequest::ReportTenantUse(report));
-        let asked = self.peers.request(
+        ask_peer(
+            &self.peers,
             controller,
-            PeerRequestKind::Metadata,
-            METADATA_GROUP_ID,
-            request,
-        );
-        serde_json::from_slice(&timeout(CONTROLLER_TIMEOUT, asked).await.ok()?.ok()?).ok()
+            &ControllerRequest::ReportTenantUse(report),
+            CONTROLLER_TIMEOUT,
+        )
+        .await
     }
 
     /// The use since the last round. It also forgets the tenants that were deleted.

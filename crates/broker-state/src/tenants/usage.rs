@@ -16,7 +16,7 @@ use ottla_protocol::tenants::TenantLimit;
 use parking_lot::Mutex;
 
 use super::ledger::{TenantTotals, UseLedger};
-use crate::client_quotas::{THROTTLE_MIN_MS, WORK_DEBT_MAX_MS, milliseconds};
+use crate::client_quotas::{THROTTLE_MIN_MS, WORK_DEBT_MAX_MS, consumed_bytes, milliseconds};
 use crate::context::BrokerContext;
 
 /// Positions in [`TenantLimit::RATES`].
@@ -94,11 +94,7 @@ impl BrokerContext {
         response: &Response,
     ) -> Duration {
         let consumed = |bytes| self.take_from_tenant(request.peer, CONSUME, bytes as f64);
-        let for_bytes = match response {
-            Response::Fetch(response) => consumed(response.records_bytes()),
-            Response::ShareFetch(response) => consumed(response.records_bytes()),
-            _ => Duration::ZERO,
-        };
+        let for_bytes = consumed_bytes(response).map_or(Duration::ZERO, consumed);
         if !self.tenants.limits_request_time() {
             return for_bytes;
         }

@@ -167,6 +167,23 @@ pub enum ConfigSource {
     Other(i8),
 }
 
+impl ConfigSource {
+    /// The name that Kafka's tools print.
+    pub fn kafka_name(self) -> &'static str {
+        match self {
+            ConfigSource::Topic => "DYNAMIC_TOPIC_CONFIG",
+            ConfigSource::DynamicBroker => "DYNAMIC_BROKER_CONFIG",
+            ConfigSource::DynamicBrokerDefault => "DYNAMIC_DEFAULT_BROKER_CONFIG",
+            ConfigSource::StaticBroker => "STATIC_BROKER_CONFIG",
+            ConfigSource::Default => "DEFAULT_CONFIG",
+            ConfigSource::BrokerLogger => "DYNAMIC_BROKER_LOGGER_CONFIG",
+            ConfigSource::Group => "DYNAMIC_GROUP_CONFIG",
+            ConfigSource::ClientMetrics => "DYNAMIC_CLIENT_METRICS_CONFIG",
+            ConfigSource::Other(_) => "UNKNOWN",
+        }
+    }
+}
+
 impl From<i8> for ConfigSource {
     fn from(number: i8) -> Self {
         match number {

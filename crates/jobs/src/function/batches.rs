@@ -6,6 +6,7 @@ use bytes::Bytes;
 use ottla_protocol::Offset;
 use ottla_protocol::partitioner::partition_for_key;
 use ottla_protocol::records::{BatchBuilder, Compression, HEADER_LEN, Record, RecordHeader};
+use ottla_share::batches::FailureKind;
 use ottla_share::dead_letter as letter;
 
 use super::frames::record_bytes;
@@ -88,28 +89,27 @@ impl FunctionOutput {
         reason: &str,
         now_ms: i64,
     ) {
-        let values: [String; letter::HEADERS.len()] = [
-            routes.source.clone(),
-            routes.partition.to_string(),
-            original.offset.to_string(),
-            routes.group.clone(),
-            "1".to_owned(),
-            letter::REJECTED_MESSAGE.to_owned(),
-            "rejected".to_owned(),
-            reason.to_owned(),
-            format!("{}:0", routes.source_id),
-        ];
+        let own = letter::LetterHeaders {
+            topic: &routes.source,
+            partition: &routes.partition,
+            offset: original.offset,
+            group: &routes.group,
+            delivery_count: 1,
+            cause: FailureKind::Rejected,
+            reason,
+            source: &format!("{}:0", routes.source_id),
+        };
         let mut copy = Record {
             timestamp: now_ms,
             ..original.clone()
         };
         copy.headers
             .retain(|it| !letter::HEADERS.iter().any(|name| it.key == name.as_bytes()));
-        let added = letter::HEADERS.into_iter().zip(values);
-        copy.headers.extend(added.map(|(name, value)| RecordHeader {
-            key: name.into(),
-            value: Some(value.into()),
-        }));
+        copy.headers
+            .extend(own.entries().map(|(name, value)| RecordHeader {
+                key: name.into(),
+                value: Some(value.into()),
+            }));
         self.add(routes, None, original, &copy);
     }
 

@@ -10,6 +10,7 @@ use super::{
     ConfigType, ConfigValidator, ConfigVisibility, InvalidConfig, TopicConfig, TopicConfigKey,
     TopicTimestampType,
 };
+use crate::config::is_true;
 use crate::image::Configs;
 
 /// The topic config that names whose permissions the topic's job has. Only brokers set and read it.
@@ -153,10 +154,7 @@ pub fn forwarding_targets(configs: &Configs) -> impl Iterator<Item = &str> {
 
 /// Whether a topic with these overrides has a job or expected offsets.
 pub(crate) fn needs_jobs_level(configs: &Configs) -> bool {
-    forwarding_targets(configs).next().is_some()
-        || configs
-            .get(EXPECTED_OFFSETS)
-            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+    forwarding_targets(configs).next().is_some() || is_true(configs.get(EXPECTED_OFFSETS))
 }
 
 pub(super) fn check_forwarding(

@@ -52,4 +52,4 @@ pub use subscription::{CLIENT_SELECTORS, DEFAULT_PUSH_INTERVAL_MS, MetricsSubscr
 pub use table::{TOPIC_KEYS, topic_key};
 pub use validate::InvalidConfig;
 pub(crate) use validate::parse_topic_config;
-pub use value::{ConfigValue, ParseError};
+pub use value::{ConfigValue, ParseError, is_true};

@@ -8,6 +8,11 @@ use std::fmt;
 
 use super::ConfigType;
 
+/// Whether a boolean config is set, and is true.
+pub fn is_true(text: Option<impl AsRef<str>>) -> bool {
+    text.is_some_and(|it| it.as_ref().trim().eq_ignore_ascii_case("true"))
+}
+
 #[derive(Clone, Debug, PartialEq)]
 pub enum ConfigValue {
     Boolean(bool),

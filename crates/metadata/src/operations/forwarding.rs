@@ -8,7 +8,7 @@ use ottla_protocol::jobs::{EXPECTED_OFFSETS, FORWARD_BY_KEY};
 
 use super::MetadataError;
 use super::old_brokers::check_brokers_support;
-use crate::config::{forwarding_targets, needs_jobs_level};
+use crate::config::{forwarding_targets, is_true, needs_jobs_level};
 use crate::image::{Configs, MetadataImage, TopicImage};
 use crate::record::JOBS_LEVEL;
 use crate::topic_name::is_internal;
@@ -39,12 +39,7 @@ pub fn check_brokers_run_jobs(
 
 /// A key would move to a partition that knows nothing of its earlier records.
 pub(super) fn check_may_grow(topic: &TopicImage) -> Result<(), MetadataError> {
-    let is_set = |key: &&str| {
-        topic
-            .configs
-            .get(*key)
-            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
-    };
+    let is_set = |key: &&str| is_true(topic.configs.get(*key));
     [EXPECTED_OFFSETS, FORWARD_BY_KEY].into_iter().find(is_set).map_or(Ok(()), |key| {
         let text = format!("partitions cannot be added to a topic with {key}=true, because its keys would change their partitions");
         Err(MetadataError::new(ErrorCode::InvalidPartitions, text))

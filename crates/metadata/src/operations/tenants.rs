@@ -8,6 +8,7 @@ use ottla_protocol::tenants::{KEEP_RESOURCES, PREFIXES};
 use super::MetadataError;
 use super::old_brokers::check_brokers_support;
 use crate::acl::ResourceType;
+use crate::config::is_true;
 use crate::image::{Configs, MetadataImage};
 use crate::record::TENANTS_LEVEL;
 use crate::tenant::{COUNTED_LIMITS, Tenant, Tenants, check_tenant, counts};
@@ -37,9 +38,7 @@ impl<'a> TenantPlan<'a> {
 
     /// Checks the next configs of a tenant and adds them to the plan. Without its prefixes, a tenant is deleted.
     pub(super) fn settle(&mut self, name: &str, next: &mut Configs) -> Result<(), MetadataError> {
-        let keeps_resources = next
-            .remove(KEEP_RESOURCES)
-            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
+        let keeps_resources = is_true(next.remove(KEEP_RESOURCES));
         let configs = Arc::new(next.clone());
         let checked = match (self.tenants.get(name), Tenant::read(name, &configs)) {
             (_, Some(new)) => {

@@ -14,7 +14,7 @@ use ottla_protocol::tenants::POLICY_CONFIGS;
 use super::bound::{PARTITIONS, REPLICATION_FACTOR};
 use super::rules::TopicRules;
 use crate::acl::ResourceType::Topic;
-use crate::config::{ConfigValue, TopicConfigDefaults};
+use crate::config::{ConfigValue, TopicConfigDefaults, is_true};
 use crate::image::{ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage};
 use crate::operations::{CreationDefaults, MetadataError, TopicSpec};
 use crate::tenant::DEAD_LETTER_PREFIX;
@@ -178,12 +178,7 @@ impl<'a> TopicPolicies<'a> {
         }
         let checks_name = before.is_none() && !self.has_derived_name(after.name);
         // A restore turns retention off while it writes. The bounds are checked when it ends.
-        let is_restoring = |facts: &TopicFacts<'_>| {
-            facts
-                .configs
-                .get(RESTORING)
-                .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
-        };
+        let is_restoring = |facts: &TopicFacts<'_>| is_true(facts.configs.get(RESTORING));
         let before = before.filter(|it| !is_restoring(it));
         let (name, defaults) = (after.name, &self.defaults.configs);
         let mut violations = Vec::new();

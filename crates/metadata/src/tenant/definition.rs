@@ -13,6 +13,7 @@ use super::table::{RESERVED_PREFIXES, wrappers};
 use crate::acl::{
     AclEntry, AclHost, EVERYBODY, Operation, PatternType, Permission, ROLE_PREFIX, ResourceType,
 };
+use crate::config::is_true;
 use crate::image::Configs;
 use crate::policy::TopicRules;
 
@@ -67,9 +68,7 @@ impl Tenant {
             prefixes: list(PREFIXES)?,
             admins: list(ADMINS).unwrap_or_default(),
             members: list(MEMBERS).unwrap_or_default(),
-            is_suspended: configs
-                .get(SUSPENDED)
-                .is_some_and(|it| it.trim().eq_ignore_ascii_case("true")),
+            is_suspended: is_true(configs.get(SUSPENDED)),
             limits: limits.collect(),
             configs: Arc::clone(configs),
         })

@@ -178,7 +178,7 @@ fn entry_line(entry: &ConfigEntry) -> String {
     let synonyms = entry.synonyms.iter().map(|it| {
         format!(
             "{}:{}={}",
-            source_name(it.source),
+            it.source.kafka_name(),
             it.name,
             shown(&it.value)
         )
@@ -188,18 +188,4 @@ fn entry_line(entry: &ConfigEntry) -> String {
         "  {}={value} sensitive={} synonyms={{{synonyms}}}",
         entry.name, entry.is_sensitive
     )
-}
-
-fn source_name(source: ConfigSource) -> &'static str {
-    match source {
-        ConfigSource::Topic => "DYNAMIC_TOPIC_CONFIG",
-        ConfigSource::DynamicBroker => "DYNAMIC_BROKER_CONFIG",
-        ConfigSource::DynamicBrokerDefault => "DYNAMIC_DEFAULT_BROKER_CONFIG",
-        ConfigSource::StaticBroker => "STATIC_BROKER_CONFIG",
-        ConfigSource::Default => "DEFAULT_CONFIG",
-        ConfigSource::BrokerLogger => "DYNAMIC_BROKER_LOGGER_CONFIG",
-        ConfigSource::Group => "DYNAMIC_GROUP_CONFIG",
-        ConfigSource::ClientMetrics => "DYNAMIC_CLIENT_METRICS_CONFIG",
-        ConfigSource::Other(_) => "UNKNOWN",
-    }
 }

@@ -6,7 +6,7 @@
 //! off if the user asks for that, or if the backup does not show that the topic had this limit.
 
 use ottla_client::admin::{ConfigEntry, ConfigSource};
-use ottla_metadata::config::{TopicConfigDefaults, dynamic_topic_default_setting};
+use ottla_metadata::config::{TopicConfigDefaults, dynamic_topic_default_setting, is_true};
 use ottla_protocol::records::restored::RESTORING;
 
 use super::contents::TopicContents;
@@ -86,7 +86,7 @@ impl SettingRules {
         }
         configs.extend(own.clone());
         configs.remove(RESTORING);
-        let is_tiered = is_true(&configs, "remote.storage.enable");
+        let is_tiered = is_true(configs.get("remote.storage.enable"));
         let mut preserved = self.source.clone();
         preserved.retain(|name, value| {
             PRESERVED.contains(&name.as_str())
@@ -212,18 +212,12 @@ fn turned_off(configs: &ConfigValues, name: &str) -> ConfigValues {
         if name == POLICY || name == total {
             overrides.insert(total.to_owned(), "-1".to_owned());
             // Other tiered topics keep their local limits, because they may not fit on the disks.
-            if is_true(configs, "remote.log.copy.disable") {
+            if is_true(configs.get("remote.log.copy.disable")) {
                 overrides.insert(local.to_owned(), "-2".to_owned());
             }
         }
     }
     overrides
-}
-
-fn is_true(configs: &ConfigValues, name: &str) -> bool {
-    configs
-        .get(name)
-        .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
 }
 
 /// The preserved defaults among these dynamic broker configs, under the names of topic configs.

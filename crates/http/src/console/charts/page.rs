@@ -7,7 +7,6 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_network::metrics::{HistoryPoints, HistoryQuery, HistorySpan};
-use tokio::time::timeout;
 
 use super::drawing::{ChartLines, ChartUnit, chart};
 use crate::console::error::{PageError, PageResult};
@@ -120,10 +119,7 @@ async fn charts(
     let (broker, nodes) = (visit.broker(), visit.image.brokers().map(|it| it.id));
     let asked = nodes.map(|node| async move {
         let response = if broker.is_alive(node) {
-            timeout(ANSWER_TIMEOUT, broker.history_of(node, query))
-                .await
-                .ok()
-                .flatten()
+            broker.history_of(node, query, ANSWER_TIMEOUT).await
         } else {
             None
         };

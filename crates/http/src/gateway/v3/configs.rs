@@ -176,7 +176,7 @@ impl ConfigOwner {
 
     fn json(&self, entry: &ConfigEntry) -> Value {
         let synonyms = entry.synonyms.iter().map(
-            |it| json!({"name": it.name, "value": it.value, "source": source_name(it.source)}),
+            |it| json!({"name": it.name, "value": it.value, "source": it.source.kafka_name()}),
         );
         let mut fields = self.fields.clone();
         fields["name"] = json!(entry.name);
@@ -184,22 +184,10 @@ impl ConfigOwner {
         fields["is_default"] = json!(entry.source == ConfigSource::Default);
         fields["is_read_only"] = json!(entry.is_read_only);
         fields["is_sensitive"] = json!(entry.is_sensitive);
-        fields["source"] = json!(source_name(entry.source));
+        fields["source"] = json!(entry.source.kafka_name());
         fields["synonyms"] = synonyms.collect();
         self.path
             .item(self.list, &entry.name)
             .resource(self.kind, fields)
-    }
-}
-
-fn source_name(source: ConfigSource) -> &'static str {
-    match source {
-        ConfigSource::Topic => "DYNAMIC_TOPIC_CONFIG",
-        ConfigSource::DynamicBroker => "DYNAMIC_BROKER_CONFIG",
-        ConfigSource::DynamicBrokerDefault => "DYNAMIC_DEFAULT_BROKER_CONFIG",
-        ConfigSource::StaticBroker => "STATIC_BROKER_CONFIG",
-        ConfigSource::Default => "DEFAULT_CONFIG",
-        ConfigSource::BrokerLogger => "DYNAMIC_BROKER_LOGGER_CONFIG",
-        ConfigSource::Group | ConfigSource::ClientMetrics | ConfigSource::Other(_) => "UNKNOWN",
     }
 }
