@@ -15,7 +15,7 @@ const QUEUE_WORDS: [&str; 7] = [
     "deliveries,",
     "locks,",
     "acceptances,",
-    "refusals,",
+    "rejections,",
     "letters,",
     "pruned,",
 ];
