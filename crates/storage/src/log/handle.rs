@@ -568,6 +568,10 @@ impl LogShared {
                     .iter()
                     .for_each(|segment| segment.files.close_if_idle());
             }
+        } else {
+            // The segment before the active one may still wait for a sync.
+            let older = inner.segments.iter().rev().skip(2);
+            older.for_each(|segment| segment.files.close_if_idle());
         }
         Some(state)
     }

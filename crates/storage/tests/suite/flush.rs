@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ottla_platform::disk::Disk;
+use ottla_platform::disk::{Disk, OpenMode};
 use ottla_protocol::Offset;
 use ottla_storage::{FlushPolicy, Log, LogConfig, LogIndex};
 
@@ -189,6 +189,25 @@ fn one_flush_round_serves_all_waiting_logs() {
             assert_eq!(log.state().log_end_offset, Offset(1));
         }
     }
+}
+
+#[test]
+fn a_busy_log_closes_the_files_of_its_old_segments() {
+    let disk = StorageHarness::new(1).disk;
+    let harness = StorageHarness::open_with(disk, |it| it.open_files_max = 10_000).unwrap();
+    let log = harness.log(&small_segments());
+    for _ in 0..200 {
+        write(&harness, &log);
+        harness.dir.maintain().unwrap();
+    }
+    assert!(harness.files().len() > 40);
+    harness
+        .disk
+        .set_faults(|faults| faults.open_files_max = Some(20));
+    let another = harness
+        .disk
+        .open(&harness.path("another"), OpenMode::Create);
+    another.expect("fewer than 20 files are open");
 }
 
 #[test]
