@@ -40,7 +40,7 @@ impl Requirement {
             Requirement::Root => (!rustix::process::geteuid().is_root())
                 .then(|| "only root can switch users or mount".to_owned()),
             Requirement::Program(name) => (!is_on_search_path(name))
-                .then(|| format!("{name} is not installed; see `cargo xtask compat-setup`")),
+                .then(|| format!("{name} is not installed; see CONTRIBUTING.md")),
             Requirement::Compiled { present, hint } => (!present).then(|| hint.to_owned()),
         }
     }
