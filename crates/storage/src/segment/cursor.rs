@@ -1,7 +1,7 @@
 //! A cursor over the frames of a segment, header by header.
 //!
-//! The bytes were checked when they were written or recovered, so checksums are not verified. A
-//! header that is invalid, or does not follow the one before, is still reported as an error.
+//! The bytes were checked when they were written or recovered, so the checksums of batches are not
+//! verified. A header that is invalid, or does not follow the one before, is still reported as an error.
 
 use std::io;
 
@@ -182,10 +182,15 @@ impl FrameCursor {
         })
     }
 
-    /// The entry of a frame.
+    /// The entry of a frame. The checksum of a raft-only frame is verified, because the broker acts on its
+    /// contents: they can change the members of the group, or delete records.
     pub(crate) fn meta(&self, step: &FrameLocation) -> io::Result<EntryMeta> {
         let frame = if step.is_raft_only() {
-            self.frame(step)?
+            let frame = self.frame(step)?;
+            frame
+                .verify_crc()
+                .map_err(|_| invalid_frame(step.position))?;
+            frame
         } else {
             Frame {
                 header: step.header,

@@ -141,6 +141,27 @@ fn corrupt_frames_are_never_returned() {
     }
 }
 
+#[test]
+fn the_contents_of_a_corrupt_raft_only_frame_are_not_returned() {
+    let contents_of_frames = [
+        RaftOnly::Membership(vec![1, 2, 3].into()),
+        RaftOnly::LogStart { offset: Offset(0) },
+    ];
+    for content in contents_of_frames {
+        let harness = StorageHarness::new(1);
+        let log = harness.log(&small_segments());
+        log.append_raft_only(next_id(&log, 3), &content);
+        commit(&harness, &log);
+        let harness = harness.restart(vec![log]);
+        let log = harness.log(&small_segments());
+        let last_byte = u64::from(log.entry(LogIndex(0)).unwrap().size_bytes) - 1;
+        let path = harness.path("00000000000000000000.log");
+        harness.disk.flip_bit(&path, last_byte, 6).unwrap();
+        let error = log.entries(LogIndex(0)..LogIndex(1)).unwrap_err();
+        assert!(ottla_storage::is_corruption(&error), "{error}");
+    }
+}
+
 fn without_epoch(slices: ottla_storage::ReadSlices) -> Vec<u8> {
     let mut bytes = slices.slices.concat();
     bytes[12..16].fill(0);
