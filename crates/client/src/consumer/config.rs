@@ -59,6 +59,9 @@ pub struct ConsumerConfig {
     pub check_crcs: bool,
     /// What to do when the fetch offset is out of range (`auto.offset.reset`).
     pub offset_reset: OffsetResetPolicy,
+    /// Whether the first response after an offset lookup is returned even if it has no records. A reader that stops at
+    /// an offset needs this, because the records before that offset can be deleted at any time.
+    pub reports_lookups: bool,
 }
 
 impl Default for ConsumerConfig {
@@ -71,6 +74,7 @@ impl Default for ConsumerConfig {
             isolation: IsolationLevel::ReadUncommitted,
             check_crcs: true,
             offset_reset: OffsetResetPolicy::Latest,
+            reports_lookups: false,
         }
     }
 }

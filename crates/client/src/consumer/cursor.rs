@@ -18,6 +18,8 @@ use crate::partition::{OffsetSpec, TopicPartition};
 pub(super) struct PartitionCursor {
     partition: TopicPartition,
     state: CursorState,
+    /// The position was looked up, and no fetch has succeeded since.
+    is_after_lookup: bool,
     failures: u32,
     not_before: Option<Instant>,
 }
@@ -54,6 +56,7 @@ impl PartitionCursor {
             state: start
                 .resolve()
                 .map_or_else(CursorState::LookupNeeded, CursorState::Ready),
+            is_after_lookup: false,
             failures: 0,
             not_before: None,
         }
@@ -104,6 +107,7 @@ impl PartitionCursor {
         let CursorState::LookingUp(spec) = self.state else {
             return CursorAction::Nothing;
         };
+        self.is_after_lookup = true;
         match found {
             Ok(found) if found.offset >= Offset::ZERO => {
                 self.state = CursorState::Ready(found.offset)
@@ -209,7 +213,8 @@ impl PartitionCursor {
             }
         }
         self.state = CursorState::Ready(next_offset);
-        if next_offset == offset {
+        let reports_lookup = std::mem::take(&mut self.is_after_lookup) && config.reports_lookups;
+        if next_offset == offset && !reports_lookup {
             return CursorAction::Nothing;
         }
         CursorAction::Deliver(FetchedRecords {
@@ -397,6 +402,31 @@ mod tests {
                 ..
             })
         ));
+    }
+
+    #[test]
+    fn the_position_after_deleted_records_is_reported_once() {
+        let config = ConsumerConfig {
+            offset_reset: OffsetResetPolicy::Earliest,
+            reports_lookups: true,
+            ..ConsumerConfig::default()
+        };
+        let fetch = |cursor: &mut PartitionCursor, code| {
+            cursor.begin_fetch().unwrap();
+            let action = answered(cursor, answer(code, vec![]), &config);
+            let CursorAction::Deliver(fetched) = action else {
+                return None;
+            };
+            Some(fetched.next_offset)
+        };
+        let mut cursor = cursor(StartFrom::Earliest);
+        for log_start in [50, 100] {
+            assert_eq!(cursor.begin_lookup(), Some(OffsetSpec::Earliest));
+            cursor.complete_lookup(found(log_start));
+            assert_eq!(fetch(&mut cursor, ErrorCode::None), Some(Offset(log_start)));
+            assert_eq!(fetch(&mut cursor, ErrorCode::None), None);
+            assert_eq!(fetch(&mut cursor, ErrorCode::OffsetOutOfRange), None);
+        }
     }
 
     #[test]

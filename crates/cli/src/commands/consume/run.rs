@@ -219,13 +219,20 @@ impl ConsumeArgs {
         printer.finish()
     }
 
+    fn has_end(&self) -> bool {
+        self.exit_at_end
+            || self.until.is_some()
+            || self.until_offset.is_some()
+            || self.last.is_some()
+    }
+
     async fn range_reader<'a>(
         &self,
         source: &'a RecordSource,
         partitions: &[TopicPartition],
     ) -> Result<RangeReader<'a>, CommandError> {
         let starts = self.starts(source, partitions).await?;
-        if !self.exit_at_end && self.until.is_none() && self.until_offset.is_none() {
+        if !self.has_end() {
             return Ok(RangeReader::new(source, starts, None));
         }
         let ends = source
@@ -257,6 +264,7 @@ impl ConsumeArgs {
         };
         let mut config = ConsumerConfig {
             offset_reset,
+            reports_lookups: self.has_end(),
             ..ConsumerConfig::default()
         };
         let client = self
