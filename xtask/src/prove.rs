@@ -174,10 +174,13 @@ fn everything(minutes: u64, seed: u64, is_steady: bool) -> CommandResult {
     let mut command = shell::command(shell::root().join("tests/everything/run"));
     command
         .args([format!("--minutes={minutes}"), format!("--seed={seed}")])
-        .args(is_steady.then_some("--steady"))
-        .arg("--released")
-        .arg(releases::program_of(LATEST_RELEASE)?)
         .env("OTTLA_BIN", shell::broker_under_test()?);
+    if is_steady {
+        command.arg("--steady");
+    } else {
+        let released = releases::program_of(LATEST_RELEASE)?;
+        command.arg("--released").arg(released);
+    }
     let what = format!(
         "minutes={minutes} seed={seed}{}",
         if is_steady { " steady" } else { "" }
