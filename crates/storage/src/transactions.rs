@@ -92,6 +92,7 @@ impl AbortedTxn {
 pub(crate) struct UnstableTransactions {
     /// First offset → producer id. Two transactions never begin at the same offset.
     open: BTreeMap<Offset, i64>,
+    /// In the order of their markers.
     completed: Vec<CompletedTransaction>,
 }
 
@@ -145,10 +146,16 @@ impl UnstableTransactions {
             .fold(high_watermark, |end, it| end.min(it.0))
     }
 
+    /// Forgets the transactions whose markers are committed.
+    pub(crate) fn forget_below(&mut self, high_watermark: Offset) {
+        let is_stable = |it: &CompletedTransaction| it.marker_offset < high_watermark;
+        let count = self.completed.partition_point(is_stable);
+        self.completed.drain(..count);
+    }
+
     /// The last stable offset if everything below `high_watermark` is committed.
     pub(crate) fn last_stable_offset(&mut self, high_watermark: Offset) -> Offset {
-        self.completed
-            .retain(|transaction| transaction.marker_offset >= high_watermark);
+        self.forget_below(high_watermark);
         let open = self.open.first_key_value().map(|(first, _)| *first);
         let completed = self.completed.iter().map(|t| t.first_offset).min();
         let unstable = open.into_iter().chain(completed).min();

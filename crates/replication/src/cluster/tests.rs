@@ -32,6 +32,7 @@ mod leases;
 mod lost_votes;
 mod membership_changes;
 mod new_replicas;
+mod transactions;
 mod waiting;
 
 use waiting::{until, wait_until_lease_expires};
@@ -246,12 +247,16 @@ impl ClusterHarness {
 
     /// Proposes until the record is acknowledged; returns its offset.
     async fn produce(&self, group: u64, value: &str) -> i64 {
+        self.append(group, || batch(value)).await
+    }
+
+    async fn append(&self, group: u64, batch: impl Fn() -> CheckedBatch) -> i64 {
         let deadline = Instant::now() + DEADLINE;
         loop {
             assert!(Instant::now() < deadline, "nobody takes records");
             for node in self.nodes.values() {
                 let partition = &node.partitions[&group];
-                match partition.propose(batch(value), None).await {
+                match partition.propose(batch(), None).await {
                     Ok(appended) => return appended.base_offset.0,
                     Err(AppendError::NotLeader | AppendError::OutcomeUnknown) => {}
                     Err(error) => panic!("{error}"),

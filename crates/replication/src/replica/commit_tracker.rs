@@ -110,6 +110,8 @@ impl CommitTracker {
         let before = self
             .high_watermark
             .fetch_max(high_watermark.0, Ordering::AcqRel);
+        // A reader may be about to ask for the last stable offset of the previous high watermark.
+        self.log.forget_transactions_below(Offset(before));
         let mut tickets = self.tickets.lock();
         while tickets
             .appended

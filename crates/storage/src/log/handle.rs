@@ -338,6 +338,12 @@ impl Log {
         self.shared.inner.lock().derived.producers.entries()
     }
 
+    /// Forgets the transactions whose markers are committed. Without this, a log that nobody reads would keep them all.
+    pub fn forget_transactions_below(&self, high_watermark: Offset) {
+        let transactions = &mut self.shared.inner.lock().derived.transactions;
+        transactions.forget_below(high_watermark);
+    }
+
     /// The last stable offset for a given high watermark.
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         let mut inner = self.shared.inner.lock();
