@@ -322,6 +322,7 @@ fn retention() {
         })
     };
     broker.run("capture create c --topic in");
+    assert_eq!(broker.job("c")["source"], "in");
     broker.run("job pause c");
     broker.run("config alter topic in --set retention.ms=1");
     broker.feed("1\n");

@@ -237,7 +237,7 @@ fn to_json(job: &JobDescription) -> Value {
         })
     });
     json!({
-        "name": job.job.name.clone(), "kind": job.job.kind.name(), "state": job.state(), "source": &*job.job.group(), "target": job.target(),
+        "name": job.job.name.clone(), "kind": job.job.kind.name(), "state": job.state(), "source": &*job.job.topic, "target": job.target(),
         "group": job.job.group(), "principal": job.principal(), "configs": job.job.configs,
         "table": job.table(), "pending_records": job.pending_records(), "next_due_ms": job.next_due_ms(), "partitions": Vec::from_iter(partitions),
     })
