@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use ottla_protocol::job_definition::TimePartitioning;
 use ottla_table::metadata::TableMetadata;
+use ottla_tests::endpoint::{PushedRequest, TestEndpoint};
 use ottla_tests::registry::RegistryClient;
 use ottla_tests::s3::{MINIO, S3Server, StoreFault, URL};
 use ottla_tests::wait::until;
@@ -12,7 +13,6 @@ use serde_json::{Value, json};
 
 use crate::cli::authorized_broker::AuthorizedBroker;
 use crate::cli::job_broker::JobBroker;
-use crate::cli::push_endpoint::{PushedRequest, TestEndpoint};
 use crate::cli::run::SETTLED_WITHIN;
 
 pub(crate) fn add(suite: &mut Suite) {

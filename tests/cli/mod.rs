@@ -42,7 +42,6 @@ mod perf;
 mod plan;
 mod profiles;
 mod push;
-mod push_endpoint;
 mod records;
 mod recovery;
 mod recovery_with_store;

@@ -3,12 +3,12 @@
 use std::thread::sleep;
 use std::time::Duration;
 
+use ottla_tests::endpoint::{TestEndpoint, status};
 use ottla_tests::registry::RegistryClient;
 use ottla_tests::{Requirement, Suite, Tool};
 use serde_json::json;
 
 use crate::cli::job_broker::{JobBroker, QUIET};
-use crate::cli::push_endpoint::{TestEndpoint, status};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(

@@ -11,6 +11,7 @@ pub mod cluster;
 pub mod compat;
 pub mod dead_letters;
 pub mod document;
+pub mod endpoint;
 pub mod folders;
 pub mod group_member;
 pub mod idle_member;

@@ -4,37 +4,41 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
-use ottla_tests::wait::until;
+use crate::wait::until;
 
-use crate::cli::run::SETTLED_WITHIN;
+const REQUEST_WITHIN: Duration = Duration::from_secs(90);
 
 #[derive(Clone, Debug)]
-pub(crate) struct PushedRequest {
+pub struct PushedRequest {
     /// The method, the target and the version.
-    pub(crate) line: String,
-    pub(crate) headers: BTreeMap<String, String>,
-    pub(crate) body: String,
+    pub line: String,
+    pub headers: BTreeMap<String, String>,
+    pub body: String,
 }
 
-pub(crate) struct TestEndpoint {
-    pub(crate) url: String,
+pub struct TestEndpoint {
+    pub url: String,
     requests: Arc<Mutex<Vec<PushedRequest>>>,
 }
 
 /// Returns a response without a body. Further headers can follow the status.
-pub(crate) fn status(status: &str) -> String {
+pub fn status(status: &str) -> String {
     format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n")
 }
 
 impl TestEndpoint {
     /// `respond` gets each request with the number of earlier ones that had its body, and returns the whole response.
-    pub(crate) fn start(
+    pub fn start(
         respond: impl Fn(&PushedRequest, usize) -> String + Send + Sync + 'static,
     ) -> TestEndpoint {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
         let (url, requests) = (
-            format!("http://{}/hook", listener.local_addr().unwrap()),
+            format!(
+                "http://{}/hook",
+                listener.local_addr().expect("it is bound")
+            ),
             Arc::<Mutex<Vec<PushedRequest>>>::default(),
         );
         let shared = Arc::new((Arc::clone(&requests), respond));
@@ -43,7 +47,7 @@ impl TestEndpoint {
                 let (shared, mut stream) = (Arc::clone(&shared), BufReader::new(stream));
                 std::thread::spawn(move || {
                     while let Ok(request) = read_request(&mut stream) {
-                        let mut all = shared.0.lock().unwrap();
+                        let mut all = shared.0.lock().expect("no thread panics with the lock");
                         let earlier = all.iter().filter(|it| it.body == request.body).count();
                         all.push(request.clone());
                         drop(all);
@@ -57,11 +61,11 @@ impl TestEndpoint {
         TestEndpoint { url, requests }
     }
 
-    pub(crate) fn requests_with(&self, body: &str) -> Vec<PushedRequest> {
+    pub fn requests_with(&self, body: &str) -> Vec<PushedRequest> {
         Vec::from_iter(
             self.requests
                 .lock()
-                .unwrap()
+                .expect("no thread panics with the lock")
                 .iter()
                 .filter(|it| it.body == body)
                 .cloned(),
@@ -69,8 +73,8 @@ impl TestEndpoint {
     }
 
     /// Waits for the first request with this body.
-    pub(crate) fn wait_for(&self, body: &str) -> PushedRequest {
-        until(&format!("{body:?} is pushed"), SETTLED_WITHIN, || {
+    pub fn wait_for(&self, body: &str) -> PushedRequest {
+        until(&format!("{body:?} is pushed"), REQUEST_WITHIN, || {
             self.requests_with(body).into_iter().next()
         })
     }
@@ -87,7 +91,7 @@ fn read_request(stream: &mut BufReader<TcpStream>) -> io::Result<PushedRequest> 
             .map(|it| (it.0.to_owned(), it.1.to_owned()))
     }));
     let length = headers.get("content-length");
-    let mut body = vec![0; length.map_or(0, |it| it.parse().unwrap())];
+    let mut body = vec![0; length.map_or(0, |it| it.parse().expect("the length is a number"))];
     stream.read_exact(&mut body)?;
     Ok(PushedRequest {
         line,
