@@ -42,6 +42,8 @@ pub(crate) const BACKUP: &str = "backup.tar.gz";
 pub(crate) const JOBS: &str = "jobs.tar.gz";
 /// The archive of a killed broker with a link.
 pub(crate) const LINKS: &str = "links.tar.gz";
+/// The archive of a killed broker with a tenant and its jobs, with its backup and the table of a capture.
+pub(crate) const TENANT: &str = "tenant.tar.gz";
 
 /// The log directories in an archive that has several.
 pub(crate) const DIRECTORIES: [&str; 2] = ["first", "second"];

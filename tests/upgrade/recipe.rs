@@ -6,8 +6,9 @@
 //! | `stopped.tar.gz` | the two log directories and the object store of a broker that was shut down |
 //! | `killed.tar.gz` | the same of a broker that was killed |
 //! | `backup.tar.gz` | a backup of such a broker, and its exported schemas |
-//! | `jobs.tar.gz` | with `--jobs`, instead of the others: a killed broker with a job, and its backup |
-//! | `links.tar.gz` | with `--links`, instead of the others: a killed broker with a link |
+//! | `jobs.tar.gz` | a killed broker with a job, and its backup |
+//! | `links.tar.gz` | a killed broker with a link |
+//! | `tenant.tar.gz` | a killed broker with a tenant, functions, a push subscription and a capture, and its backup |
 //!
 //! There is no archive of several brokers, and so none of a witness: brokers find each other at the
 //! addresses in their metadata, and a test cannot rely on the same ports being free.
@@ -36,7 +37,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::Parser;
-use features::{backup, broker, commands, jobs, links, store};
+use features::{backup, broker, commands, jobs, links, store, tenant};
 use ottla_tests::BrokerProcess;
 use ottla_tests::process::kill_all_on_panic;
 
@@ -48,12 +49,6 @@ struct RecipeOptions {
     /// Use a small write-ahead log from the start, which the killed broker leaves behind
     #[arg(long)]
     write_ahead_log: bool,
-    /// Write only the archive with jobs
-    #[arg(long)]
-    jobs: bool,
-    /// Write only the archive with a link
-    #[arg(long)]
-    links: bool,
 }
 
 /// After this time, background work such as compaction is done.
@@ -64,28 +59,25 @@ fn main() {
     let options = RecipeOptions::parse();
     let target = place::archive_directory().join(&options.name);
     std::fs::create_dir_all(&target).expect("the directory can be created");
-    if options.links {
-        return write(&target.join(place::LINKS), |directory| {
-            let mut broker = broker::start(place::settings(directory));
-            links::fill(
-                &broker,
-                &broker::start(ottla_tests::BrokerSettings::quick()),
-            );
-            std::thread::sleep(BACKGROUND_WORK_MAX);
-            broker.kill();
-        });
-    }
-    if options.jobs {
-        return write(&target.join(place::JOBS), |directory| {
-            let mut broker = broker::start(place::settings(&directory.join(jobs::DATA)));
-            jobs::fill(&broker);
-            std::thread::sleep(BACKGROUND_WORK_MAX);
-            commands::ottla(&broker, "backup --data")
-                .arg(directory.join(jobs::BACKUP))
-                .succeed();
-            broker.kill();
-        });
-    }
+    write(&target.join(place::LINKS), |directory| {
+        let mut broker = broker::start(place::settings(directory));
+        links::fill(
+            &broker,
+            &broker::start(ottla_tests::BrokerSettings::quick()),
+        );
+        std::thread::sleep(BACKGROUND_WORK_MAX);
+        broker.kill();
+    });
+    write(&target.join(place::JOBS), |directory| {
+        let mut broker = broker::start(place::settings(&directory.join(jobs::DATA)));
+        jobs::fill(&broker);
+        std::thread::sleep(BACKGROUND_WORK_MAX);
+        commands::ottla(&broker, "backup --data")
+            .arg(directory.join(jobs::BACKUP))
+            .succeed();
+        broker.kill();
+    });
+    write(&target.join(place::TENANT), tenant::fill);
     write(&target.join(place::STOPPED), |directory| {
         let mut broker = filled_broker(directory, &options);
         write(&target.join(place::BACKUP), |it| backup::write(&broker, it));

@@ -4,7 +4,9 @@
 use std::path::Path;
 
 use crate::upgrade::features::commands::ottla;
-use crate::upgrade::features::{accounts, backup, broker, groups, jobs, links, queue, store};
+use crate::upgrade::features::{
+    accounts, backup, broker, groups, jobs, links, queue, store, tenant,
+};
 use crate::upgrade::{contents, place, tiered};
 use ottla_tests::{Suite, standalone_cases};
 
@@ -16,6 +18,7 @@ pub(super) fn add(suite: &mut Suite) {
         a_cluster_is_restored_from_the_backup_of_a_release,
         the_jobs_of_a_release_continue_from_its_data_and_from_its_backup,
         the_mirrors_of_a_release_stay_read_only_until_they_are_promoted,
+        the_tenant_of_a_release_keeps_its_rules_and_its_jobs,
     );
 }
 
@@ -73,6 +76,11 @@ fn the_mirrors_of_a_release_stay_read_only_until_they_are_promoted() {
     for_each_release(place::LINKS, |directory| {
         links::check(&broker::start(place::settings(directory)))
     });
+}
+
+fn the_tenant_of_a_release_keeps_its_rules_and_its_jobs() {
+    for_each_release(place::TENANT, tenant::check_data);
+    for_each_release(place::TENANT, tenant::check_backup);
 }
 
 /// Calls `check` with a directory into which this archive of a release is unpacked.

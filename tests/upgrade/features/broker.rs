@@ -58,7 +58,7 @@ pub(crate) fn fill(broker: &BrokerProcess, directory: &Path) {
     groups::fill(broker);
     queue::fill(broker);
     tiered::fill(broker);
-    store::fill(broker);
+    store::fill(broker, directory);
 }
 
 /// Checks what the data directories, the object store and a backup all preserve.

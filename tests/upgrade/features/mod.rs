@@ -13,3 +13,4 @@ pub(crate) mod jobs;
 pub(crate) mod links;
 pub(crate) mod queue;
 pub(crate) mod store;
+pub(crate) mod tenant;

@@ -20,7 +20,7 @@ fn value(name: &str) -> String {
     format!("{name:.<1500}")
 }
 
-pub(crate) fn fill(broker: &BrokerProcess) {
+pub(crate) fn fill(broker: &BrokerProcess, directory: &Path) {
     let create = "topic create journal -c remote.storage.enable=true -c local.retention.bytes=0 \
                   -c internal.segment.bytes=2500";
     ottla(broker, create).succeed();
@@ -37,6 +37,9 @@ pub(crate) fn fill(broker: &BrokerProcess) {
     ] {
         ottla(broker, line).succeed();
     }
+    // Each copy adds entries to the log. Those of all copies would fill the last segment.
+    let has_two = |it: &Value| it["topic"] == "journal" && it["end_offset"].as_i64() >= Some(4);
+    eventually(&json!(true), || json!(dump(directory).iter().any(has_two)));
     // This record closes the segment of the last transaction. Its own segment is not copied.
     let produce = ottla(broker, "produce journal");
     produce.stdin(value("local")).succeed();
