@@ -7,7 +7,7 @@ mod consumers;
 mod limits;
 mod records;
 mod rights;
-mod run;
+pub(crate) mod run;
 mod schemas;
 mod versions;
 

@@ -2,12 +2,13 @@
 //! and flags, settings with their defaults, environment variables, HTTP routes, metrics, and the
 //! fields of `--json` and of HTTP responses.
 //!
-//! `data/` has a file for each release, named after its commit, with a line for each feature of its
-//! program; `OTTLA_RECORD` writes one (see CONTRIBUTING.md). Renamed features remain as aliases,
+//! `data/` has a file for each release, named after its version or commit, with a line for each feature
+//! of its program; `OTTLA_RECORD` writes one (see CONTRIBUTING.md). Renamed features remain as aliases,
 //! which the test finds by trying the old name.
 
 mod aliases;
 mod features;
+mod jobs;
 mod routes;
 mod services;
 

@@ -1,5 +1,5 @@
-//! The routes of the schema registry, the gateway and the console, with the status and the fields
-//! of their responses.
+//! The routes of the schema registry, the gateway, the Iceberg catalog and the console, with the status
+//! and the fields of their responses.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +7,7 @@ use ottla_tests::BrokerProcess;
 use ottla_tests::registry::RegistryClient;
 use serde_json::Value;
 
+use crate::gateway::run::cluster_path;
 use crate::released::features::{FeatureKind, ReleasedFeature, walk};
 
 /// Each line has a method, a path and an optional body. Later requests depend on earlier ones.
@@ -42,6 +43,7 @@ PUT /mode/seen-value {"mode": "READONLY"}
 GET /mode/seen-value
 DELETE /mode/seen-value
 GET /associations/resources/-/seen
+GET /v1/metadata/deployment
 GET /v1/metadata/id
 GET /v1/metadata/version
 POST /contexts/.other/subjects/gone/versions {"schema": "\"int\""}
@@ -77,7 +79,41 @@ DELETE {instance}/subscription
 POST {instance}/subscription {"topics": ["web"]}
 GET {instance}/subscription
 DELETE {instance}
+GET /v3/clusters
+GET {cluster}
+GET {cluster}/brokers
+GET {cluster}/brokers/1
+GET {cluster}/brokers/1/configs
+GET {cluster}/brokers/1/configs/log.retention.ms
+GET {cluster}/broker-configs
+POST {cluster}/topics {"topic_name": "v3"}
+GET {cluster}/topics
+GET {cluster}/topics/web
+GET {cluster}/topics/web/partitions
+GET {cluster}/topics/web/partitions/0
+POST {cluster}/topics/web/records {"key": {"type": "STRING", "data": "k"}, "value": {"type": "JSON", "data": 1}}
+GET {cluster}/topics/web/configs
+GET {cluster}/topics/web/configs/cleanup.policy
+PUT {cluster}/topics/v3/configs/retention.ms {"value": "6000000"}
+DELETE {cluster}/topics/v3/configs/retention.ms
+POST {cluster}/topics/v3/configs:alter {"data": [{"name": "cleanup.policy", "value": "compact"}]}
+PATCH {cluster}/topics/v3 {"partitions_count": 2}
+DELETE {cluster}/topics/v3
+GET {cluster}/consumer-groups
+GET {cluster}/consumer-groups/classic
+GET {cluster}/consumer-groups/classic/consumers
+GET {cluster}/consumer-groups/web/lag-summary
+GET {cluster}/consumer-groups/web/lags
+GET {cluster}/consumer-groups/web/lags/web/partitions/0
 "#;
+
+const CATALOG: &str = "
+GET /iceberg/v1/config
+GET /iceberg/v1/namespaces
+GET /iceberg/v1/namespaces/ottla
+GET /iceberg/v1/namespaces/ottla/tables
+GET /iceberg/v1/namespaces/ottla/tables/capture
+";
 
 const CONSOLE: &str = "
 GET /ui/
@@ -87,12 +123,20 @@ GET /ui/topics/seen
 GET /ui/topics/seen/groups
 GET /ui/topics/seen/settings
 GET /ui/topics/seen/messages
+GET /ui/topics/seen/export
+GET /ui/topics/seen/produce
 GET /ui/topics/seen/charts
 GET /ui/groups
 GET /ui/groups/classic
 GET /ui/groups/classic/members
 GET /ui/groups/classic/settings
 GET /ui/groups/classic/charts
+GET /ui/jobs
+GET /ui/jobs/function
+GET /ui/links
+GET /ui/links/old
+GET /ui/tenants
+GET /ui/tenants/acme
 GET /ui/dead-letters
 GET /ui/dead-letters/queue
 GET /ui/dead-letters/queue/redrive
@@ -109,6 +153,8 @@ GET /ui/actions/delete-topic/seen
 GET /ui/actions/change-setting/seen?kind=topic&setting=retention.ms
 GET /ui/actions/reset-offsets/web
 GET /ui/actions/delete-group/web
+GET /ui/actions/pause-job/function
+GET /ui/actions/resume-job/function
 GET /ui/actions/create-user
 GET /ui/actions/delete-user/admin
 GET /ui/actions/add-acl
@@ -131,7 +177,7 @@ const JSON_RECORDS: &str = "application/vnd.kafka.json.v2+json";
 /// Sends all requests to the broker that `services` has filled.
 pub(crate) fn collect(broker: &BrokerProcess, offers: &mut BTreeSet<ReleasedFeature>) {
     let http = RegistryClient::of(broker);
-    for (route, body) in requests(REGISTRY) {
+    for (route, body) in requests(REGISTRY).chain(requests(CATALOG)) {
         let mut line = route.to_owned();
         if route.contains("{guid}") {
             let schema = http.get("/subjects/seen-value/versions/1");
@@ -139,15 +185,20 @@ pub(crate) fn collect(broker: &BrokerProcess, offers: &mut BTreeSet<ReleasedFeat
         }
         send(&http, route, &line, body, offers);
     }
+    let cluster = cluster_path(&http);
     for (route, body) in requests(GATEWAY) {
-        let http = if route.starts_with("POST /topics") {
+        let http = if route.contains("{cluster}") {
+            http.with("Content-Type: application/json")
+        } else if route.starts_with("POST /topics") {
             http.with(&format!("Content-Type: {JSON_RECORDS}"))
         } else if route.contains("/records") {
             http.with(&format!("Accept: {JSON_RECORDS}"))
         } else {
             http.clone()
         };
-        let line = route.replace("{instance}", "/consumers/web/instances/a");
+        let line = route
+            .replace("{instance}", "/consumers/web/instances/a")
+            .replace("{cluster}", &cluster);
         send(&http, route, &line, body, offers);
     }
     let http = http.with("Content-Type: application/x-www-form-urlencoded");

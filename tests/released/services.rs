@@ -1,7 +1,6 @@
 //! The features that only a broker with users, ACLs, an object store and all types of groups shows:
 //! the fields of more commands, the settings of each type of resource, HTTP routes and more metrics.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use ottla_tests::dead_letters::FailingQueue;
@@ -10,7 +9,7 @@ use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Tool, idle_member};
 use serde_json::Value;
 
 use crate::released::features::{FeatureKind, ReleasedFeature, metrics, ottla, walk};
-use crate::released::routes;
+use crate::released::{Features, jobs, routes};
 
 const LISTENER: &str = "SASL_PLAINTEXT";
 const CLIENT_SETTINGS: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n\
@@ -30,7 +29,9 @@ role revoke analyst ann
 acl delete --allow Role:analyst --operation read --topic seen --yes
 apply {dir}/cluster.toml --yes
 cluster balance
+cluster connections
 cluster features
+cluster log-dirs
 cluster set-feature group.version 1 --dry-run
 group describe classic
 group describe consumer
@@ -43,9 +44,11 @@ group dead-letters redrive queue --letter 0:1 --execute
 group reset-offsets idle --topic seen --to 1 --execute
 group delete-offsets idle --topic seen --yes
 health
+partition move seen --replicas 1
 perf e2e --topic load -n 5 --rate 1000
 plan partitions --rate 20000 --per-consumer 500
 topic analyze seen
+topic trim seen --before 1 --dry-run
 topic clone seen copy
 backup {dir}/copy.backup --data --topic copy
 topic delete copy --yes
@@ -55,8 +58,6 @@ restore {dir}/copy.backup --topic copy
 /// Commands whose findings and exit status depend on the machine, such as on its free disk space.
 const WITH_FINDINGS: [&str; 2] = ["cluster health", "plan failure"];
 
-type Features = BTreeSet<ReleasedFeature>;
-
 pub(crate) fn collect(offers: &mut Features) {
     let directory = tempfile::tempdir().expect("a temporary directory can be created");
     let directory = directory.path();
@@ -65,6 +66,7 @@ pub(crate) fn collect(offers: &mut Features) {
     run(&broker, "topic create web").succeed();
     let produce = run(&broker, "produce seen --key-separator :");
     produce.stdin("k:v\nk:w\n").succeed();
+    let _source = jobs::collect(&broker, offers);
     FailingQueue::rejected(&broker, "queue", 1, 3);
     idle_member::join(&broker, "classic", "seen");
     idle_member::join_as_consumer(&broker, "consumer", "seen");
@@ -74,6 +76,7 @@ pub(crate) fn collect(offers: &mut Features) {
     commands(&broker, directory, offers);
     tokens(&broker, directory, offers);
     schemas(&broker, directory, offers);
+    profiles(directory, offers);
     let address = http_address(&broker).expect("the log names it");
     let page = http_get_with(&address, "/metrics", AUTHORIZATION).expect("the broker responds");
     assert!(page.contains("# TYPE "), "{page}");
@@ -81,11 +84,15 @@ pub(crate) fn collect(offers: &mut Features) {
 }
 
 fn start(directory: &Path) -> BrokerProcess {
-    let store = directory.join("store");
-    std::fs::create_dir(&store).expect("the directory can be created");
+    let [store, tables] = ["store", "tables"].map(|name| {
+        std::fs::create_dir(directory.join(name)).expect("the directory can be created");
+        format!("file://{}/{name}", directory.display())
+    });
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let settings = BrokerSettings::default()
-        .with_store(&format!("file://{}", store.display()))
+        .with_store(&store)
+        .with("ottla.capture.url", &tables)
+        .with("ottla.push.allowed.urls", jobs::PUSH_URL)
         .with_quick_groups()
         .with_quick_shares()
         .with_listener(LISTENER)
@@ -104,18 +111,24 @@ fn start(directory: &Path) -> BrokerProcess {
     broker.unwrap_or_else(|error| panic!("{error}"))
 }
 
-fn run(broker: &BrokerProcess, line: &str) -> Tool {
+pub(crate) fn run(broker: &BrokerProcess, line: &str) -> Tool {
     let words: Vec<&str> = line.split(' ').collect();
     ottla(&words).args(["-b", &broker.bootstrap()])
 }
 
-fn objects(output: &str) -> Vec<Value> {
+pub(crate) fn objects(output: &str) -> Vec<Value> {
     let parse = |line| serde_json::from_str(line).unwrap_or_else(|_| panic!("{line:?}"));
     output.lines().map(parse).collect()
 }
 
+/// The words of a command before its options and files.
+pub(crate) fn name_of(line: &str) -> &str {
+    let name = line.split(" -").next().unwrap_or(line);
+    name.split(" {").next().unwrap_or(name)
+}
+
 /// Adds the fields of a command's output. Returns the objects.
-fn fields(name: &str, command: Tool, offers: &mut Features) -> Vec<Value> {
+pub(crate) fn fields(name: &str, command: Tool, offers: &mut Features) -> Vec<Value> {
     let objects = objects(&command.arg("--json").succeed().stdout);
     assert!(!objects.is_empty(), "{name} has printed nothing");
     for object in &objects {
@@ -155,8 +168,7 @@ fn commands(broker: &BrokerProcess, directory: &Path, offers: &mut Features) {
         }
         let words = line.split(' ').map(|it| it.replace("{dir}", &directory));
         let command = ottla(&[]).args(words).args(["-b", &broker.bootstrap()]);
-        let name = line.split(" -").next().unwrap_or(line);
-        fields(name.split(" {").next().unwrap_or(name), command, offers);
+        fields(name_of(line), command, offers);
     }
     for name in WITH_FINDINGS {
         for mut object in objects(&run(broker, name).arg("--json").run().stdout) {
@@ -191,4 +203,20 @@ fn schemas(broker: &BrokerProcess, directory: &Path, offers: &mut Features) {
     std::fs::write(&file, schema("export").succeed().stdout).expect("the file can be written");
     let import = schema("import --dry-run").arg(&file);
     fields("schema import", import, offers);
+    for action in ["register", "check"] {
+        let command = schema(&format!("{action} text - --type avro")).stdin("\"string\"");
+        fields(&format!("schema {action}"), command, offers);
+    }
+    fields("schema get", schema("get text"), offers);
+    fields("schema list", schema("list"), offers);
+}
+
+fn profiles(directory: &Path, offers: &mut Features) {
+    let profile = |words: &[&str]| {
+        let file = directory.join("profiles.toml");
+        ottla(&["profile"]).args(words).env("OTTLA_PROFILES", file)
+    };
+    profile(&["set", "test", "--bootstrap-servers", "broker.example:9092"]).succeed();
+    fields("profile list", profile(&["list"]), offers);
+    fields("profile show", profile(&["show", "test"]), offers);
 }
