@@ -36,8 +36,11 @@ pub(crate) fn with_store(
     store: &Path,
     plugin: Option<&PathBuf>,
 ) -> BrokerSettings {
+    // `BrokerSettings::with_store` has a setting that the earlier programs of `--before` reject.
     let settings = settings
-        .with_store(&format!("file://{}", store.display()))
+        .with("ottla.remote.url", &format!("file://{}", store.display()))
+        .with("remote.log.manager.task.interval.ms", "200")
+        .with("log.segment.delete.delay.ms", "0")
         .with("log.retention.check.interval.ms", "500");
     let (BrokerKind::Kafka, Some(plugin)) = (kind, plugin) else {
         return settings;
