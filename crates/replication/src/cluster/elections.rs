@@ -77,6 +77,10 @@ struct LeaderlessGroup {
 }
 
 impl ElectionPlanner {
+    pub(super) fn leaderless_count(&self) -> usize {
+        self.leaderless.len()
+    }
+
     /// The groups whose state can change without an event, because it only lasts for some time.
     pub(super) fn waiting_groups(&self) -> impl Iterator<Item = u64> {
         let views = self.leaderless.values().map(|it| &it.view);

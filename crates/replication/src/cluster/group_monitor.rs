@@ -15,27 +15,14 @@ use super::elections::{CampaignState, ElectionPlanner, GroupElectionState};
 use super::handle::Cluster;
 use super::in_sync::InSyncTracker;
 use super::leadership_log::LeadershipLog;
+use super::pass_schedule::{PassDuties, PassSchedule, early_pass_delay};
 use super::registry::HostedReplica;
 use crate::group_leaders::GroupLeader;
 use crate::members::{MembershipStep, is_different_directory, next_step};
 use crate::partition::Partition;
 
-/// Every so many passes, in-sync replicas are determined, and leadership is checked whether or not anything
-/// changed.
-const PASSES_PER_CHECK: u32 = 10;
-/// While many groups are not idle, there is one pass for this many of them between two checks, ...
-const ACTIVE_GROUPS_PER_PASS: usize = 100;
-/// ... up to this many passes.
-const PASSES_PER_CHECK_MAX: u32 = 200;
 /// A pass visits this many groups at a time, and lets the heartbeats run in between. A heartbeat waits for about ten steps.
 const GROUPS_PER_STEP: usize = 16;
-/// Every so many passes, all groups are checked, whether or not anything woke them.
-const PASSES_PER_FULL_CHECK: u32 = 400;
-/// So many passes after a broker has returned, the commit indexes that it has not acknowledged are announced again: it needs
-/// a while to open its replicas.
-const PASSES_AFTER_RETURN: [u32; 3] = [40, 400, 1_600];
-/// Events within this time after an early pass was requested are handled together.
-const EARLY_PASS_DELAY: Duration = Duration::from_millis(5);
 /// How long a change of members may take before it is tried again.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -50,15 +37,12 @@ struct GroupMonitor {
     in_sync: InSyncTracker,
     commit_announcer: CommitAnnouncer,
     leadership_log: LeadershipLog,
-    passes: u32,
-    passes_until_check: u32,
-    /// The pass in which a broker has last come alive.
-    return_pass: u32,
+    schedule: PassSchedule,
 }
 
 /// Monitors all groups, forever.
 pub(super) async fn monitor_groups(cluster: Arc<Cluster>) {
-    let mut lookout = GroupMonitor::default();
+    let mut monitor = GroupMonitor::default();
     let mut due = cluster.next_tick(cluster.timing.pass_interval);
     loop {
         let is_early = tokio::select! {
@@ -67,11 +51,11 @@ pub(super) async fn monitor_groups(cluster: Arc<Cluster>) {
             () = cluster.active_groups.pass_requested() => true,
         };
         if is_early {
-            sleep(EARLY_PASS_DELAY).await;
+            sleep(early_pass_delay(monitor.elections.leaderless_count())).await;
         }
-        lookout.run_pass(&cluster, is_early).await;
+        monitor.run_pass(&cluster, is_early).await;
         if !is_early {
-            let rests = lookout.active.is_empty();
+            let rests = monitor.active.is_empty();
             due = cluster.next_tick(cluster.timing.pass_interval * if rests { 2 } else { 1 });
         }
     }
@@ -88,25 +72,27 @@ impl GroupMonitor {
         self.disks.run_pass(cluster, now);
         let has_returned = !returned.is_empty();
         let alive_changed = has_returned || alive != self.alive;
-        if has_returned {
-            self.return_pass = self.passes;
-        }
-        self.alive = alive;
-        let (mut checks, mut checks_all, mut repeats) = (false, false, false);
-        if !is_early {
-            checks_all = self.passes.is_multiple_of(PASSES_PER_FULL_CHECK);
-            self.passes = self.passes.wrapping_add(1);
-            repeats = PASSES_AFTER_RETURN.contains(&self.passes.wrapping_sub(self.return_pass));
-            self.passes_until_check = self.passes_until_check.saturating_sub(1);
-            checks = self.passes_until_check == 0 || checks_all || repeats;
-        }
-        if repeats {
-            self.commit_announcer.repeat();
-        }
-        if alive_changed || checks_all || repeats {
+        if alive_changed {
             self.active.extend(cluster.registry.groups());
         }
-        let groups = self.take_active(cluster, alive_changed || checks, is_early);
+        if has_returned {
+            self.schedule.broker_returned();
+        } else if !self.alive.is_subset(&alive) {
+            self.schedule.broker_died(self.active.len());
+        }
+        self.alive = alive;
+        let duties = if is_early {
+            PassDuties::default()
+        } else {
+            self.schedule.next_pass()
+        };
+        if duties.repeats_commits {
+            self.commit_announcer.repeat();
+        }
+        if duties.wakes_all {
+            self.active.extend(cluster.registry.groups());
+        }
+        let groups = self.take_active(cluster, alive_changed || duties.checks, is_early);
         let mut views = Vec::new();
         for some in groups.chunks(GROUPS_PER_STEP) {
             let (replicas, now) = (self.visit(cluster, some), cluster.clock.boottime());
@@ -116,7 +102,7 @@ impl GroupMonitor {
             if has_returned {
                 retry_followers(&replicas, &returned);
             }
-            if checks {
+            if duties.checks {
                 self.in_sync.check(&replicas, cluster.me(), now);
                 cluster.change_members(&replicas, &self.in_sync, now);
                 self.leadership_log.check(&replicas);
@@ -130,7 +116,7 @@ impl GroupMonitor {
                     None => self.elections.forget(*group),
                 }
             }
-            if checks {
+            if duties.checks {
                 self.mark_idle(cluster, &replicas, now);
             }
             if some.len() == GROUPS_PER_STEP {
@@ -138,11 +124,10 @@ impl GroupMonitor {
             }
         }
         cluster.start_elections(&mut self.elections, views);
-        if checks {
+        if duties.checks {
             self.leadership_log.end_check();
             self.commit_announcer.end_check();
-            let passes = u32::try_from(groups.len() / ACTIVE_GROUPS_PER_PASS).unwrap_or(u32::MAX);
-            self.passes_until_check = passes.clamp(PASSES_PER_CHECK, PASSES_PER_CHECK_MAX);
+            self.schedule.checked(groups.len());
             #[cfg(test)]
             {
                 *cluster.completed_checks.lock() += 1;

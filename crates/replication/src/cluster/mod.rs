@@ -18,6 +18,7 @@
 //! - [`leadership_log`]: log lines about the partitions that this broker has begun to lead;
 //! - [`service`]: handling the requests of other brokers;
 //! - [`group_monitor`]: the task that monitors the groups;
+//! - [`pass_schedule`]: how much that task does in each pass (pure);
 //! - [`supervisor`]: starts and stops that task, and the heartbeats.
 
 mod announcements;
@@ -33,6 +34,7 @@ mod in_sync;
 mod leadership_log;
 mod liveness;
 mod outline;
+mod pass_schedule;
 mod registry;
 mod replica_conditions;
 mod service;
