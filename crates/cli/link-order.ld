@@ -242,7 +242,6 @@ SECTIONS { .text : {
 .text._ZN12ottla_broker15log_maintenance20apply_dynamic_config28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN12ottla_broker15log_maintenance7compact28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN12ottla_broker15log_maintenance9retention28_$u7b$$u7b$closure$u7d$$u7d$*
-.text._ZN12ottla_broker4node10collectors23collect_disk_conditions28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN12ottla_broker4node10collectors8register28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN12ottla_broker4node10subsystems10Subsystems4stop28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN12ottla_broker4node10subsystems9Subsystem4stop28_$u7b$$u7b$closure$u7d$$u7d$*
@@ -381,7 +380,6 @@ SECTIONS { .text : {
 .text._ZN12tracing_core8callsite17register_dispatch*
 .text._ZN12tracing_core8callsite25rebuild_callsite_interest*
 .text._ZN12tracing_core8callsite9Callsites16rebuild_interest*
-.text._ZN132_$LT$alloc..vec..Vec$LT$T$C$A$GT$$u20$as$u20$alloc..vec..spec_extend..SpecExtend$LT$$RF$T$C$core..slice.*
 .text._ZN133_$LT$smallvec..SmallVec$LT$A$GT$$u20$as$u20$core..iter..traits..collect..Extend$LT$$LT$A$u20$as$u20$smal*
 .text._ZN135_$LT$clap_builder..builder..value_parser..EnumValueParser$LT$E$GT$$u20$as$u20$clap_builder..builder..val*
 .text._ZN136_$LT$alloc..collections..btree..map..BTreeMap$LT$K$C$V$GT$$u20$as$u20$core..iter..traits..collect..FromI*
@@ -413,7 +411,6 @@ SECTIONS { .text : {
 .text._ZN13ottla_network6server8listener6accept28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN13ottla_network7metrics11connections17ClientConnections3add*
 .text._ZN13ottla_network7metrics4page11MetricsPage6family*
-.text._ZN13ottla_network7metrics4page11MetricsPage6repeat*
 .text._ZN13ottla_network7metrics4page11MetricsPage6sample*
 .text._ZN13ottla_network7metrics4page11MetricsPage9histogram*
 .text._ZN13ottla_network7metrics4page11MetricsPage9into_text*
@@ -424,9 +421,10 @@ SECTIONS { .text : {
 .text._ZN13ottla_network7metrics7counter7Counter3get*
 .text._ZN13ottla_network7metrics7history13MetricHistory12named_series*
 .text._ZN13ottla_network7metrics7history13MetricHistory6record*
+.text._ZN13ottla_network7metrics8registry7Metrics14record_history*
 .text._ZN13ottla_network7metrics8registry7Metrics18register_collector*
 .text._ZN13ottla_network7metrics8registry7Metrics3new*
-.text._ZN13ottla_network7metrics8registry7Metrics6render*
+.text._ZN13ottla_network7metrics8registry7Metrics4fill*
 .text._ZN13ottla_network7metrics8requests14RequestMetrics8finished*
 .text._ZN13ottla_network7metrics9histogram9Histogram8snapshot*
 .text._ZN13ottla_network9http_port14metrics_access13MetricsAccess9set_users*
@@ -544,6 +542,7 @@ SECTIONS { .text : {
 .text._ZN13ottla_storage3log6handle3Log16append_raft_only*
 .text._ZN13ottla_storage3log6handle3Log17append_private_to*
 .text._ZN13ottla_storage3log6handle3Log17vote_may_be_stale*
+.text._ZN13ottla_storage3log6handle3Log25forget_transactions_below*
 .text._ZN13ottla_storage3log6handle3Log4name*
 .text._ZN13ottla_storage3log6handle3Log5state*
 .text._ZN13ottla_storage3log6handle3Log6submit*
@@ -572,6 +571,7 @@ SECTIONS { .text : {
 .text._ZN13ottla_storage6base646decode*
 .text._ZN13ottla_storage6base646encode*
 .text._ZN13ottla_storage7segment5files12SegmentFiles11index_files*
+.text._ZN13ottla_storage7segment5files12SegmentFiles13close_if_idle*
 .text._ZN13ottla_storage7segment5files12SegmentFiles4open*
 .text._ZN13ottla_storage7segment5files12SegmentFiles4path*
 .text._ZN13ottla_storage7segment5state7Segment9add_frame*
@@ -1498,7 +1498,6 @@ SECTIONS { .text : {
 .text._ZN4core3ptr51drop_in_place$LT$ottla_http..routes..HttpRoutes$GT$*
 .text._ZN4core3ptr51drop_in_place$LT$tokio..runtime..driver..Driver$GT$*
 .text._ZN4core3ptr51drop_in_place$LT$tokio..runtime..driver..Handle$GT$*
-.text._ZN4core3ptr52drop_in_place$LT$$u5b$alloc..string..String$u5d$$GT$*
 .text._ZN4core3ptr52drop_in_place$LT$ottla_config..key..SettingValue$GT$*
 .text._ZN4core3ptr53drop_in_place$LT$ottla_broker..dispatch..Dispatch$GT$*
 .text._ZN4core3ptr53drop_in_place$LT$ottla_config..quorum..QuorumNode$GT$*
@@ -1775,6 +1774,7 @@ SECTIONS { .text : {
 .text._ZN5alloc11collections5btree4node121NodeRef$LT$alloc..collections..btree..node..marker..Owned$C$K$C$V$C$alloc.*
 .text._ZN5alloc11collections5btree4node12slice_insert*
 .text._ZN5alloc11collections5btree4node210Handle$LT$alloc..collections..btree..node..NodeRef$LT$alloc..collections..*
+.text._ZN5alloc11collections5btree4node29BalancingContext$LT$K$C$V$GT$15bulk_steal_left*
 .text._ZN5alloc11collections5btree6append178_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$alloc..collect*
 .text._ZN5alloc11collections5btree6remove259_$LT$impl$u20$alloc..collections..btree..node..Handle$LT$alloc..collecti*
 .text._ZN5alloc11collections5btree6search142_$LT$impl$u20$alloc..collections..btree..node..NodeRef$LT$BorrowType$C$K*
@@ -1789,7 +1789,6 @@ SECTIONS { .text : {
 .text._ZN5alloc2rc15Rc$LT$T$C$A$GT$9drop_slow*
 .text._ZN5alloc3str17join_generic_copy*
 .text._ZN5alloc3str21_$LT$impl$u20$str$GT$7replace*
-.text._ZN5alloc3str21_$LT$impl$u20$str$GT$8replacen*
 .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$10retain_mut*
 .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$11extend_with*
 .text._ZN5alloc3vec16Vec$LT$T$C$A$GT$14extend_trusted*
@@ -2392,7 +2391,6 @@ SECTIONS { .text : {
 .text._ZN90_$LT$ottla_metadata..operations..brokers..RegisterBroker$u20$as$u20$core..clone..Clone$GT$5clone*
 .text._ZN90_$LT$ottla_replication..renewal_limit..RenewalLimits$u20$as$u20$core..default..Default$GT$7default*
 .text._ZN90_$LT$tracing_subscriber..registry..sharded..Registry$u20$as$u20$core..default..Default$GT$7default*
-.text._ZN91_$LT$core..slice..iter..Iter$LT$T$GT$$u20$as$u20$core..iter..traits..iterator..Iterator$GT$8for_each*
 .text._ZN91_$LT$ottla..commands..acl..create..CreateAclsArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
 .text._ZN91_$LT$ottla..commands..acl..delete..DeleteAclsArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
 .text._ZN91_$LT$ottla..commands..cluster..secret..SecretArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
