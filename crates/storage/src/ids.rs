@@ -98,7 +98,7 @@ impl PartitionIdentity {
     }
 
     /// Whether this is the log of the cluster's metadata.
-    pub(crate) fn is_metadata(&self) -> bool {
+    pub fn is_metadata(&self) -> bool {
         self.group_id == 0
     }
 

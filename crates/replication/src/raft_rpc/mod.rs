@@ -2,8 +2,10 @@
 //!
 //! - [`wire`]: the encoding of requests and responses;
 //! - [`network`]: the client that openraft calls;
+//! - [`commit_delay`]: when a request that only carries a commit index is sent;
 //! - [`service`]: the handling of requests from other brokers.
 
+mod commit_delay;
 mod network;
 mod retry;
 mod service;

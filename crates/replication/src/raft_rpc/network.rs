@@ -21,9 +21,10 @@ use ottla_platform::clock::Clock;
 use ottla_protocol::LeaderEpoch;
 use ottla_protocol::types::NodeId;
 use ottla_storage::SegmentSnapshot;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::timeout;
 use uuid::Uuid;
 
+use super::commit_delay::delay_commits;
 use super::retry::RetryDelays;
 use super::wire::{self, AppendResponse, PeerVoteRequest};
 use crate::heartbeat_requests::{HeartbeatPurpose, SeenRequests};
@@ -44,9 +45,6 @@ const IN_FLIGHT_MAX: usize = 16;
 const DATA_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a live peer may take to sync its vote. openraft counts a late vote while its election lasts.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// How long a follower may wait for a new commit index if there are no entries to send.
-const COMMIT_DELAY_MAX: Duration = Duration::from_millis(5);
 
 type Rpc<T> = Result<T, RPCError<TypeConfig>>;
 
@@ -332,25 +330,6 @@ impl InFlightAppend {
     }
 }
 
-/// Holds back requests that only carry a new commit index, since entries that follow shortly carry it as
-/// well. The first request of a stream determines what the peer has, and is not held back.
-fn delay_commits<S>(input: S) -> impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send
-where
-    S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin + Send,
-{
-    stream::unfold((input.fuse(), true), async |(mut input, is_first)| {
-        let mut request = input.next().await?;
-        let deadline = Instant::now() + COMMIT_DELAY_MAX;
-        while request.entries.is_empty() && !is_first {
-            match timeout_at(deadline, input.next()).await {
-                Ok(Some(newer)) => request = newer,
-                Ok(None) | Err(_) => break,
-            }
-        }
-        Some((request, (input, false)))
-    })
-}
-
 impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     type SnapshotData = SegmentSnapshot;
 
@@ -390,7 +369,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             return std::future::ready(Ok(heartbeats.boxed())).boxed();
         }
         let (link, network) = (self.link(self.channel), &*self);
-        let sent = delay_commits(input).then(move |request| {
+        // Brokers act on the metadata only when they know that it is committed.
+        let state = self.state.upgrade();
+        let yielding = state.filter(|it| !it.log.identity().is_metadata());
+        let renewals = yielding.map(|it| Arc::clone(&it.renewals));
+        let sent = delay_commits(input, renewals).then(move |request| {
             let link = link.clone();
             async move { network.send_append(&*link?, request).await }
         });

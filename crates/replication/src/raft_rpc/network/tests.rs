@@ -6,9 +6,12 @@ use openraft::vote::RaftVote as _;
 use ottla_storage::LogId;
 use ottla_storage::LogIndex;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::*;
 use crate::entry::{LogEntry, Payload};
+use crate::raft_rpc::commit_delay::{BACKLOG_DELAY_MAX, COMMIT_DELAY};
+use crate::renewal_limit::{BACKLOG_MIN, RenewalLimits};
 use crate::types::{LeaderId, Term, to_raft_log_id};
 
 const TERM: i32 = 9;
@@ -42,7 +45,7 @@ async fn a_commit_index_is_held_back_until_entries_carry_it() {
     let requests = stream::unfold(input, async |mut input: mpsc::UnboundedReceiver<_>| {
         Some((input.recv().await?, input))
     });
-    let mut sent = Box::pin(delay_commits(Box::pin(requests)));
+    let mut sent = Box::pin(delay_commits(Box::pin(requests), Some(Arc::default())));
     let begun = Instant::now();
     // What the peer has must be determined at once.
     send.send(request(5..5)).unwrap();
@@ -58,12 +61,38 @@ async fn a_commit_index_is_held_back_until_entries_carry_it() {
     send.send(request(9..9)).unwrap();
     let newest = sent.next().await.unwrap();
     assert_eq!(newest.prev_log_id, request(9..9).prev_log_id);
-    assert_eq!(begun.elapsed(), COMMIT_DELAY_MAX);
+    assert_eq!(begun.elapsed(), COMMIT_DELAY);
     // At the end of the stream nothing is held back.
     send.send(request(10..10)).unwrap();
     drop(send);
     assert!(sent.next().await.is_some());
     assert!(sent.next().await.is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_index_yields_to_a_backlog_of_writes_for_a_limited_time() {
+    let (send, mut input) = mpsc::unbounded_channel();
+    let requests = stream::poll_fn(move |context| input.poll_recv(context));
+    let renewals = Arc::<RenewalLimits>::default();
+    let mut sent = Box::pin(delay_commits(requests, Some(Arc::clone(&renewals))));
+    let mut is_sent_within = async |delay| timeout(delay, sent.next()).await.is_ok();
+    let backlog = renewals.waiting_writes(BACKLOG_MIN);
+    send.send(request(5..5)).unwrap();
+    assert!(is_sent_within(Duration::ZERO).await);
+    // Entries replace the request that waits, and do not wait themselves.
+    send.send(request(6..6)).unwrap();
+    assert!(!is_sent_within(BACKLOG_DELAY_MAX / 2).await);
+    send.send(request(6..8)).unwrap();
+    assert!(is_sent_within(Duration::ZERO).await);
+    // The backlog does not end.
+    send.send(request(8..8)).unwrap();
+    assert!(!is_sent_within(BACKLOG_DELAY_MAX).await);
+    assert!(is_sent_within(2 * COMMIT_DELAY).await);
+    // The backlog ends.
+    send.send(request(9..9)).unwrap();
+    assert!(!is_sent_within(BACKLOG_DELAY_MAX / 2).await);
+    drop(backlog);
+    assert!(is_sent_within(2 * COMMIT_DELAY).await);
 }
 
 #[test]
