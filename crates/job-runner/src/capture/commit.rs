@@ -11,7 +11,7 @@ use ottla_table::metadata::Snapshot;
 use ottla_table::position::{CapturedOffsets, TablePosition, TableStanding};
 
 use super::folder::MANIFESTS;
-use super::table::{LoadedTable, Table, computed};
+use super::table::{LoadedTable, Table};
 
 const ATTEMPTS_MAX: usize = 100;
 
@@ -116,7 +116,7 @@ impl Table<'_> {
             self.folder.location_of(&manifest_path),
         );
         let shared = Arc::clone(&table);
-        let encoding = computed(move || {
+        let encoding = self.computed(move || {
             let manifest = (!entries.is_empty())
                 .then(|| write_manifest(&shared.metadata, &added, location, entries))
                 .transpose()?;
@@ -144,8 +144,10 @@ impl Table<'_> {
                 .read(self.folder.path_of(&snapshot.manifest_list)?)
                 .await?,
         );
-        computed(move || read_list(&file).map_err(|why| format!("{location} is invalid: {why}")))
-            .await
+        self.computed(move || {
+            read_list(&file).map_err(|why| format!("{location} is invalid: {why}"))
+        })
+        .await
     }
 
     pub(super) async fn entries_of(
@@ -156,7 +158,7 @@ impl Table<'_> {
             .folder
             .read(self.folder.path_of(&manifest.manifest_path)?)
             .await?;
-        computed(move || {
+        self.computed(move || {
             manifest
                 .read_entries(&file)
                 .map_err(|why| format!("{} is invalid: {why}", manifest.manifest_path))

@@ -1,6 +1,5 @@
 //! Loads and changes a table, in its folder or through a REST catalog.
 
-use ottla_platform::work::blocking;
 use ottla_protocol::jobs::TableStatus;
 use ottla_table::change::{METADATA_FILES_KEPT, TableChange};
 use ottla_table::metadata::TableMetadata;
@@ -23,13 +22,6 @@ pub(super) struct LoadedTable {
     pub(super) location: String,
     /// It is `None` in a REST catalog.
     pub(super) version: Option<u64>,
-}
-
-/// Runs work that may take long on a thread that may block.
-pub(super) async fn computed<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, String> + Send + 'static,
-) -> Result<T, String> {
-    blocking(work).await.map_err(|it| it.to_string())?
 }
 
 impl LoadedTable {
@@ -81,6 +73,14 @@ impl<'a> Table<'a> {
         )
     }
 
+    /// Runs work on the table's metadata, which may take long.
+    pub(super) async fn computed<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, String> + Send + 'static,
+    ) -> Result<T, String> {
+        self.runner.captures.threads.run_for_metadata(work).await
+    }
+
     pub(super) async fn load(&self) -> Result<Option<LoadedTable>, String> {
         if let Some(catalog) = self.catalog {
             return catalog.load(self.name).await;
@@ -89,7 +89,7 @@ impl<'a> Table<'a> {
             return Ok(None);
         };
         Ok(Some(self.loaded(
-            computed(move || TableMetadata::parse(&json)).await?,
+            self.computed(move || TableMetadata::parse(&json)).await?,
             version,
         )))
     }
@@ -161,13 +161,14 @@ impl<'a> Table<'a> {
         metadata: TableMetadata,
         version: u64,
     ) -> Result<Option<LoadedTable>, String> {
-        let (json, metadata) = computed(move || {
-            Ok((
-                serde_json::to_vec(&metadata).map_err(|it| it.to_string())?,
-                metadata,
-            ))
-        })
-        .await?;
+        let (json, metadata) = self
+            .computed(move || {
+                Ok((
+                    serde_json::to_vec(&metadata).map_err(|it| it.to_string())?,
+                    metadata,
+                ))
+            })
+            .await?;
         if !self.folder.create_version(version, json.into()).await? {
             return Ok(None);
         }

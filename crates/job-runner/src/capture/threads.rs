@@ -1,27 +1,47 @@
-//! The threads that decode and encode records. There are as many as writers have worked at the same time.
+//! The threads that decode and encode records and the metadata of tables. There are as many as have worked at the same time.
 //!
 //! The allocator keeps freed memory for each thread. If the runtime's many blocking threads took turns, each would keep
 //! buffers of its own, and together they would exceed the limit of memory.
 
-use ottla_platform::work::{DedicatedRuntime, HAS_THREADS};
+use ottla_platform::work::{DedicatedRuntime, HAS_THREADS, blocking};
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
-use super::table::computed;
+/// The metadata files that are decoded or encoded at the same time.
+const METADATA_TURNS: usize = 2;
 
-#[derive(Default)]
 pub(super) struct EncodingThreads {
     /// Each has one thread. It ends when it is dropped, which happens if its caller is canceled.
     idle: Mutex<Vec<DedicatedRuntime>>,
+    metadata_turns: Semaphore,
+}
+
+impl Default for EncodingThreads {
+    fn default() -> EncodingThreads {
+        EncodingThreads {
+            idle: Mutex::default(),
+            metadata_turns: Semaphore::new(METADATA_TURNS),
+        }
+    }
 }
 
 impl EncodingThreads {
+    /// This work has turns of its own, so that a commit does not wait for the writers of other captures.
+    pub(super) async fn run_for_metadata<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, String> + Send + 'static,
+    ) -> Result<T, String> {
+        let _turn = self.metadata_turns.acquire().await;
+        self.run(work).await
+    }
+
     /// The caller must hold a turn, which limits the number of threads.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, String> + Send + 'static,
     ) -> Result<T, String> {
         if !HAS_THREADS {
-            return computed(work).await;
+            return blocking(work).await.map_err(|it| it.to_string())?;
         }
         let idle = self.idle.lock().pop();
         let thread = idle
@@ -48,5 +68,14 @@ mod tests {
             futures::executor::block_on(threads.run(|| Ok(RUNS.replace(RUNS.get() + 1)))).unwrap()
         };
         assert_eq!([count(), count(), RUNS.get()], [0, 1, 0]);
+    }
+
+    #[test]
+    fn the_metadata_of_many_tables_needs_only_a_few_threads() {
+        let threads = EncodingThreads::default();
+        let works = (0..50).map(|number| threads.run_for_metadata(move || Ok(number)));
+        let results = futures::executor::block_on(futures::future::try_join_all(works));
+        assert_eq!(results, Ok(Vec::from_iter(0..50)));
+        assert!((1..=METADATA_TURNS).contains(&threads.idle.lock().len()));
     }
 }
