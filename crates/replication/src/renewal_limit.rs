@@ -6,8 +6,9 @@
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::heartbeat_requests::HeartbeatPurpose;
 use crate::limits::LEASE_MS;
@@ -20,8 +21,10 @@ const QUICK_RESPONSE: Duration = Duration::from_millis(LEASE_MS / 6);
 /// A heartbeat that is answered locally takes longer only if many other tasks are ready to run.
 const QUICK_LOCAL_RESPONSE: Duration = Duration::from_millis(5);
 
-/// A backlog begins when this many groups wait, and ends when none does. A shorter queue is gone within a fraction of a second.
+/// A backlog begins when this many groups wait. A shorter queue is gone within a fraction of a second.
 pub(crate) const BACKLOG_MIN: usize = 8 * LIMIT_MIN;
+/// It ends this long after that queue has become empty, because clients then send their next requests and their retries.
+pub(crate) const BACKLOG_LINGER: Duration = Duration::from_millis(500);
 /// After a backlog, this many of the tasks that have yielded to it continue in each interval, so that they do not all get ahead
 /// of the next writes.
 const RESUMED_PER_INTERVAL: usize = 16;
@@ -60,7 +63,10 @@ impl RenewalLimits {
     }
 
     pub(crate) fn has_write_backlog(&self) -> bool {
-        self.admit_proposals.has_backlog.load(Ordering::Relaxed)
+        let writes = &self.admit_proposals;
+        let is_recent = |emptied: Instant| emptied.elapsed() < BACKLOG_LINGER;
+        writes.has_backlog.load(Ordering::Relaxed)
+            || writes.backlog_emptied_at.lock().is_some_and(is_recent)
     }
 
     /// Waits until the backlog of writes has ended, which may never happen.
@@ -80,6 +86,7 @@ pub(crate) struct RenewalLimit {
     limit: AtomicUsize,
     waiting: AtomicUsize,
     has_backlog: AtomicBool,
+    backlog_emptied_at: Mutex<Option<Instant>>,
     quick_response: Duration,
 }
 
@@ -88,8 +95,10 @@ struct Waiting<'a>(&'a RenewalLimit);
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        if self.0.waiting.fetch_sub(1, Ordering::AcqRel) == 1 {
-            self.0.has_backlog.store(false, Ordering::Relaxed);
+        if self.0.waiting.fetch_sub(1, Ordering::AcqRel) == 1
+            && self.0.has_backlog.swap(false, Ordering::Relaxed)
+        {
+            *self.0.backlog_emptied_at.lock() = Some(Instant::now());
         }
     }
 }
@@ -101,6 +110,7 @@ impl RenewalLimit {
             limit: AtomicUsize::new(LIMIT_MIN),
             waiting: AtomicUsize::new(0),
             has_backlog: AtomicBool::new(false),
+            backlog_emptied_at: Mutex::default(),
             quick_response,
         }
     }
@@ -151,19 +161,24 @@ impl RenewalLimits {
 #[cfg(test)]
 mod tests {
     use futures::future::join_all;
-    use tokio::time::Instant;
 
     use super::*;
 
-    #[test]
-    fn a_backlog_begins_with_a_long_queue_and_ends_with_an_empty_one() {
+    #[tokio::test(start_paused = true)]
+    async fn a_backlog_begins_with_a_long_queue_and_ends_soon_after_that_is_empty() {
         let renewals = RenewalLimits::default();
         let first = renewals.waiting_writes(BACKLOG_MIN - 1);
         assert!(!renewals.has_write_backlog());
         let last = renewals.waiting_writes(1);
         drop(first);
+        sleep(BACKLOG_LINGER).await;
         assert!(renewals.has_write_backlog());
         drop(last);
+        sleep(BACKLOG_LINGER / 2).await;
+        assert!(renewals.has_write_backlog());
+        // A short queue does not extend it.
+        drop(renewals.waiting_writes(1));
+        sleep(BACKLOG_LINGER / 2).await;
         assert!(!renewals.has_write_backlog());
     }
 

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::*;
 use crate::entry::{LogEntry, Payload};
 use crate::raft_rpc::commit_delay::{BACKLOG_DELAY_MAX, COMMIT_DELAY};
-use crate::renewal_limit::{BACKLOG_MIN, RenewalLimits};
+use crate::renewal_limit::{BACKLOG_LINGER, BACKLOG_MIN, RenewalLimits};
 use crate::types::{LeaderId, Term, to_raft_log_id};
 
 const TERM: i32 = 9;
@@ -92,7 +92,7 @@ async fn a_commit_index_yields_to_a_backlog_of_writes_for_a_limited_time() {
     send.send(request(9..9)).unwrap();
     assert!(!is_sent_within(BACKLOG_DELAY_MAX / 2).await);
     drop(backlog);
-    assert!(is_sent_within(2 * COMMIT_DELAY).await);
+    assert!(is_sent_within(BACKLOG_LINGER + 2 * COMMIT_DELAY).await);
 }
 
 #[test]
