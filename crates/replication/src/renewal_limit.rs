@@ -2,6 +2,8 @@
 //!
 //! If thousands did so together, the responses would come too late to renew any lease, and all would start again. A
 //! limit rises while groups wait and responses are quick, so that a long round trip or a slow disk alone does not hold them up.
+//!
+//! Writes to idle partitions wait here, so this module also detects a backlog of writes for `raft_rpc/commit_delay.rs`.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;

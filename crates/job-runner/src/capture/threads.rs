@@ -1,4 +1,4 @@
-//! The threads that decode and encode records and the metadata of tables. There are as many as have worked at the same time.
+//! The threads that decode and encode records and the metadata of tables. A new thread starts only if all others are busy.
 //!
 //! The allocator keeps freed memory for each thread. If the runtime's many blocking threads took turns, each would keep
 //! buffers of its own, and together they would exceed the limit of memory.
@@ -7,7 +7,7 @@ use ottla_platform::work::{DedicatedRuntime, HAS_THREADS, blocking};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-/// The metadata files that are decoded or encoded at the same time.
+/// At most this many metadata files are decoded or encoded at the same time.
 const METADATA_TURNS: usize = 2;
 
 pub(super) struct EncodingThreads {

@@ -49,7 +49,7 @@ where
 async fn until_due(renewals: Option<&RenewalLimits>) {
     sleep(COMMIT_DELAY).await;
     if let Some(renewals) = renewals.filter(|it| it.has_write_backlog()) {
-        // The box keeps this future small, which each follower of each group has.
+        // A leader holds this future for each follower, so the rarely used part is boxed to save memory.
         let _ = Box::pin(timeout(BACKLOG_DELAY_MAX, renewals.yield_to_writes())).await;
     }
 }
