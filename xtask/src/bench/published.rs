@@ -5,6 +5,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use clap::Args;
 
@@ -45,9 +46,10 @@ const COMPARISONS: [(&str, &[&str]); 23] = [
     ("idle-replicas", &[OTTLA, ONCE]),
 ];
 
-/// The other programs, with their arguments. Their output is kept as text.
-const OTHERS: [&str; 11] = [
+/// The other programs, with their arguments. Their output is kept as text. `suites` runs a test that prints its figures.
+const OTHERS: [&str; 18] = [
     "floors",
+    "instructions --system-calls",
     "timers lateness",
     "timers pending",
     "timers conditional",
@@ -58,6 +60,12 @@ const OTHERS: [&str; 11] = [
     "timers tenant-neighbor",
     "links copy --rounds=3",
     "links memory",
+    "capture speed",
+    "capture producers",
+    "capture memory",
+    "suites two_replicas_go_on",
+    "suites a_hot_broker",
+    "suites a_large_cluster",
 ];
 
 #[derive(Args)]
@@ -93,14 +101,29 @@ pub(super) fn run(arguments: &PublishedArgs) -> CommandResult {
         if is_due(step, &file) {
             println!("running {step}");
             let mut words = step.split(' ');
-            let mut command = super::command_of(words.next().unwrap_or_default())?;
-            let output = shell::output_of(command.args(words))?;
+            let mut command = command_of(words.next().unwrap_or_default())?;
+            let output = shell::output_of(command.args(words).env("OTTLA_BIN", &broker))?;
             print!("{output}");
             shell::write(&file, &output)?;
         }
     }
     println!("To update the manual from these results, run: cargo xtask bench pages");
     Ok(())
+}
+
+fn command_of(program: &str) -> CommandResult<Command> {
+    match program {
+        "capture" => Ok(shell::command(shell::root().join("tests/capture/run"))),
+        "suites" => {
+            let mut command = shell::cargo();
+            command
+                .args(["test", "--package", "ottla-tests", "--test", "suites"])
+                .args(["--", "--nocapture"])
+                .env("OTTLA_CONSOLE_SIZE", "10000");
+            Ok(command)
+        }
+        _ => super::command_of(program),
+    }
 }
 
 fn file_of(directory: &Path, step: &str, extension: &str) -> PathBuf {
