@@ -80,9 +80,20 @@ pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
 
 fn command_of(program: &str) -> CommandResult<Command> {
     let (mut package, mut command) = ("ottla-benches", shell::cargo());
-    if matches!(program, "links" | "timers") {
-        package = "ottla-tests";
-        command.env("OTTLA_BIN", shell::broker_under_test()?);
+    match program {
+        "capture" => return Ok(shell::command(shell::root().join("tests/capture/run"))),
+        "suites" => {
+            command
+                .args(["test", "--package", "ottla-tests", "--test", "suites"])
+                .args(["--", "--nocapture"])
+                .env("OTTLA_CONSOLE_SIZE", "10000");
+            return Ok(command);
+        }
+        "links" | "timers" => {
+            package = "ottla-tests";
+            command.env("OTTLA_BIN", shell::broker_under_test()?);
+        }
+        _ => {}
     }
     command
         .args(["run", "--release", "--package", package])

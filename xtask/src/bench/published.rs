@@ -5,7 +5,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use clap::Args;
 
@@ -101,7 +100,7 @@ pub(super) fn run(arguments: &PublishedArgs) -> CommandResult {
         if is_due(step, &file) {
             println!("running {step}");
             let mut words = step.split(' ');
-            let mut command = command_of(words.next().unwrap_or_default())?;
+            let mut command = super::command_of(words.next().unwrap_or_default())?;
             let output = shell::output_of(command.args(words).env("OTTLA_BIN", &broker))?;
             print!("{output}");
             shell::write(&file, &output)?;
@@ -109,21 +108,6 @@ pub(super) fn run(arguments: &PublishedArgs) -> CommandResult {
     }
     println!("To update the manual from these results, run: cargo xtask bench pages");
     Ok(())
-}
-
-fn command_of(program: &str) -> CommandResult<Command> {
-    match program {
-        "capture" => Ok(shell::command(shell::root().join("tests/capture/run"))),
-        "suites" => {
-            let mut command = shell::cargo();
-            command
-                .args(["test", "--package", "ottla-tests", "--test", "suites"])
-                .args(["--", "--nocapture"])
-                .env("OTTLA_CONSOLE_SIZE", "10000");
-            Ok(command)
-        }
-        _ => super::command_of(program),
-    }
 }
 
 fn file_of(directory: &Path, step: &str, extension: &str) -> PathBuf {
