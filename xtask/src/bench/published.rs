@@ -22,14 +22,14 @@ const ONCE: &str = "--rounds=1";
 const COMPARISONS: [(&str, &[&str]); 23] = [
     ("start", &[DEFAULTS]),
     ("bulk", &[ALL]),
-    ("paced-1 paced-1000", &[ALL]),
-    ("small-1000", &[ALL]),
+    ("paced-1 paced-1000", &[DEFAULTS]),
+    ("small-1000", &[DEFAULTS]),
     ("failover-1000 failover-5000", &[OTTLA]),
     ("tiering", &[DEFAULTS, "--store-folder=/dev/shm"]),
     ("end-to-end", &[ALL]),
-    ("single", &[ALL]),
+    ("single", &[DEFAULTS]),
     ("cluster-bulk", &[DEFAULTS]),
-    ("cluster-end-to-end", &[DEFAULTS]),
+    ("cluster-end-to-end", &[DEFAULTS, ONCE]),
     ("cluster-deaths", &[DEFAULTS]),
     ("zstd", &[DEFAULTS]),
     ("cleaning", &[DEFAULTS]),
@@ -46,9 +46,12 @@ const COMPARISONS: [(&str, &[&str]); 23] = [
 ];
 
 /// The other programs, with their arguments. Their output is kept as text. `suites` runs a test that prints its figures.
-const OTHERS: [&str; 18] = [
+const OTHERS: [&str; 21] = [
     "floors",
     "instructions --system-calls",
+    "instructions produce-small --acls=1",
+    "instructions produce-small --acls=10000",
+    "instructions produce-small --acls=1 --tenants=1000",
     "timers lateness",
     "timers pending",
     "timers conditional",
@@ -111,7 +114,7 @@ pub(super) fn run(arguments: &PublishedArgs) -> CommandResult {
 }
 
 fn file_of(directory: &Path, step: &str, extension: &str) -> PathBuf {
-    let words = Vec::from_iter(step.split(' ').filter(|it| !it.starts_with("--")));
+    let words = Vec::from_iter(step.split([' ', '-', '=']).filter(|it| !it.is_empty()));
     directory.join(format!("{}.{extension}", words.join("-")))
 }
 
