@@ -124,6 +124,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_manual_shows_the_recorded_results() {
+        for (file, text) in files().unwrap() {
+            let found = fs::read_to_string(shell::root().join(file)).unwrap();
+            assert!(
+                found == text,
+                "{file} is out of date: run `cargo xtask bench pages`"
+            );
+        }
+    }
+
+    #[test]
     fn the_table_after_a_marker_is_replaced() {
         let cell = |contender, text| json!({"contender": contender, "text": text, "median": 1});
         let figures = json!([
