@@ -15,7 +15,8 @@ use crate::tail::RecentEntry;
 use crate::wal::RecordHeader;
 
 /// A log that appends more than this for each flush round syncs its own segment, so that bulk data is written only once.
-pub(super) const ROUND_BYTES_MAX: u64 = 64 << 10;
+/// At this size, the WAL still lowers the latency of a steady load. For batches of 64 KiB, it only costs throughput and CPU time.
+pub(super) const ROUND_BYTES_MAX: u64 = 32 << 10;
 /// Frames that are in the WAL are written to their segment when this many bytes have gathered.
 const DEFERRED_BYTES_MAX: u32 = 32 << 10;
 

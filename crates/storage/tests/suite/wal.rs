@@ -146,7 +146,8 @@ fn a_large_append_is_written_only_to_its_segment() {
     let (harness, logs) = with_logs(1, WAL, 1);
     write_to_all(&harness, &logs, NOW);
     let before = harness.dir.stats().wal.written_bytes;
-    accepted(append(&logs[0], batch(1, 70_000, NOW)));
+    // A producer with `batch.size=65536` sends batches that are a little smaller than that.
+    accepted(append(&logs[0], batch(1, 60_000, NOW)));
     commit(&harness, &logs[0]);
     assert_eq!(harness.dir.stats().wal.written_bytes, before);
     let expected = contents(&logs);
