@@ -1,15 +1,15 @@
 //! What the HTTP port parses with our own code: credentials, the JSON of the gateway, and the filters of searches. The
 //! first byte chooses the parser.
 //!
-//! The files of `ottla-http` are included by their paths, because that crate would bring the whole broker into the build.
+//! The files of `ottla-http-api` are included by their paths, because that crate would bring the whole broker into the build.
 
 #![no_main]
 
 #[allow(dead_code, reason = "only the parser is used")]
-#[path = "../../crates/http/src/gateway/json_slices.rs"]
+#[path = "../../crates/http-api/src/gateway/json_slices.rs"]
 mod json_slices;
 #[allow(dead_code, reason = "only the limits of the parser are used")]
-#[path = "../../crates/http/src/gateway/limits.rs"]
+#[path = "../../crates/http-api/src/gateway/limits.rs"]
 mod limits;
 
 /// Stands in for the gateway's errors.
@@ -42,7 +42,7 @@ use json_slices::JsonSlice;
 use libfuzzer_sys::fuzz_target;
 use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
-use ottla_records::{
+use ottla_record_formats::{
     DecodeError, DecodedRecord, FoundSchema, RecordFilter, RecordFormats, RecordPart, SchemaName,
     SchemaSource,
 };

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::thread::sleep;
 
 use ottla_client::ProducerRecord;
-use ottla_table::manifest::read_list;
-use ottla_table::metadata::TableMetadata;
+use ottla_iceberg::manifest::read_list;
+use ottla_iceberg::metadata::TableMetadata;
 use ottla_tests::registry::{RegistryClient, avro_record};
 use ottla_tests::wait::until;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite};

@@ -23,7 +23,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("ottla-security", &["ottla-java-pattern", "ottla-protocol"]),
     ("ottla-metadata", &["ottla-statemachine", "ottla-protocol"]),
     (
-        "ottla-coordinator",
+        "ottla-group-coordinator",
         &["ottla-statemachine", "ottla-protocol"],
     ),
     (
@@ -32,14 +32,14 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     ("ottla-share", &["ottla-statemachine", "ottla-protocol"]),
     (
-        "ottla-jobs",
+        "ottla-job-rules",
         &["ottla-schema", "ottla-share", "ottla-protocol"],
     ),
     (
         "ottla-function-worker",
-        &["ottla-jobs", "ottla-platform", "ottla-protocol"],
+        &["ottla-job-rules", "ottla-platform", "ottla-protocol"],
     ),
-    ("ottla-table", &["ottla-schema", "ottla-protocol"]),
+    ("ottla-iceberg", &["ottla-schema", "ottla-protocol"]),
     ("ottla-storage", &["ottla-platform", "ottla-protocol"]),
     (
         "ottla-replication",
@@ -73,17 +73,17 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "ottla-dead-letters",
         &[
             "ottla-client",
-            "ottla-jobs",
+            "ottla-job-rules",
             "ottla-share",
             "ottla-protocol",
             "ottla-platform",
         ],
     ),
     (
-        "ottla-records",
+        "ottla-record-formats",
         &[
             "ottla-schema",
-            "ottla-coordinator",
+            "ottla-group-coordinator",
             "ottla-share",
             "ottla-transactions",
             "ottla-protocol",
@@ -93,7 +93,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "ottla-config",
         &[
             "ottla-replication",
-            "ottla-coordinator",
+            "ottla-group-coordinator",
             "ottla-share",
             "ottla-transactions",
             "ottla-metadata",
@@ -146,10 +146,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-network",
             "ottla-metadata",
             "ottla-config",
-            "ottla-jobs",
+            "ottla-job-rules",
             "ottla-schema",
             "ottla-security",
-            "ottla-table",
+            "ottla-iceberg",
             "ottla-tiering",
             "ottla-http-client",
             "ottla-client",
@@ -160,7 +160,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "ottla-http",
+        "ottla-http-api",
         &[
             "ottla-service",
             "ottla-broker-state",
@@ -170,7 +170,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-schema",
             "ottla-client",
             "ottla-dead-letters",
-            "ottla-records",
+            "ottla-record-formats",
             "ottla-replication",
             "ottla-security",
             "ottla-platform",
@@ -183,12 +183,12 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-network",
             "ottla-schema",
             "ottla-tiering",
-            "ottla-jobs",
+            "ottla-job-rules",
             "ottla-config",
             "ottla-security",
             "ottla-replication",
             "ottla-storage",
-            "ottla-coordinator",
+            "ottla-group-coordinator",
             "ottla-share",
             "ottla-transactions",
             "ottla-metadata",
@@ -202,7 +202,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 /// Crates that only some crates may depend on (except in tests).
 const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     // Services are above the broker, so that the simulator does not compile them.
-    ("ottla-http", &["ottla-cli"]),
+    ("ottla-http-api", &["ottla-cli"]),
     ("ottla-job-runner", &["ottla-cli", "ottla-sim"]),
     ("ottla-links", &["ottla-cli", "ottla-sim"]),
     // Users' code is parsed and run only in a process of its own.
@@ -210,7 +210,7 @@ const RESTRICTED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("jaq-core", &["ottla-function-worker"]),
     ("wasmi", &["ottla-function-worker"]),
     // The simulator and the tests read what captures have written.
-    ("parquet", &["ottla-table", "ottla-sim", "ottla-tests"]),
+    ("parquet", &["ottla-iceberg", "ottla-sim", "ottla-tests"]),
     ("openraft", &["ottla-replication"]),
     ("openraft-rt", &["ottla-replication"]),
     ("openraft-rt-tokio", &["ottla-replication"]),
@@ -228,12 +228,12 @@ const IMPURE: &[&str] = &["tokio", "rand", "getrandom", "parking_lot"];
 const PURE: &[&str] = &[
     "ottla-statemachine",
     "ottla-metadata",
-    "ottla-coordinator",
+    "ottla-group-coordinator",
     "ottla-transactions",
     "ottla-share",
-    "ottla-jobs",
+    "ottla-job-rules",
     "ottla-schema",
-    "ottla-table",
+    "ottla-iceberg",
     "ottla-java-pattern",
 ];
 
@@ -284,12 +284,12 @@ const fn in_pure_crates(word: &'static str) -> WordRule {
         applies_in: &[
             "statemachine/",
             "metadata/",
-            "coordinator/",
+            "group-coordinator/",
             "transactions/",
             "share/",
             "schema/",
-            "jobs/",
-            "table/",
+            "job-rules/",
+            "iceberg/",
             "java-pattern/",
         ],
         allowed_in: &[],
@@ -463,9 +463,12 @@ mod tests {
 
     #[test]
     fn only_the_program_may_depend_on_the_http_service() {
-        assert!(is_dependency_allowed("ottla-cli", "ottla-http"));
+        assert!(is_dependency_allowed("ottla-cli", "ottla-http-api"));
         for package in ["ottla-broker", "ottla-service", "ottla-sim"] {
-            assert!(!is_dependency_allowed(package, "ottla-http"), "{package}");
+            assert!(
+                !is_dependency_allowed(package, "ottla-http-api"),
+                "{package}"
+            );
         }
     }
 }

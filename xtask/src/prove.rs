@@ -245,7 +245,7 @@ fn run_rolls(rolls: u32) -> CommandResult {
 fn groups(steps: u64, seed: u64) -> CommandResult {
     let mut command = shell::cargo();
     command
-        .args(["test", "--release", "--package", "ottla-coordinator"])
+        .args(["test", "--release", "--package", "ottla-group-coordinator"])
         .args(["--test", "suite", "--", "--nocapture"])
         .arg("random_runs::invariants_hold_in_runs_of_consecutive_seeds")
         .env("OTTLA_GROUPS_STEPS", steps.to_string())

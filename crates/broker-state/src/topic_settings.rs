@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_jobs::retry::RetryPolicy;
+use ottla_job_rules::retry::RetryPolicy;
 use ottla_metadata::config::{
     Forwarding, ThrottledReplicas, TopicCompression as Stored, TopicConfig, TopicFlushMode,
     TopicTimestampType as Stamped,

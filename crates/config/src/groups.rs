@@ -1,7 +1,7 @@
 //! The settings of the group coordinator. Those that a group can have for itself are read by the metadata, as
 //! defaults of group configurations.
 
-use ottla_coordinator::config::{GroupConfig, MigrationPolicy, PartitionAssignor};
+use ottla_group_coordinator::config::{GroupConfig, MigrationPolicy, PartitionAssignor};
 
 use super::error::InvalidValueReason;
 use super::numbers::{int, size};

@@ -6,7 +6,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ottla_coordinator::config::GroupConfig;
+use ottla_group_coordinator::config::GroupConfig;
 use ottla_protocol::types::NodeId;
 use ottla_replication::{CleanerConfig, ScrubConfig};
 use ottla_security::secret::Secret;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use ottla_client::TopicPartition;
-use ottla_jobs::retry::{ATTEMPT, RETURN_TO};
+use ottla_job_rules::retry::{ATTEMPT, RETURN_TO};
 use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
 use ottla_share::dead_letter as header;

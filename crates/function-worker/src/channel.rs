@@ -4,7 +4,7 @@ use std::io::{self, Read, Write};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_jobs::function::frames::{
+use ottla_job_rules::function::frames::{
     FunctionResult, ITEM_BYTES, RESPONSE_BYTES, RecordOutcome, WorkerBatch, check_results, frame,
     outcomes_frame, shortened,
 };

@@ -3,7 +3,7 @@
 use std::io::{self, BufWriter};
 use std::time::Duration;
 
-use ottla_jobs::function::frames::WorkerStart;
+use ottla_job_rules::function::frames::WorkerStart;
 use ottla_platform::child::{CpuLimit, confine};
 
 use crate::channel::{Channel, read_frame};

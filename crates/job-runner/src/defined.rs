@@ -7,7 +7,7 @@ use std::sync::Arc;
 use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::jobs::{JobPrincipal, is_paused};
 use ottla_broker_state::schemas::{SubjectRights, readable_schema_key};
-use ottla_jobs::function::codec::SchemaLookup;
+use ottla_job_rules::function::codec::SchemaLookup;
 use ottla_metadata::config::{JOB_PRINCIPAL, is_true};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_network::server::ClientPeer;

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use ottla_broker_state::leader::find_leader;
 use ottla_client::admin::{AppendFailure, CommittedOffset};
 use ottla_client::{Client, TopicPartition};
-use ottla_jobs::output::{DueRecord, Output};
+use ottla_job_rules::output::{DueRecord, Output};
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::records::{Batch, Compression};
 use ottla_protocol::{ErrorCode, Offset};

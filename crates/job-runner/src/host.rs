@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use ottla_http_client::{HttpError, WebhookResponse};
-use ottla_jobs::push::request::RequestHeaders;
+use ottla_job_rules::push::request::RequestHeaders;
 use ottla_platform::child::ChildPipes;
 use ottla_security::destinations::Destination;
 use ottla_security::tls::ClientConfig;

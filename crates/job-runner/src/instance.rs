@@ -8,8 +8,8 @@ use ottla_broker_state::partitions::OpenReplica;
 use ottla_client::admin::CommittedOffset;
 use ottla_client::transaction::TransactionalProducer;
 use ottla_client::{ClientError, TopicPartition};
-use ottla_jobs::position::Position;
-use ottla_jobs::saved::SavedPosition;
+use ottla_job_rules::position::Position;
+use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::{LeaderEpoch, TopicId};
 use ottla_replication::Partition;
 

@@ -1,6 +1,6 @@
 //! Runs jobs inside the broker. The leader of each partition runs the jobs that read that partition.
 //!
-//! A job acts as a Kafka client with the permissions of its principal. The rules are in `ottla-jobs`. The modules, in
+//! A job acts as a Kafka client with the permissions of its principal. The rules are in `ottla-job-rules`. The modules, in
 //! reading order:
 //!
 //! - [`service`] starts the tasks of all jobs, and has what these tasks share. [`host`] is their way out of the broker.

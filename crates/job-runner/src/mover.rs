@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::io;
 use std::ops::{ControlFlow, Range};
 
-use ottla_jobs::output::DueRecord;
-use ottla_jobs::position::{Arrival, Position, Timer};
+use ottla_job_rules::output::DueRecord;
+use ottla_job_rules::position::{Arrival, Position, Timer};
 use ottla_protocol::Offset;
 use ottla_replication::Partition;
 use ottla_storage::{DueCursor, Expectation, ExpectedOffsets, KeyHash, Log};

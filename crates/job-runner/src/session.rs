@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use ottla_client::admin::CommittedOffset;
 use ottla_client::transaction::TransactionalProducer;
-use ottla_jobs::position::Position;
-use ottla_jobs::saved::position_in;
+use ottla_job_rules::position::Position;
+use ottla_job_rules::saved::position_in;
 use ottla_platform::work::blocking;
 use ottla_protocol::{LeaderEpoch, Offset, TopicId};
 use ottla_replication::{Partition, PartitionWaiter};

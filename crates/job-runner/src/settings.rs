@@ -6,7 +6,7 @@ use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::jobs::{JobPrincipal, is_paused, job_configs};
 use ottla_broker_state::topic_settings::TopicSettings;
 use ottla_broker_state::transactions::{EPOCH_PER_TRANSACTION, transaction_version};
-use ottla_jobs::output::{RoutedTopic, Routes};
+use ottla_job_rules::output::{RoutedTopic, Routes};
 use ottla_metadata::config::Forwarding;
 use ottla_metadata::image::{Configs, MetadataImage, TopicImage};
 use ottla_protocol::jobs::{SKIP, forwarding_group, parse_partition_offset};

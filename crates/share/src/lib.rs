@@ -1,5 +1,5 @@
 //! Tracks the records of share groups (KIP-932): which member holds each record, and which records are finished.
-//! Group membership is in `ottla-coordinator`.
+//! Group membership is in `ottla-group-coordinator`.
 //!
 //! - [`key`] identifies a share partition, which is the state of one group for one partition.
 //! - [`batches`] defines the information that is stored about its records.

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ottla_coordinator::common::cluster::ClusterFacts;
-use ottla_coordinator::common::topics::{Racks, TopicCatalog, TopicFacts};
-use ottla_coordinator::config::{GroupSettings, GroupTiming};
-use ottla_coordinator::machine::{GroupInput, GroupStateMachine};
+use ottla_group_coordinator::common::cluster::ClusterFacts;
+use ottla_group_coordinator::common::topics::{Racks, TopicCatalog, TopicFacts};
+use ottla_group_coordinator::config::{GroupSettings, GroupTiming};
+use ottla_group_coordinator::machine::{GroupInput, GroupStateMachine};
 use ottla_metadata::config::GroupConfigDefaults;
 use ottla_metadata::image::{
     Configs, MetadataDelta, MetadataImage, ResourceType, TopicChange, TopicImage,

@@ -12,8 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 
-use ottla_coordinator::machine::{GroupInput, GroupReply, GroupStateMachine};
-use ottla_coordinator::operations::{ListGroups, ListedGroup, OffsetFetch, OffsetFetchTopicResult};
+use ottla_group_coordinator::machine::{GroupInput, GroupReply, GroupStateMachine};
+use ottla_group_coordinator::operations::{
+    ListGroups, ListedGroup, OffsetFetch, OffsetFetchTopicResult,
+};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_network::metrics::{MetricFamily, MetricsPage};
 use ottla_protocol::{Offset, TopicId};

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ottla_coordinator::machine::{GroupInput, GroupReply};
-use ottla_coordinator::operations::{PatternJob, PatternsResolved};
-use ottla_coordinator::topic_pattern::TopicPattern;
+use ottla_group_coordinator::machine::{GroupInput, GroupReply};
+use ottla_group_coordinator::operations::{PatternJob, PatternsResolved};
+use ottla_group_coordinator::topic_pattern::TopicPattern;
 use ottla_platform::work::blocking;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;

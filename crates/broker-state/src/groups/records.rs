@@ -1,7 +1,9 @@
 //! Encodes group state in Kafka's schemas of `__consumer_offsets`.
 
-use ottla_coordinator::machine::GroupStateMachine;
-use ottla_coordinator::record::{self, GroupRecord, TransactionalProducer, into_transactional};
+use ottla_group_coordinator::machine::GroupStateMachine;
+use ottla_group_coordinator::record::{
+    self, GroupRecord, TransactionalProducer, into_transactional,
+};
 use ottla_protocol::records::RecordBytes;
 
 use crate::shard::{BatchKind, LoggedStateMachine, UndecodableRecord};

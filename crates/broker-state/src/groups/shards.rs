@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use ottla_coordinator::config::GroupConfig;
-use ottla_coordinator::machine::{GroupInput, GroupReply, GroupStateMachine};
-use ottla_coordinator::operations::{TopicNameAndId, TopicsDeleted};
-use ottla_coordinator::state::GroupCoordinatorState;
+use ottla_group_coordinator::config::GroupConfig;
+use ottla_group_coordinator::machine::{GroupInput, GroupReply, GroupStateMachine};
+use ottla_group_coordinator::operations::{TopicNameAndId, TopicsDeleted};
+use ottla_group_coordinator::state::GroupCoordinatorState;
 use ottla_metadata::image::{MetadataDelta, MetadataImage, TopicChange};
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_platform::clock::Clock;

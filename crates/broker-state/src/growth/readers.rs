@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use ottla_coordinator::machine::{GroupInput, GroupReply};
-use ottla_coordinator::operations::{FindTopicReaders, ReaderKind, TopicNameAndId, TopicReader};
+use ottla_group_coordinator::machine::{GroupInput, GroupReply};
+use ottla_group_coordinator::operations::{
+    FindTopicReaders, ReaderKind, TopicNameAndId, TopicReader,
+};
 use ottla_metadata::doubling::{GroupPosition, PartitionHold, ReaderReport};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_protocol::Offset;

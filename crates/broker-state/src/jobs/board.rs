@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use ottla_jobs::clock::{ClockReading, ClusterClock};
+use ottla_job_rules::clock::{ClockReading, ClusterClock};
 use ottla_metadata::image::Configs;
 use ottla_network::metrics::Counter;
 use ottla_protocol::job_definition::TEXT_BYTES_MAX;

@@ -5,8 +5,8 @@ use std::io;
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
-use ottla_coordinator::machine::GroupStateMachine;
-use ottla_coordinator::state::GroupCoordinatorState;
+use ottla_group_coordinator::machine::GroupStateMachine;
+use ottla_group_coordinator::state::GroupCoordinatorState;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_protocol::Offset;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::StreamExt;
-use ottla_coordinator::machine::{GroupInput, GroupReply};
-use ottla_coordinator::operations::{
+use ottla_group_coordinator::machine::{GroupInput, GroupReply};
+use ottla_group_coordinator::operations::{
     ForgetShareTopics, GroupRejection, ShareInitialization, ShareInitialized, ShareTopicsDeleted,
 };
 use ottla_metadata::topic_name::SHARE_GROUP_STATE;

@@ -8,7 +8,7 @@
 use std::io;
 
 use bytes::{Bytes, BytesMut};
-use ottla_coordinator::record::{
+use ottla_group_coordinator::record::{
     self as group_record, GroupRecord, OffsetCommitKey, OffsetCommitValue,
 };
 use ottla_metadata::config::TopicConfigDefaults;

@@ -5,8 +5,8 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_coordinator::machine::GroupStateMachine;
-use ottla_coordinator::record::GroupRecord;
+use ottla_group_coordinator::machine::GroupStateMachine;
+use ottla_group_coordinator::record::GroupRecord;
 use ottla_metadata::image::TopicOrigin;
 use ottla_metadata::reconcile::{LocalReplica, ReplicaOrigin};
 use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};

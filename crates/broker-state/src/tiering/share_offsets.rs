@@ -9,7 +9,7 @@ use std::io;
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use ottla_coordinator::record::{
+use ottla_group_coordinator::record::{
     GroupEpochValue, GroupRecord, ModernRecord, StatePartitions, TargetEpochValue,
 };
 use ottla_metadata::image::MetadataImage;

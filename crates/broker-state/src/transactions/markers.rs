@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all, ready};
-use ottla_coordinator::machine::{GroupInput, GroupReply};
-use ottla_coordinator::operations::CompleteTransaction;
+use ottla_group_coordinator::machine::{GroupInput, GroupReply};
+use ottla_group_coordinator::operations::CompleteTransaction;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_protocol::records::{CheckedBatch, EndTransactionMarker};

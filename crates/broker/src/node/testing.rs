@@ -9,7 +9,7 @@ use ottla_broker_state::authorizer::Authorizer;
 use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::loggers::Loggers;
 use ottla_config::{Config, Flags, Sources};
-use ottla_http::HttpService;
+use ottla_http_api::HttpService;
 use ottla_platform::disk::{self, Disk};
 use ottla_platform::net::{Socket, connect};
 use ottla_protocol::client_codec::{decode_response, encode_request};

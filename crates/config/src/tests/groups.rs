@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_coordinator::config::{GroupConfig, MigrationPolicy, PartitionAssignor};
+use ottla_group_coordinator::config::{GroupConfig, MigrationPolicy, PartitionAssignor};
 use ottla_metadata::config::GroupConfigDefaults;
 
 use super::{built, rejected, set};

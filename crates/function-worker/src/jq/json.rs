@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use jaq_json::{Num, Val};
-use ottla_jobs::function::frames::{RESULTS_BYTES_MAX, check_results};
+use ottla_job_rules::function::frames::{RESULTS_BYTES_MAX, check_results};
 
 /// Up to this size, a floating-point number can hold each integer.
 const EXACT_INTEGER_MAX: f64 = (1_u64 << 53) as f64;

@@ -6,7 +6,7 @@ use jaq_core::data::JustLut;
 use jaq_core::load::{self, Arena, File, Loader};
 use jaq_core::{Compiler, Ctx, Filter, Vars};
 use jaq_json::Val;
-use ottla_jobs::function::frames::WorkerStart;
+use ottla_job_rules::function::frames::WorkerStart;
 
 use super::builtins;
 use super::record::{RecordShape, result_of};

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use ottla_jobs::function::frames::WorkerStart;
+use ottla_job_rules::function::frames::WorkerStart;
 use wasmi::{Engine, Error, Linker, Module, Store};
 
 use super::guest::{Guest, InstanceState};

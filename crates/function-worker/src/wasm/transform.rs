@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_jobs::function::fields::FieldReader;
-use ottla_jobs::function::frames::{
+use ottla_job_rules::function::fields::FieldReader;
+use ottla_job_rules::function::frames::{
     FunctionResult, ITEM_BYTES, RESULTS_BYTES_MAX, ResultPart, check_results, put_payload,
 };
 use wasmi::{Caller, Error, Linker};

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use ottla_platform::planted::PlantedBug;
-use ottla_table::change::TableChange;
-use ottla_table::manifest::{
+use ottla_iceberg::change::TableChange;
+use ottla_iceberg::manifest::{
     DataFile, ManifestEntry, ManifestFile, read_list, take_mergeable, write_list, write_manifest,
 };
-use ottla_table::metadata::Snapshot;
-use ottla_table::position::{CapturedOffsets, TablePosition, TableStanding};
+use ottla_iceberg::metadata::Snapshot;
+use ottla_iceberg::position::{CapturedOffsets, TablePosition, TableStanding};
+use ottla_platform::planted::PlantedBug;
 
 use super::folder::MANIFESTS;
 use super::table::{LoadedTable, Table};

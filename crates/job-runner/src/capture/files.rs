@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use ottla_iceberg::columns::Column;
+use ottla_iceberg::data_file::DataFileWriter;
+use ottla_iceberg::manifest::DataFile;
+use ottla_iceberg::metadata::Partitioning;
+use ottla_iceberg::rows::{MissingColumns, NamedSchemas, RowDecoder, valid_timestamp};
 use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
-use ottla_table::columns::Column;
-use ottla_table::data_file::DataFileWriter;
-use ottla_table::manifest::DataFile;
-use ottla_table::metadata::Partitioning;
-use ottla_table::rows::{MissingColumns, NamedSchemas, RowDecoder, valid_timestamp};
 use ottla_tiering::MultipartUpload;
 
 use super::folder::DATA;
@@ -79,7 +79,7 @@ impl RowEncoder {
                     .push((wanted, DataFileWriter::new(&self.columns)?)),
             }
             let file = &mut self.open.last_mut().expect("it was just put there").1;
-            let take = |row: &ottla_table::rows::Row<'_>| {
+            let take = |row: &ottla_iceberg::rows::Row<'_>| {
                 file.push(row)
                     .map(|()| self.error_rows += u64::from(row.error.is_some()))
             };

@@ -10,7 +10,7 @@
 use std::io::ErrorKind;
 
 use bytes::Bytes;
-use ottla_table::metadata::METADATA_BYTES_MAX;
+use ottla_iceberg::metadata::METADATA_BYTES_MAX;
 use ottla_tiering::Store;
 
 pub(super) const DATA: &str = "data";

@@ -1,5 +1,5 @@
 //! Runs captures. A writer reads its partitions, writes Parquet files, and commits them to the table together with the next
-//! offsets. The rules and the file formats are in `ottla-table`.
+//! offsets. The rules and the file formats are in `ottla-iceberg`.
 //!
 //! - `task` is the loop of one writer, and `round` is what it does when a commit is due.
 //! - `reading` fetches records, and `files` turns them into data files, on `threads` of their own.

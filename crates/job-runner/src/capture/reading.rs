@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use ottla_client::consumer::{FetchOutcome, FetchedRecords};
 use ottla_client::{Client, ConsumerConfig, IfMissing, IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_jobs::function::frames::record_bytes;
+use ottla_iceberg::rows::{NamedSchemas, value_schema};
+use ottla_job_rules::function::frames::record_bytes;
 use ottla_protocol::Offset;
 use ottla_protocol::job_definition::PartFormat;
 use ottla_protocol::records::Record;
 use ottla_schema::RecordPart;
-use ottla_table::rows::{NamedSchemas, value_schema};
 use tokio::time::Instant;
 
 use super::files::DataFiles;

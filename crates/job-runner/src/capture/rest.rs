@@ -8,9 +8,9 @@ use ottla_http_client::{
     AuthorizationRequest, HeaderValue, Method, ask_authorization_server, is_encrypted, parse_url,
     transfer_json,
 };
-use ottla_jobs::function::frames::shortened;
+use ottla_iceberg::metadata::{METADATA_BYTES_MAX, TableMetadata, check_size};
+use ottla_job_rules::function::frames::shortened;
 use ottla_security::tls::ClientConfig;
-use ottla_table::metadata::{METADATA_BYTES_MAX, TableMetadata, check_size};
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;

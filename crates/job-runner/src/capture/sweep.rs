@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_table::change::TableChange;
+use ottla_iceberg::change::TableChange;
 
 use super::folder::{DATA, MANIFESTS, time_in};
 use super::table::{LoadedTable, Table};

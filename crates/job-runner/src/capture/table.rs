@@ -1,8 +1,8 @@
 //! Loads and changes a table, in its folder or through a REST catalog.
 
+use ottla_iceberg::change::{METADATA_FILES_KEPT, TableChange};
+use ottla_iceberg::metadata::TableMetadata;
 use ottla_protocol::jobs::TableStatus;
-use ottla_table::change::{METADATA_FILES_KEPT, TableChange};
-use ottla_table::metadata::TableMetadata;
 
 use super::folder::TableFolder;
 use super::rest::RestCatalog;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::consumer::FetchedRecords;
-use ottla_jobs::function::batches::{FunctionOutput, FunctionRoutes};
-use ottla_jobs::function::codec::{FunctionCodec, SchemaLookup};
-use ottla_jobs::function::failures::{FailureAction, FailureStreak};
-use ottla_jobs::function::frames::{RECORDS_MAX, RecordOutcome, check_results, record_bytes};
+use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes};
+use ottla_job_rules::function::codec::{FunctionCodec, SchemaLookup};
+use ottla_job_rules::function::failures::{FailureAction, FailureStreak};
+use ottla_job_rules::function::frames::{RECORDS_MAX, RecordOutcome, check_results, record_bytes};
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 use ottla_protocol::job_definition::FunctionDefinition;
@@ -209,7 +209,7 @@ fn convert(
     for result in outcome.as_ref().map_err(Clone::clone)? {
         let converted = codec
             .output(original, result.clone())
-            .map_err(|it| ottla_jobs::function::frames::shortened(&it))?;
+            .map_err(|it| ottla_job_rules::function::frames::shortened(&it))?;
         bytes += record_bytes(&converted.1);
         check_results(records.len() + 1, bytes)?;
         records.push(converted);

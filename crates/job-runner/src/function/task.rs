@@ -11,8 +11,10 @@ use ottla_broker_state::jobs::JobPrincipal;
 use ottla_client::consumer::{FetchOutcome, FetchedRecords};
 use ottla_client::transaction::TransactionalProducer;
 use ottla_client::{ConsumerConfig, IfMissing, IsolationLevel};
-use ottla_jobs::function::batches::{FunctionOutput, FunctionRoutes, OutputTopic};
-use ottla_jobs::function::failures::{DEAD_LETTERS_IN_A_ROW_MAX, FailureAction, FailureStreak};
+use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes, OutputTopic};
+use ottla_job_rules::function::failures::{
+    DEAD_LETTERS_IN_A_ROW_MAX, FailureAction, FailureStreak,
+};
 use ottla_metadata::image::Configs;
 use ottla_protocol::Offset;
 use ottla_protocol::growth::PARTITIONS_MAX;

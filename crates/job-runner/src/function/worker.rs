@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use ottla_jobs::function::frames::{
+use ottla_job_rules::function::frames::{
     RESPONSE_BYTES_MAX, RecordOutcome, WorkerBatch, WorkerStart, decode_outcomes, shortened,
 };
 use ottla_platform::child::{ChildEnd, ChildPipes};

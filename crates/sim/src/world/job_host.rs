@@ -8,10 +8,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 use ottla_http_client::{HttpError, WebhookResponse};
-use ottla_job_runner::{JobHost, PushEndpoint};
-use ottla_jobs::function::frames::{
+use ottla_job_rules::function::frames::{
     FunctionResult, RecordOutcome, ResultPart, WorkerBatch, frame, outcomes_frame,
 };
+use ottla_job_runner::{JobHost, PushEndpoint};
 use ottla_platform::child::{ChildEnd, ChildPipes};
 use ottla_security::destinations::Destination;
 use ottla_security::tls::ClientConfig;

@@ -3,7 +3,7 @@
 use ottla_broker_state::access::Access;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
-use ottla_coordinator::operations::{
+use ottla_group_coordinator::operations::{
     OffsetCommitPartition, OffsetCommitTopic, OffsetCommitTopicResult,
 };
 use ottla_metadata::image::MetadataImage;

@@ -7,12 +7,12 @@ use futures::future::join_all;
 use ottla_broker_state::access::{Reply, VisibleResources};
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
-use ottla_coordinator::common::assignment::{TopicIdPartition, group_by_key};
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{
+use ottla_group_coordinator::common::assignment::{TopicIdPartition, group_by_key};
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{
     DescribeConsumerGroup, DescribedConsumerGroup, GroupRejection,
 };
-use ottla_coordinator::state::{ConsumerGroup, ModernGroupView};
+use ottla_group_coordinator::state::{ConsumerGroup, ModernGroupView};
 use ottla_metadata::image::MetadataImage;
 use ottla_protocol::messages::consumer_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,

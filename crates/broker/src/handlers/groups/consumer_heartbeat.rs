@@ -6,8 +6,8 @@ use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::groups::PatternResolver;
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, GroupRejection, HeartbeatSender, JOIN_EPOCH,
 };
 use ottla_protocol::TopicId;

@@ -7,8 +7,8 @@ use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::share::forget_topics;
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::DeleteGroups;
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::DeleteGroups;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_groups::{
     DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse,

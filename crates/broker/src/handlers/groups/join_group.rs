@@ -3,9 +3,9 @@
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
-use ottla_coordinator::common::embedded::{CONSUMER_PROTOCOL_TYPE, subscribed_topics};
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{JoinGroup, JoinGroupError, JoinedGroup, MemberProtocol};
+use ottla_group_coordinator::common::embedded::{CONSUMER_PROTOCOL_TYPE, subscribed_topics};
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{JoinGroup, JoinGroupError, JoinedGroup, MemberProtocol};
 use ottla_network::server::TopicUse;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::join_group_response::JoinGroupResponseMember;

@@ -3,8 +3,8 @@
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{LeaveGroup, LeaveMemberResult, LeavingMember};
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{LeaveGroup, LeaveMemberResult, LeavingMember};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::leave_group_response::MemberResponse;
 use ottla_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse, StrBytes};

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use ottla_broker_state::access::{Access, VisibleResources};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
-use ottla_coordinator::machine::{GroupInput, GroupReply};
-use ottla_coordinator::operations::{GroupRejection, HeartbeatSender};
+use ottla_group_coordinator::machine::{GroupInput, GroupReply};
+use ottla_group_coordinator::operations::{GroupRejection, HeartbeatSender};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{GroupId, StrBytes};
 

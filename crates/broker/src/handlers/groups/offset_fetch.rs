@@ -8,8 +8,8 @@ use futures::future::join_all;
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::{BrokerContext, RequestContext};
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{
     OffsetFetch, OffsetFetchPartitionResult, OffsetFetchTopic, OffsetFetchTopicResult,
 };
 use ottla_network::server::ClientPeer;

@@ -6,11 +6,13 @@ use futures::future::join_all;
 use ottla_broker_state::access::{Reply, VisibleResources};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
-use ottla_coordinator::common::assignment::{TasksByRole, group_by_key};
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{DescribeStreamsGroup, DescribedStreamsGroup, GroupRejection};
-use ottla_coordinator::state::ModernGroupView;
-use ottla_coordinator::topology::InternalTopic;
+use ottla_group_coordinator::common::assignment::{TasksByRole, group_by_key};
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{
+    DescribeStreamsGroup, DescribedStreamsGroup, GroupRejection,
+};
+use ottla_group_coordinator::state::ModernGroupView;
+use ottla_group_coordinator::topology::InternalTopic;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::streams_group_describe::{
     Assignment, DescribedGroup, Member, Subtopology, TopicInfo, Topology,

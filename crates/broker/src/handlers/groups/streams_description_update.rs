@@ -5,8 +5,8 @@ use std::sync::Arc;
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{DescribeStreamsGroup, GroupRejection};
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{DescribeStreamsGroup, GroupRejection};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::streams_topology_description::TopologyDescription;
 use ottla_protocol::messages::{

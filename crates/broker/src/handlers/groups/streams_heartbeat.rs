@@ -7,13 +7,13 @@ use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::limits::AUTO_CREATION_TIMEOUT;
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{
     EndpointPartitions, GroupRejection, HeartbeatSender, StreamsHeartbeat, StreamsHeartbeatReply,
     StreamsStatus,
 };
-use ottla_coordinator::record::UserEndpoint;
-use ottla_coordinator::topology::{InternalTopic, Topology};
+use ottla_group_coordinator::record::UserEndpoint;
+use ottla_group_coordinator::topology::{InternalTopic, Topology};
 use ottla_metadata::operations::TopicSpec;
 use ottla_metadata::topic_name::{TopicName, is_internal};
 use ottla_protocol::ErrorCode;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use ottla_coordinator::common::assignment::TaskId;
-use ottla_coordinator::operations::TaskList;
-use ottla_coordinator::record::UserEndpoint;
-use ottla_coordinator::topology::{CopartitionGroup, InternalTopic, Subtopology, Topology};
+use ottla_group_coordinator::common::assignment::TaskId;
+use ottla_group_coordinator::operations::TaskList;
+use ottla_group_coordinator::record::UserEndpoint;
+use ottla_group_coordinator::topology::{CopartitionGroup, InternalTopic, Subtopology, Topology};
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::messages::streams_group_heartbeat as wire;
 

@@ -7,11 +7,11 @@ use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::transactions::{
     SupportedErrors, TransactionVerifier, TransactionalWrite, offset_commit_error,
 };
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{
     OffsetCommit, OffsetCommitPartition, OffsetCommitTopic, OffsetCommitTopicResult,
 };
-use ottla_coordinator::record::TransactionalProducer;
+use ottla_group_coordinator::record::TransactionalProducer;
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_protocol::messages::txn_offset_commit::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 use ottla_broker_state::errors::PartitionProduceError;
 use ottla_broker_state::topic_settings::TopicSettings;
-use ottla_jobs::intake::{ExpectedOffset, IntakeRules};
+use ottla_job_rules::intake::{ExpectedOffset, IntakeRules};
 use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::records::{CheckError, CheckedBatch};

@@ -6,7 +6,7 @@ use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::share::forget_topics;
-use ottla_coordinator::operations::GroupRejection;
+use ottla_group_coordinator::operations::GroupRejection;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic;
 use ottla_protocol::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};

@@ -7,10 +7,10 @@ use futures::future::join_all;
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
-use ottla_coordinator::common::assignment::group_by_key;
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{DescribeShareGroup, GroupRejection};
-use ottla_coordinator::state::{ModernGroupView, ShareGroup};
+use ottla_group_coordinator::common::assignment::group_by_key;
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{DescribeShareGroup, GroupRejection};
+use ottla_group_coordinator::state::{ModernGroupView, ShareGroup};
 use ottla_metadata::image::MetadataImage;
 use ottla_protocol::messages::share_group_describe_response::{
     Assignment, DescribedGroup, Member, TopicPartitions,

@@ -9,8 +9,8 @@ use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::limits::{SHARE_TASK_OPERATIONS_AT_ONCE_MAX, SHARE_TASK_TIMEOUT};
 use ottla_broker_state::share::{ShareFailure, end_offset, operate_patiently};
-use ottla_coordinator::operations::GroupRejection;
-use ottla_coordinator::state::ShareGroup;
+use ottla_group_coordinator::operations::GroupRejection;
+use ottla_group_coordinator::state::ShareGroup;
 use ottla_metadata::image::MetadataImage;
 use ottla_protocol::messages::share_offsets::{
     ShareOffsetsGroup, ShareOffsetsGroupQuery, ShareOffsetsPartition, ShareOffsetsTopic,

@@ -10,7 +10,7 @@ use ottla_broker_state::share::{
     CLOSING_EPOCH, FetchedRecords, OPENING_EPOCH, ShareSessionKey, ShareSessionView,
     lock_duration_ms,
 };
-use ottla_coordinator::operations::GroupRejection;
+use ottla_group_coordinator::operations::GroupRejection;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::share_fetch::{
     AcquiredRecords, ShareFetchedPartition, ShareFetchedTopic,

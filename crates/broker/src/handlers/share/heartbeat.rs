@@ -6,8 +6,8 @@ use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::share::initialize_in_background;
-use ottla_coordinator::machine::{GroupInput, GroupReply as Decision};
-use ottla_coordinator::operations::{
+use ottla_group_coordinator::machine::{GroupInput, GroupReply as Decision};
+use ottla_group_coordinator::operations::{
     GroupRejection, HeartbeatSender, ShareHeartbeat, ShareHeartbeatReply,
 };
 use ottla_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};

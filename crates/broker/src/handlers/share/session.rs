@@ -12,7 +12,7 @@ use ottla_broker_state::partitions::PartitionId;
 use ottla_broker_state::share::{
     HostedSharePartition, SessionUpdate, ShareManager, ShareSessionKey, ShareSessionView,
 };
-use ottla_coordinator::operations::GroupRejection;
+use ottla_group_coordinator::operations::GroupRejection;
 use ottla_metadata::image::MetadataImage;
 use ottla_protocol::fields::OLD_STRING_BYTES_MAX;
 use ottla_protocol::messages::StrBytes;

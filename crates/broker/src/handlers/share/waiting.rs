@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::partitions::PartitionId;
 use ottla_broker_state::share::{FetchBudget, FetchedRecords, ReadInterruption, ShareSessionView};
-use ottla_coordinator::operations::GroupRejection;
+use ottla_group_coordinator::operations::GroupRejection;
 use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::ShareFetchRequest;

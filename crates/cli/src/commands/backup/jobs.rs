@@ -11,7 +11,7 @@ use futures::{StreamExt, TryStreamExt};
 use ottla_client::admin::{ActiveProducer, CommittedOffset, Job, JobKind};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, TopicPartition};
-use ottla_jobs::saved::SavedPosition;
+use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::jobs::{ID_PREFIX, is_job_producer};
 use ottla_protocol::records::BatchHeader;

@@ -1,10 +1,12 @@
 //! `ottla capture create --dry-run`.
 
 use ottla_client::Client;
+use ottla_iceberg::columns::TableColumns;
+use ottla_iceberg::rows::{
+    NamedSchemas, Row, RowDecoder, row_fields, type_of_format, value_schema,
+};
 use ottla_protocol::job_definition::PartFormat;
-use ottla_records::{RecordPart, SchemaName, SchemaSource};
-use ottla_table::columns::TableColumns;
-use ottla_table::rows::{NamedSchemas, Row, RowDecoder, row_fields, type_of_format, value_schema};
+use ottla_record_formats::{RecordPart, SchemaName, SchemaSource};
 
 use crate::commands::function::samples::last_records;
 use crate::commands::function::trial::latest_id;

@@ -13,10 +13,10 @@
 use std::io::Write;
 
 use ottla_protocol::records::Record;
-use ottla_records::envelope::{write_decoded, write_raw};
-use ottla_records::json::indented_json;
-use ottla_records::table::write_csv;
-use ottla_records::{Content, DecodedRecord, RecordPart};
+use ottla_record_formats::envelope::{write_decoded, write_raw};
+use ottla_record_formats::json::indented_json;
+use ottla_record_formats::table::write_csv;
+use ottla_record_formats::{Content, DecodedRecord, RecordPart};
 
 use crate::escape::{escaped, escaped_lines};
 use crate::timestamps::format_timestamp_ms;
@@ -244,7 +244,7 @@ mod tests {
     use bytes::Bytes;
     use ottla_protocol::Offset;
     use ottla_protocol::records::RecordHeader;
-    use ottla_records::{DecodeError, FoundSchema, RecordFormats, SchemaName, SchemaSource};
+    use ottla_record_formats::{DecodeError, FoundSchema, RecordFormats, SchemaName, SchemaSource};
 
     use super::*;
 

@@ -5,11 +5,11 @@ use std::io::{self, IsTerminal};
 use clap::{ArgGroup, Args};
 use ottla_client::TopicPartition;
 use ottla_protocol::records::Record;
-use ottla_records::decode::schema_reference;
-use ottla_records::filter::FilterExpression;
-use ottla_records::internal::InternalTopic;
-use ottla_records::table::CSV_HEADING;
-use ottla_records::{
+use ottla_record_formats::decode::schema_reference;
+use ottla_record_formats::filter::FilterExpression;
+use ottla_record_formats::internal::InternalTopic;
+use ottla_record_formats::table::CSV_HEADING;
+use ottla_record_formats::{
     DataFormat, DecodeError, DecodedRecord, RecordFilter, RecordFormats, RecordPart, SchemaName,
 };
 

@@ -4,7 +4,7 @@ use clap::ValueEnum;
 use ottla_metadata::record as metadata;
 use ottla_protocol::NodeId;
 use ottla_protocol::records::Record;
-use ottla_records::internal::InternalTopic;
+use ottla_record_formats::internal::InternalTopic;
 use serde_json::{Value, json};
 
 /// How records are decoded.

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use ottla_client::{Client, IsolationLevel};
 use ottla_protocol::Offset;
 use ottla_protocol::records::{Record, RecordHeader};
-use ottla_records::DataFormat;
-use ottla_records::envelope::{EnvelopePart, RecordEnvelope};
+use ottla_record_formats::DataFormat;
+use ottla_record_formats::envelope::{EnvelopePart, RecordEnvelope};
 
 use crate::countdown::Countdown;
 use crate::failure::CommandError;
@@ -32,7 +32,7 @@ pub(in crate::commands) async fn last_records(
         range.start = range.start.max(range.end.saturating_add(-2 * count as i64));
     }
     let (mut kept, mut bytes) = (BTreeMap::new(), 0);
-    let size = ottla_jobs::function::frames::record_bytes;
+    let size = ottla_job_rules::function::frames::record_bytes;
     let mut countdown = Countdown::start("reading", ranges.values().map(scan::span).sum());
     let reading = scan::scan(client, ranges, &mut countdown, |batch| {
         for record in batch.records().map_err(CommandError::Failed)? {

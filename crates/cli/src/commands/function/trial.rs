@@ -9,10 +9,10 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use clap::Args;
 use ottla_client::Client;
+use ottla_job_rules::function::codec::{FunctionCodec, SchemaLookup, as_json};
 use ottla_job_runner::SystemHost;
 use ottla_job_runner::function::modules::read_module;
 use ottla_job_runner::function::{FunctionWorker, WorkerEvents, worker_start};
-use ottla_jobs::function::codec::{FunctionCodec, SchemaLookup, as_json};
 use ottla_platform::clock;
 use ottla_protocol::Offset;
 use ottla_protocol::job_definition::{
@@ -20,8 +20,8 @@ use ottla_protocol::job_definition::{
     JobDefinition, PartFormat,
 };
 use ottla_protocol::records::Record;
-use ottla_records::decode::{data_of, schema_reference};
-use ottla_records::{RecordPart, SchemaName, SchemaSource};
+use ottla_record_formats::decode::{data_of, schema_reference};
+use ottla_record_formats::{RecordPart, SchemaName, SchemaSource};
 use ottla_schema::compact_json;
 use serde_json::{Value, json};
 

@@ -5,9 +5,9 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use clap::Args;
-use ottla_records::encode::PartEncoder;
-use ottla_records::envelope::{EnvelopePart, RecordEnvelope};
-use ottla_records::{DataFormat, RecordPart, SchemaSource};
+use ottla_record_formats::encode::PartEncoder;
+use ottla_record_formats::envelope::{EnvelopePart, RecordEnvelope};
+use ottla_record_formats::{DataFormat, RecordPart, SchemaSource};
 use tokio::time::timeout;
 
 use crate::commands::schema::cache::SchemaCache;

@@ -1,6 +1,6 @@
 //! Lines of text are sent as they are. This notices those that were probably meant differently.
 
-use ottla_records::envelope::RecordEnvelope;
+use ottla_record_formats::envelope::RecordEnvelope;
 
 use crate::quantities::counted;
 

@@ -10,7 +10,7 @@ use ottla_client::Client;
 use ottla_client::producer::{Acks, Delivery, Producer, ProducerConfig, ProducerRecord};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::records::Compression;
-use ottla_records::{DataFormat, RecordPart};
+use ottla_record_formats::{DataFormat, RecordPart};
 use tokio::sync::mpsc;
 
 use super::builder::{BuiltRecord, EncodingArgs, RecordBuilder};

@@ -2,8 +2,8 @@
 
 use ottla_client::admin::{Job, JobKind};
 use ottla_client::{Client, ClientError};
-use ottla_jobs::position::Position;
-use ottla_jobs::saved::SavedPosition;
+use ottla_job_rules::position::Position;
+use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::job_definition::{OPERATING_CONFIGS, job_source};
 use ottla_protocol::jobs::{EXPECTED_OFFSETS, ID_PREFIX, PAUSED, is_job_config};
 use ottla_protocol::{Offset, ProducerEpoch};

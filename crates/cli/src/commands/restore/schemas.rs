@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::Client;
-use ottla_http::schemas_topic::SchemasTopic;
+use ottla_http_api::schemas_topic::SchemasTopic;
 use ottla_metadata::registry::{SchemaReference, SubjectName};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};

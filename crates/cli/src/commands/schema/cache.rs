@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use ottla_client::Client;
 use ottla_http_client::Method;
-use ottla_records::{DecodeError, FoundSchema, RecordPart, SchemaName, SchemaSource};
+use ottla_record_formats::{DecodeError, FoundSchema, RecordPart, SchemaName, SchemaSource};
 use ottla_schema::{ReferencedText, Schema, SchemaType};
 use serde_json::Value;
 

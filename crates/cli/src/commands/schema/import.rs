@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use ottla_config::text::decode;
-use ottla_http::schemas_topic::SchemasTopic;
+use ottla_http_api::schemas_topic::SchemasTopic;
 use serde::Deserialize;
 use serde_json::json;
 

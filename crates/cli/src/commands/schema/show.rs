@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{ArgGroup, Args};
 use futures::{StreamExt, TryStreamExt};
 use ottla_http_client::Method;
-use ottla_records::schema_text::{DiffLine, differences, readable_schema};
+use ottla_record_formats::schema_text::{DiffLine, differences, readable_schema};
 use ottla_schema::{Schema, SchemaType};
 use serde_json::{Value, json};
 

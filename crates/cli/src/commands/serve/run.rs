@@ -8,7 +8,7 @@ use clap::Args;
 use ottla_broker::node::{Node, NodeOptions};
 use ottla_broker_state::loggers::Loggers;
 use ottla_config::{BuiltConfig, template};
-use ottla_http::HttpService;
+use ottla_http_api::HttpService;
 use ottla_job_runner::{JobService, SystemHost};
 use ottla_links::LinkService;
 use ottla_platform::disk;

@@ -1,0 +1,270 @@
+//! The form that produces one record. It is sent with POST, because a value can be too large for a URL.
+
+use std::sync::Arc;
+
+use hyper::StatusCode;
+use maud::{Markup, html};
+use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::schemas::subject_of;
+use ottla_client::text::quantities::format_bytes;
+use ottla_client::{Producer, ProducerConfig, ProducerRecord};
+use ottla_record_formats::encode::PartEncoder;
+use ottla_record_formats::{DataFormat, RecordPart, SchemaName, SchemaSource};
+
+use super::query::format_in;
+use crate::console::actions::steps::{
+    area_field, at_this_broker, choice_field, done, form_page, line_field, named, sign_in_needed,
+};
+use crate::console::error::{PageError, PageResult};
+use crate::console::layout::ConsoleSection;
+use crate::console::pages::topic::visible_topic;
+use crate::console::shell_command::ShellCommand;
+use crate::console::visit::PageRequest;
+use crate::console::{paths, widgets};
+
+/// What the form says.
+struct NewRecord<'a> {
+    topic: &'a Arc<str>,
+    partition: Option<i32>,
+    /// `None` is null.
+    key: Option<(String, DataFormat)>,
+    value: Option<(String, DataFormat)>,
+    headers: Vec<(&'a str, &'a str)>,
+}
+
+pub(in crate::console) async fn serve(visit: &PageRequest) -> PageResult {
+    let topic = &visible_topic(visit, visit.segment("topic")?)?.name;
+    if !visit.may(Operation::Write, AclResource::Topic(topic)) {
+        return Err(PageError::new(
+            StatusCode::FORBIDDEN,
+            "You do not have WRITE permission on this topic.",
+        ));
+    }
+    let submitting = async {
+        let record = NewRecord::read(visit, topic)?;
+        let key = record.encode(visit, RecordPart::Key).await?;
+        let value = record.encode(visit, RecordPart::Value).await?;
+        if visit.form.has("preview") {
+            return Ok(Err(record.preview(visit, [&key, &value])));
+        }
+        let headers = Vec::from_iter(
+            record
+                .headers
+                .iter()
+                .map(|(name, it)| (*name, Some(it.as_bytes()))),
+        );
+        let (key, value, partition) = (key.as_deref(), value.as_deref(), record.partition);
+        send(
+            visit,
+            ProducerRecord {
+                topic,
+                partition,
+                timestamp: None,
+                key,
+                value,
+                headers: &headers,
+            },
+        )
+        .await
+        .map(Ok)
+    };
+    let (preview, problem) = if visit.is_change() {
+        match submitting.await {
+            Ok(Ok(next)) => return done(visit, "produce", &next).await,
+            Ok(Err(preview)) => (preview, None),
+            Err(problem) => (Markup::default(), Some(problem)),
+        }
+    } else {
+        (Markup::default(), None)
+    };
+    let body = form(visit, topic, &preview);
+    Ok(form_page(
+        visit,
+        (ConsoleSection::Topics, "Produce a record"),
+        &body,
+        problem,
+    ))
+}
+
+/// Returns the link to the new record.
+pub(in crate::console) async fn send(
+    visit: &PageRequest,
+    record: ProducerRecord<'_>,
+) -> Result<String, PageError> {
+    if !visit.may(Operation::Write, AclResource::Topic(record.topic)) {
+        return Err(PageError::new(
+            StatusCode::FORBIDDEN,
+            "You do not have WRITE permission on the target topic.",
+        ));
+    }
+    let config = ProducerConfig {
+        create_topics: false,
+        ..ProducerConfig::default()
+    };
+    let producer = Producer::new(visit.client(), config);
+    let delivered = async { producer.send(record).await?.wait().await }.await;
+    let delivered = delivered
+        .map_err(|why| PageError::invalid(format!("The record was not acknowledged: {why}")))?;
+    Ok(match delivered.offset {
+        Some(offset) if visit.may(Operation::Read, AclResource::Topic(record.topic)) => {
+            paths::record(record.topic, delivered.partition.partition, offset)
+        }
+        _ => paths::topic(record.topic),
+    })
+}
+
+fn form(visit: &PageRequest, topic: &str, preview: &Markup) -> Markup {
+    let cancel = html! { a.button href=(paths::topic(topic)) { "Cancel" } };
+    if !visit.is_signed_in() {
+        return sign_in_needed(visit, &cancel);
+    }
+    let formats = DataFormat::ALL.map(|(_, name)| (name, name));
+    let format_field = |part: RecordPart, label| {
+        let name = format!("{}-format", part.name());
+        let default = if latest_schema(visit, topic, part).is_some() {
+            DataFormat::Schema
+        } else {
+            DataFormat::Text
+        };
+        let chosen = format_in(&visit.form, &name, default).unwrap_or(default);
+        choice_field(&name, label, &formats[1..], chosen.name())
+    };
+    let field = |name| visit.form.get(name);
+    html! {
+        form.fields method="post" action=(visit.head.uri.path()) {
+            p { "The record will be written to " (named(topic)) ". With the format " code { "schema" }
+                ", enter JSON. It is encoded with the latest schema of the topic's subject." }
+            .pair {
+                (line_field("key", "Key", field("key"), "An empty key is null."))
+                (format_field(RecordPart::Key, "Key format"))
+            }
+            (area_field("value", "Value", (field("value"), 8), ""))
+            .pair {
+                (format_field(RecordPart::Value, "Value format"))
+                (line_field("partition", "Partition", field("partition"), "Leave this empty to choose it by the key."))
+            }
+            (widgets::switch("tombstone", "Send a null value (a tombstone)", visit.form.has("tombstone")))
+            (area_field("headers", "Headers", (field("headers"), 2), "Enter one name=value on each line."))
+            (preview)
+            // The Enter key presses the first button.
+            .buttons { button name="preview" value="on" { "Preview" } button.primary { "Produce" } (cancel) }
+        }
+    }
+}
+
+fn latest_schema(visit: &PageRequest, topic: &str, part: RecordPart) -> Option<SchemaName> {
+    let registry = visit.image.registry();
+    let subject = subject_of(registry, topic, part);
+    let latest = registry
+        .latest(&subject)
+        .filter(|_| visit.subject_rights().shows(&subject));
+    latest.map(|it| SchemaName::Id(it.id))
+}
+
+impl<'a> NewRecord<'a> {
+    fn read(visit: &'a PageRequest, topic: &'a Arc<str>) -> Result<NewRecord<'a>, PageError> {
+        let form = &visit.form;
+        // Browsers end lines with CR LF.
+        let part = |name, format| {
+            Ok::<_, PageError>((
+                form.get(name).replace("\r\n", "\n"),
+                format_in(form, format, DataFormat::Text)?,
+            ))
+        };
+        let partition = Some(form.get("partition").trim())
+            .filter(|it| !it.is_empty())
+            .map(str::parse)
+            .transpose();
+        let headers = form
+            .get("headers")
+            .lines()
+            .filter(|it| !it.trim().is_empty());
+        let headers: Option<_> = headers
+            .map(|it| it.split_once('=').filter(|it| !it.0.is_empty()))
+            .collect();
+        Ok(NewRecord {
+            topic,
+            partition: partition
+                .map_err(|_| PageError::invalid("The partition must be a number."))?,
+            key: form
+                .has("key")
+                .then(|| part("key", "key-format"))
+                .transpose()?,
+            value: (!form.has("tombstone"))
+                .then(|| part("value", "value-format"))
+                .transpose()?,
+            headers: headers.ok_or_else(|| {
+                PageError::invalid("Each header must be in the format name=value.")
+            })?,
+        })
+    }
+
+    async fn encode(
+        &self,
+        visit: &PageRequest,
+        part: RecordPart,
+    ) -> Result<Option<Vec<u8>>, PageError> {
+        let entered = if part == RecordPart::Key {
+            &self.key
+        } else {
+            &self.value
+        };
+        let Some((text, format)) = entered.clone() else {
+            return Ok(None);
+        };
+        let (admission, topic) = (visit.admission.clone(), Arc::clone(self.topic));
+        let latest = latest_schema(visit, &topic, part);
+        let encode = move || {
+            let encoder = if format == DataFormat::Schema {
+                let name = latest
+                    .ok_or_else(|| format!("the subject {topic}-{} has no schema", part.name()))?;
+                PartEncoder::Schema(
+                    admission
+                        .find(&topic, part, name)
+                        .map_err(|it| it.to_string())?,
+                    None,
+                )
+            } else {
+                PartEncoder::Format(format)
+            };
+            encoder.encode(text.as_bytes()).map(Vec::from)
+        };
+        let encoded = visit.broker().schemas.run(encode).await;
+        let encoded = encoded.ok_or_else(|| {
+            PageError::new(StatusCode::SERVICE_UNAVAILABLE, "The broker is stopping.")
+        })?;
+        encoded.map(Some).map_err(|why| {
+            PageError::invalid(format!("The {} cannot be encoded: {why}", part.name()))
+        })
+    }
+
+    fn preview(&self, visit: &PageRequest, encoded: [&Option<Vec<u8>>; 2]) -> Markup {
+        let [key, value] = encoded.map(|it| {
+            it.as_ref()
+                .map_or("null".to_owned(), |it| format_bytes(it.len() as f64))
+        });
+        let mut command = ShellCommand::new("ottla produce").name(self.topic);
+        if let Some((text, format)) = &self.key {
+            command = command
+                .option("--key", text)
+                .option("--key-format", format.name());
+        }
+        let command = match &self.value {
+            Some((text, format)) => command
+                .option("--value", text)
+                .option("--value-format", format.name()),
+            None => command.flag("--value NULL --null NULL"),
+        };
+        let headers = self
+            .headers
+            .iter()
+            .map(|(name, value)| format!("{name}={value}"));
+        let command = command
+            .options("--header", headers)
+            .options("--partition", self.partition);
+        html! {
+            p.notice.good role="status" { "The record is valid. Key: " (key) ". Value: " (value) "." }
+            div { h2 { "Equivalent command" } (widgets::command(&at_this_broker(visit, command))) }
+        }
+    }
+}

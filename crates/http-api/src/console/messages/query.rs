@@ -1,0 +1,257 @@
+//! What a search asks for, from the parameters of its URL, and which offsets that covers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use hyper::StatusCode;
+use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_client::text::timestamps::parse_timestamp;
+use ottla_client::{ClientError, IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_metadata::image::TopicImage;
+use ottla_protocol::Offset;
+use ottla_record_formats::{DataFormat, RecordFilter, RecordFormats};
+
+use super::search::{RecordSearch, SearchOutput, UnreadRanges};
+use crate::console::error::PageError;
+use crate::console::pages::topic::visible_topic;
+use crate::console::text::counted;
+use crate::console::visit::{FormFields, PageRequest};
+
+/// The parameter with the ranges that a page before has left: `0.10.25_1.0.7`.
+pub(super) const UNREAD: &str = "unread";
+/// The parameter with the ends of the partitions when the page before was made, as ranges from 0. Empty partitions are
+/// left out.
+pub(super) const AFTER: &str = "after";
+/// The parameter with the position of a single record: `0:25`.
+pub(in crate::console) const RECORD: &str = "record";
+
+pub(super) struct SearchQuery {
+    pub(super) search: RecordSearch,
+    partitions: Vec<i32>,
+    pub(super) start: SearchStart,
+}
+
+/// Where a search begins.
+pub(super) enum SearchStart {
+    Edge,
+    Offset(Offset),
+    Time(i64),
+    Unread(UnreadRanges),
+    After(UnreadRanges),
+    Record(Offset),
+}
+
+pub(super) struct SearchScope {
+    pub(super) unread: UnreadRanges,
+    /// The value of [`AFTER`] for the records that arrive from now on.
+    pub(super) ends: UnreadRanges,
+    /// Names the partitions that did not answer. They are left out.
+    pub(super) problem: Option<String>,
+}
+
+pub(in crate::console) fn readable_topic<'a>(
+    visit: &'a PageRequest,
+    name: &str,
+) -> Result<&'a Arc<TopicImage>, PageError> {
+    let topic = visible_topic(visit, name)?;
+    if !visit.may(Operation::Read, AclResource::Topic(&topic.name)) {
+        let message = "You do not have READ permission on this topic.";
+        return Err(PageError::new(StatusCode::FORBIDDEN, message));
+    }
+    Ok(topic)
+}
+
+pub(in crate::console) fn record_position(visit: &PageRequest) -> Result<(i32, Offset), PageError> {
+    let parts = visit.query.get(RECORD).split_once(':');
+    let position = parts.and_then(|(partition, offset)| {
+        Some((partition.parse().ok()?, Offset(offset.parse().ok()?)))
+    });
+    position.ok_or_else(|| PageError::invalid("This link to a record is invalid."))
+}
+
+pub(super) fn ranges_text(ranges: &UnreadRanges) -> String {
+    let texts = ranges
+        .iter()
+        .map(|(partition, range)| format!("{partition}.{}.{}", range.start, range.end));
+    Vec::from_iter(texts).join("_")
+}
+
+/// `default` applies if the field is empty.
+pub(super) fn format_in(
+    fields: &FormFields,
+    name: &str,
+    default: DataFormat,
+) -> Result<DataFormat, PageError> {
+    match fields.get(name) {
+        "" => Ok(default),
+        text => text
+            .parse()
+            .map_err(|why| PageError::invalid(format!("{name}: {why}."))),
+    }
+}
+
+impl SearchQuery {
+    pub(super) fn read(
+        visit: &PageRequest,
+        topic: &TopicImage,
+        output: SearchOutput,
+    ) -> Result<SearchQuery, PageError> {
+        let field = |name| Some(visit.query.get(name)).filter(|it| !it.is_empty());
+        let expression = field("path")
+            .filter(|it| !it.trim().is_empty())
+            .map(str::parse)
+            .transpose();
+        let expression =
+            expression.map_err(|why: String| PageError::invalid(format!("T{}.", &why[1..])))?;
+        let search = RecordSearch {
+            admission: visit.admission.clone(),
+            client: visit.client().clone(),
+            topic: Arc::clone(&topic.name),
+            filter: RecordFilter::new(field("q"), field("key"), field("header"), expression),
+            formats: RecordFormats {
+                key: format_in(&visit.query, "key-format", DataFormat::Auto)?,
+                value: format_in(&visit.query, "value-format", DataFormat::Auto)?,
+            },
+            isolation: match field("committed") {
+                Some(_) => IsolationLevel::ReadCommitted,
+                None => IsolationLevel::ReadUncommitted,
+            },
+            is_backward: visit.query.get("order") != "oldest",
+            output,
+        };
+        let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+        let existing = |number: Option<i32>| {
+            let wrong = || {
+                PageError::invalid(format!(
+                    "The partition must be a number from 0 to {}.",
+                    count - 1
+                ))
+            };
+            number
+                .filter(|it| (0..count).contains(it))
+                .map(|it| vec![it])
+                .ok_or_else(wrong)
+        };
+        let (partitions, start) = match visit.query.get("partition").trim() {
+            _ if visit.query.has(RECORD) => {
+                let (partition, offset) = record_position(visit)?;
+                (existing(Some(partition))?, SearchStart::Record(offset))
+            }
+            "" => ((0..count).collect(), start(visit)?),
+            text => (existing(text.parse().ok())?, start(visit)?),
+        };
+        Ok(SearchQuery {
+            search,
+            partitions,
+            start,
+        })
+    }
+
+    pub(super) async fn scope(&self) -> SearchScope {
+        let (starts, ends) = tokio::join!(
+            self.offsets(OffsetSpec::Earliest),
+            self.offsets(OffsetSpec::Latest)
+        );
+        let mut at_time = match self.start {
+            SearchStart::Time(ms) => self.offsets(OffsetSpec::Timestamp(ms)).await,
+            _ => BTreeMap::new(),
+        };
+        let (mut unread, mut reached, mut errors) = (Vec::new(), Vec::new(), Vec::new());
+        for ((partition, first), end) in starts.into_iter().zip(ends.into_values()) {
+            let listed = |ranges: &UnreadRanges| {
+                ranges
+                    .iter()
+                    .find(|it| it.0 == partition)
+                    .map(|it| it.1.clone())
+            };
+            let found =
+                first.and_then(|first| Ok((first, end?, at_time.remove(&partition).transpose()?)));
+            let (first, end, at_time) = match found {
+                Ok(found) => found,
+                Err(error) => {
+                    errors.push(error);
+                    if let SearchStart::After(ends) = &self.start {
+                        reached.extend(listed(ends).map(|it| (partition, it)));
+                    }
+                    continue;
+                }
+            };
+            let from = |at: Offset| {
+                if self.search.is_backward {
+                    first..at
+                } else {
+                    at..end
+                }
+            };
+            let range = match &self.start {
+                SearchStart::Edge => first..end,
+                SearchStart::Offset(offset) => {
+                    from(offset.saturating_add(self.search.is_backward.into()))
+                }
+                SearchStart::Time(_) => from(at_time.filter(|it| it.0 >= 0).unwrap_or(end)),
+                SearchStart::Unread(ranges) => listed(ranges).unwrap_or(end..end),
+                SearchStart::After(ends) => listed(ends).map_or(first, |it| it.end)..end,
+                SearchStart::Record(offset) => *offset..offset.saturating_add(1),
+            };
+            unread.push((partition, range.start.max(first)..range.end.min(end)));
+            reached.extend((end > first).then_some((partition, Offset::ZERO..end)));
+        }
+        unread.retain(|it| !it.1.is_empty());
+        let problem = |error| {
+            format!(
+                "{} cannot be searched: {error}",
+                counted(errors.len(), "partition")
+            )
+        };
+        SearchScope {
+            unread,
+            ends: reached,
+            problem: errors.first().map(problem),
+        }
+    }
+
+    async fn offsets(&self, spec: OffsetSpec) -> BTreeMap<i32, Result<Offset, ClientError>> {
+        let search = &self.search;
+        let asked = self
+            .partitions
+            .iter()
+            .map(|it| (TopicPartition::new(Arc::clone(&search.topic), *it), spec));
+        let listed = search
+            .client
+            .admin()
+            .list_offsets(asked.collect(), search.isolation)
+            .await;
+        listed
+            .into_iter()
+            .map(|(partition, it)| (partition.partition, it.map(|it| it.offset)))
+            .collect()
+    }
+}
+
+fn start(visit: &PageRequest) -> Result<SearchStart, PageError> {
+    let ranges = |name| {
+        let range = |text: &str| {
+            let (partition, rest) = text.split_once('.')?;
+            let (start, end) = rest.split_once('.')?;
+            Some((
+                partition.parse().ok()?,
+                Offset(start.parse().ok()?)..Offset(end.parse().ok()?),
+            ))
+        };
+        let ranges: Option<_> = visit.query.get(name).split('_').map(range).collect();
+        ranges.ok_or_else(|| PageError::invalid("This search link is invalid. Start a new search."))
+    };
+    let text = visit.query.get("at").trim();
+    match text.parse() {
+        _ if visit.query.has(UNREAD) => ranges(UNREAD).map(SearchStart::Unread),
+        _ if visit.query.has(AFTER) => ranges(AFTER).map(SearchStart::After),
+        _ if text.is_empty() => Ok(SearchStart::Edge),
+        Ok(offset @ 0..) => Ok(SearchStart::Offset(Offset(offset))),
+        _ => parse_timestamp(text, visit.broker().clock.now_ms()).map(SearchStart::Time).map_err(|_| {
+            PageError::invalid(
+                "The start position must be an offset such as 1500, or a time such as -2h, 2026-11-23 or \
+                 2026-11-23T10:00:00Z.",
+            )
+        }),
+    }
+}
