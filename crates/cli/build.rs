@@ -1,4 +1,4 @@
-//! Sets the linker's options, and compiles the commit's hash into the program if it can be found out.
+//! Sets the linker's options. Compiles the optimization level into the program, and the commit's hash if it can be found out.
 //!
 //! `OTTLA_COMMIT` in the build's environment takes precedence (for packagers), then git; without either the version
 //! has no commit.
@@ -11,6 +11,8 @@ const LINK_ORDER: &str = "link-order.ld";
 
 fn main() {
     set_linker_options();
+    let level = std::env::var("OPT_LEVEL").unwrap_or_default();
+    println!("cargo::rustc-env=BUILD_OPT_LEVEL={level}");
     println!("cargo::rerun-if-env-changed=OTTLA_COMMIT");
     let given = std::env::var("OTTLA_COMMIT")
         .ok()

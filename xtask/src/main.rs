@@ -21,6 +21,7 @@ mod link_order;
 mod prove;
 mod releases;
 mod results;
+mod shared_build;
 mod shell;
 mod sim;
 mod verify;

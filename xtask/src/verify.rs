@@ -3,7 +3,7 @@
 use clap::Args;
 
 use crate::shell::{self, CommandResult};
-use crate::{conventions, dependency_rules, sim};
+use crate::{conventions, dependency_rules, shared_build, sim};
 
 #[derive(Args)]
 pub(crate) struct VerifyArgs {
@@ -25,6 +25,7 @@ pub(crate) struct VerifyArgs {
 pub(crate) fn run(arguments: &VerifyArgs) -> CommandResult {
     conventions::check()?;
     dependency_rules::check()?;
+    shared_build::check()?;
     shell::run(shell::cargo().args(["fmt", "--all", "--check"]))?;
     if !arguments.skip_deny {
         deny()?;

@@ -19,6 +19,7 @@ use super::serve::StopSignals;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::counted;
+use crate::version::unoptimized_warning;
 
 const HOST: &str = "127.0.0.1";
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -93,6 +94,9 @@ impl DevArgs {
         let mut signals = StopSignals::listen().map_err(CommandError::failed)?;
         self.check_ports().await?;
         self.check_directory()?;
+        if let Some(warning) = unoptimized_warning() {
+            eprintln!("{warning}.");
+        }
         let mut brokers = Vec::new();
         let running = async {
             for id in 1..=self.brokers {

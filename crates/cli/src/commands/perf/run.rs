@@ -4,6 +4,7 @@ use clap::Subcommand;
 
 use super::{consume, e2e, produce};
 use crate::failure::CommandError;
+use crate::version::unoptimized_warning;
 
 /// Run a load test against a cluster and measure throughput and latency
 #[derive(Debug, Subcommand)]
@@ -15,6 +16,9 @@ pub(crate) enum PerfCommand {
 
 impl PerfCommand {
     pub(crate) async fn run(self) -> Result<(), CommandError> {
+        if let Some(warning) = unoptimized_warning() {
+            eprintln!("{warning}.");
+        }
         match self {
             PerfCommand::Produce(produce) => produce.run().await,
             PerfCommand::Consume(consume) => consume.run().await,

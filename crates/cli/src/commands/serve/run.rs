@@ -22,7 +22,7 @@ use crate::failure::CommandError;
 use crate::log_writer::LogWriter;
 use crate::logging::{self, LogFormat};
 use crate::output::Output;
-use crate::version::version;
+use crate::version::{unoptimized_warning, version};
 
 const FAILED_WRITE_ADVICE: &str = "ottla: a write to the disk failed, so the page cache may hold data that is not on \
     the disk: reboot the machine or replace the disk before you start the broker again\n";
@@ -144,6 +144,9 @@ async fn serve(built: BuiltConfig, loggers: Loggers, serving: ServeOptions) -> R
         signals.watch_input().map_err(text)?;
     }
     tracing::info!(version = version(), "Starting ottla");
+    if let Some(warning) = unoptimized_warning() {
+        tracing::warn!("{warning}");
+    }
     built.notes.iter().for_each(|note| tracing::info!("{note}"));
     built
         .warnings
