@@ -73,6 +73,8 @@ pub fn start_own_program(arguments: &[&str]) -> io::Result<ChildPipes> {
 
 /// Lowers the priority of this process and limits its memory. It can then open no file or socket.
 ///
+/// On macOS, the memory is not limited: the system is reported to reject a limit this small, and then no worker would start.
+///
 /// # Errors
 /// A limit cannot be set.
 pub fn confine(memory_bytes: u64) -> io::Result<()> {
@@ -80,11 +82,9 @@ pub fn confine(memory_bytes: u64) -> io::Result<()> {
     let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
     // This fails if the priority is already lower.
     let _ = setpriority_process(None, NICENESS);
-    for (resource, limit) in [
-        (Resource::Data, memory_bytes),
-        (Resource::Core, 0),
-        (Resource::Nofile, 0),
-    ] {
+    let memory = (!cfg!(target_os = "macos")).then_some((Resource::Data, memory_bytes));
+    let others = [(Resource::Core, 0), (Resource::Nofile, 0)];
+    for (resource, limit) in memory.into_iter().chain(others) {
         let limit = Some(
             limit.min(
                 rustix::process::getrlimit(resource)

@@ -12,12 +12,41 @@ const KEPT_FILES_MAX: u64 = 4096;
 pub fn raise_open_files() -> u64 {
     let limit = getrlimit(Resource::Nofile);
     let wanted = Rlimit {
-        current: limit.maximum,
+        current: limit.maximum.into_iter().chain(kernel_files_max()).min(),
         maximum: limit.maximum,
     };
     // If this is rejected, the old limit stays and is returned.
     let _ = setrlimit(Resource::Nofile, wanted);
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
+}
+
+/// On macOS, the hard limit is usually infinite, but the kernel allows a process only `kern.maxfilesperproc` files.
+#[cfg(target_os = "macos")]
+#[allow(unsafe_code, reason = "rustix cannot read the kernel's settings")]
+fn kernel_files_max() -> Option<u64> {
+    /// `OPEN_MAX` of macOS, which `setrlimit` always accepts.
+    const FALLBACK: u64 = 10_240;
+    let mut files: libc::c_int = 0;
+    let mut bytes = size_of_val(&files);
+    // SAFETY: The name ends with a zero byte. The call writes at most `bytes` bytes to `files`, and sets nothing, because
+    // the pointer to the new value is null.
+    let result = unsafe {
+        libc::sysctlbyname(
+            c"kern.maxfilesperproc".as_ptr(),
+            (&raw mut files).cast(),
+            &raw mut bytes,
+            std::ptr::null_mut(),
+            0,
+        )
+    };
+    let files = u64::try_from(files).ok().filter(|_| result == 0);
+    Some(files.unwrap_or(FALLBACK))
+}
+
+/// Other systems have only the hard limit.
+#[cfg(not(target_os = "macos"))]
+fn kernel_files_max() -> Option<u64> {
+    None
 }
 
 /// Whether a connection may keep the file descriptor that was just opened. The last ones are reserved for

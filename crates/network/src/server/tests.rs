@@ -291,6 +291,10 @@ async fn a_throttled_client_gets_its_response_and_waits() {
 }
 
 #[tokio::test]
+#[cfg_attr(
+    not(target_os = "linux"),
+    ignore = "only Linux has the address 127.0.0.2"
+)]
 async fn an_address_that_opens_connections_too_quickly_is_disconnected() {
     let harness = NetworkHarness::start(limits()).await;
     let open = || async {

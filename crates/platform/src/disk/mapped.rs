@@ -16,7 +16,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use memmap2::{Advice, MmapOptions, MmapRaw, UncheckedAdvice};
 use parking_lot::Mutex;
-use rustix::io::Errno;
 
 use super::{Mapping, page_cache};
 
@@ -109,22 +108,36 @@ impl Mapping for MappedFile {
         if len == 0 || page_cache::holds_mapped(&self.0.raw, offset, len) {
             return Ok(());
         }
-        // The kernel's own readahead works while these bytes are sent, and in large groups of pages.
-        // `WillNeed` reads single pages, for several times the CPU time.
-        let _ = self.0.raw.advise(Advice::Sequential);
-        let populated = self.0.raw.advise_range(Advice::PopulateRead, offset, len);
-        let is_lost = |error: &io::Error| {
-            let lost = [Errno::FAULT, Errno::HWPOISON, Errno::IO].map(Errno::raw_os_error);
-            error
-                .raw_os_error()
-                .is_some_and(|code| lost.contains(&code))
-        };
-        match populated {
-            Err(error) if is_lost(&error) => Err(Errno::IO.into()),
-            // Older kernels do not have this call; a page may then have to be waited for later.
-            Err(_) | Ok(()) => Ok(()),
-        }
+        load_pages(&self.0.raw, offset, len)
     }
+}
+
+/// Reads the pages from the disk, and fails if accessing them would raise SIGBUS.
+#[cfg(target_os = "linux")]
+fn load_pages(mapping: &MmapRaw, offset: usize, len: usize) -> io::Result<()> {
+    use rustix::io::Errno;
+    // The kernel's own readahead works while these bytes are sent, and in large groups of pages.
+    // `WillNeed` reads single pages, for several times the CPU time.
+    let _ = mapping.advise(Advice::Sequential);
+    let populated = mapping.advise_range(Advice::PopulateRead, offset, len);
+    let is_lost = |error: &io::Error| {
+        let lost = [Errno::FAULT, Errno::HWPOISON, Errno::IO].map(Errno::raw_os_error);
+        error
+            .raw_os_error()
+            .is_some_and(|code| lost.contains(&code))
+    };
+    match populated {
+        Err(error) if is_lost(&error) => Err(Errno::IO.into()),
+        // Older kernels do not have this call; a page may then have to be waited for later.
+        Err(_) | Ok(()) => Ok(()),
+    }
+}
+
+/// Other systems only take a hint, and report no read error.
+#[cfg(not(target_os = "linux"))]
+fn load_pages(mapping: &MmapRaw, offset: usize, len: usize) -> io::Result<()> {
+    let _ = mapping.advise_range(Advice::WillNeed, offset, len);
+    Ok(())
 }
 
 /// Part of a mapping that had been written when the view was created.
@@ -192,9 +205,11 @@ mod tests {
         for (offset, len) in [(0, 10_000), (4_097, 1), (1 << 16, 1), (u64::MAX, 1)] {
             mapped.prefetch(offset, len).unwrap();
         }
-        // As if the disk could not read: accessing these bytes would raise SIGBUS.
-        let error = mapped.prefetch(9_999, 1 << 20).unwrap_err();
-        assert!(is_unreadable(&error), "{error}");
+        if cfg!(target_os = "linux") {
+            // As if the disk could not read: accessing these bytes would raise SIGBUS.
+            let error = mapped.prefetch(9_999, 1 << 20).unwrap_err();
+            assert!(is_unreadable(&error), "{error}");
+        }
         assert_eq!(mapped.slice(9_990, 10).unwrap(), [7; 10][..]);
         assert_eq!(
             mapped.slice(1 << 16, 1).unwrap_err().kind(),

@@ -66,6 +66,14 @@ pub(super) fn diagnose(machine: &MachineFacts) -> Vec<CheckFinding> {
              time-based lag depend on them",
         ));
     }
+    if machine.kernel.is_none() {
+        found.push(Note.finding(
+            "unchecked",
+            "this system has no /proc, so the memory, the address space, the limit of memory mappings and the type of \
+             the file system were not checked",
+            "run brokers for production on Linux, with /proc mounted",
+        ));
+    }
     match &machine.disk {
         Some(disk) => found.extend(of_disk(disk)),
         None => found.push(Note.finding(
@@ -143,6 +151,7 @@ mod tests {
             ..DiskFacts::default()
         };
         let mut machine = MachineFacts {
+            kernel: Some("6.1.0".to_owned()),
             open_files_max: Some(524_288),
             mappings_max: Some(65_530),
             clock_ahead_ms: Some(-300),
@@ -159,6 +168,7 @@ mod tests {
     #[test]
     fn each_problem_of_a_machine_is_found_alone() {
         assert_eq!(checks(|_, _| {}), [""; 0]);
+        assert_eq!(checks(|it, _| it.kernel = None), ["Note unchecked"]);
         assert_eq!(
             checks(|it, _| it.open_files_max = Some(1024)),
             ["Warning open-files"]

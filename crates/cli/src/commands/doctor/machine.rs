@@ -50,6 +50,11 @@ pub(super) struct DiskFacts {
 pub(super) fn measure(log_dir: Option<&Path>, pid: Option<u32>) -> Result<MachineFacts, String> {
     let read = |path: &str| Some(fs::read_to_string(path).ok()?.trim().to_owned());
     let limits = match pid {
+        Some(_) if !cfg!(target_os = "linux") => {
+            return Err(
+                "--pid works only on Linux; omit it to check the limits of this shell".to_owned(),
+            );
+        }
         Some(pid) => {
             read(&format!("/proc/{pid}/limits")).ok_or(format!("process {pid} does not exist"))?
         }
