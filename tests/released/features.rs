@@ -8,7 +8,7 @@ use ottla_tests::broker::ottla_program;
 use ottla_tests::{BrokerProcess, BrokerSettings, Tool, ToolOutput, metrics_page};
 use serde_json::Value;
 
-use crate::released::services;
+use crate::released::{operations, services};
 
 /// The timeouts of the connection to a broker.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -166,7 +166,25 @@ pub(crate) fn all() -> BTreeSet<ReleasedFeature> {
     pages(&broker, &mut offers);
     drop(broker);
     services::collect(&mut offers);
+    operations::collect(&mut offers);
+    assert_all_commands_have_fields(&offers);
     offers
+}
+
+/// Otherwise a release could be recorded without the fields of a new command.
+fn assert_all_commands_have_fields(offers: &BTreeSet<ReleasedFeature>) {
+    let of_kind = |kind| offers.iter().filter(move |it| it.kind == kind);
+    let with_json = of_kind(FeatureKind::Flag).filter(|it| it.detail == "--json");
+    let missing = with_json.filter(|command| {
+        let prefix = format!("{} ", command.name);
+        !of_kind(FeatureKind::Field)
+            .any(|it| it.name == command.name || it.name.starts_with(&prefix))
+    });
+    let missing = Vec::from_iter(missing.map(|it| &it.name));
+    assert!(
+        missing.is_empty(),
+        "this suite has to run these commands with --json: {missing:?}"
+    );
 }
 
 pub(crate) fn ottla(arguments: &[&str]) -> Tool {
@@ -270,6 +288,10 @@ fn fields(broker: &BrokerProcess, offers: &mut BTreeSet<ReleasedFeature>) {
         };
         objects(command, &finished, offers);
     }
+    ottla(&["user", "create", "ann", "-b", &bootstrap]).succeed();
+    let command = ["user", "password", "ann"];
+    let tool = ottla(&command).args(["--json", "-b", &bootstrap]);
+    objects(&command, &tool.stdin("secret\n").succeed(), offers);
     let directory = broker.data_directory().join("load-0");
     let directory = directory.display().to_string();
     let dumped = ottla(&["dump", &directory, "--records", "--json"]).succeed();

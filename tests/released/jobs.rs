@@ -10,7 +10,7 @@ use crate::released::services::{fields, name_of, objects, run};
 
 /// No request is sent to it, because the subscription's topic stays empty.
 pub(crate) const PUSH_URL: &str = "https://ship.example/hook";
-const SETTLED_WITHIN: Duration = Duration::from_secs(60);
+pub(crate) const SETTLED_WITHIN: Duration = Duration::from_secs(60);
 
 const SET_UP: &str = "
 topic create in out empty

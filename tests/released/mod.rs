@@ -9,6 +9,7 @@
 mod aliases;
 mod features;
 mod jobs;
+mod operations;
 mod routes;
 mod services;
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use crate::shell::{self, CommandResult};
 
 /// The commits of the releases, oldest first.
-pub(crate) const RELEASES: [&str; 2] = ["2701a18", "f878ecf9"];
+pub(crate) const RELEASES: [&str; 3] = ["2701a18", "f878ecf9", "ddc00d9f"];
 pub(crate) const LATEST_RELEASE: &str = RELEASES[RELEASES.len() - 1];
 
 /// Returns the path of the program, which is kept for the next call.
