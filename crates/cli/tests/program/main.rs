@@ -1,14 +1,14 @@
-//! For a package with such a test, `cargo test` builds the program. Without one, the suites would have to build it, and
-//! most of its libraries once more.
+//! The quick end-to-end tests: one case for each main feature, with the real program.
+//!
+//! Plain `cargo test` runs them, so they need no other program and no privileges, and use nothing that only Linux has. The
+//! suites in `tests/` test each feature in depth. `OTTLA_BIN` names another program to test.
+#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
 
-use std::process::Command;
-
-#[test]
-fn the_program_tells_its_version() {
-    let output = Command::new(env!("CARGO_BIN_EXE_ottla"))
-        .arg("--version")
-        .output()
-        .unwrap();
-    assert!(output.status.success());
-    assert!(String::from_utf8_lossy(&output.stdout).contains(env!("CARGO_PKG_VERSION")));
-}
+mod broker;
+mod command;
+mod durability;
+mod http;
+mod jobs;
+mod records;
+mod start;
+mod transactions;
