@@ -9,13 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_config::QuotaWindows;
-use ottla_metadata::quota::{AppliedQuota, QuotaKey, TokenBucket};
+use ottla_metadata::quota::{AppliedQuota, QuotaKey};
 use ottla_network::metrics::Metrics;
 use ottla_network::server::{ClientPeer, HandledRequest};
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::{HashMap, Hashing};
 use ottla_protocol::request::RequestHeader;
 use ottla_protocol::response::Response;
+use ottla_protocol::token_bucket::TokenBucket;
 use parking_lot::Mutex;
 
 use crate::limits::QUOTA_CLIENTS_MAX;

@@ -18,6 +18,7 @@
 //! - [`records`] validates record batches, and compresses and decompresses them within limits.
 //! - [`generation`] and [`recovery`] define what brokers exchange to detect copies and to recover from disasters.
 //! - [`growth`] names the configs and the status of topics that grow.
+//! - [`token_bucket`] does the arithmetic of quotas and other rate limits, for all crates that have one.
 //! - [`compatibility`] renders the list of supported APIs for the manual.
 
 pub mod api;
@@ -50,6 +51,7 @@ pub mod shape;
 pub mod store_command;
 pub mod store_report;
 pub mod tenants;
+pub mod token_bucket;
 pub mod types;
 pub mod wire;
 #[cfg(test)]

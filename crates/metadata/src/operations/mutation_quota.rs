@@ -4,11 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use ottla_protocol::token_bucket::TokenBucket;
 use ottla_statemachine::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::image::MetadataImage;
-use crate::quota::{QuotaKey, TokenBucket};
+use crate::quota::QuotaKey;
 
 /// Clients that are remembered. When there are more at once, all begin anew.
 const CLIENTS_MAX: usize = 10_000;

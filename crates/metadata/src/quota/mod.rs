@@ -2,17 +2,14 @@
 //!
 //! - [`entity`]: whom a quota is for;
 //! - [`key`]: what it limits, and its value;
-//! - [`table`]: all quotas, and which one applies to a client;
-//! - [`bucket`]: what a client has left of a quota.
+//! - [`table`]: all quotas, and which one applies to a client.
 
-mod bucket;
 mod entity;
 mod key;
 mod table;
 #[cfg(test)]
 mod tests;
 
-pub use bucket::TokenBucket;
 pub use entity::{EntityName, EntityType, QuotaEntity};
 pub use key::{QuotaKey, QuotaRate};
 pub use table::{AppliedQuota, QuotaTable, Quotas};

@@ -1,7 +1,8 @@
 //! What a tenant uses of one rate on one broker. The time is an argument, in milliseconds of any clock.
 
+use ottla_protocol::token_bucket::TokenBucket;
+
 use super::RateUse;
-use crate::quota::TokenBucket;
 
 /// A tenant that pauses saves the tokens of this time.
 const SAVED_MS: f64 = 1000.0;

@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_config::NetworkLimits;
-use ottla_metadata::quota::TokenBucket;
 use ottla_platform::net::Socket;
 use ottla_platform::seed::HashMap;
+use ottla_protocol::token_bucket::TokenBucket;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep};

@@ -46,3 +46,38 @@ impl TokenBucket {
         self.tokens >= 0.0 && now_ms - self.updated_ms >= saved_max_ms
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_waits_until_its_debt_is_paid() {
+        let mut bucket = TokenBucket::new(100.0, 1000.0, 0.0);
+        bucket.take(100.0);
+        assert_eq!(bucket.debt_ms(100.0), 0.0);
+        bucket.take(50.0);
+        assert_eq!(bucket.debt_ms(100.0), 500.0);
+        bucket.refill(100.0, 10_000.0, 300.0);
+        assert_eq!(bucket.debt_ms(100.0), 200.0);
+        // With another rate the same debt takes another time.
+        assert_eq!(bucket.debt_ms(10.0), 2000.0);
+        bucket.limit_debt(100.0, 50.0);
+        assert_eq!(bucket.debt_ms(100.0), 50.0);
+    }
+
+    #[test]
+    fn unused_quota_is_saved_for_a_while() {
+        let mut bucket = TokenBucket::new(100.0, 1000.0, 0.0);
+        assert!(!bucket.is_idle(10_000.0, 9_999.0));
+        bucket.refill(100.0, 10_000.0, 60_000.0);
+        bucket.take(1000.0);
+        assert_eq!(bucket.debt_ms(100.0), 0.0);
+        bucket.take(100.0);
+        assert_eq!(bucket.debt_ms(100.0), 1000.0);
+        assert!(!bucket.is_idle(10_000.0, 80_000.0), "it has a debt");
+        // A clock that was set back gives and takes nothing.
+        bucket.refill(100.0, 10_000.0, 50_000.0);
+        assert_eq!(bucket.debt_ms(100.0), 1000.0);
+    }
+}
