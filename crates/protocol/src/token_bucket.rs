@@ -1,9 +1,13 @@
-//! A token bucket: what a client has left of a quota. The time is an argument, in milliseconds of any clock.
+//! A token bucket, which tracks how much is left of a rate limit. The time is an argument, in milliseconds of any clock.
 //!
-//! Tokens come at the rate of the quota. A client that pauses saves them for a while, and may then be faster than its rate
-//! for as long. Using more than there is leaves a debt, which is a time to wait.
+//! Tokens arrive at the rate of the limit. A user who pauses saves them for a while, and may then exceed the rate until
+//! they are spent. Taking more than there is leaves a debt, which is a time to wait. The rate is an argument too, so it
+//! can change at any time. A debt then keeps its size in tokens.
 
-#[derive(Clone, Copy, Debug)]
+use std::time::Duration;
+
+/// The default bucket has neither tokens nor a debt.
+#[derive(Clone, Copy, Debug, Default)]
 pub struct TokenBucket {
     /// Negative for a debt.
     tokens: f64,
@@ -11,7 +15,7 @@ pub struct TokenBucket {
 }
 
 impl TokenBucket {
-    /// With the tokens of this time.
+    /// Creates a bucket with the tokens that arrive in `saved_ms`.
     pub fn new(per_second: f64, saved_ms: f64, now_ms: f64) -> TokenBucket {
         TokenBucket {
             tokens: per_second * saved_ms / 1000.0,
@@ -27,6 +31,11 @@ impl TokenBucket {
         self.updated_ms = now_ms;
     }
 
+    /// Reduces the debt by the tokens that have come since the last call, and saves none.
+    pub fn repay(&mut self, per_second: f64, now: Duration) {
+        self.refill(per_second, 0.0, now.as_nanos() as f64 / 1e6);
+    }
+
     pub fn take(&mut self, tokens: f64) {
         self.tokens -= tokens;
     }
@@ -39,6 +48,11 @@ impl TokenBucket {
     /// How long it takes until there is no debt.
     pub fn debt_ms(&self, per_second: f64) -> f64 {
         (-self.tokens / per_second * 1000.0).max(0.0)
+    }
+
+    /// The same as a duration, which is [`Duration::MAX`] if the debt is never repaid.
+    pub fn debt(&self, per_second: f64) -> Duration {
+        Duration::try_from_secs_f64(self.debt_ms(per_second) / 1000.0).unwrap_or(Duration::MAX)
     }
 
     /// Whether it can be forgotten: it has not been used for so long that a new one is hardly different.
@@ -64,6 +78,26 @@ mod tests {
         assert_eq!(bucket.debt_ms(10.0), 2000.0);
         bucket.limit_debt(100.0, 50.0);
         assert_eq!(bucket.debt_ms(100.0), 50.0);
+    }
+
+    #[test]
+    fn repaying_reduces_a_debt_and_saves_nothing() {
+        let mut bucket = TokenBucket::default();
+        bucket.repay(100.0, Duration::from_secs(60));
+        bucket.take(200.0);
+        assert_eq!(bucket.debt(100.0), Duration::from_secs(2));
+        bucket.repay(100.0, Duration::from_millis(61_500));
+        assert_eq!(bucket.debt(100.0), Duration::from_millis(500));
+        bucket.repay(100.0, Duration::from_secs(90));
+        assert_eq!(bucket.debt(100.0), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_debt_lasts_forever_at_a_rate_of_zero() {
+        let mut bucket = TokenBucket::default();
+        assert_eq!(bucket.debt(0.0), Duration::ZERO);
+        bucket.take(1.0);
+        assert_eq!(bucket.debt(0.0), Duration::MAX);
     }
 
     #[test]

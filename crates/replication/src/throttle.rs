@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::{Buf, Bytes};
 use ottla_platform::clock::Clock;
+use ottla_protocol::token_bucket::TokenBucket;
 use ottla_protocol::types::NodeId;
 use parking_lot::{Mutex, RwLock};
 use tokio::time::sleep;
@@ -19,6 +20,9 @@ use crate::transport::{PeerConnection, PeerRequestKind};
 
 /// How long a wait may last before the quota is checked again: rates can be changed or removed.
 const WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// How far a sender may be ahead of its rate before it has to wait.
+const AHEAD_MAX: Duration = Duration::from_secs(1);
 
 /// The replicas of a partition that are throttled by topic settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -182,17 +186,16 @@ impl ReplicationThrottle {
 struct Quota {
     /// In bytes per second; [`u64::MAX`]: unlimited.
     rate: u64,
-    /// Bytes that passed ahead of the rate, as of `at`.
-    debt: f64,
-    at: Duration,
+    /// Its debt is the bytes that passed ahead of the rate. It saves no tokens, so that a new rate changes at
+    /// once how many bytes may be ahead.
+    bucket: TokenBucket,
 }
 
 impl Default for Quota {
     fn default() -> Quota {
         Quota {
             rate: u64::MAX,
-            debt: 0.0,
-            at: Duration::ZERO,
+            bucket: TokenBucket::default(),
         }
     }
 }
@@ -201,19 +204,19 @@ impl Quota {
     /// Lets `bytes` pass, or returns how long to wait.
     fn try_pass(&mut self, bytes: u64, now: Duration) -> Result<(), Duration> {
         if self.rate == u64::MAX {
-            self.debt = 0.0;
+            self.bucket = TokenBucket::default();
             return Ok(());
         }
         let rate = self.rate as f64;
-        let paid = rate * now.saturating_sub(self.at).as_secs_f64();
-        self.debt = (self.debt - paid).max(0.0);
-        self.at = now;
-        let excess = self.debt - rate;
-        if excess > 0.0 || self.rate == 0 {
-            let wait = Duration::try_from_secs_f64(excess / rate);
-            return Err(wait.unwrap_or(Duration::MAX));
+        self.bucket.repay(rate, now);
+        if self.rate == 0 {
+            return Err(Duration::MAX);
         }
-        self.debt += bytes as f64;
+        let wait = self.bucket.debt(rate).saturating_sub(AHEAD_MAX);
+        if !wait.is_zero() {
+            return Err(wait);
+        }
+        self.bucket.take(bytes as f64);
         Ok(())
     }
 }
@@ -253,6 +256,19 @@ mod tests {
         assert_eq!(quota.try_pass(u64::MAX, Duration::ZERO), Ok(()));
         // What passed without a limit does not count against a later one.
         quota.rate = 1;
+        assert_eq!(quota.try_pass(1, Duration::ZERO), Ok(()));
+    }
+
+    #[test]
+    fn a_new_rate_applies_to_the_bytes_that_are_ahead() {
+        let mut quota = quota(100);
+        assert_eq!(quota.try_pass(300, Duration::ZERO), Ok(()));
+        quota.rate = 50;
+        assert_eq!(
+            quota.try_pass(1, Duration::ZERO),
+            Err(Duration::from_secs(5))
+        );
+        quota.rate = 300;
         assert_eq!(quota.try_pass(1, Duration::ZERO), Ok(()));
     }
 

@@ -2,6 +2,9 @@
 //!
 //! A low priority is not enough: syncs wait behind the reads of a disk that is saturated. The limit grows with the
 //! producers' own rate, so that background work does not fall behind them.
+//!
+//! This is not a token bucket. The rate changes with every sample, and work keeps the time that it was given when it
+//! was admitted, whereas a bucket would repay its debt at the new rate.
 
 use std::time::Duration;
 
