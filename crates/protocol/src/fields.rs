@@ -19,6 +19,9 @@
 
 use uuid::Uuid;
 
+use crate::unsigned_varint;
+use crate::wire::put_unsigned_varint;
+
 /// The longest string in schemas that are not flexible.
 pub const OLD_STRING_BYTES_MAX: usize = i16::MAX as usize;
 
@@ -63,12 +66,8 @@ impl FieldWriter {
         self.bytes
     }
 
-    pub fn uvarint(&mut self, mut value: u32) {
-        while value >= 0x80 {
-            self.bytes.push((value & 0x7f) as u8 | 0x80);
-            value >>= 7;
-        }
-        self.bytes.push(value as u8);
+    pub fn uvarint(&mut self, value: u32) {
+        put_unsigned_varint(&mut self.bytes, value);
     }
 
     pub fn bool(&mut self, value: bool) {
@@ -208,19 +207,7 @@ impl<'a> FieldReader<'a> {
     }
 
     pub fn uvarint(&mut self) -> Result<u32, FieldError> {
-        let mut value: u32 = 0;
-        for shift in [0, 7, 14, 21, 28] {
-            let [byte] = self.fixed()?;
-            let bits = u32::from(byte & 0x7f);
-            if shift == 28 && bits > 0x0f {
-                return Err(FieldError::Varint);
-            }
-            value |= bits << shift;
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(FieldError::Varint)
+        unsigned_varint::read_u32(|| self.fixed().map(u8::from_be_bytes))?.ok_or(FieldError::Varint)
     }
 
     pub fn bool(&mut self) -> Result<bool, FieldError> {

@@ -6,6 +6,7 @@
 //! - [`error`] defines Kafka's error codes.
 //! - [`limits`] defines all limits on the work that a peer can cause in this crate.
 //! - [`frame`] splits a byte stream into frames.
+//! - `unsigned_varint` reads the varints of lengths, counts and tags.
 //! - [`wire`] implements the primitive encodings, with bounds checks.
 //! - [`fields`] reads and writes the fields of state machine records as owned values.
 //! - [`shape`] validates the counts and lengths in a message body before any memory is allocated for it.
@@ -53,6 +54,7 @@ pub mod store_report;
 pub mod tenants;
 pub mod token_bucket;
 pub mod types;
+mod unsigned_varint;
 pub mod wire;
 #[cfg(test)]
 mod wire_vectors;

@@ -11,6 +11,8 @@
 
 use bytes::BufMut;
 
+use crate::unsigned_varint;
+
 /// Reads a slice of bytes from front to back.
 #[derive(Clone, Debug)]
 pub struct WireReader<'a> {
@@ -78,18 +80,8 @@ impl<'a> WireReader<'a> {
 
     fn unsigned_varint_of_many(&mut self) -> Result<u32, WireError> {
         let at = self.position;
-        let mut value: u32 = 0;
-        for group in 0..5 {
-            let [byte] = self.array()?;
-            if group == 4 && byte > 0x0f {
-                return Err(WireError::VarintTooLong { at });
-            }
-            value |= u32::from(byte & 0x7f) << (7 * group);
-            if byte < 0x80 {
-                break;
-            }
-        }
-        Ok(value)
+        unsigned_varint::read_u32(|| self.array().map(u8::from_be_bytes))?
+            .ok_or(WireError::VarintTooLong { at })
     }
 
     #[inline]

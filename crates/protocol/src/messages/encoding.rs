@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use bytes::{Buf, BufMut, Bytes};
 use kafka_protocol::protocol::StrBytes;
 use kafka_protocol::protocol::buf::ByteBuf;
@@ -164,18 +164,28 @@ fn decode_compact_length(value: u32) -> Option<usize> {
     value.checked_sub(1).map(|value| value as usize)
 }
 
+/// Drops the bits beyond the 32nd, as the kafka-protocol crate does in the other messages.
 fn unsigned_varint<B: Buf>(buffer: &mut B) -> anyhow::Result<u32> {
-    let mut value: u32 = 0;
-    for group in 0..5 {
-        let byte = buffer.try_get_u8()?;
-        value |= u32::from(byte & 0x7f) << (7 * group);
-        if byte < 0x80 {
-            return Ok(value);
-        }
-    }
-    bail!("a varint is longer than five bytes")
+    let value = crate::unsigned_varint::read(|| buffer.try_get_u8())?;
+    Ok(value.context("a varint is longer than five bytes")? as u32)
 }
 
 fn length(count: usize) -> anyhow::Result<u32> {
     u32::try_from(count).context("a length field does not fit in 32 bits")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_varint_loses_its_excess_bits_but_may_not_have_a_sixth_byte() {
+        let read = |mut bytes: &[u8]| unsigned_varint(&mut bytes).map_err(|it| it.to_string());
+        assert_eq!(read(&[0x81, 0x80, 0x80, 0x80, 0x70]), Ok(1));
+        assert_eq!(
+            read(&[0x80, 0x80, 0x80, 0x80, 0x80, 0]),
+            Err("a varint is longer than five bytes".to_owned())
+        );
+        assert!(read(&[0x80]).is_err());
+    }
 }
