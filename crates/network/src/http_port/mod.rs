@@ -1,6 +1,6 @@
 //! The HTTP port: HTTP/1.1, with or without TLS.
 //!
-//! - [`server`]: serves the connections, which have [`places`];
+//! - [`server`]: serves the connections;
 //! - [`pages`]: the port's own paths, which are there from the start: `/metrics` (see [`metrics_access`]), and `/livez` and
 //!   `/readyz` (see [`health`]);
 //! - [`application`]: what answers all other paths;
@@ -17,7 +17,6 @@ mod health;
 mod metrics_access;
 mod pages;
 mod passwords;
-mod places;
 mod remembered_sign_ins;
 mod server;
 mod sessions;

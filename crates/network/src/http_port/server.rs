@@ -2,7 +2,7 @@
 //! clients.
 //!
 //! One task accepts, and each connection has its own task. At [`CONNECTIONS_MAX`] open connections, the next one takes
-//! the [place](super::places) of another. Slow clients are disconnected: request headers may take [`HEADERS_MAX`], and a whole
+//! the [place](crate::connection_slots) of another. Slow clients are disconnected: request headers may take [`HEADERS_MAX`], and a whole
 //! connection with all its requests [`CONNECTION_MAX`].
 
 use std::convert::Infallible;
@@ -26,8 +26,9 @@ use tokio::time;
 
 use super::LOGGER;
 use super::application::HttpConnection;
+use super::failed_sign_ins::machine_of;
 use super::pages::Pages;
-use super::places::{CONNECTIONS_MAX, Place, Places};
+use crate::connection_slots::{CONNECTIONS_MAX, Place, Places};
 use crate::server::ListenerTls;
 
 /// With fewer free places, a connection ends after its response: clients that keep theirs must not shut out probes.
@@ -81,7 +82,7 @@ pub async fn serve(
             Ok((socket, _)) if open >= CONNECTIONS_IN_SHORTAGE && !may_keep_connection(&socket) => {
             }
             Ok((socket, client)) => {
-                let (place, closing) = acceptor.places.enter(client.ip()).await;
+                let (place, closing) = acceptor.places.enter(machine_of(client.ip())).await;
                 let acceptor = Arc::clone(&acceptor);
                 connections.spawn(async move {
                     acceptor.pages.metrics.http.opened();

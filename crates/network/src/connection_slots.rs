@@ -14,14 +14,12 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use super::failed_sign_ins::machine_of;
-
-pub(super) const CONNECTIONS_MAX: usize = 512;
+pub(crate) const CONNECTIONS_MAX: usize = 512;
 /// A connection keeps its place at least this long, so that a burst of short requests only has to wait.
 const PLACE_TIME_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
-pub(super) struct Places {
+pub(crate) struct Places {
     /// Lock order: nothing else is locked while it is held.
     state: Mutex<PlacesState>,
     freed: Notify,
@@ -42,14 +40,14 @@ struct Occupant {
 }
 
 /// It is free again when it is dropped.
-pub(super) struct Place {
+pub(crate) struct Place {
     places: Arc<Places>,
     number: u64,
 }
 
 impl Places {
     /// Takes a place. The registration aborts the connection when another one needs the place.
-    pub(super) async fn enter(self: &Arc<Self>, client: IpAddr) -> (Place, AbortRegistration) {
+    pub(crate) async fn enter(self: &Arc<Self>, client: IpAddr) -> (Place, AbortRegistration) {
         loop {
             let freed = self.freed.notified();
             match self.try_enter(client) {
@@ -73,7 +71,7 @@ impl Places {
         let ((handle, registration), number) = (AbortHandle::new_pair(), state.issued);
         state.issued += 1;
         let occupant = Occupant {
-            machine: machine_of(client),
+            machine: client,
             since: now,
             is_busy: false,
             handle,
@@ -83,7 +81,7 @@ impl Places {
         Ok((Place { places, number }, registration))
     }
 
-    pub(super) fn taken(&self) -> usize {
+    pub(crate) fn taken(&self) -> usize {
         self.state.lock().taken.len()
     }
 }
@@ -106,7 +104,7 @@ impl PlacesState {
 
 impl Place {
     /// Records whether the connection has a request in progress.
-    pub(super) fn set_busy(&self, is_busy: bool) {
+    pub(crate) fn set_busy(&self, is_busy: bool) {
         if let Some(own) = self.places.state.lock().taken.get_mut(&self.number) {
             own.is_busy = is_busy;
         }
