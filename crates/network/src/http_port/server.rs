@@ -2,7 +2,7 @@
 //! clients.
 //!
 //! One task accepts, and each connection has its own task. At [`CONNECTIONS_MAX`] open connections, the next one takes
-//! the [place](crate::connection_slots) of another. Slow clients are disconnected: request headers may take [`HEADERS_MAX`], and a whole
+//! the [slot](crate::connection_slots) of another. Slow clients are disconnected: request headers may take [`HEADERS_MAX`], and a whole
 //! connection with all its requests [`CONNECTION_MAX`].
 
 use std::convert::Infallible;
@@ -28,11 +28,17 @@ use super::LOGGER;
 use super::application::HttpConnection;
 use super::failed_sign_ins::machine_of;
 use super::pages::Pages;
-use crate::connection_slots::{CONNECTIONS_MAX, Place, Places};
+use crate::connection_slots::{ConnectionSlot, ConnectionSlots, SlotLimits};
 use crate::server::ListenerTls;
 
-/// With fewer free places, a connection ends after its response: clients that keep theirs must not shut out probes.
-const FREE_PLACES_MIN: usize = 64;
+const CONNECTIONS_MAX: usize = 512;
+const SLOT_LIMITS: SlotLimits = SlotLimits {
+    slots_max: CONNECTIONS_MAX,
+    time_min: Duration::from_secs(1),
+    counts_closing: false,
+};
+/// With fewer free slots, a connection ends after its response: clients that keep theirs must not shut out probes.
+const FREE_SLOTS_MIN: usize = 64;
 /// So many are served even if file descriptors are short, since that is when metrics are needed.
 const CONNECTIONS_IN_SHORTAGE: usize = 64;
 /// For the TLS handshake, and from its end or that of a response to the end of the next request's headers.
@@ -52,7 +58,7 @@ const ACCEPT_REST: Duration = Duration::from_millis(100);
 struct HttpAcceptor {
     tls: Option<Arc<ListenerTls>>,
     pages: Pages,
-    places: Arc<Places>,
+    slots: Arc<ConnectionSlots>,
     stopping: watch::Sender<bool>,
 }
 
@@ -66,7 +72,7 @@ pub async fn serve(
     let acceptor = Arc::new(HttpAcceptor {
         tls,
         pages,
-        places: Arc::default(),
+        slots: ConnectionSlots::new(SLOT_LIMITS),
         stopping: watch::Sender::new(false),
     });
     let mut connections = JoinSet::new();
@@ -77,16 +83,16 @@ pub async fn serve(
             Some(_) = connections.join_next() => continue,
             accepted = listener.accept() => accepted,
         };
-        let open = acceptor.places.taken();
+        let open = acceptor.slots.taken();
         match accepted {
             Ok((socket, _)) if open >= CONNECTIONS_IN_SHORTAGE && !may_keep_connection(&socket) => {
             }
             Ok((socket, client)) => {
-                let (place, closing) = acceptor.places.enter(machine_of(client.ip())).await;
+                let (slot, closing) = acceptor.slots.enter(Some(machine_of(client.ip()))).await;
                 let acceptor = Arc::clone(&acceptor);
                 connections.spawn(async move {
                     acceptor.pages.metrics.http.opened();
-                    let serving = acceptor.serve_connection(socket, client, &place);
+                    let serving = acceptor.serve_connection(socket, client, &slot);
                     let _ = Abortable::new(serving, closing).await;
                     acceptor.pages.metrics.http.closed();
                 });
@@ -106,7 +112,7 @@ pub async fn serve(
 }
 
 impl HttpAcceptor {
-    async fn serve_connection(&self, socket: Socket, address: SocketAddr, place: &Place) {
+    async fn serve_connection(&self, socket: Socket, address: SocketAddr, slot: &ConnectionSlot) {
         let mut stops = self.stopping.subscribe();
         let Ok(server) = socket.local_addr() else {
             return;
@@ -126,14 +132,14 @@ impl HttpAcceptor {
             kept: Arc::default(),
         };
         let service = service_fn(|request: Request<Incoming>| async move {
-            place.set_busy(true);
+            slot.set_busy(true);
             let mut response = self.pages.respond(request, client).await;
-            place.set_busy(false);
+            slot.set_busy(false);
             self.pages
                 .metrics
                 .http
                 .responded(response.status().as_u16());
-            if CONNECTIONS_MAX - self.places.taken() < FREE_PLACES_MIN {
+            if CONNECTIONS_MAX - self.slots.taken() < FREE_SLOTS_MIN {
                 let close = HeaderValue::from_static("close");
                 response.headers_mut().insert(CONNECTION, close);
             }

@@ -22,7 +22,7 @@ use super::request_handler::ClientPeer;
 use super::sasl::{ListenerSasl, SessionCredential};
 use super::sasl_greeting::{SaslError, authenticate};
 use super::sasl_session::SaslSession;
-use super::unauthenticated::{UnauthenticatedConnections, UnauthenticatedPlace};
+use super::unauthenticated::{UnauthenticatedConnections, UnauthenticatedSlot};
 use crate::metrics::AuthenticationFailure;
 
 const CERTIFICATE: &str = "TLS";
@@ -77,7 +77,7 @@ pub(super) enum GreetingError {
     Sasl(#[from] SaslError),
     #[error("the client did not authenticate within ottla.authentication.timeout.ms")]
     TimedOut,
-    /// The place is needed for another client.
+    /// The slot is needed for another client.
     #[error("too many connections are authenticating at once, and this connection was the oldest")]
     Displaced,
 }
@@ -125,11 +125,11 @@ impl ListenerTls {
 }
 
 impl ListenerSecurity {
-    /// Takes a place for a new connection, if its client has to authenticate.
-    pub(super) async fn place(
+    /// Takes a slot for a new connection, if its client has to authenticate.
+    pub(super) async fn slot(
         &self,
-        unauthenticated: &Arc<UnauthenticatedConnections>,
-    ) -> Option<UnauthenticatedPlace> {
+        unauthenticated: &UnauthenticatedConnections,
+    ) -> Option<UnauthenticatedSlot> {
         match (&self.tls, &self.sasl) {
             (None, None) => None,
             _ => Some(unauthenticated.enter().await),
@@ -140,14 +140,14 @@ impl ListenerSecurity {
     pub(super) async fn greet(
         &self,
         socket: Socket,
-        place: Option<UnauthenticatedPlace>,
+        slot: Option<UnauthenticatedSlot>,
         peer: &mut ClientPeer,
         context: GreetingContext<'_>,
     ) -> Result<Greeted, GreetingError> {
-        let Some(place) = place else {
+        let Some(slot) = slot else {
             return Ok(MaybeTlsStream::Plain(socket).into());
         };
-        let greeting = place.run(self.begin(socket, peer, context));
+        let greeting = slot.run(self.begin(socket, peer, context));
         match timeout(self.authentication_timeout, greeting).await {
             Ok(Ok(greeted)) => greeted,
             Ok(Err(Aborted)) => Err(GreetingError::Displaced),

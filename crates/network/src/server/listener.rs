@@ -25,7 +25,7 @@ use super::greeting::ListenerSecurity;
 use super::greeting_context::GreetingContext;
 use super::memory::RequestMemory;
 use super::request_handler::{ClientPeer, RequestHandler, SignIn};
-use super::unauthenticated::{UnauthenticatedConnections, UnauthenticatedPlace};
+use super::unauthenticated::{UnauthenticatedConnections, UnauthenticatedSlot};
 use crate::limits::{
     ACCEPT_BACKOFF, DRAIN_MAX, RELAYED_CONNECTIONS_MAX, UNAUTHENTICATED_REQUEST_BYTES_MAX,
 };
@@ -39,7 +39,7 @@ pub struct SocketServer {
     pub(super) metrics: Arc<Metrics>,
     pub(super) registry: Arc<ConnectionRegistry>,
     admission: Arc<ConnectionQuotas>,
-    unauthenticated: Arc<UnauthenticatedConnections>,
+    unauthenticated: UnauthenticatedConnections,
     unauthenticated_memory: RequestMemory,
     /// The number of connections accepted so far.
     pub(super) accepted: AtomicU64,
@@ -62,7 +62,7 @@ impl SocketServer {
             service,
             memory: RequestMemory::new(limits.queued_request_bytes_max),
             admission: Arc::new(ConnectionQuotas::new(&limits)),
-            unauthenticated: Arc::default(),
+            unauthenticated: UnauthenticatedConnections::default(),
             unauthenticated_memory: RequestMemory::new(UNAUTHENTICATED_REQUEST_BYTES_MAX),
             accepted: AtomicU64::new(0),
             relayed_places: Semaphore::new(RELAYED_CONNECTIONS_MAX),
@@ -196,8 +196,8 @@ async fn accept(
             tenant: Default::default(),
             used_topics: Default::default(),
         };
-        let place = security.place(&network.unauthenticated).await;
-        let greeting = (Arc::clone(&security), place);
+        let slot = security.slot(&network.unauthenticated).await;
+        let greeting = (Arc::clone(&security), slot);
         tokio::spawn(serve(
             Arc::clone(&network),
             socket,
@@ -211,7 +211,7 @@ async fn accept(
 async fn serve(
     network: Arc<SocketServer>,
     socket: Socket,
-    (security, place): (Arc<ListenerSecurity>, Option<UnauthenticatedPlace>),
+    (security, slot): (Arc<ListenerSecurity>, Option<UnauthenticatedSlot>),
     mut peer: ClientPeer,
     _admitted: AdmittedConnection,
 ) {
@@ -220,7 +220,7 @@ async fn serve(
         service: &*network.service,
         memory: &network.unauthenticated_memory,
     };
-    match security.greet(socket, place, &mut peer, context).await {
+    match security.greet(socket, slot, &mut peer, context).await {
         Ok(greeted) => {
             if let Some(method) = greeted.method {
                 let sign_in = SignIn {
