@@ -1,17 +1,14 @@
 //! Private keys that are encrypted with a password (PKCS#8), as `openssl pkcs8 -topk8` writes them.
 
-use rustls::pki_types::PrivateKeyDer;
+use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 
 use super::identity::KeyStoreError;
 use crate::secret::Secret;
 
-#[cfg(feature = "keystores")]
 pub(super) fn decrypt(
     encrypted: &[u8],
     password: &Secret,
 ) -> Result<PrivateKeyDer<'static>, KeyStoreError> {
-    use rustls::pki_types::PrivatePkcs8KeyDer;
-
     let info = pkcs8::EncryptedPrivateKeyInfoRef::try_from(encrypted).ok();
     let Some(info) = info.filter(|info| info.encryption_algorithm.pbes2().is_some()) else {
         let key = super::pkcs12::decrypt_key(encrypted, password)?;
@@ -21,9 +18,4 @@ pub(super) fn decrypt(
         .decrypt(password.expose())
         .map_err(|_| KeyStoreError::WrongKeyPassword)?;
     Ok(PrivatePkcs8KeyDer::from(key.as_bytes().to_vec()).into())
-}
-
-#[cfg(not(feature = "keystores"))]
-pub(super) fn decrypt(_: &[u8], _: &Secret) -> Result<PrivateKeyDer<'static>, KeyStoreError> {
-    Err(KeyStoreError::NotBuilt("encrypted private keys"))
 }

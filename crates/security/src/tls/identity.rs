@@ -78,6 +78,4 @@ pub enum KeyStoreError {
     BadBlock(String),
     #[error("the key store or trust store is corrupt: {0}")]
     Damaged(String),
-    #[error("this program was built without support for {0} (cargo feature keystores); use PEM")]
-    NotBuilt(&'static str),
 }

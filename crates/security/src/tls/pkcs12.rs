@@ -1,8 +1,9 @@
 //! Key stores in PKCS12 (`.p12`, `.pfx`, and most `.jks` files since Java 9).
 
-use rustls::pki_types::CertificateDer;
+use p12_keystore::error::Error;
+use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 
-use super::der_parts::{SEQUENCE, elements, encode};
+use super::der_parts::{INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE, elements, encode, field};
 use super::identity::{Identity, KeyStoreError};
 use crate::secret::Secret;
 
@@ -21,12 +22,7 @@ pub(super) fn without_integrity(bytes: &[u8]) -> Option<Vec<u8>> {
 
 /// Decrypts a private key with one of the ciphers of PKCS12, such as PBE-SHA1-3DES. The library has them only for whole
 /// files, so the key is put into one (RFC 7292, section 4).
-#[cfg(feature = "keystores")]
 pub(super) fn decrypt_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeyStoreError> {
-    use p12_keystore::error::Error;
-
-    use super::der_parts::{INTEGER, OBJECT_ID, OCTET_STRING, field};
-
     const PKCS: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1];
     let typed = |id: &[u8], value: &[u8]| {
         encode(
@@ -50,10 +46,7 @@ pub(super) fn decrypt_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>
     .ok_or(KeyStoreError::WrongKeyPassword)
 }
 
-#[cfg(feature = "keystores")]
 pub(super) fn identity(bytes: &[u8], password: &Secret) -> Result<Identity, KeyStoreError> {
-    use rustls::pki_types::PrivatePkcs8KeyDer;
-
     let archive = read(bytes, password)?;
     let key = archive.keys.first().ok_or(KeyStoreError::NoPrivateKey)?;
     let key_id = key.local_key_id.as_ref().map(|id| id.as_ref());
@@ -79,7 +72,6 @@ pub(super) fn identity(bytes: &[u8], password: &Secret) -> Result<Identity, KeyS
     })
 }
 
-#[cfg(feature = "keystores")]
 pub(super) fn certificates(
     bytes: &[u8],
     password: &Secret,
@@ -91,10 +83,7 @@ pub(super) fn certificates(
     Ok(trusted.map(|bag| der(&bag.cert)).collect())
 }
 
-#[cfg(feature = "keystores")]
 fn read(bytes: &[u8], password: &Secret) -> Result<p12_keystore::Pkcs12Archive, KeyStoreError> {
-    use p12_keystore::error::Error;
-
     p12_keystore::Pkcs12Archive::from_pkcs12(bytes, password.expose()).map_err(
         |error| match error {
             Error::MacError(_) => KeyStoreError::WrongStorePassword,
@@ -103,20 +92,6 @@ fn read(bytes: &[u8], password: &Secret) -> Result<p12_keystore::Pkcs12Archive, 
     )
 }
 
-#[cfg(feature = "keystores")]
 fn der(certificate: &p12_keystore::Certificate) -> CertificateDer<'static> {
     certificate.as_der().to_vec().into()
-}
-
-#[cfg(not(feature = "keystores"))]
-pub(super) fn identity(_: &[u8], _: &Secret) -> Result<Identity, KeyStoreError> {
-    Err(KeyStoreError::NotBuilt("PKCS12 files"))
-}
-
-#[cfg(not(feature = "keystores"))]
-pub(super) fn certificates(
-    _: &[u8],
-    _: &Secret,
-) -> Result<Vec<CertificateDer<'static>>, KeyStoreError> {
-    Err(KeyStoreError::NotBuilt("PKCS12 files"))
 }
