@@ -2,25 +2,23 @@
 
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{
-    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
-};
+use rustls::Error;
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{DigitallySignedStruct, Error, SignatureScheme};
 
-use super::normalized::readable;
+use super::handshake_signatures::{HandshakeSignatures, ShownKey, verify_signatures_with};
 
 /// Only verifies that the server has the key of the certificate that it shows.
 #[derive(Debug)]
 pub(super) struct AnyServerVerifier {
-    algorithms: WebPkiSupportedAlgorithms,
+    signatures: HandshakeSignatures,
 }
 
 impl AnyServerVerifier {
     pub(super) fn new(provider: &Arc<CryptoProvider>) -> AnyServerVerifier {
         AnyServerVerifier {
-            algorithms: provider.signature_verification_algorithms,
+            signatures: HandshakeSignatures::new(provider, ShownKey::Certificate),
         }
     }
 }
@@ -37,25 +35,5 @@ impl ServerCertVerifier for AnyServerVerifier {
         Ok(ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, &readable(certificate), signature, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, &readable(certificate), signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+    verify_signatures_with!(signatures);
 }

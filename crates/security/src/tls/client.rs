@@ -4,14 +4,15 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
+use rustls::{ClientConfig, Error};
 
 use super::any_server::AnyServerVerifier;
 use super::error::TlsError;
 use super::files::TlsFiles;
+use super::handshake_signatures::{HandshakeSignatures, ShownKey, verify_signatures_with};
 use super::normalized::HostNames;
 use super::provider;
 use super::settings::{KeyMaterial, ServerCheck, TlsSettings, TlsVersion};
@@ -81,7 +82,7 @@ pub(super) fn trusted_server(
 ) -> Result<Arc<TrustedServerVerifier>, TlsError> {
     Ok(Arc::new(TrustedServerVerifier {
         trust_store: TrustStore::new(trusted, revoked, provider)?,
-        signatures: AnyServerVerifier::new(provider),
+        signatures: HandshakeSignatures::new(provider, ShownKey::Certificate),
         host_names,
     }))
 }
@@ -90,8 +91,7 @@ pub(super) fn trusted_server(
 #[derive(Debug)]
 pub(super) struct TrustedServerVerifier {
     trust_store: TrustStore,
-    /// Verifies that the server has the key of its certificate.
-    signatures: AnyServerVerifier,
+    signatures: HandshakeSignatures,
     /// `None` if the certificate need not name the host.
     host_names: Option<HostNames>,
 }
@@ -114,27 +114,5 @@ impl ServerCertVerifier for TrustedServerVerifier {
         Ok(ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.signatures
-            .verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.signatures
-            .verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.signatures.supported_verify_schemes()
-    }
+    verify_signatures_with!(signatures);
 }

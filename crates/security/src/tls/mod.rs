@@ -8,6 +8,7 @@
 //! - [`provider`]: the cryptography, and Java's names for it;
 //! - [`trust_store`]: which certificates are accepted;
 //! - [`normalized`], [`signatures`], [`der_parts`]: certificates that Java accepts and webpki alone would not;
+//! - [`handshake_signatures`]: whether the other end has the key that it shows;
 //! - [`server`]: a listener's configuration;
 //! - [`replacement`]: what a new certificate of a listener may change;
 //! - [`client`]: a client's;
@@ -23,6 +24,7 @@ mod encrypted_key;
 mod error;
 mod files;
 mod handshake;
+mod handshake_signatures;
 mod identity;
 mod jks;
 mod key_store;

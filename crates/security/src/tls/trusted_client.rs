@@ -2,21 +2,18 @@
 
 use std::fmt;
 
-use rustls::client::danger::HandshakeSignatureValid;
-use rustls::crypto::{
-    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
-};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use rustls::{DistinguishedName, Error};
 
-use super::normalized::readable;
+use super::handshake_signatures::{HandshakeSignatures, ShownKey, verify_signatures_with};
 use super::trust_store::{Purpose, TrustStore};
 
 pub(super) struct TrustedClientVerifier {
     trust_store: TrustStore,
     subjects: Vec<DistinguishedName>,
-    algorithms: WebPkiSupportedAlgorithms,
+    signatures: HandshakeSignatures,
     is_mandatory: bool,
 }
 
@@ -29,7 +26,7 @@ impl TrustedClientVerifier {
         TrustedClientVerifier {
             subjects: trust_store.subjects(),
             trust_store,
-            algorithms: provider.signature_verification_algorithms,
+            signatures: HandshakeSignatures::new(provider, ShownKey::Certificate),
             is_mandatory,
         }
     }
@@ -63,25 +60,5 @@ impl ClientCertVerifier for TrustedClientVerifier {
         Ok(ClientCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, &readable(certificate), signature, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, &readable(certificate), signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+    verify_signatures_with!(signatures);
 }

@@ -3,16 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{
-    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_signature,
-    verify_tls13_signature_with_raw_key,
-};
-use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{DigitallySignedStruct, DistinguishedName, Error, PeerIncompatible, SignatureScheme};
+use rustls::{DistinguishedName, Error};
 
-use super::super::normalized::readable;
+use super::super::handshake_signatures::{HandshakeSignatures, ShownKey, verify_signatures_with};
 
 /// The keys of brokers.
 pub(super) trait BrokerKeys: fmt::Debug + Send + Sync + 'static {
@@ -31,40 +28,21 @@ pub(super) trait BrokerKeys: fmt::Debug + Send + Sync + 'static {
 #[derive(Debug)]
 pub(super) struct PeerVerifier<K> {
     accepted: K,
-    algorithms: WebPkiSupportedAlgorithms,
+    signatures: HandshakeSignatures,
 }
 
 impl<K: BrokerKeys> PeerVerifier<K> {
     pub(super) fn new(accepted: K, provider: &Arc<CryptoProvider>) -> PeerVerifier<K> {
+        let shown_key = if K::IS_RAW {
+            ShownKey::Tls13Raw
+        } else {
+            ShownKey::Tls13Certificate
+        };
         PeerVerifier {
             accepted,
-            algorithms: provider.signature_verification_algorithms,
+            signatures: HandshakeSignatures::new(provider, shown_key),
         }
     }
-
-    /// Verifies that the other end has the private key.
-    fn verify_signature(
-        &self,
-        message: &[u8],
-        shown: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        if K::IS_RAW {
-            verify_tls13_signature_with_raw_key(
-                message,
-                &SubjectPublicKeyInfoDer::from(shown.as_ref()),
-                signature,
-                &self.algorithms,
-            )
-        } else {
-            verify_tls13_signature(message, &readable(shown), signature, &self.algorithms)
-        }
-    }
-}
-
-/// Older versions of TLS are not enabled.
-fn too_old() -> Result<HandshakeSignatureValid, Error> {
-    Err(PeerIncompatible::Tls12NotOfferedOrEnabled.into())
 }
 
 impl<K: BrokerKeys> ServerCertVerifier for PeerVerifier<K> {
@@ -80,27 +58,7 @@ impl<K: BrokerKeys> ServerCertVerifier for PeerVerifier<K> {
         Ok(ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        _message: &[u8],
-        _certificate: &CertificateDer<'_>,
-        _signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        too_old()
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.verify_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+    verify_signatures_with!(signatures);
 
     fn requires_raw_public_keys(&self) -> bool {
         K::IS_RAW
@@ -122,27 +80,7 @@ impl<K: BrokerKeys> ClientCertVerifier for PeerVerifier<K> {
         Ok(ClientCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        _message: &[u8],
-        _certificate: &CertificateDer<'_>,
-        _signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        too_old()
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        self.verify_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+    verify_signatures_with!(signatures);
 
     fn requires_raw_public_keys(&self) -> bool {
         K::IS_RAW
