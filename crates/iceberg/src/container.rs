@@ -12,20 +12,16 @@ const SYNC: &[u8; 16] = b"ottla.avro.block";
 const BLOCK_RECORDS: usize = 64;
 const BLOCK_BYTES_MAX: usize = 16 << 20;
 const RECORDS_MAX: usize = 200_000;
+/// In this style, a union matches an `Option`, and a date stays a number.
+const STYLE: JsonStyle = JsonStyle::ReadableWithoutLogicalTypes;
 
 fn put_bytes(to: &mut Vec<u8>, bytes: &[u8]) {
     write_varlong(to, bytes.len() as i64);
     to.extend_from_slice(bytes);
 }
 
-/// The readable style would turn a date into a string, so the records are converted without logical types.
 fn parse(text: &str) -> Result<Schema, String> {
-    Schema::parse_stored(
-        SchemaType::Avro,
-        &text.replace("\"logicalType\"", "\"ignored\""),
-        &[],
-    )
-    .map_err(|it| it.0)
+    Schema::parse_stored(SchemaType::Avro, text, &[]).map_err(|it| it.0)
 }
 
 pub(crate) fn write(
@@ -33,7 +29,8 @@ pub(crate) fn write(
     properties: &[(&str, String)],
     records: &[impl Serialize],
 ) -> Result<Vec<u8>, String> {
-    let (parsed, mut file) = (parse(schema)?, MAGIC.to_vec());
+    let parsed = parse(schema)?;
+    let mut file = MAGIC.to_vec();
     let own = [
         ("avro.schema", schema.to_owned()),
         ("avro.codec", "null".to_owned()),
@@ -51,7 +48,7 @@ pub(crate) fn write(
             let json = serde_json::to_string(record).map_err(|it| it.to_string())?;
             block.extend(
                 parsed
-                    .encode_as(JsonStyle::Readable, None, &json, BLOCK_BYTES_MAX)
+                    .encode_as(STYLE, None, &json, BLOCK_BYTES_MAX)
                     .map_err(|it| it.0)?,
             );
         }
@@ -132,9 +129,24 @@ pub(crate) fn read<T: DeserializeOwned>(file: &[u8]) -> Result<Vec<T>, String> {
             .map_err(|it| it.to_string())?;
         array.extend((count > 0).then_some(0));
         let json = schema
-            .render_as(JsonStyle::Readable, &array, BLOCK_BYTES_MAX)
+            .render_as(STYLE, &array, BLOCK_BYTES_MAX)
             .map_err(|it| it.0)?;
         records.extend(serde_json::from_str::<Vec<T>>(&json).map_err(|it| it.to_string())?);
     }
     Ok(records)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_date_is_written_and_read_as_its_number_of_days() {
+        let schema = r#"["null", {"type": "int", "logicalType": "date"}]"#;
+        let days = [Some(3), None];
+        let file = write(schema, &[], &days).unwrap();
+        // The block has two records in three bytes.
+        assert!(file.ends_with(&[&[4, 6, 2, 6, 0][..], &SYNC[..]].concat()));
+        assert_eq!(read::<Option<i32>>(&file).unwrap(), days);
+    }
 }

@@ -19,9 +19,25 @@ pub enum SchemaType {
 pub enum JsonStyle {
     /// The JSON encoding that the specification of Avro or Protobuf defines, as Confluent's REST Proxy uses it.
     Standard,
-    /// For people. An Avro union is just its value, logical types are decimals, dates and times, and bytes are in
-    /// base64. Protobuf fields have the names that they have in the schema.
+    /// The style that is easiest to read. An Avro union is just its value, logical types are decimals, dates and times,
+    /// and bytes are in base64. Protobuf fields have the names that they have in the schema.
     Readable,
+    /// The same, except that an Avro logical type is written as its underlying type. A date, for example, is a number
+    /// of days. This suits programs that convert the JSON with serde.
+    ReadableWithoutLogicalTypes,
+}
+
+impl JsonStyle {
+    pub(crate) fn is_readable(self) -> bool {
+        match self {
+            JsonStyle::Standard => false,
+            JsonStyle::Readable | JsonStyle::ReadableWithoutLogicalTypes => true,
+        }
+    }
+
+    pub(crate) fn converts_logical_types(self) -> bool {
+        self == JsonStyle::Readable
+    }
 }
 
 /// Which changes of a JSON schema are compatible. The other languages have only one policy.

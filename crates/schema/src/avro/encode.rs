@@ -111,11 +111,11 @@ impl AvroEncoder<'_> {
 
     /// Defaults are always written as the specification says.
     fn is_readable(&self) -> bool {
-        self.style == JsonStyle::Readable && !self.is_in_default
+        self.style.is_readable() && !self.is_in_default
     }
 
     fn logical_type(&self, id: AvroTypeId) -> Option<LogicalType> {
-        self.is_readable()
+        (self.style.converts_logical_types() && !self.is_in_default)
             .then(|| LogicalType::of(&self.types[id]))?
     }
 

@@ -26,7 +26,7 @@ pub(super) fn render(
 ) -> Result<String, String> {
     let mut renderer = AvroRenderer {
         types,
-        is_readable: style == JsonStyle::Readable,
+        style,
         reader: AvroWalker::new(layout, payload),
         json: String::new(),
         bytes_max,
@@ -51,7 +51,7 @@ pub(super) fn render_next<'a>(
 ) -> Result<(String, AvroWalker<'a>), String> {
     let mut renderer = AvroRenderer {
         types,
-        is_readable: true,
+        style: JsonStyle::Readable,
         reader,
         json: String::new(),
         bytes_max,
@@ -62,7 +62,7 @@ pub(super) fn render_next<'a>(
 
 struct AvroRenderer<'a> {
     types: &'a AvroTypes,
-    is_readable: bool,
+    style: JsonStyle,
     reader: AvroWalker<'a>,
     json: String,
     bytes_max: usize,
@@ -99,7 +99,9 @@ impl AvroRenderer<'_> {
     }
 
     fn logical_type(&self, id: AvroTypeId) -> Option<LogicalType> {
-        self.is_readable.then(|| LogicalType::of(&self.types[id]))?
+        self.style
+            .converts_logical_types()
+            .then(|| LogicalType::of(&self.types[id]))?
     }
 
     fn logical(&mut self, logical: LogicalType, id: AvroTypeId) -> Result<(), String> {
@@ -164,7 +166,7 @@ impl AvroRenderer<'_> {
             return self.value(branch, depth);
         }
         check_depth(depth + 1)?;
-        if self.is_readable {
+        if self.style.is_readable() {
             return self.value(branch, depth + 1);
         }
         self.json.push('{');
@@ -224,7 +226,7 @@ impl AvroRenderer<'_> {
 
     fn bytes(&mut self, bytes: &[u8]) -> Result<(), String> {
         check_size(self.json.len() + bytes.len(), self.bytes_max)?;
-        if self.is_readable {
+        if self.style.is_readable() {
             return self.string(&STANDARD.encode(bytes));
         }
         self.string(&bytes.iter().copied().map(char::from).collect::<String>())

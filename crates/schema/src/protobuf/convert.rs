@@ -48,7 +48,7 @@ pub(super) fn to_json(
     // As Confluent's REST Proxy does.
     let options = SerializeOptions::new()
         .skip_default_fields(false)
-        .use_proto_field_name(style == JsonStyle::Readable);
+        .use_proto_field_name(style.is_readable());
     message
         .serialize_with_options(&mut serde_json::Serializer::new(&mut json), &options)
         .map_err(|why| library_message(&why))?;
