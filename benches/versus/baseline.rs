@@ -15,7 +15,8 @@ use crate::load::bulk::BulkLoad;
 use crate::load::paced::send_single_records;
 use crate::load::reading::read_all;
 use crate::load::topics::create;
-use crate::{VersusOptions, machine};
+use crate::machine;
+use crate::options::VersusOptions;
 
 /// What is compared: the CPU time of the broker.
 const LOADS: [&str; 5] = [

@@ -10,11 +10,11 @@ use ottla_tests::process::ResourceUsage;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, wait};
 use tempfile::TempDir;
 
-use crate::VersusOptions;
 use crate::contender::Contender;
+use crate::options::VersusOptions;
 use crate::peer::PeerBroker;
 use crate::scenario::VersusScenario;
-use crate::scenarios::tiering;
+use crate::store_settings::with_store;
 
 /// How long the last replica may take to have all acknowledged records.
 const REPLICATED_WITHIN: Duration = Duration::from_secs(120);
@@ -77,7 +77,7 @@ impl ContenderBrokers {
                     .unwrap_or_else(std::env::temp_dir),
             )
             .map_err(|error| format!("cannot make a store: {error}"))?;
-            settings = tiering::with_store(
+            settings = with_store(
                 settings,
                 kind,
                 store.insert(directory).path(),

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use ottla_tests::compat::Toolchain;
 
-use crate::VersusOptions;
+use crate::options::VersusOptions;
 
 /// The machine and its system.
 pub(crate) fn name() -> String {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use ottla_client::{Address, Client, ClientConfig};
 use ottla_tests::process::ResourceUsage;
 
-use crate::scenarios::{TOPIC, WARM_UP};
+use crate::load::topics::{TOPIC, WARM_UP};
 
 const DELETED_WITHIN: Duration = Duration::from_secs(60);
 

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use crate::contender::Contender;
 use crate::figures::{FigureRow, VersusResults};
-use crate::{VersusOptions, machine};
+use crate::machine;
+use crate::options::VersusOptions;
 
 /// The contender that the others are compared with.
 const BASE: Contender = Contender::Kafka;

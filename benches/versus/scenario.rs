@@ -1,15 +1,6 @@
-//! The scenarios. Each is measured with brokers that are started for it.
-
-use std::time::Duration;
+//! The names of the scenarios, and the brokers that each one needs. The measurements are in [`crate::scenarios`].
 
 use clap::ValueEnum;
-
-use crate::brokers::ContenderBrokers;
-use crate::figures::MeasuredFigures;
-use crate::scenarios::{
-    bulk, cleaning, cold, failover, group, handshakes, idle, leader_faults, paced, partitions,
-    queue, tiering, transactions, validation,
-};
 
 /// A scenario. The order is that of the table; the comments are the titles there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
@@ -163,58 +154,9 @@ impl VersusScenario {
     /// Additional settings for the brokers of all contenders.
     pub(crate) fn settings(self) -> &'static [(&'static str, &'static str)] {
         match self {
-            VersusScenario::Cleaning => cleaning::SETTINGS,
+            // The log cleaner then starts at once.
+            VersusScenario::Cleaning => &[("log.cleaner.backoff.ms", "100")],
             _ => &[],
-        }
-    }
-
-    /// Runs the scenario with new brokers.
-    pub(crate) async fn measure(
-        self,
-        brokers: &mut ContenderBrokers,
-    ) -> Result<MeasuredFigures, String> {
-        match self {
-            VersusScenario::Start => idle::start(brokers).await,
-            VersusScenario::Bulk | VersusScenario::Tls => bulk::kibibytes(brokers).await,
-            VersusScenario::Handshakes => handshakes::measure(brokers).await,
-            VersusScenario::Tiny => bulk::tiny(brokers).await,
-            VersusScenario::Lz4 => bulk::packed(brokers, bulk::LZ4).await,
-            VersusScenario::Zstd => bulk::packed(brokers, bulk::ZSTD).await,
-            VersusScenario::Validation => validation::measure(brokers).await,
-            VersusScenario::Single => paced::single(brokers).await,
-            VersusScenario::Paced => paced::paced(brokers, 5_000).await,
-            VersusScenario::Paced1 => partitions::paced(brokers, 1).await,
-            VersusScenario::Paced100 => partitions::paced(brokers, 100).await,
-            VersusScenario::Paced1000 => partitions::paced(brokers, 1_000).await,
-            VersusScenario::Small1 => partitions::small_batches(brokers, 1).await,
-            VersusScenario::Small100 => partitions::small_batches(brokers, 100).await,
-            VersusScenario::Small1000 => partitions::small_batches(brokers, 1_000).await,
-            VersusScenario::EndToEnd | VersusScenario::ClusterEndToEnd => {
-                paced::end_to_end(brokers).await
-            }
-            VersusScenario::FanOut => paced::fan_out(brokers).await,
-            VersusScenario::Parallel => paced::parallel(brokers).await,
-            VersusScenario::Transactions => transactions::measure(brokers, None).await,
-            VersusScenario::TransactionsPaced => {
-                transactions::measure(brokers, Some(Duration::from_millis(25))).await
-            }
-            VersusScenario::Topics => idle::topics(brokers).await,
-            VersusScenario::Connections => idle::connections(brokers).await,
-            VersusScenario::Group => group::measure(brokers).await,
-            VersusScenario::Queue => queue::measure(brokers).await,
-            VersusScenario::OldReads => bulk::after_restart(brokers).await,
-            VersusScenario::ColdReads => cold::measure(brokers).await,
-            VersusScenario::Cleaning => cleaning::measure(brokers).await,
-            VersusScenario::Tiering => tiering::measure(brokers).await,
-            VersusScenario::Rolls => bulk::rolls(brokers).await,
-            VersusScenario::ClusterBulk => bulk::replicated(brokers).await,
-            VersusScenario::ClusterPaced => paced::paced(brokers, 3_000).await,
-            VersusScenario::ClusterPartitions => bulk::many_partitions(brokers).await,
-            VersusScenario::ClusterDeaths => leader_faults::measure(brokers).await,
-            VersusScenario::Failover1000 => failover::measure(brokers, 1_000).await,
-            VersusScenario::Failover5000 => failover::measure(brokers, 5_000).await,
-            VersusScenario::Failover20000 => failover::measure(brokers, 20_000).await,
-            VersusScenario::IdleReplicas => failover::idle_memory(brokers).await,
         }
     }
 }

@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::deliveries::collect_latencies;
 use super::values;
 use crate::latencies::Latencies;
 
@@ -121,7 +122,7 @@ impl BulkLoad {
         let partitions = usize::try_from(self.partitions).expect("there are some partitions");
         let (deliveries, sent) =
             mpsc::channel((WINDOW_BYTES / self.record_bytes / partitions).max(1));
-        let collector = tokio::spawn(super::collect_latencies(sent));
+        let collector = tokio::spawn(collect_latencies(sent));
         for number in 0..records {
             let begun = Instant::now();
             let key = self.keys.map(|keys| values::key(number, keys));

@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use super::deliveries::collect_latencies;
 use crate::brokers::ContenderBrokers;
 use crate::latencies::Latencies;
 
@@ -132,7 +133,7 @@ impl PacedProducer {
             producer: Producer::new(client, config),
             partition,
             waiting,
-            collector: tokio::spawn(super::collect_latencies(sent)),
+            collector: tokio::spawn(collect_latencies(sent)),
         }
     }
 
@@ -174,7 +175,7 @@ pub(crate) async fn send_single_records(
     };
     let producer = Producer::new(client, config);
     let (waiting, sent) = mpsc::channel(WINDOW);
-    let collector = tokio::spawn(super::collect_latencies(sent));
+    let collector = tokio::spawn(collect_latencies(sent));
     let record = ProducerRecord {
         topic,
         partition: Some(partition),

@@ -8,6 +8,11 @@ use ottla_client::cluster::TopicMetadata;
 use ottla_protocol::ErrorCode;
 use tokio::time::sleep;
 
+/// The topic for the warm-up.
+pub(crate) const WARM_UP: &str = "warm-up";
+/// The topic that is measured.
+pub(crate) const TOPIC: &str = "measured";
+
 const TOPICS_PER_REQUEST: usize = 100;
 
 /// How often the metadata is requested.

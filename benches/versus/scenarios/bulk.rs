@@ -6,12 +6,12 @@ use ottla_benches::memory::touch_free_memory;
 use ottla_client::Client;
 use ottla_protocol::records::Compression;
 
-use super::{TOPIC, WARM_UP, add_latencies, mib};
+use super::common_figures::{add_latencies, mib};
 use crate::brokers::{ContenderBrokers, MeasuredUsage};
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::load::bulk::{BulkLoad, BulkResult};
 use crate::load::reading::read_all;
-use crate::load::topics::create;
+use crate::load::topics::{TOPIC, WARM_UP, create};
 
 pub(crate) const LZ4: Compression = Compression::Lz4;
 pub(crate) const ZSTD: Compression = Compression::Zstd;

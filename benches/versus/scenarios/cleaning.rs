@@ -6,18 +6,15 @@ use ottla_client::Client;
 use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
 use tokio::time::sleep;
 
-use super::{TOPIC, WARM_UP, mib};
+use super::common_figures::mib;
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::load::bulk::BulkLoad;
-use crate::load::topics::create;
+use crate::load::topics::{TOPIC, WARM_UP, create};
 
 const SPEED: Figure = higher_is_better("compact, MiB/s");
 const CPU: Figure = lower_is_better("compact, CPU s/GiB");
 const LEFT: Figure = lower_is_better("remaining data, %");
-
-/// Makes the log cleaner start at once.
-pub(crate) const SETTINGS: &[(&str, &str)] = &[("log.cleaner.backoff.ms", "100")];
 
 const CONFIGS: &[(&str, &str)] = &[
     ("segment.bytes", "67108864"),

@@ -7,13 +7,13 @@ use std::time::Duration;
 use ottla_client::Client;
 use rustix::fs::{Advice, fadvise};
 
-use super::{TOPIC, WARM_UP, mib};
+use super::common_figures::mib;
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::load::bulk::BulkLoad;
 use crate::load::paced::PacedLoad;
 use crate::load::reading::read_all;
-use crate::load::topics::create;
+use crate::load::topics::{TOPIC, WARM_UP, create};
 
 pub(super) const QUIET: Figure = lower_is_better("producer p99 alone, ms");
 pub(super) const BESIDE: Figure = lower_is_better("producer p99 beside the other load, ms");

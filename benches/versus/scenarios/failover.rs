@@ -17,10 +17,10 @@ use ottla_protocol::records::{BatchBuilder, Compression};
 use ottla_tests::client::connect_to;
 use tokio::time::sleep;
 
-use super::{TOPIC, mib};
+use super::common_figures::mib;
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, lower_is_better};
-use crate::load::topics::create;
+use crate::load::topics::{TOPIC, create};
 
 const CREATE: Figure = lower_is_better("create the partitions and write to each, s");
 const ROUND: Figure = lower_is_better("write to each partition, s");

@@ -11,12 +11,12 @@ use ottla_protocol::messages::{ConsumerGroupHeartbeatRequest, StrBytes};
 use tokio::task::JoinSet;
 use tokio::time::{interval_at, sleep};
 
+use super::common_figures::{add_latencies, mib};
 use super::idle::{connect, measure_idle};
-use super::{TOPIC, add_latencies, mib};
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, lower_is_better};
 use crate::latencies::Latencies;
-use crate::load::topics;
+use crate::load::topics::{self, TOPIC};
 
 const CPU: Figure = lower_is_better("CPU µs/heartbeat");
 const JOIN: Figure = lower_is_better("time to join, ms");

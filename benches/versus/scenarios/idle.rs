@@ -6,7 +6,7 @@ use ottla_client::{Address, BrokerConnection, Client, ConnectionOptions, Connect
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::mib;
+use super::common_figures::mib;
 use crate::brokers::{ContenderBrokers, MeasuredUsage};
 use crate::figures::{Figure, MeasuredFigures, lower_is_better};
 use crate::load::topics::create_many;

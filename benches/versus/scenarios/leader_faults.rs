@@ -7,11 +7,10 @@ use ottla_client::{Client, Producer, ProducerConfig, ProducerRecord};
 use ottla_tests::client::connect_to;
 use tokio::time::sleep;
 
-use super::TOPIC;
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, lower_is_better};
 use crate::latencies::Latencies;
-use crate::load::topics::{create, wait_until};
+use crate::load::topics::{TOPIC, create, wait_until};
 
 const KILLED: Figure = lower_is_better("time from kill -9 to the next acknowledged write, s");
 const PAUSED: Figure = lower_is_better("time from SIGSTOP to a new leader, s");

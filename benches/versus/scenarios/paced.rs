@@ -7,13 +7,13 @@ use ottla_protocol::Offset;
 use ottla_tests::client::end_offsets;
 use tokio::task::JoinSet;
 
-use super::{TOPIC, WARM_UP, add_latencies};
+use super::common_figures::add_latencies;
 use crate::brokers::{ContenderBrokers, MeasuredUsage};
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::latencies::Latencies;
 use crate::load::paced::{PacedLoad, send_single_records};
 use crate::load::reading::follow;
-use crate::load::topics::create;
+use crate::load::topics::{TOPIC, WARM_UP, create};
 
 const REQUESTS: Figure = higher_is_better("requests/s");
 pub(super) const REQUEST_CPU: Figure = lower_is_better("CPU µs/request");

@@ -5,15 +5,15 @@ use std::time::{Duration, Instant};
 use ottla_tests::client::end_offsets;
 
 use super::bulk::PRODUCE_RECORDS;
+use super::common_figures::{add_latencies, mib};
 use super::paced::{REQUEST_CPU, cpu_micros};
-use super::{TOPIC, add_latencies, mib};
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::load::group::BenchGroup;
 use crate::load::paced::PacedLoad;
 use crate::load::paced_requests::PacedRequests;
 use crate::load::small_batches::{BATCH_BYTES, SmallBatchProducer};
-use crate::load::topics::create;
+use crate::load::topics::{TOPIC, create};
 use crate::machine::disk_written_bytes;
 
 const PRODUCE_CPU: Figure = lower_is_better("produce, CPU µs/record");

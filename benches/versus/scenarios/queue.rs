@@ -19,8 +19,8 @@ use ottla_protocol::{ErrorCode, TopicId};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::common_figures::mib;
 use super::idle::{connect, measure_idle};
-use super::mib;
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::load::bulk::BulkLoad;

@@ -2,21 +2,20 @@
 
 use std::fs::File;
 use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_tests::{BrokerKind, BrokerSettings};
 use tokio::time::sleep;
 
 use super::cold::{BESIDE, PACE, QUIET, SPEED, drop_from_page_cache, files_below};
-use super::{TOPIC, WARM_UP, mib};
+use super::common_figures::mib;
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::load::bulk::BulkLoad;
 use crate::load::reading::read_all;
-use crate::load::topics::create;
+use crate::load::topics::{TOPIC, WARM_UP, create};
 
 const COPY_SPEED: Figure = higher_is_better("upload, MiB/s");
 const COPY_CPU: Figure = lower_is_better("upload, CPU s/GiB");
@@ -29,42 +28,6 @@ const ALONE: &str = "copied-alone";
 const BUSY: &str = "copied-beside";
 const ENABLE: (&str, &str) = ("remote.storage.enable", "true");
 const WAIT_MAX: Duration = Duration::from_secs(180);
-
-pub(crate) fn with_store(
-    settings: BrokerSettings,
-    kind: BrokerKind,
-    store: &Path,
-    plugin: Option<&PathBuf>,
-) -> BrokerSettings {
-    // `BrokerSettings::with_store` has a setting that the earlier programs of `--before` reject.
-    let settings = settings
-        .with("ottla.remote.url", &format!("file://{}", store.display()))
-        .with("remote.log.manager.task.interval.ms", "200")
-        .with("log.segment.delete.delay.ms", "0")
-        .with("log.retention.check.interval.ms", "500");
-    let (BrokerKind::Kafka, Some(plugin)) = (kind, plugin) else {
-        return settings;
-    };
-    settings
-        .with("remote.log.storage.system.enable", "true")
-        .with(
-            "remote.log.storage.manager.class.path",
-            &plugin.to_string_lossy(),
-        )
-        .with(
-            "remote.log.storage.manager.class.name",
-            "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
-        )
-        .with("rsm.config.dir", &store.to_string_lossy())
-        .with("remote.log.metadata.manager.listener.name", "PLAINTEXT")
-        .with("rlmm.config.remote.log.metadata.topic.num.partitions", "1")
-        .with(
-            "rlmm.config.remote.log.metadata.topic.replication.factor",
-            "1",
-        )
-        .with("rlmm.config.remote.log.metadata.topic.min.isr", "1")
-        .with("log.initial.task.delay.ms", "500")
-}
 
 pub(crate) async fn measure(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {
     let (load, client) = (BulkLoad::of_gib(2.0), brokers.connect().await);

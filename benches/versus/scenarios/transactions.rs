@@ -5,11 +5,11 @@ use std::time::Duration;
 use futures::future::join_all;
 use ottla_client::Client;
 
-use super::{TOPIC, WARM_UP, add_latencies};
+use super::common_figures::add_latencies;
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::latencies::Latencies;
-use crate::load::topics::create;
+use crate::load::topics::{TOPIC, WARM_UP, create};
 use crate::load::transactions::{TransactionLoad, commit};
 
 const RECORDS_PER_SECOND: Figure = higher_is_better("records/s");
