@@ -1,11 +1,13 @@
 //! Tenants that the broker looks at before it handles the counted requests.
 
 use ottla_client::Client;
+use ottla_protocol::extensions::tenants::{
+    MEMBERS, PREFIXES, TENANT_RESOURCE, TenantLimit, own_prefix,
+};
 use ottla_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
 };
 use ottla_protocol::messages::{IncrementalAlterConfigsRequest, StrBytes};
-use ottla_protocol::tenants::{MEMBERS, PREFIXES, TENANT_RESOURCE, TenantLimit, own_prefix};
 use ottla_tests::BrokerProcess;
 use ottla_tests::client::connect;
 

@@ -740,7 +740,7 @@ SECTIONS { .text : {
 .text._ZN14ottla_protocol7request11decode_body*
 .text._ZN14ottla_protocol7request14decode_request*
 .text._ZN14ottla_protocol7request9decode_as*
-.text._ZN14ottla_protocol7tenants10list_items*
+.text._ZN14ottla_protocol10extensions7tenants10list_items*
 .text._ZN14ottla_protocol8messages8encoding15unsigned_varint*
 .text._ZN14ottla_protocol8messages8encoding8Encoding13tagged_fields*
 .text._ZN14ottla_protocol8messages8encoding8Encoding15nullable_string*

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use ottla_iceberg::metadata::TableMetadata;
-use ottla_protocol::job_definition::TimePartitioning;
+use ottla_protocol::extensions::job_definition::TimePartitioning;
 use ottla_tests::endpoint::{PushedRequest, TestEndpoint};
 use ottla_tests::registry::RegistryClient;
 use ottla_tests::s3::{MINIO, S3Server, StoreFault, URL};

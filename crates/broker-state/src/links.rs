@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ottla_metadata::config::MirrorConfig;
 use ottla_metadata::image::TopicImage;
-use ottla_protocol::links::{LinkReport, MirrorState, MirrorStatus};
+use ottla_protocol::extensions::links::{LinkReport, MirrorState, MirrorStatus};
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_replication::Partition;
 use ottla_storage::{MirrorLog, MirrorPhase};

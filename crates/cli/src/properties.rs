@@ -82,8 +82,8 @@ pub(crate) fn suggest_topic_configs<'a>(names: impl IntoIterator<Item = &'a Stri
             name,
             TOPIC_KEYS.iter().map(|it| it.name).filter(|it| {
                 *it != ottla_metadata::config::JOB_PRINCIPAL
-                    && !ottla_protocol::links::is_mirror_config(it)
-                    && !ottla_protocol::growth::is_growth_state(it)
+                    && !ottla_protocol::extensions::links::is_mirror_config(it)
+                    && !ottla_protocol::extensions::growth::is_growth_state(it)
             }),
         ) {
             eprintln!(

@@ -15,9 +15,9 @@ use ottla_client::admin::{
 };
 use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
 use ottla_client::{Client, ClientError, TopicPartition};
-use ottla_protocol::placement::PlacementReport;
-use ottla_protocol::recovery::RecoveryReport;
-use ottla_protocol::store_report::StoreReport;
+use ottla_protocol::extensions::placement::PlacementReport;
+use ottla_protocol::extensions::recovery::RecoveryReport;
+use ottla_protocol::extensions::store_report::StoreReport;
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
 

@@ -62,9 +62,9 @@ pub(crate) async fn read_topics(
 
 /// The configs that have this source, except secret ones. A mirror's link is left out too, because only `ottla link` changes it.
 pub(crate) fn values_from(entries: &[ConfigEntry], source: ConfigSource) -> ConfigValues {
-    let own = entries
-        .iter()
-        .filter(|entry| entry.source == source && entry.name != ottla_protocol::links::MIRROR);
+    let own = entries.iter().filter(|entry| {
+        entry.source == source && entry.name != ottla_protocol::extensions::links::MIRROR
+    });
     own.filter_map(|entry| Some((entry.name.clone(), entry.value.clone()?)))
         .collect()
 }

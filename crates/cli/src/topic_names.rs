@@ -6,7 +6,7 @@ use ottla_protocol::ErrorCode;
 
 use crate::escape::escaped;
 use crate::failure::CommandError;
-pub(crate) use ottla_protocol::links::fits;
+pub(crate) use ottla_protocol::extensions::links::fits;
 
 /// Replaces each pattern with the topics that fit it. Internal topics fit only a pattern that begins with `_`.
 pub(crate) async fn expand(client: &Client, names: &[String]) -> Result<Vec<String>, CommandError> {

@@ -1,7 +1,7 @@
 //! The capacity of a broker, and the check of the rules for topics that it is started with.
 
 use ottla_metadata::policy::{CLUSTER_POLICY_PREFIX, TopicRules};
-use ottla_protocol::tenants::POLICY_CONFIGS;
+use ottla_protocol::extensions::tenants::POLICY_CONFIGS;
 
 use super::error::InvalidValueReason;
 use super::report::ConfigReport;

@@ -7,7 +7,9 @@ use ottla_client::admin::ConfigResource;
 use ottla_client::cluster::TopicMetadata;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_protocol::Offset;
-use ottla_protocol::jobs::{FORWARD_DEAD_TO, FORWARD_PREFIX, ID_PREFIX, forwarded_topic};
+use ottla_protocol::extensions::jobs::{
+    FORWARD_DEAD_TO, FORWARD_PREFIX, ID_PREFIX, forwarded_topic,
+};
 use ottla_protocol::records::Record;
 
 use crate::account::{LetterState, RecordSet, name_of};

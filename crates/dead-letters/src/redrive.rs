@@ -171,7 +171,7 @@ impl<'a> Redrive<'a> {
         let Some(name) = self
             .queue
             .group
-            .strip_prefix(ottla_protocol::jobs::ID_PREFIX)
+            .strip_prefix(ottla_protocol::extensions::jobs::ID_PREFIX)
         else {
             return false;
         };

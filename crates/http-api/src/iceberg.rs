@@ -9,8 +9,8 @@ use axum::{Extension, Router};
 use bytes::Bytes;
 use hyper::{Response, StatusCode};
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_protocol::job_definition::{JobDefinition, job_source};
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::job_definition::{JobDefinition, job_source};
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

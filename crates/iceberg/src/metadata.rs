@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_protocol::job_definition::TimePartitioning;
+use ottla_protocol::extensions::job_definition::TimePartitioning;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_protocol::job_definition::PartFormat;
+use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::Record;
 use ottla_schema::{DataField, DataType, DataValue, RecordPart, Schema, SchemaName};
 

@@ -1,6 +1,6 @@
 //! The decisions of this crate. The suite `capture` reads its files with other programs.
 
-use ottla_protocol::job_definition::TimePartitioning;
+use ottla_protocol::extensions::job_definition::TimePartitioning;
 use ottla_schema::{DataField, DataType};
 
 use crate::change::TableChange;

@@ -6,7 +6,7 @@ use ottla_broker_state::jobs::JobPrincipal;
 use ottla_client::TopicPartition;
 use ottla_metadata::image::TopicImage;
 use ottla_platform::planted::PlantedBug;
-use ottla_protocol::jobs::forwarding_group;
+use ottla_protocol::extensions::jobs::forwarding_group;
 use ottla_storage::DeliveredRecords;
 use tokio::time::sleep;
 

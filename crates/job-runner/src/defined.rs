@@ -12,10 +12,10 @@ use ottla_metadata::config::{JOB_PRINCIPAL, is_true};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_network::server::ClientPeer;
 use ottla_platform::work::blocking;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     CAPTURE_TOPIC, JobDefinition, PUSH_TOPIC, capture_writers, job_source,
 };
-use ottla_protocol::jobs::PAUSED;
+use ottla_protocol::extensions::jobs::PAUSED;
 use ottla_schema::{RecordPart, SchemaName};
 use tokio::task::{AbortHandle, JoinSet};
 

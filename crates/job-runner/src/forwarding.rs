@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use ottla_protocol::Offset;
-use ottla_protocol::jobs::JobStatus;
+use ottla_protocol::extensions::jobs::JobStatus;
 use ottla_replication::PartitionWaiter;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use ottla_network::metrics::{Counter, MetricsPage};
-use ottla_protocol::jobs::{ID_PREFIX, JobState};
+use ottla_protocol::extensions::jobs::{ID_PREFIX, JobState};
 
 use crate::service::{JobRunner, TRANSACTIONS_MAX};
 

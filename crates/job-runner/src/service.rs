@@ -12,7 +12,7 @@ use ottla_broker_state::partitions::OpenReplica;
 use ottla_metadata::config::forwarding_targets;
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_protocol::TopicId;
-use ottla_protocol::jobs::forwarding_group;
+use ottla_protocol::extensions::jobs::forwarding_group;
 use ottla_replication::PartitionWaiter;
 use ottla_service::{Service, ServiceContext, StopService};
 use tokio::sync::{RwLock, Semaphore};

@@ -9,7 +9,7 @@ use ottla_broker_state::transactions::{EPOCH_PER_TRANSACTION, transaction_versio
 use ottla_job_rules::output::{RoutedTopic, Routes};
 use ottla_metadata::config::Forwarding;
 use ottla_metadata::image::{Configs, MetadataImage, TopicImage};
-use ottla_protocol::jobs::{SKIP, forwarding_group, parse_partition_offset};
+use ottla_protocol::extensions::jobs::{SKIP, forwarding_group, parse_partition_offset};
 use ottla_protocol::{Offset, TopicId};
 
 pub(crate) struct JobSettings {

@@ -7,7 +7,7 @@ use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::jobs::PublishedStatus;
 use ottla_client::TopicPartition;
 use ottla_protocol::Offset;
-use ottla_protocol::jobs::{ID_PREFIX, JobState, JobStatus};
+use ottla_protocol::extensions::jobs::{ID_PREFIX, JobState, JobStatus};
 use ottla_replication::Partition;
 use tokio::time::Instant;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::future::{join, join_all};
 use ottla_client::{BrokerConnection, Client, TopicPartition};
-use ottla_protocol::links::LinkSettings;
+use ottla_protocol::extensions::links::LinkSettings;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::{BrokerId, FetchRequest, FetchResponse, StrBytes, TopicName};
 use ottla_protocol::{ErrorCode, NodeId, TopicId};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use ottla_broker_state::partitions::PartitionId;
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_protocol::links::LinkSettings;
+use ottla_protocol::extensions::links::LinkSettings;
 use ottla_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use ottla_client::admin::LinkedTopic;
 use ottla_network::metrics::{Counter, MetricsPage};
-use ottla_protocol::links::MirrorState;
+use ottla_protocol::extensions::links::MirrorState;
 
 use crate::service::LinkRunner;
 

@@ -2,7 +2,7 @@
 
 use ottla_client::admin::CommittedOffset;
 use ottla_metadata::config::MirrorConfig;
-use ottla_protocol::links::{EPOCH_JUMP, is_mirror_config};
+use ottla_protocol::extensions::links::{EPOCH_JUMP, is_mirror_config};
 use ottla_protocol::records::restored::RESTORING;
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_storage::{EpochEnd, MirrorMark, MirrorPhase};

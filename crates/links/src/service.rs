@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use ottla_broker_state::context::BrokerContext;
 use ottla_metadata::operations::{ImportSchemas, LINKED_PRODUCER_IDS_MIN};
-use ottla_protocol::links::LinkSettings;
+use ottla_protocol::extensions::links::LinkSettings;
 use ottla_service::{Relay, Service, ServiceContext, StopService};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -102,9 +102,10 @@ impl LinkRunner {
                 .lock()
                 .retain(|name, _| running.contains_key(name));
             self.broker.links.progress.lock().retain(|(id, _), _| {
-                image
-                    .topic_by_id(*id)
-                    .is_some_and(|it| it.configs.contains_key(ottla_protocol::links::MIRROR))
+                image.topic_by_id(*id).is_some_and(|it| {
+                    it.configs
+                        .contains_key(ottla_protocol::extensions::links::MIRROR)
+                })
             });
             let changed = loop {
                 if !image.uses_links() {

@@ -10,7 +10,7 @@ use ottla_client::backoff::Backoff;
 use ottla_client::text::escape::escaped;
 use ottla_client::{Address, Client, ClientConfig};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::links::LinkSettings;
+use ottla_protocol::extensions::links::LinkSettings;
 
 pub(crate) const CLIENT_ID: &str = "ottla-link";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -23,8 +23,8 @@ use ottla_metadata::operations::{
 use ottla_metadata::quota::QuotaRate;
 use ottla_metadata::record::{self, ClusterSecret};
 use ottla_protocol::BrokerEpoch;
+use ottla_protocol::extensions::recovery::ForcedLeader;
 use ottla_protocol::generation::GenerationHistory;
-use ottla_protocol::recovery::ForcedLeader;
 use ottla_protocol::types::{LeaderEpoch, NodeId, TopicId};
 use ottla_statemachine::RunnerLimits;
 use ottla_statemachine::harness::{RequestOutcome, StateMachineHarness, TestRandom, Weights};

@@ -17,41 +17,31 @@
 //! - [`fetch`] encodes a Fetch response around slices of the log.
 //! - [`client_codec`] encodes requests and decodes responses for clients.
 //! - [`records`] validates record batches, and compresses and decompresses them within limits.
-//! - [`generation`] and [`recovery`] define what brokers exchange to detect copies and to recover from disasters.
-//! - [`growth`] names the configs and the status of topics that grow.
 //! - [`token_bucket`] does the arithmetic of quotas and other rate limits, for all crates that have one.
+//! - [`generation`] defines what brokers exchange to detect copies of log directories.
+//! - [`extensions`] defines Ottla's own administration protocol, which travels inside Kafka's.
 //! - [`compatibility`] renders the list of supported APIs for the manual.
 
 pub mod api;
 pub mod client_codec;
 pub mod compatibility;
-pub mod connection_report;
-pub mod disk_report;
 pub mod error;
+pub mod extensions;
 pub mod fetch;
 pub mod fields;
 pub mod frame;
 pub mod frame_part;
 mod frame_writer;
 pub mod generation;
-pub mod growth;
 pub mod header;
-pub mod job_definition;
-pub mod jobs;
 pub mod limits;
-pub mod links;
 pub mod messages;
 pub mod partitioner;
-pub mod placement;
 pub mod records;
-pub mod recovery;
 pub mod request;
 pub mod response;
 mod response_errors;
 pub mod shape;
-pub mod store_command;
-pub mod store_report;
-pub mod tenants;
 pub mod token_bucket;
 pub mod types;
 mod unsigned_varint;

@@ -18,7 +18,7 @@ use openraft::entry::RaftEntry;
 use openraft::raft::AppendEntriesRequest;
 use ottla_platform::planted::PlantedBug;
 use ottla_platform::work::blocking;
-use ottla_protocol::recovery::ForcedLeader;
+use ottla_protocol::extensions::recovery::ForcedLeader;
 use ottla_protocol::{LeaderEpoch, NodeId};
 use ottla_storage::{Log, LogId, LogIndex};
 use tokio::time::sleep;

@@ -15,7 +15,7 @@
 use std::collections::BTreeMap;
 
 use ottla_protocol::Offset;
-use ottla_protocol::jobs::is_job_producer;
+use ottla_protocol::extensions::jobs::is_job_producer;
 use ottla_protocol::records::BatchHeader;
 
 use crate::producer_states::ProducerStateEntry;

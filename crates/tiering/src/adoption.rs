@@ -8,7 +8,7 @@ use std::io;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use ottla_protocol::Offset;
-use ottla_protocol::store_command::SegmentCheck;
+use ottla_protocol::extensions::store_command::SegmentCheck;
 use ottla_replication::Partition;
 use ottla_storage::{RemoteChange, RemoteEdit, RemoteSegment};
 use tokio::time::timeout;

@@ -5,7 +5,7 @@ use std::io;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use ottla_protocol::Offset;
-use ottla_protocol::store_command::PrunedDirectory;
+use ottla_protocol::extensions::store_command::PrunedDirectory;
 use ottla_storage::RemoteList;
 use uuid::Uuid;
 

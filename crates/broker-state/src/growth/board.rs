@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ottla_metadata::doubling::PartitionHold;
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_network::metrics::{Counter, MetricsPage};
-use ottla_protocol::growth::{GrowthState, GrowthStatus};
+use ottla_protocol::extensions::growth::{GrowthState, GrowthStatus};
 use ottla_protocol::{LeaderEpoch, Offset, TopicId};
 use parking_lot::Mutex;
 

@@ -14,7 +14,7 @@ use ottla_group_coordinator::operations::{
 use ottla_metadata::doubling::{GroupPosition, PartitionHold, ReaderReport};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_protocol::Offset;
-use ottla_protocol::job_definition::FUNCTION_TOPIC;
+use ottla_protocol::extensions::job_definition::FUNCTION_TOPIC;
 
 use crate::context::BrokerContext;
 use crate::jobs::{is_paused, job_configs};

@@ -8,7 +8,7 @@ use ottla_metadata::doubling::{KeySample, ParentReport, PartitionHold, ReaderRep
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_network::server::TopicUse;
 use ottla_platform::work::blocking;
-use ottla_protocol::growth::GrowthStatus;
+use ottla_protocol::extensions::growth::GrowthStatus;
 use ottla_protocol::{Offset, TopicId};
 use serde::{Deserialize, Serialize};
 

@@ -10,8 +10,10 @@ use ottla_metadata::operations::{
 use ottla_network::http_port::http_peer;
 use ottla_network::server::ClientPeer;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job_definition::{FUNCTION_WASM, MODULES_TOPIC, job_source, job_targets};
-use ottla_protocol::jobs::{ID_PREFIX, PAUSED, forwarded_topic};
+use ottla_protocol::extensions::job_definition::{
+    FUNCTION_WASM, MODULES_TOPIC, job_source, job_targets,
+};
+use ottla_protocol::extensions::jobs::{ID_PREFIX, PAUSED, forwarded_topic};
 use ottla_security::principal::Principal;
 use serde::{Deserialize, Serialize};
 

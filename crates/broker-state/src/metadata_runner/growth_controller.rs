@@ -17,7 +17,7 @@ use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::machine::{MetadataInput, MetadataReply};
 use ottla_metadata::operations::{AlterGrowth, GrowthStep};
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
-use ottla_protocol::growth::{GrowthState, GrowthStatus};
+use ottla_protocol::extensions::growth::{GrowthState, GrowthStatus};
 use ottla_protocol::{ErrorCode, NodeId, TopicId};
 use tokio::time::{Instant, sleep, timeout};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_platform::planted::PlantedBug;
-use ottla_protocol::recovery::{ForcedLeader, PlannedAction};
+use ottla_protocol::extensions::recovery::{ForcedLeader, PlannedAction};
 use ottla_protocol::{LeaderEpoch, NodeId, Offset};
 use ottla_replication::ReplicaSummary;
 use uuid::Uuid;

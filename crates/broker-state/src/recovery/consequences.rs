@@ -10,7 +10,7 @@ use ottla_group_coordinator::state::GroupCoordinatorState;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_protocol::Offset;
-use ottla_protocol::recovery::{GroupBeyondEnd, PartitionPlan, PlannedAction};
+use ottla_protocol::extensions::recovery::{GroupBeyondEnd, PartitionPlan, PlannedAction};
 use ottla_storage::Log;
 
 use super::elections::UncleanElection;

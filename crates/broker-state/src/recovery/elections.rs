@@ -10,7 +10,7 @@ use ottla_metadata::image::{MetadataImage, PartitionRegistration, TopicImage};
 use ottla_metadata::operations::{
     ChosenLeader, FORCED_LEADERS_PER_REQUEST_MAX, ForceLeaders, MetadataError,
 };
-use ottla_protocol::recovery::{ForcedLeader, PartitionPlan, PlannedAction};
+use ottla_protocol::extensions::recovery::{ForcedLeader, PartitionPlan, PlannedAction};
 use ottla_protocol::{ErrorCode, NodeId};
 use ottla_storage::PartitionIdentity;
 use tokio::time::{Instant, sleep};

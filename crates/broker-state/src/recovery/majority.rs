@@ -17,7 +17,7 @@ use ottla_metadata::machine::MetadataStateMachine;
 use ottla_metadata::operations::RevokeDirectories;
 use ottla_platform::work::blocking;
 use ottla_protocol::NodeId;
-use ottla_protocol::recovery::{GroupBeyondEnd, PartitionPlan};
+use ottla_protocol::extensions::recovery::{GroupBeyondEnd, PartitionPlan};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use ottla_metadata::image::MetadataImage;
 use ottla_platform::work::blocking;
-use ottla_protocol::recovery::RecoveryReport;
-use ottla_protocol::store_report::REPORTED_NAMES_MAX;
+use ottla_protocol::extensions::recovery::RecoveryReport;
+use ottla_protocol::extensions::store_report::REPORTED_NAMES_MAX;
 use ottla_replication::transport::PeerNotices;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -143,7 +143,7 @@ impl HostedSharePartition {
             if self
                 .key
                 .group_id
-                .starts_with(ottla_protocol::jobs::ID_PREFIX)
+                .starts_with(ottla_protocol::extensions::jobs::ID_PREFIX)
             {
                 partition.give_back_all(holder);
             } else {

@@ -10,7 +10,7 @@ use ottla_metadata::acl::ResourceType;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::tenant::{RateClaim, inflate_shares, is_storage_full};
 use ottla_network::server::TenantMeter;
-use ottla_protocol::tenants::TenantLimit;
+use ottla_protocol::extensions::tenants::TenantLimit;
 use ottla_replication::transport::PeerError;
 use tokio::time::sleep;
 

@@ -8,7 +8,7 @@ use ottla_metadata::acl::ResourceType;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::tenant::{RateUse, divide_rate};
 use ottla_protocol::NodeId;
-use ottla_protocol::tenants::TenantLimit;
+use ottla_protocol::extensions::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 
 /// A broker that has not reported for this long gets no share. A new controller waits as long for the first reports.

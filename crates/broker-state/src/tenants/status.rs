@@ -7,7 +7,7 @@ use ottla_metadata::image::MetadataImage;
 use ottla_metadata::policy::TopicPolicies;
 use ottla_metadata::tenant::{COUNTED_LIMITS, Tenant, counts};
 use ottla_network::metrics::MetricsPage;
-use ottla_protocol::tenants::{TenantLimit, TenantStatus};
+use ottla_protocol::extensions::tenants::{TenantLimit, TenantStatus};
 
 use super::usage::{CONSUME, PRODUCE};
 use crate::context::BrokerContext;

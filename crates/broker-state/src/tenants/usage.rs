@@ -11,8 +11,8 @@ use ottla_metadata::acl::ResourceType;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::tenant::Tenant;
 use ottla_network::server::{ClientPeer, HandledRequest, TenantMembership, TenantMeter};
+use ottla_protocol::extensions::tenants::TenantLimit;
 use ottla_protocol::response::Response;
-use ottla_protocol::tenants::TenantLimit;
 use parking_lot::Mutex;
 
 use super::ledger::{TenantTotals, UseLedger};

@@ -10,7 +10,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::operations::{AlterStore, check_brokers_read_ownership};
 use ottla_protocol::TopicId;
-use ottla_protocol::store_command::{
+use ottla_protocol::extensions::store_command::{
     DirectoryId, PrunedDirectory, StoreCommand, StoreDescription, StoreDirectory, StoreRelation,
     StoredOwner,
 };

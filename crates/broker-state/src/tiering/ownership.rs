@@ -11,7 +11,7 @@ use ottla_metadata::operations::{
 };
 use ottla_metadata::record::StoreState;
 use ottla_protocol::TopicId;
-use ottla_protocol::store_command::StoreRelation;
+use ottla_protocol::extensions::store_command::StoreRelation;
 use ottla_tiering::Store;
 use ottla_tiering::layout::{OWNERS, ROOT};
 use ottla_tiering::owner::{self, Owner};

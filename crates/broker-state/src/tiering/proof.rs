@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use ottla_metadata::record::StoreProof;
-use ottla_protocol::store_command::StoreRelation;
+use ottla_protocol::extensions::store_command::StoreRelation;
 use ottla_tiering::owner::{Alive, Owner};
 
 /// One change can be a late write of this cluster's previous controller.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use ottla_network::metrics::MetricsPage;
 use ottla_protocol::TopicId;
-use ottla_protocol::store_report::{REPORTED_NAMES_MAX, StoreReport};
+use ottla_protocol::extensions::store_report::{REPORTED_NAMES_MAX, StoreReport};
 use ottla_tiering::StoreStats;
 use ottla_tiering::layout::{partition_directory, topic_directory};
 

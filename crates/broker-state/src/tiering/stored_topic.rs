@@ -10,7 +10,7 @@ use ottla_metadata::config::TopicConfigDefaults;
 use ottla_metadata::image::{Configs, MetadataImage, TopicImage, TopicOrigin};
 use ottla_metadata::operations::{DescribeObjectUse, TopicSpec};
 use ottla_metadata::topic_name::is_internal;
-use ottla_protocol::store_command::RestoredPartition;
+use ottla_protocol::extensions::store_command::RestoredPartition;
 use ottla_protocol::{Offset, TopicId};
 use ottla_tiering::layout::{TOPICS, topic_directory};
 use ottla_tiering::{Store, StoredLog, StoredPartition, UnlistedSegments};

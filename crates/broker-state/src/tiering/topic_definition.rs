@@ -51,8 +51,8 @@ impl TopicDefinition {
             replication_factor: (!grows).then(|| topic.replication_factor()),
             configs: Configs::clone(&topic.configs)
                 .into_iter()
-                .filter(|it| !ottla_protocol::links::is_mirror_config(&it.0))
-                .filter(|it| !ottla_protocol::growth::is_growth_state(&it.0))
+                .filter(|it| !ottla_protocol::extensions::links::is_mirror_config(&it.0))
+                .filter(|it| !ottla_protocol::extensions::growth::is_growth_state(&it.0))
                 .collect(),
             defaults: Some(defaults),
             sources: topic

@@ -11,7 +11,9 @@ use std::io;
 use futures::{StreamExt, TryStreamExt, stream};
 use ottla_metadata::image::{Configs, MetadataImage, TopicOrigin};
 use ottla_metadata::operations::{AlterStore, CreateTopics, TopicSpec};
-use ottla_protocol::store_command::{RestoreTopic, RestoredPartition, RestoredTopic, SourceState};
+use ottla_protocol::extensions::store_command::{
+    RestoreTopic, RestoredPartition, RestoredTopic, SourceState,
+};
 use ottla_protocol::{Offset, TopicId};
 use ottla_tiering::layout::topic_directory;
 use ottla_tiering::{StoredLog, StoredPartition, UnlistedSegments, definitions};

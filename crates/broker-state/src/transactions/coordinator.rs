@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use ottla_config::ConcurrentTransactionRetries;
 use ottla_metadata::topic_name::TRANSACTION_STATE;
-use ottla_protocol::jobs::{ID_PREFIX, job_producer_id};
+use ottla_protocol::extensions::jobs::{ID_PREFIX, job_producer_id};
 use ottla_protocol::{ErrorCode, NodeId, ProducerEpoch};
 use ottla_transactions::machine::{TransactionInput, TransactionReply};
 use ottla_transactions::operations::{

@@ -329,8 +329,8 @@ pub(super) fn configured(resource_type: i8, name: &str) -> String {
         8 => "broker logger",
         16 => "client metrics",
         32 => "group",
-        ottla_protocol::links::LINK_RESOURCE => "link",
-        ottla_protocol::tenants::TENANT_RESOURCE => "tenant",
+        ottla_protocol::extensions::links::LINK_RESOURCE => "link",
+        ottla_protocol::extensions::tenants::TENANT_RESOURCE => "tenant",
         _ => "unknown",
     };
     format!("{kind} {name}")

@@ -1,6 +1,6 @@
 //! Describing the cluster and its brokers.
 
-use ottla_protocol::connection_report::{CONNECTION_REPORT_TAG, ConnectionReport};
+use ottla_protocol::extensions::connection_report::{CONNECTION_REPORT_TAG, ConnectionReport};
 use ottla_protocol::messages::DescribeClusterRequest;
 use ottla_protocol::{ErrorCode, NodeId};
 

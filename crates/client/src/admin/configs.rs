@@ -48,10 +48,14 @@ impl ConfigResource {
             ConfigResource::BrokerLogger(id) => (8, id.to_string()),
             ConfigResource::ClientMetrics(name) => (16, name.clone()),
             ConfigResource::Group(name) => (32, name.clone()),
-            ConfigResource::Link(name) => (ottla_protocol::links::LINK_RESOURCE, name.clone()),
-            ConfigResource::Tenant(name) => {
-                (ottla_protocol::tenants::TENANT_RESOURCE, name.clone())
-            }
+            ConfigResource::Link(name) => (
+                ottla_protocol::extensions::links::LINK_RESOURCE,
+                name.clone(),
+            ),
+            ConfigResource::Tenant(name) => (
+                ottla_protocol::extensions::tenants::TENANT_RESOURCE,
+                name.clone(),
+            ),
         }
     }
 

@@ -121,7 +121,7 @@ pub(super) fn subject(group: &str) -> String {
 /// An error code that was returned for a group.
 pub(super) fn rejected(group: &str, code: ErrorCode, detail: Option<&str>) -> ClientError {
     let is_of_job = code == ErrorCode::GroupAuthorizationFailed
-        && group.starts_with(ottla_protocol::jobs::ID_PREFIX);
+        && group.starts_with(ottla_protocol::extensions::jobs::ID_PREFIX);
     let advice = is_of_job.then_some("permission denied, or the group's job is running: to change its offsets, run `ottla job pause` first");
     ClientError::rejected(subject(group), code, detail.or(advice))
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::messages::offset_commit_request::{
     self, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };

@@ -1,6 +1,6 @@
 //! The growth of topics, which only Ottla has.
 
-use ottla_protocol::growth::{GROWTH_STATUS, GrowthStatus, REQUESTED_PARTITIONS};
+use ottla_protocol::extensions::growth::{GROWTH_STATUS, GrowthStatus, REQUESTED_PARTITIONS};
 
 use super::{Admin, AlterConfigOp, ConfigResource};
 use crate::error::ClientError;

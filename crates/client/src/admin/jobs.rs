@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     CAPTURE_TOPIC, DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_TOPIC, PUSH_URL, WORKER_LOG,
     capture_writers, is_job_secret, job_source,
 };
-use ottla_protocol::jobs::{
+use ottla_protocol::extensions::jobs::{
     FORWARD_DEAD_TO, FORWARD_PREFIX, FORWARD_TO, ID_PREFIX, JOB_CONFIGS, JobState, JobStatus,
     PAUSED, STATUS_PREFIX, TableStatus,
 };

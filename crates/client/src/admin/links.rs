@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::links::{
+use ottla_protocol::extensions::links::{
     LINK_RESOURCE, LinkReport, LinkSettings, LinkedTopicStatus, MirrorState, MirrorStatus,
     PARTITION_STATUS_PREFIX, REPORT, TOPIC_STATUS_PREFIX,
 };

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ottla_protocol::disk_report::{DISK_REPORT_TAG, DiskReport};
+use ottla_protocol::extensions::disk_report::{DISK_REPORT_TAG, DiskReport};
+use ottla_protocol::extensions::store_report::{STORE_REPORT_TAG, StoreReport};
 use ottla_protocol::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic,
 };
 use ottla_protocol::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsResult};
 use ottla_protocol::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, TopicName};
-use ottla_protocol::store_report::{STORE_REPORT_TAG, StoreReport};
 use ottla_protocol::{ErrorCode, NodeId};
 
 use super::Admin;

@@ -1,7 +1,7 @@
 //! The requests behind `ottla store`.
 
+use ottla_protocol::extensions::store_command::{STORE_COMMAND_TAG, StoreCommand};
 use ottla_protocol::messages::DescribeLogDirsRequest;
-use ottla_protocol::store_command::{STORE_COMMAND_TAG, StoreCommand};
 use ottla_protocol::{ErrorCode, NodeId};
 use serde::de::DeserializeOwned;
 

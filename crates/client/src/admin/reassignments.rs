@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_protocol::extensions::placement::{PLACEMENT_TAG, PlacementReport};
 use ottla_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };
@@ -10,7 +11,6 @@ use ottla_protocol::messages::{
     AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest,
     ListPartitionReassignmentsRequest, TopicName,
 };
-use ottla_protocol::placement::{PLACEMENT_TAG, PlacementReport};
 use ottla_protocol::{ErrorCode, NodeId};
 
 use super::Admin;

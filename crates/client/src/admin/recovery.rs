@@ -2,12 +2,14 @@
 
 use bytes::Bytes;
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::recovery::{
+    PLAN_ELECTIONS, PartitionPlan, RECOVERY_TAG, RecoveryReport,
+};
 use ottla_protocol::messages::elect_leaders_request::TopicPartitions;
 use ottla_protocol::messages::{
     ElectLeadersRequest, ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
     TopicName,
 };
-use ottla_protocol::recovery::{PLAN_ELECTIONS, PartitionPlan, RECOVERY_TAG, RecoveryReport};
 
 use super::Admin;
 use super::reassignments::check;

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use futures::future::try_join_all;
+use ottla_protocol::extensions::tenants::{
+    KEEP_RESOURCES, PREFIXES, STATUS, TENANT_RESOURCE, TenantStatus,
+};
 use ottla_protocol::messages::ListConfigResourcesRequest;
-use ottla_protocol::tenants::{KEEP_RESOURCES, PREFIXES, STATUS, TENANT_RESOURCE, TenantStatus};
 
 use super::authorization::check;
 use super::{Admin, AlterConfigOp, ConfigEntry, ConfigResource};

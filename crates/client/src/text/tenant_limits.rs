@@ -1,6 +1,6 @@
 //! The limits of tenants and their use, as the command line and the console show them.
 
-use ottla_protocol::tenants::{TenantLimit, TenantStatus};
+use ottla_protocol::extensions::tenants::{TenantLimit, TenantStatus};
 
 use super::quantities::format_bytes;
 

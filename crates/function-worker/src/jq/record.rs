@@ -5,7 +5,7 @@ use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use jaq_json::{Map, Num, Val};
 use ottla_job_rules::function::frames::{FunctionResult, ResultPart, WorkerStart};
-use ottla_protocol::job_definition::PartFormat;
+use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::{Record, RecordHeader};
 
 use super::json::to_json;

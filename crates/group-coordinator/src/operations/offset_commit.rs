@@ -2,8 +2,8 @@
 //! become visible if the transaction is committed; generation and member id fence zombie consumers
 //! (KIP-447).
 
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::fields::OLD_STRING_BYTES_MAX;
-use ottla_protocol::jobs::ID_PREFIX;
 use ottla_protocol::types::TopicId;
 use ottla_protocol::{ErrorCode, LeaderEpoch, Offset};
 use ottla_statemachine::{Outbox, Timestamp};

@@ -11,7 +11,7 @@
 //! An offset with an expire timestamp of its own expires then, in all cases but the last. A group
 //! that is empty and has no offsets is removed. Share groups stay until they are deleted.
 
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_statemachine::{Outbox, Timestamp};
 
 use super::limits::RETENTION_CONTINUES_AFTER_MS;

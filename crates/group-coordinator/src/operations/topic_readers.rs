@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_statemachine::{Outbox, Timestamp};
 

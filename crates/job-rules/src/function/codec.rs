@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use ottla_protocol::job_definition::{FunctionDefinition, FunctionProgram, PartFormat};
+use ottla_protocol::extensions::job_definition::{FunctionDefinition, FunctionProgram, PartFormat};
 use ottla_protocol::records::Record;
 use ottla_schema::{JsonStyle, RecordPart, Schema, SchemaName};
 

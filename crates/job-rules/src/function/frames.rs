@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use ottla_protocol::Offset;
-use ottla_protocol::job_definition::PartFormat;
+use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::{Record, RecordHeader, write_varlong};
 use serde::{Deserialize, Serialize};
 

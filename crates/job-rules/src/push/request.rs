@@ -1,6 +1,6 @@
 //! The headers of a request, and what a response means.
 
-use ottla_protocol::job_definition::PartFormat;
+use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::Record;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
-use ottla_protocol::job_definition::{CAPTURE_TOPIC, JobDefinition};
+use ottla_protocol::extensions::job_definition::{CAPTURE_TOPIC, JobDefinition};
 use ottla_protocol::{Offset, TopicId};
 use ottla_storage::RetentionHold;
 use tokio::time::{Instant, sleep};

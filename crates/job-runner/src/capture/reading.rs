@@ -10,7 +10,7 @@ use ottla_client::{Client, ConsumerConfig, IfMissing, IsolationLevel, OffsetSpec
 use ottla_iceberg::rows::{NamedSchemas, value_schema};
 use ottla_job_rules::function::frames::record_bytes;
 use ottla_protocol::Offset;
-use ottla_protocol::job_definition::PartFormat;
+use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::Record;
 use ottla_schema::RecordPart;
 use tokio::time::Instant;

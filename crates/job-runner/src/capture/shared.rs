@@ -10,8 +10,10 @@ use ottla_config::CaptureSettings;
 use ottla_iceberg::position::CaptureSource;
 use ottla_metadata::image::Configs;
 use ottla_network::metrics::{Counter, MetricsPage};
-use ottla_protocol::job_definition::{CaptureDefinition, check_capture_name, job_source};
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::job_definition::{
+    CaptureDefinition, check_capture_name, job_source,
+};
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_tiering::Store;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;

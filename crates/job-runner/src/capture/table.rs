@@ -2,7 +2,7 @@
 
 use ottla_iceberg::change::{METADATA_FILES_KEPT, TableChange};
 use ottla_iceberg::metadata::TableMetadata;
-use ottla_protocol::jobs::TableStatus;
+use ottla_protocol::extensions::jobs::TableStatus;
 
 use super::folder::TableFolder;
 use super::rest::RestCatalog;

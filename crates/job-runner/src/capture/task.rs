@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_metadata::image::Configs;
-use ottla_protocol::job_definition::{CAPTURE_TOPIC, JobDefinition, capture_writers};
-use ottla_protocol::jobs::{ID_PREFIX, JobStatus};
+use ottla_protocol::extensions::job_definition::{CAPTURE_TOPIC, JobDefinition, capture_writers};
+use ottla_protocol::extensions::jobs::{ID_PREFIX, JobStatus};
 use tokio::time::{Instant, sleep};
 
 use super::round::{SeenTable, Writer};

@@ -8,7 +8,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
 use ottla_client::consumer::FetchOutcome;
 use ottla_client::{Client, ConsumerConfig, IfMissing, IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_protocol::job_definition::{MODULE_BYTES_MAX, MODULES_TOPIC};
+use ottla_protocol::extensions::job_definition::{MODULE_BYTES_MAX, MODULES_TOPIC};
 use ottla_protocol::records::Record;
 
 pub const PIECE_BYTES: usize = 512 << 10;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
 use ottla_platform::child::ChildEnd;
-use ottla_protocol::job_definition::{FunctionDefinition, FunctionProgram};
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::job_definition::{FunctionDefinition, FunctionProgram};
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedMutexGuard, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};

@@ -9,7 +9,7 @@ use ottla_job_rules::function::failures::{FailureAction, FailureStreak};
 use ottla_job_rules::function::frames::{RECORDS_MAX, RecordOutcome, check_results, record_bytes};
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
-use ottla_protocol::job_definition::FunctionDefinition;
+use ottla_protocol::extensions::job_definition::FunctionDefinition;
 use ottla_protocol::records::Record;
 
 /// A step ends with the record that reaches one of these sizes.

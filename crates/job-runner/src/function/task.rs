@@ -17,11 +17,11 @@ use ottla_job_rules::function::failures::{
 };
 use ottla_metadata::image::Configs;
 use ottla_protocol::Offset;
-use ottla_protocol::growth::PARTITIONS_MAX;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::growth::PARTITIONS_MAX;
+use ottla_protocol::extensions::job_definition::{
     FunctionDefinition, JobDefinition, dead_letter_topic, job_source,
 };
-use ottla_protocol::jobs::JobStatus;
+use ottla_protocol::extensions::jobs::JobStatus;
 use ottla_replication::PartitionWaiter;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -10,7 +10,7 @@ use ottla_job_rules::function::frames::{
     RESPONSE_BYTES_MAX, RecordOutcome, WorkerBatch, WorkerStart, decode_outcomes, shortened,
 };
 use ottla_platform::child::{ChildEnd, ChildPipes};
-use ottla_protocol::job_definition::{FunctionDefinition, FunctionProgram};
+use ottla_protocol::extensions::job_definition::{FunctionDefinition, FunctionProgram};
 use ottla_protocol::records::Record;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};

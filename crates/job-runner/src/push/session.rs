@@ -19,7 +19,7 @@ use ottla_job_rules::push::request::{PushOutcome, record_headers};
 use ottla_job_rules::push::window::{HeldKey, PushVerdict, PushWindow};
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::TopicId;
-use ottla_protocol::job_definition::PartFormat;
+use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::Record;
 use ottla_replication::{Partition, PartitionWaiter};
 use ottla_schema::RecordPart;

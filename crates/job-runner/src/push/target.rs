@@ -8,7 +8,7 @@ use ottla_broker_state::context::BrokerContext;
 use ottla_http_client::HttpError;
 use ottla_job_rules::push::request::{PushOutcome, RequestHeaders, parse_headers};
 use ottla_metadata::image::Configs;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PushDefinition, dead_letter_topic,
 };
 use ottla_security::destinations::parse_web_url;

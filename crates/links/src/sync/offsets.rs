@@ -13,7 +13,7 @@ use ottla_client::cluster::TopicMetadata;
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_platform::planted::PlantedBug;
-use ottla_protocol::jobs::forwarded_topic;
+use ottla_protocol::extensions::jobs::forwarded_topic;
 use ottla_protocol::{ErrorCode, LeaderEpoch, Offset};
 use tokio::time::{Instant, sleep};
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla_client::Client;
 use ottla_client::admin::{AlterConfigOp, ConfigResource};
 use ottla_metadata::image::MetadataImage;
-use ottla_protocol::links::{FAILOVER_REQUEST, LinkReport, LinkSettings};
+use ottla_protocol::extensions::links::{FAILOVER_REQUEST, LinkReport, LinkSettings};
 use tokio::time::sleep;
 
 use super::offsets::OffsetCopier;

@@ -8,7 +8,7 @@ use ottla_http_client::{parse_url, transfer};
 use ottla_metadata::operations::{AlterRegistry, RegistryChange};
 use ottla_platform::work::blocking;
 use ottla_protocol::Offset;
-use ottla_protocol::links::REGISTRY_URL;
+use ottla_protocol::extensions::links::REGISTRY_URL;
 use tokio::time::timeout;
 
 use super::round::Round;

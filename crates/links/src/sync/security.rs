@@ -7,7 +7,7 @@ use ottla_client::admin::{
 };
 use ottla_client::{Client, ClientError};
 use ottla_metadata::image::ConfigResourceId;
-use ottla_protocol::links::MADE_PREFIX;
+use ottla_protocol::extensions::links::MADE_PREFIX;
 use serde_json::json;
 
 use super::round::Round;

@@ -3,7 +3,7 @@
 use ottla_client::admin::TenantConfigs;
 use ottla_client::{Client, ClientError};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::links::MADE_PREFIX;
+use ottla_protocol::extensions::links::MADE_PREFIX;
 
 use super::round::Round;
 use super::security::{made, note_made};

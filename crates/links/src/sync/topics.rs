@@ -12,8 +12,8 @@ use ottla_client::cluster::TopicMetadata;
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_metadata::config::{JOB_PRINCIPAL, MirrorConfig, topic_key};
 use ottla_metadata::image::{Configs, TopicImage};
-use ottla_protocol::jobs::{FORWARD_TO, is_job_config};
-use ottla_protocol::links::{MIRROR, MIRROR_SOURCE_ID, MirrorState, ROLE};
+use ottla_protocol::extensions::jobs::{FORWARD_TO, is_job_config};
+use ottla_protocol::extensions::links::{MIRROR, MIRROR_SOURCE_ID, MirrorState, ROLE};
 
 use super::round::Round;
 use crate::plan::{copies_config, copies_default, is_promoted_above};
@@ -271,7 +271,11 @@ impl TopicChanges {
         }
         for topic in &self.paused {
             admin
-                .set_job_paused(&ottla_protocol::jobs::forwarding_group(topic), true, false)
+                .set_job_paused(
+                    &ottla_protocol::extensions::jobs::forwarding_group(topic),
+                    true,
+                    false,
+                )
                 .await?;
         }
         errors.extend(admin.alter_topic_configs(&self.altered).await?);

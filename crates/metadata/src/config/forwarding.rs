@@ -1,6 +1,6 @@
 //! The topic configs for delayed delivery, retries and expected offsets.
 
-use ottla_protocol::jobs::{
+use ottla_protocol::extensions::jobs::{
     EXPECTED_OFFSETS, FORWARD_BY_KEY, FORWARD_DEAD_TO, FORWARD_DELAY_MAX, FORWARD_TO,
     RETRY_ATTEMPTS, RETRY_BACKOFF, RETRY_BACKOFF_MAX, RETRY_GROUP, is_job_config,
 };

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use ottla_protocol::job_definition::{FUNCTION_JQ, is_job_secret};
-use ottla_protocol::jobs::parse_partition_offset;
+use ottla_protocol::extensions::job_definition::{FUNCTION_JQ, is_job_secret};
+use ottla_protocol::extensions::jobs::parse_partition_offset;
 
 use super::group_table::{GROUP_KEYS, GroupKey, GroupValueRule};
 use super::job_table::{BROKER_JOB_CONFIGS, JOB_KEYS, push_default};

@@ -1,6 +1,6 @@
 //! The topic configs of growth.
 
-use ottla_protocol::growth::{
+use ottla_protocol::extensions::growth::{
     GROWTH_PREFIX, HELD_PARTITIONS, HOLD_MAX, PARTITIONS_MAX, QUIET_TIME, REQUESTED_PARTITIONS,
     TARGET_RATE, TARGET_WINDOW,
 };

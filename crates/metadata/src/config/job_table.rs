@@ -1,6 +1,6 @@
 //! The keys of the configurations of jobs, which are groups.
 
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HOLD, CAPTURE_INTERVAL, CAPTURE_PARTITION_BY,
     CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS, DEFAULT_FORMAT, FLUSH, FUNCTION_ENV,
     FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TO, FUNCTION_TOMBSTONES, FUNCTION_TOPIC,
@@ -8,7 +8,7 @@ use ottla_protocol::job_definition::{
     PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat, RESTART,
     TARGET_SCHEMAS, TimePartitioning,
 };
-use ottla_protocol::jobs::{PAUSED, SKIP};
+use ottla_protocol::extensions::jobs::{PAUSED, SKIP};
 
 use super::group_table::{GroupKey, GroupValueRule};
 use super::{ConfigType, JOB_PRINCIPAL};

@@ -1,7 +1,7 @@
 //! The topic configs of mirrors, and of topics that are being restored.
 
 use ottla_protocol::TopicId;
-use ottla_protocol::links::{MIRROR, MIRROR_SOURCE_ID};
+use ottla_protocol::extensions::links::{MIRROR, MIRROR_SOURCE_ID};
 use ottla_protocol::records::restored::RESTORING;
 
 use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};

@@ -1,6 +1,6 @@
 //! The effective configuration of a topic: every key resolved to a typed value.
 
-use ottla_protocol::jobs::EXPECTED_OFFSETS;
+use ottla_protocol::extensions::jobs::EXPECTED_OFFSETS;
 use ottla_protocol::types::NodeId;
 
 use super::{ConfigValue, Forwarding, SchemaRule, TOPIC_KEYS, TopicConfigKey};

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use ottla_protocol::growth::HELD_PARTITIONS;
+use ottla_protocol::extensions::growth::HELD_PARTITIONS;
 
 use crate::image::Configs;
 

@@ -1,7 +1,7 @@
 //! Why a topic does not grow.
 
 use ottla_protocol::NodeId;
-use ottla_protocol::growth::{GrowthState, GrowthStatus};
+use ottla_protocol::extensions::growth::{GrowthState, GrowthStatus};
 
 use crate::config::TopicConfig;
 

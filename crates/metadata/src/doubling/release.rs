@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::Offset;
-use ottla_protocol::growth::{GrowthState, GrowthStatus};
+use ottla_protocol::extensions::growth::{GrowthState, GrowthStatus};
 use serde::{Deserialize, Serialize};
 
 use super::{GrowthObstacle, KeySample, PartitionHold};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use ottla_protocol::job_definition::job_source;
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::job_definition::job_source;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 

@@ -9,8 +9,8 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
-use ottla_protocol::links::LINK_RESOURCE;
-use ottla_protocol::tenants::TENANT_RESOURCE;
+use ottla_protocol::extensions::links::LINK_RESOURCE;
+use ottla_protocol::extensions::tenants::TENANT_RESOURCE;
 use ottla_protocol::types::{NodeId, TopicId};
 use serde::{Deserialize, Serialize};
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ottla_protocol::TopicId;
-use ottla_protocol::links::{LinkSettings, PRIMARY, ROLE, STANDBY_LISTENERS};
+use ottla_protocol::extensions::links::{LinkSettings, PRIMARY, ROLE, STANDBY_LISTENERS};
 
 use super::{ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage};
 use crate::config::MirrorConfig;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ottla_protocol::recovery::ForcedLeader;
+use ottla_protocol::extensions::recovery::ForcedLeader;
 use ottla_protocol::types::{NodeId, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;

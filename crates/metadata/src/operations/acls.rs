@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ottla_protocol::error::ErrorCode;
-use ottla_protocol::tenants::TenantLimit;
+use ottla_protocol::extensions::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 

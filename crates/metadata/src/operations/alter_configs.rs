@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_protocol::error::ErrorCode;
-use ottla_protocol::job_definition::job_source;
-use ottla_protocol::tenants::TenantLimit;
+use ottla_protocol::extensions::job_definition::job_source;
+use ottla_protocol::extensions::tenants::TenantLimit;
 use ottla_protocol::types::NodeId;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! Clones: topics that begin with the records of another one. They get its settings, and replicas on its brokers.
 
-use ottla_protocol::jobs::is_job_config;
+use ottla_protocol::extensions::jobs::is_job_config;
 use ottla_protocol::{ErrorCode, NodeId, Offset};
 use serde::{Deserialize, Serialize};
 
@@ -120,7 +120,9 @@ impl CloneSource {
             .configs
             .iter()
             // Both topics would forward the same records.
-            .filter(|(key, _)| !is_job_config(key) && !ottla_protocol::links::is_mirror_config(key))
+            .filter(|(key, _)| {
+                !is_job_config(key) && !ottla_protocol::extensions::links::is_mirror_config(key)
+            })
             .map(|(key, value)| (key.clone(), Some(value.clone())));
         let spec = TopicSpec {
             assignments: assignments.collect::<Result<_, _>>()?,

@@ -1,14 +1,14 @@
 //! The rules for the configs of functions, push subscriptions and captures.
 
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     CAPTURE_CATALOG, CAPTURE_PARTITION_BY, CAPTURE_PREFIX, CAPTURE_TOPIC, DEFAULT_FORMAT,
     FUNCTION_PREFIX, FUNCTION_TO, FUNCTION_TOPIC, JobDefinition, MODULES_TOPIC, PUSH_HEADERS,
     PUSH_PREFIX, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PUSH_TOPIC, PUSH_URL, PartFormat,
     TARGET_SCHEMAS, TEXT_BYTES_MAX, check_capture_name, check_job_name, defines_job, is_job_secret,
     job_source, job_targets,
 };
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::forwarding::ForwardingPlan;
 use super::old_brokers::check_brokers_support;

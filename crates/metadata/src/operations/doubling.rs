@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ottla_protocol::growth::{HELD_PARTITIONS, PARTITIONS_MAX, REQUESTED_PARTITIONS};
+use ottla_protocol::extensions::growth::{HELD_PARTITIONS, PARTITIONS_MAX, REQUESTED_PARTITIONS};
 use ottla_protocol::{ErrorCode, TopicId};
 use serde::{Deserialize, Serialize};
 

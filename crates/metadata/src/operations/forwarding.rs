@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job_definition::{job_source, job_targets};
-use ottla_protocol::jobs::{EXPECTED_OFFSETS, FORWARD_BY_KEY};
+use ottla_protocol::extensions::job_definition::{job_source, job_targets};
+use ottla_protocol::extensions::jobs::{EXPECTED_OFFSETS, FORWARD_BY_KEY};
 
 use super::MetadataError;
 use super::old_brokers::check_brokers_support;

@@ -1,6 +1,6 @@
 //! The rules for the configs of links and mirrors.
 
-use ottla_protocol::links::{
+use ottla_protocol::extensions::links::{
     CLUSTER_ID, LinkSettings, MIRROR, MIRROR_SOURCE_ID, PREFIX, REGISTRY_URL, SERVERS,
     check_link_name, is_client_setting, is_mirror_config, is_secret,
 };

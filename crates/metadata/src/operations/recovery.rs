@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use ottla_protocol::recovery::ForcedLeader;
+use ottla_protocol::extensions::recovery::ForcedLeader;
 use ottla_protocol::{BrokerEpoch, ErrorCode, NodeId, Offset, TopicId};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;

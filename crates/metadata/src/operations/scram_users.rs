@@ -7,7 +7,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::error::ErrorCode;
-use ottla_protocol::tenants::TenantLimit;
+use ottla_protocol::extensions::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 
 use super::MetadataError;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ottla_protocol::ErrorCode;
-use ottla_protocol::tenants::{KEEP_RESOURCES, PREFIXES};
+use ottla_protocol::extensions::tenants::{KEEP_RESOURCES, PREFIXES};
 
 use super::MetadataError;
 use super::old_brokers::check_brokers_support;

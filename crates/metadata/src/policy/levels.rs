@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job_definition::MODULES_TOPIC;
-use ottla_protocol::links::MIRROR;
+use ottla_protocol::extensions::job_definition::MODULES_TOPIC;
+use ottla_protocol::extensions::links::MIRROR;
+use ottla_protocol::extensions::tenants::POLICY_CONFIGS;
 use ottla_protocol::records::restored::RESTORING;
-use ottla_protocol::tenants::POLICY_CONFIGS;
 
 use super::bound::{PARTITIONS, REPLICATION_FACTOR};
 use super::rules::TopicRules;

@@ -1,11 +1,11 @@
 //! The rules for topics of one level: the cluster, a tenant or a namespace.
 
-use ottla_protocol::jobs::is_job_config;
-use ottla_protocol::links::is_mirror_config;
-use ottla_protocol::records::restored::RESTORING;
-use ottla_protocol::tenants::{
+use ottla_protocol::extensions::jobs::is_job_config;
+use ottla_protocol::extensions::links::is_mirror_config;
+use ottla_protocol::extensions::tenants::{
     POLICY_BOUNDS, POLICY_DEFAULTS, POLICY_EXAMPLE, POLICY_MODE, POLICY_PATTERN, list_items,
 };
+use ottla_protocol::records::restored::RESTORING;
 use regex::{Regex, RegexBuilder};
 
 use super::bound::{Bound, PARTITIONS, REPLICATION_FACTOR};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use ottla_protocol::extensions::recovery::ForcedLeader;
 use ottla_protocol::generation::Generation;
-use ottla_protocol::recovery::ForcedLeader;
 use ottla_protocol::types::{NodeId, TopicId};
 use ottla_protocol::{BrokerEpoch, LeaderEpoch};
 use proptest::collection::vec;

@@ -25,8 +25,8 @@
 
 use std::sync::Arc;
 
+use ottla_protocol::extensions::recovery::ForcedLeader;
 use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter, tag_bytes};
-use ottla_protocol::recovery::ForcedLeader;
 use ottla_protocol::types::{LeaderEpoch, NodeId, TopicId};
 use uuid::Uuid;
 

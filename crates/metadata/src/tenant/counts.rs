@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_protocol::ErrorCode;
-use ottla_protocol::tenants::TenantLimit;
+use ottla_protocol::extensions::tenants::TenantLimit;
 
 use super::{Tenant, Tenants};
 use crate::acl::{ResourceType, SUBJECT_PREFIX};

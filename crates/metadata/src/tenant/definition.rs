@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use ottla_protocol::tenants::{
+use ottla_protocol::extensions::tenants::{
     ADMINS, MEMBERS, POLICY_CONFIGS, PREFIXES, SUSPENDED, TenantLimit, list_items, own_prefix,
     parent_of,
 };

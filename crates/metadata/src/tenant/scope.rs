@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use ottla_protocol::ErrorCode;
-use ottla_protocol::tenants::parent_of;
+use ottla_protocol::extensions::tenants::parent_of;
 use serde::{Deserialize, Serialize};
 
 use super::{Tenant, Tenants};

@@ -7,7 +7,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
-use ottla_protocol::tenants::own_prefix;
+use ottla_protocol::extensions::tenants::own_prefix;
 
 use super::definition::{PREFIX_CHARACTERS_MAX, Tenant};
 use crate::acl::ResourceType;

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 
 use ottla_protocol::TopicId;
-use ottla_protocol::connection_report::{
+use ottla_protocol::extensions::connection_report::{
     ConnectionReport, REPORTED_CONNECTIONS_MAX, ReportedConnection,
 };
 use parking_lot::Mutex;

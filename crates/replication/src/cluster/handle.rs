@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::{HashMap, HashSet};
-use ottla_protocol::recovery::ForcedLeader;
+use ottla_protocol::extensions::recovery::ForcedLeader;
 use ottla_protocol::types::NodeId;
 use ottla_storage::{DiskProbe, PartitionIdentity};
 use parking_lot::{Mutex, RwLock};

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
+use ottla_protocol::extensions::jobs::is_job_producer;
 use ottla_protocol::frame_part::FramePart;
-use ottla_protocol::jobs::is_job_producer;
 use ottla_protocol::records::Batches;
 
 use super::handle::Log;

@@ -11,7 +11,7 @@ use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use ottla_platform::seed::mix;
-use ottla_protocol::jobs::is_job_producer;
+use ottla_protocol::extensions::jobs::is_job_producer;
 use ottla_protocol::records::BatchHeader;
 use ottla_protocol::{LeaderEpoch, Offset};
 use parking_lot::{Condvar, Mutex};

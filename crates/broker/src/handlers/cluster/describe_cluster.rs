@@ -4,7 +4,7 @@ use ottla_broker_state::access::{Access, Open, Reply};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::connection_report::CONNECTION_REPORT_TAG;
+use ottla_protocol::extensions::connection_report::CONNECTION_REPORT_TAG;
 use ottla_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use ottla_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, StrBytes};
 

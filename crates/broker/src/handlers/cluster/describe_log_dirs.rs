@@ -10,14 +10,14 @@ use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::partitions::{LogMove, OpenReplica};
 use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::disk_report::{DISK_REPORT_TAG, DiskReport};
+use ottla_protocol::extensions::disk_report::{DISK_REPORT_TAG, DiskReport};
+use ottla_protocol::extensions::store_report::STORE_REPORT_TAG;
 use ottla_protocol::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use ottla_protocol::messages::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, StrBytes, TopicName,
 };
-use ottla_protocol::store_report::STORE_REPORT_TAG;
 use ottla_storage::{DiskCondition, LogDir};
 
 pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) -> Reply {

@@ -8,8 +8,8 @@ use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::tiering::run_command;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::store_command::{STORE_COMMAND_TAG, StoreCommand};
 use ottla_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
-use ottla_protocol::store_command::{STORE_COMMAND_TAG, StoreCommand};
 
 /// Far more than a command with the configs of a topic needs.
 const COMMAND_BYTES_MAX: usize = 64 << 10;

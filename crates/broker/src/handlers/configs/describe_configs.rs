@@ -8,11 +8,11 @@ use ottla_metadata::config::{ConfigValueSource, MetricsSubscription};
 use ottla_metadata::image::{ConfigResourceId, Configs, ResourceType};
 use ottla_metadata::topic_name::TopicName;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job_definition::WORKER_LOG;
+use ottla_protocol::extensions::job_definition::WORKER_LOG;
+use ottla_protocol::extensions::tenants::{STATUS, TOPIC_DEFAULTS};
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use ottla_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
-use ottla_protocol::tenants::{STATUS, TOPIC_DEFAULTS};
 
 use super::entries::{self, ConfigEntries, EntryOptions};
 use super::resource::{ConfigFailure, ConfigurableResource, check_broker};

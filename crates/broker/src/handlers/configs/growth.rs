@@ -2,7 +2,7 @@
 
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
-use ottla_protocol::growth::GROWTH_STATUS;
+use ottla_protocol::extensions::growth::GROWTH_STATUS;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 

@@ -7,10 +7,10 @@ use ottla_metadata::config::{ConfigType, ConfigValueSource, JOB_PRINCIPAL, forwa
 use ottla_metadata::image::{Configs, ResourceType};
 use ottla_metadata::operations::{ConfigAlteration, KeyChange, MetadataError};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     DEFAULT_FORMAT, TARGET_SCHEMAS, TEXT_BYTES_MAX, WORKER_LOG, defines_job, job_source,
 };
-use ottla_protocol::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, STATUS_PREFIX};
+use ottla_protocol::extensions::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, STATUS_PREFIX};
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 

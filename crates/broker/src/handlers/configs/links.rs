@@ -6,7 +6,7 @@ use ottla_config::HTTP_LISTENER;
 use ottla_metadata::image::{ConfigResourceId, ResourceType};
 use ottla_metadata::operations::{ConfigAlteration, MetadataError};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::links::{
+use ottla_protocol::extensions::links::{
     LinkSettings, LinkedTopicStatus, MADE_PREFIX, MIRROR, PARTITION_STATUS_PREFIX, REPORT,
     TOPIC_STATUS_PREFIX, is_mirror_config, is_secret,
 };

@@ -42,8 +42,8 @@ impl ConfigurableResource {
             ConfigurableResource::BrokerLogger => 8,
             ConfigurableResource::ClientMetrics => 16,
             ConfigurableResource::Group => 32,
-            ConfigurableResource::Link => ottla_protocol::links::LINK_RESOURCE,
-            ConfigurableResource::Tenant => ottla_protocol::tenants::TENANT_RESOURCE,
+            ConfigurableResource::Link => ottla_protocol::extensions::links::LINK_RESOURCE,
+            ConfigurableResource::Tenant => ottla_protocol::extensions::tenants::TENANT_RESOURCE,
         }
     }
 

@@ -9,7 +9,9 @@ use ottla_metadata::operations::{ConfigAlteration, KeyChange, check_brokers_know
 use ottla_metadata::policy::TopicPolicies;
 use ottla_metadata::tenant::LimitRange;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::tenants::{LIST_SEPARATOR, PREFIXES, STATUS, TOPIC_DEFAULTS, TenantLimit};
+use ottla_protocol::extensions::tenants::{
+    LIST_SEPARATOR, PREFIXES, STATUS, TOPIC_DEFAULTS, TenantLimit,
+};
 
 use super::entries::{ConfigEntries, plain_entry};
 use super::resource::ConfigFailure;

@@ -22,7 +22,7 @@ use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::is_internal;
 use ottla_network::server::{ResponseAction, TopicUse};
 use ottla_platform::seed::HashSet;
-use ottla_protocol::jobs::is_job_producer;
+use ottla_protocol::extensions::jobs::is_job_producer;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,

@@ -8,6 +8,10 @@ use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_metadata::image::{MetadataImage, PartitionRegistration};
+use ottla_protocol::extensions::placement::{
+    PLACEMENT_TAG, PlacementReport, REPORTED_MOVES_MAX, ReportedMove,
+};
+use ottla_protocol::extensions::recovery::{PLAN_ELECTIONS, RECOVERY_TAG};
 use ottla_protocol::messages::list_partition_reassignments_response::{
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
@@ -15,8 +19,6 @@ use ottla_protocol::messages::{
     BrokerId, ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, StrBytes,
     TopicName,
 };
-use ottla_protocol::placement::{PLACEMENT_TAG, PlacementReport, REPORTED_MOVES_MAX, ReportedMove};
-use ottla_protocol::recovery::{PLAN_ELECTIONS, RECOVERY_TAG};
 use ottla_protocol::{ErrorCode, NodeId};
 
 pub(crate) fn handle(

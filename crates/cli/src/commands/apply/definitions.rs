@@ -7,7 +7,7 @@ use ottla_client::admin::{ConfigResource, ConfigSource, QuotaEntityParts, Tenant
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job_definition::{OPERATING_CONFIGS, job_source};
+use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, job_source};
 
 use super::schemas::SchemaDefinition;
 use crate::commands::acl::bindings;

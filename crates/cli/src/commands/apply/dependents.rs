@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use ottla_client::{Client, ClientError};
 use ottla_dead_letters::ledger_topic;
-use ottla_protocol::job_definition::{MODULES_TOPIC, dead_letter_topic, job_source};
+use ottla_protocol::extensions::job_definition::{MODULES_TOPIC, dead_letter_topic, job_source};
 
 use super::definitions::ClusterDefinitions;
 

@@ -53,7 +53,7 @@ pub(super) fn diff(
         // The file says with how many partitions such a topic begins.
         let may_have_grown = [old, new].iter().any(|it| {
             it.configs
-                .contains_key(ottla_protocol::growth::PARTITIONS_MAX)
+                .contains_key(ottla_protocol::extensions::growth::PARTITIONS_MAX)
         });
         match old.partitions.zip(new.partitions) {
             Some((old, new)) if new < old && !may_have_grown => {

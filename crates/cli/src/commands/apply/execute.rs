@@ -6,9 +6,9 @@ use ottla_client::admin::{ConfigResource, NewPartitions, NewTopic, QuotaChange};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job_definition::{job_source, job_targets};
-use ottla_protocol::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, is_job_config};
-use ottla_protocol::tenants::parent_of;
+use ottla_protocol::extensions::job_definition::{job_source, job_targets};
+use ottla_protocol::extensions::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, is_job_config};
+use ottla_protocol::extensions::tenants::parent_of;
 
 use super::diff::PlannedChange;
 use crate::commands::acl::change as acl_change;

@@ -10,7 +10,7 @@ use ottla_config::text::decode;
 use ottla_metadata::acl::{AclEntry, AclHost, Permission};
 use ottla_metadata::quota::{EntityType, QuotaKey};
 use ottla_platform::files::read_limited;
-use ottla_protocol::job_definition::is_job_secret;
+use ottla_protocol::extensions::job_definition::is_job_secret;
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use ottla_client::admin::TenantConfigs;
 use ottla_client::{Client, ClientError};
 use ottla_metadata::tenant::check_tenant;
-use ottla_protocol::tenants::{PREFIXES, SUSPENDED, TOPIC_DEFAULTS, list_items, own_prefix};
+use ottla_protocol::extensions::tenants::{
+    PREFIXES, SUSPENDED, TOPIC_DEFAULTS, list_items, own_prefix,
+};
 use serde_json::Value;
 
 use super::definitions::ClusterDefinitions;

@@ -5,7 +5,7 @@ use ottla_client::admin::{ConfigEntry, ConfigResource, ConfigSource, GroupListin
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_platform::clock::{Clock, SystemClock};
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, DEFAULT_FORMAT, FUNCTION_JQ, FUNCTION_VALUE_FORMAT,
     PUSH_TOPIC, PUSH_VALUE_FORMAT,
 };

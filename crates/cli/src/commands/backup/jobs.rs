@@ -13,7 +13,7 @@ use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::jobs::{ID_PREFIX, is_job_producer};
+use ottla_protocol::extensions::jobs::{ID_PREFIX, is_job_producer};
 use ottla_protocol::records::BatchHeader;
 use tokio::time::{Instant, sleep};
 
@@ -217,7 +217,7 @@ fn store(manifest: &mut BackupManifest, positions: Positions) {
 
 #[cfg(test)]
 mod tests {
-    use ottla_protocol::job_definition::{FUNCTION_TO, FUNCTION_TOPIC};
+    use ottla_protocol::extensions::job_definition::{FUNCTION_TO, FUNCTION_TOPIC};
 
     use super::*;
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use clap::ValueEnum;
 use ottla_client::admin::Job;
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use serde::{Deserialize, Serialize};
 
 use crate::quantities::counted;

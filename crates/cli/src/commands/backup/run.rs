@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use ottla_client::Client;
 use ottla_metadata::acl::Operation;
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use serde_json::json;
 
 use super::brokers::ClusterBrokers;

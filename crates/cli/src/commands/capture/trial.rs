@@ -5,7 +5,7 @@ use ottla_iceberg::columns::TableColumns;
 use ottla_iceberg::rows::{
     NamedSchemas, Row, RowDecoder, row_fields, type_of_format, value_schema,
 };
-use ottla_protocol::job_definition::PartFormat;
+use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_record_formats::{RecordPart, SchemaName, SchemaSource};
 
 use crate::commands::function::samples::last_records;

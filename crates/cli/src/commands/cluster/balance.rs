@@ -6,7 +6,7 @@ use clap::Args;
 use ottla_client::admin::{AlterConfigOp, ConfigOperation, ConfigResource};
 use ottla_client::{Client, ClientError};
 use ottla_protocol::NodeId;
-use ottla_protocol::placement::PlacementReport;
+use ottla_protocol::extensions::placement::PlacementReport;
 use serde::Serialize;
 use serde_json::json;
 

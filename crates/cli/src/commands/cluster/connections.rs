@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use clap::Args;
 use futures::future::join_all;
 use ottla_protocol::NodeId;
-use ottla_protocol::connection_report::ReportedConnection;
+use ottla_protocol::extensions::connection_report::ReportedConnection;
 use serde_json::json;
 
 use super::log_dirs::chosen_brokers;

@@ -2,7 +2,7 @@
 
 use ottla_client::admin::LogDirDescription;
 use ottla_protocol::NodeId;
-use ottla_protocol::disk_report::DiskReport;
+use ottla_protocol::extensions::disk_report::DiskReport;
 
 use crate::findings::CheckFinding;
 use crate::findings::FindingSeverity::{Critical, Warning};

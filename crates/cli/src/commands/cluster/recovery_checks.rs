@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ottla_protocol::NodeId;
-use ottla_protocol::recovery::RecoveryReport;
+use ottla_protocol::extensions::recovery::RecoveryReport;
 
 use crate::findings::CheckFinding;
 use crate::findings::FindingSeverity::{Critical, Note, Warning};

@@ -1,7 +1,7 @@
 //! What is wrong with a cluster's object store, and what a restore from it would lose. Pure.
 
 use ottla_protocol::NodeId;
-use ottla_protocol::store_report::StoreReport;
+use ottla_protocol::extensions::store_report::StoreReport;
 
 use crate::findings::CheckFinding;
 use crate::findings::FindingSeverity::{Critical, Note, Warning};

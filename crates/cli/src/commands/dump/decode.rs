@@ -235,9 +235,9 @@ fn shown_config<'a>(record: &metadata::ConfigRecord, value: &'a str) -> &'a str 
     let is_of_broker = record.resource_type == ottla_metadata::image::ResourceType::Broker.code();
     let is_password = ottla_config::key_store_setting(&record.name)
         .is_some_and(|(_, key)| key.kind == ottla_config::SettingType::Password);
-    let is_of_link = record.resource_type == ottla_protocol::links::LINK_RESOURCE;
-    if ottla_protocol::job_definition::is_job_secret(&record.name)
-        || (is_of_link && ottla_protocol::links::is_secret(&record.name))
+    let is_of_link = record.resource_type == ottla_protocol::extensions::links::LINK_RESOURCE;
+    if ottla_protocol::extensions::job_definition::is_job_secret(&record.name)
+        || (is_of_link && ottla_protocol::extensions::links::is_secret(&record.name))
         || (is_of_broker && (is_password || !ottla_config::is_known_setting(&record.name)))
     {
         "(hidden)"

@@ -9,7 +9,7 @@ use ottla_client::producer::ProducerRecord;
 use ottla_client::{Client, Producer, ProducerConfig};
 use ottla_job_runner::function::modules::{PIECE_BYTES, module_hash, piece_key, visit_pieces};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     FUNCTION_WASM, MODULE_BYTES_MAX, MODULES_TOPIC, is_module_hash,
 };
 use serde_json::json;

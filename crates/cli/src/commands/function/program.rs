@@ -7,7 +7,7 @@ use bytes::Bytes;
 use clap::Args;
 use ottla_job_runner::function::modules::module_hash;
 use ottla_platform::files::read_limited;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TOMBSTONES, FUNCTION_VALUE_FORMAT,
     FUNCTION_WASM, MODULE_BYTES_MAX, PartFormat, is_module_hash,
 };

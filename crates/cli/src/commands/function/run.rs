@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 use ottla_client::admin::JobKind;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TO, FUNCTION_TOPIC,
     FUNCTION_VALUE_FORMAT, FUNCTION_WASM,
 };

@@ -15,7 +15,7 @@ use ottla_job_runner::function::modules::read_module;
 use ottla_job_runner::function::{FunctionWorker, WorkerEvents, worker_start};
 use ottla_platform::clock;
 use ottla_protocol::Offset;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     DEFAULT_FORMAT, FUNCTION_TO, FUNCTION_TOPIC, FunctionDefinition, FunctionProgram,
     JobDefinition, PartFormat,
 };

@@ -7,8 +7,8 @@ use ottla_client::admin::{ConfigResource, JobDescription, JobKind, JobPartition}
 use ottla_client::{Client, ClientError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::Offset;
-use ottla_protocol::job_definition::{OPERATING_CONFIGS, RESTART};
-use ottla_protocol::jobs::{JobState, SKIP, parse_partition_offset};
+use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, RESTART};
+use ottla_protocol::extensions::jobs::{JobState, SKIP, parse_partition_offset};
 use tokio::time::{Instant, sleep};
 
 use super::run::JobArgs;

@@ -8,10 +8,10 @@ use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job, J
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_config::text::decode;
 use ottla_platform::files::read_limited;
-use ottla_protocol::job_definition::{
+use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, OPERATING_CONFIGS, TEXT_BYTES_MAX, check_job_name,
 };
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::{ErrorCode, Offset};
 
 use super::change::delete_position;

@@ -7,7 +7,7 @@ use ottla_client::Client;
 use ottla_client::admin::{ConfigResource, ConfigSource, NewTopic};
 use ottla_dead_letters::TOPIC_CONFIG;
 use ottla_metadata::topic_name::TopicName;
-use ottla_protocol::jobs::{
+use ottla_protocol::extensions::jobs::{
     FORWARD_DEAD_TO, FORWARD_TO, RETRY_ATTEMPTS, RETRY_BACKOFF, RETRY_BACKOFF_MAX, RETRY_GROUP,
 };
 use serde_json::json;

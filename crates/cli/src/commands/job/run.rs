@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use ottla_client::Client;
 use ottla_client::admin::{Job, JobDescription, JobKind};
-use ottla_protocol::jobs::{FORWARD_PREFIX, ID_PREFIX};
+use ottla_protocol::extensions::jobs::{FORWARD_PREFIX, ID_PREFIX};
 
 use super::{change, logs, show};
 use crate::connect::ConnectArgs;

@@ -5,7 +5,7 @@ use futures::StreamExt;
 use ottla_client::admin::{JobDescription, JobKind};
 use ottla_client::{Client, ClientError};
 use ottla_platform::clock;
-use ottla_protocol::jobs::JobState;
+use ottla_protocol::extensions::jobs::JobState;
 use serde_json::{Value, json};
 
 use super::run::JobArgs;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use ottla_client::admin::{AlterConfigOp, ConfigResource};
 use ottla_client::text::quantities::{counted, parse_quantity};
-use ottla_protocol::links::{self, LinkSettings, check_link_name};
+use ottla_protocol::extensions::links::{self, LinkSettings, check_link_name};
 
 use super::handle::{Link, LinkArgs, SourceArgs, connect_to_source, names_of_links, warn_of};
 use crate::confirm::ConfirmArgs;

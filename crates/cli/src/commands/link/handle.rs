@@ -9,7 +9,9 @@ use ottla_client::text::durations::parse_duration;
 use ottla_client::{Address, Client, ClientConfig};
 use ottla_platform::clock;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::links::{LinkReport, MIRROR, MirrorState, PRIMARY, REQUEST, ROLE, fits};
+use ottla_protocol::extensions::links::{
+    LinkReport, MIRROR, MirrorState, PRIMARY, REQUEST, ROLE, fits,
+};
 use tokio::time::{Instant, sleep};
 
 use crate::connect::ConnectArgs;

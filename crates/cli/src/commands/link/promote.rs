@@ -7,7 +7,7 @@ use ottla_client::admin::LinkDescription;
 use ottla_client::text::durations::{format_seconds, parse_duration};
 use ottla_client::text::quantities::counted;
 use ottla_protocol::Offset;
-use ottla_protocol::links::{FAILOVER_REQUEST, LinkReport, MirrorStatus};
+use ottla_protocol::extensions::links::{FAILOVER_REQUEST, LinkReport, MirrorStatus};
 use tokio::time::Instant;
 
 use super::handle::{ChangeArgs, Link, LinkArgs, not_following, warn_of};

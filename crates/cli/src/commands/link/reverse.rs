@@ -7,8 +7,8 @@ use clap::Args;
 use ottla_client::admin::{AlterConfigOp, LinkDescription, NewTopic};
 use ottla_client::{Client, IsolationLevel, OffsetSpec};
 use ottla_metadata::operations::CLONE_CONFIG;
-use ottla_protocol::jobs::ID_PREFIX;
-use ottla_protocol::links::{MIRROR, MIRROR_SOURCE_ID, MirrorState, ROLE};
+use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_protocol::extensions::links::{MIRROR, MIRROR_SOURCE_ID, MirrorState, ROLE};
 use tokio::time::{Instant, sleep};
 
 use super::handle::{

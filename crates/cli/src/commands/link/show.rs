@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use ottla_client::admin::LinkDescription;
 use ottla_client::text::durations::format_seconds;
-use ottla_protocol::links::{PRIMARY, REQUEST, STANDBY};
+use ottla_protocol::extensions::links::{PRIMARY, REQUEST, STANDBY};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 

@@ -123,7 +123,10 @@ async fn compare_topic(
         .admin()
         .describe_topic_configs(
             &names[..1],
-            &["cleanup.policy", ottla_protocol::jobs::FORWARD_TO],
+            &[
+                "cleanup.policy",
+                ottla_protocol::extensions::jobs::FORWARD_TO,
+            ],
         )
         .await?;
     let configs = ConfigValues::from_iter(

@@ -60,7 +60,7 @@ impl ScheduleArgs {
                 if self.at.is_some()
                     && source
                         .configs
-                        .contains_key(ottla_protocol::jobs::RETRY_ATTEMPTS) =>
+                        .contains_key(ottla_protocol::extensions::jobs::RETRY_ATTEMPTS) =>
             {
                 Err(CommandError::Failed(format!(
                     "{name} is a retry topic, which sets the due time itself: use --delay instead of --at"

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use ottla_client::{Client, ClientError, TopicPartition};
-use ottla_protocol::recovery::{GroupBeyondEnd, PartitionPlan};
+use ottla_protocol::extensions::recovery::{GroupBeyondEnd, PartitionPlan};
 
 use crate::escape::escaped;
 

@@ -1,6 +1,6 @@
 //! Says what a recovery does with each partition, and what may be lost. Pure.
 
-use ottla_protocol::recovery::{PartitionPlan, PlannedAction};
+use ottla_protocol::extensions::recovery::{PartitionPlan, PlannedAction};
 
 use crate::escape::escaped;
 use crate::table;

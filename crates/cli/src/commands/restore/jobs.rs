@@ -4,8 +4,8 @@ use ottla_client::admin::{Job, JobKind};
 use ottla_client::{Client, ClientError};
 use ottla_job_rules::position::Position;
 use ottla_job_rules::saved::SavedPosition;
-use ottla_protocol::job_definition::{OPERATING_CONFIGS, job_source};
-use ottla_protocol::jobs::{EXPECTED_OFFSETS, ID_PREFIX, PAUSED, is_job_config};
+use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, job_source};
+use ottla_protocol::extensions::jobs::{EXPECTED_OFFSETS, ID_PREFIX, PAUSED, is_job_config};
 use ottla_protocol::{Offset, ProducerEpoch};
 
 use crate::commands::backup::manifest::{BackedUpGroup, BackedUpOffset, BackupManifest};

@@ -9,7 +9,7 @@ use ottla_client::admin::{
 };
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_metadata::policy::is_cluster_policy;
-use ottla_protocol::tenants::parent_of;
+use ottla_protocol::extensions::tenants::parent_of;
 use ottla_protocol::{ErrorCode, Offset};
 use ottla_security::sasl::ScramMechanism;
 use ottla_security::secret::Secret;
@@ -74,7 +74,9 @@ pub(super) async fn configs_and_quotas(
         .group_configs
         .iter()
         // The cluster cannot check a job before its topics exist.
-        .filter(|it| !validate_only || ottla_protocol::job_definition::job_source(it.1).is_none())
+        .filter(|it| {
+            !validate_only || ottla_protocol::extensions::job_definition::job_source(it.1).is_none()
+        })
         .map(|(id, it)| (ConfigResource::Group(id.clone()), it));
     let subscriptions = manifest
         .client_metrics

@@ -7,7 +7,7 @@ use clap::Args;
 use ottla_client::Client;
 use ottla_metadata::topic_name::{TopicName, is_internal};
 use ottla_platform::clock::{Clock, SystemClock};
-use ottla_protocol::jobs::is_job_config;
+use ottla_protocol::extensions::jobs::is_job_config;
 use ottla_security::secret::Secret;
 
 use super::plan::RestorePlan;

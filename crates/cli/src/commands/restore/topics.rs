@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ottla_client::admin::{ConfigResource, NewTopic};
 use ottla_client::{Client, ClientError};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::jobs::is_job_config;
+use ottla_protocol::extensions::jobs::is_job_config;
 use ottla_protocol::records::restored::RESTORING;
 
 use super::contents::BackupContents;

@@ -3,7 +3,7 @@
 
 use clap::Args;
 use futures::{StreamExt, stream};
-use ottla_protocol::store_command::{
+use ottla_protocol::extensions::store_command::{
     SegmentCheck, StoreCommand, StoreDescription, StoreDirectory, StoreRelation,
 };
 use ottla_protocol::{NodeId, Offset};

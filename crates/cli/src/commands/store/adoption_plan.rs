@@ -1,6 +1,6 @@
 //! What the adoption of an object store would do, and what it would lose. Pure.
 
-use ottla_protocol::store_command::{
+use ottla_protocol::extensions::store_command::{
     SegmentCheck, StoreDescription, StoreDirectory, StoreRelation,
 };
 
@@ -144,7 +144,7 @@ fn section(heading: &str, mut items: impl Iterator<Item = String>) -> Vec<String
 
 #[cfg(test)]
 mod tests {
-    use ottla_protocol::store_command::DirectoryId;
+    use ottla_protocol::extensions::store_command::DirectoryId;
     use ottla_protocol::{Offset, TopicId};
 
     use super::*;

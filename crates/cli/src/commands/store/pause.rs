@@ -2,7 +2,7 @@
 
 use clap::Args;
 use ottla_protocol::NodeId;
-use ottla_protocol::store_command::{StoreCommand, StoreDescription};
+use ottla_protocol::extensions::store_command::{StoreCommand, StoreDescription};
 use tokio::time::sleep;
 
 use super::session::{POLL_INTERVAL, StoreArgs, StoreSession, print_plan};

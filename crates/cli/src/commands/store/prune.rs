@@ -3,7 +3,7 @@
 use clap::Args;
 use futures::{StreamExt, stream};
 use ottla_protocol::NodeId;
-use ottla_protocol::store_command::{PrunedDirectory, StoreCommand, StoreDirectory};
+use ottla_protocol::extensions::store_command::{PrunedDirectory, StoreCommand, StoreDirectory};
 
 use super::session::{StoreArgs, StoreSession, partition_name, print_plan};
 use crate::countdown::Countdown;

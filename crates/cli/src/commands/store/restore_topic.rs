@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use ottla_client::{IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_protocol::store_command::{RestoreTopic, RestoredTopic, SourceState, StoreCommand};
+use ottla_protocol::extensions::store_command::{
+    RestoreTopic, RestoredTopic, SourceState, StoreCommand,
+};
 use ottla_protocol::{ErrorCode, TopicId};
 
 use super::session::{StoreArgs, StoreSession, check_loss, print_plan};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use ottla_client::{Client, ClientError};
-use ottla_protocol::store_command::{StoreCommand, StoreDirectory};
+use ottla_protocol::extensions::store_command::{StoreCommand, StoreDirectory};
 use ottla_protocol::{ErrorCode, NodeId};
 use serde::de::DeserializeOwned;
 

@@ -3,7 +3,7 @@
 use clap::Args;
 use ottla_client::Client;
 use ottla_client::admin::TenantConfigs;
-use ottla_protocol::tenants::{
+use ottla_protocol::extensions::tenants::{
     POLICY_EXAMPLE, POLICY_PATTERN, PREFIXES, SUSPENDED, own_prefix, parent_of,
 };
 

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use ottla_client::admin::TenantConfigs;
-use ottla_protocol::tenants::{
+use ottla_protocol::extensions::tenants::{
     ADMINS, LIST_SEPARATOR, MEMBERS, POLICY_BOUNDS, POLICY_DEFAULTS, POLICY_EXAMPLE, POLICY_MODE,
     POLICY_PATTERN, PREFIXES, TenantLimit, list_items,
 };

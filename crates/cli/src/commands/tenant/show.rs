@@ -9,7 +9,7 @@ use ottla_client::admin::TenantConfigs;
 use ottla_client::text::tenant_limits::{format_limit, format_use, state_name};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::tenant::Tenant;
-use ottla_protocol::tenants::{TenantLimit, TenantStatus};
+use ottla_protocol::extensions::tenants::{TenantLimit, TenantStatus};
 use serde_json::{Value, json};
 
 use super::define::TenantArgs;

@@ -7,7 +7,7 @@ use clap::Args;
 use ottla_client::admin::{ConfigEntry, ConfigResource, ConfigSource};
 use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_protocol::growth::GrowthStatus;
+use ottla_protocol::extensions::growth::GrowthStatus;
 use ottla_protocol::{NodeId, Offset};
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use ottla_client::Client;
-use ottla_protocol::growth::{GrowthState, GrowthStatus};
+use ottla_protocol::extensions::growth::{GrowthState, GrowthStatus};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 

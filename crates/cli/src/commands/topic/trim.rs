@@ -185,7 +185,7 @@ async fn check_trimmable(client: &Client, topic: &str) -> Result<(), CommandErro
         .describe_configs(&ConfigResource::Topic(topic.to_owned()), false)
         .await;
     if configs.iter().flatten().any(|it| {
-        it.name == ottla_protocol::jobs::FORWARD_TO
+        it.name == ottla_protocol::extensions::jobs::FORWARD_TO
             && it.value.as_ref().is_some_and(|it| !it.is_empty())
     }) {
         eprintln!("{topic} is a waiting topic: pending records that you delete are not forwarded");

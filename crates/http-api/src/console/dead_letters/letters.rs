@@ -11,7 +11,7 @@ use ottla_dead_letters::LetterState::{
 };
 use ottla_dead_letters::{CAUSES, DeadLetterQueue, Letter, LetterSelection, TOPIC_CONFIG};
 use ottla_metadata::image::ResourceType;
-use ottla_protocol::jobs::RETRY_GROUP;
+use ottla_protocol::extensions::jobs::RETRY_GROUP;
 use ottla_protocol::records::Record;
 use ottla_record_formats::{DecodedRecord, RecordFormats};
 use tokio::time::Instant;

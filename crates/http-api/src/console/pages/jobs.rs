@@ -10,8 +10,8 @@ use ottla_client::admin::{Job, JobDescription, JobKind, JobPartition};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::text::escape::escaped_lines;
 use ottla_protocol::NodeId;
-use ottla_protocol::job_definition::{FUNCTION_JQ, FUNCTION_WASM};
-use ottla_protocol::jobs::{FORWARD_TO, JobState, RETRY_GROUP};
+use ottla_protocol::extensions::job_definition::{FUNCTION_JQ, FUNCTION_WASM};
+use ottla_protocol::extensions::jobs::{FORWARD_TO, JobState, RETRY_GROUP};
 use tokio::time::timeout;
 
 use crate::console::error::{PageError, PageResult};

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::admin::{LinkDescription, LinkedTopic};
 use ottla_client::text::durations::format_seconds;
-use ottla_protocol::links::MirrorState;
+use ottla_protocol::extensions::links::MirrorState;
 
 use crate::console::error::{PageError, PageResult};
 use crate::console::layout::{ConsolePage, ConsoleSection};

@@ -4,7 +4,7 @@ use futures::future::join_all;
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_protocol::NodeId;
-use ottla_protocol::store_report::StoreReport;
+use ottla_protocol::extensions::store_report::StoreReport;
 
 use crate::console::figures::soon;
 use crate::console::text::{counted, shown_message};

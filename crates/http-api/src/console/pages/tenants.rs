@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_client::text::tenant_limits::{format_limit, format_use};
 use ottla_metadata::tenant::Tenant;
-use ottla_protocol::tenants::{
+use ottla_protocol::extensions::tenants::{
     POLICY_BOUNDS, POLICY_DEFAULTS, POLICY_EXAMPLE, POLICY_MODE, POLICY_PATTERN, TenantLimit,
     TenantStatus, list_items,
 };

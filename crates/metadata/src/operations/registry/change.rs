@@ -1,6 +1,6 @@
 //! The input for all changes of the registry. A change is made completely or not at all.
 
-use ottla_protocol::tenants::TenantLimit;
+use ottla_protocol::extensions::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 
 use super::{AlterRegistrySettings, DeleteVersions, ImportSchemas, RegisterSchema};

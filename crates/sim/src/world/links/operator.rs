@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ottla_client::admin::{AlterConfigOp, ConfigResource, LinkDescription};
-use ottla_protocol::links::{
+use ottla_protocol::extensions::links::{
     CLUSTER_ID, GROUPS, MIRROR, MIRROR_SOURCE_ID, MirrorState, MirrorStatus, PRIMARY, ROLE,
     SERVERS, TOPICS,
 };

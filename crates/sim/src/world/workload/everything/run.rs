@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use ottla_client::admin::ConfigResource;
 use ottla_client::{Client, TopicPartition};
-use ottla_protocol::tenants::{PREFIXES, TenantLimit};
+use ottla_protocol::extensions::tenants::{PREFIXES, TenantLimit};
 use tokio::time::{sleep, timeout};
 use turmoil::Sim;
 

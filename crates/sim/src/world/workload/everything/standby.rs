@@ -9,7 +9,7 @@ use ottla_client::{
 };
 use ottla_links::LinkService;
 use ottla_protocol::Offset;
-use ottla_protocol::links::{CLUSTER_ID, GROUPS, SERVERS, TOPICS};
+use ottla_protocol::extensions::links::{CLUSTER_ID, GROUPS, SERVERS, TOPICS};
 use tokio::time::{sleep, timeout};
 use turmoil::Sim;
 

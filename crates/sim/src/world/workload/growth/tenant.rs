@@ -6,7 +6,7 @@ use futures::future::join_all;
 use ottla_client::Client;
 use ottla_client::admin::{AlterConfigOp, ConfigResource, NewPartitions, NewTopic};
 use ottla_client::cluster::TopicMetadata;
-use ottla_protocol::tenants::{PREFIXES, TenantLimit};
+use ottla_protocol::extensions::tenants::{PREFIXES, TenantLimit};
 use tokio::time::{sleep, timeout};
 
 use crate::growth_history::TENANT_PARTITIONS_MAX;

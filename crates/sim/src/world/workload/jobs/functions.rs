@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use ottla_client::admin::ConfigResource;
 use ottla_client::{Client, IsolationLevel};
-use ottla_protocol::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use tokio::time::sleep;
 
 use super::link::{PartitionWriter, RecordReader, now_ms, numbers_in};

@@ -2,7 +2,7 @@
 //!
 //! A job is work that the brokers do as a consumer group. The job `forward.orders.later` forwards the records of the
 //! topic `orders.later`, and its group is `ottla.job.forward.orders.later`. Jobs with other names are
-//! [functions and push subscriptions](crate::job_definition).
+//! [functions and push subscriptions](super::job_definition).
 
 use serde::{Deserialize, Serialize};
 

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::jobs::{FORWARD_PREFIX, PAUSED, SKIP};
+use super::jobs::{FORWARD_PREFIX, PAUSED, SKIP};
 
 type Configs = BTreeMap<String, String>;
 

@@ -1,0 +1,18 @@
+//! Ottla's own administration protocol. It adds no API to Kafka's protocol, but uses tagged fields and configs.
+//!
+//! - [`connection_report`], [`disk_report`], [`placement`], [`recovery`], [`store_report`] and [`store_command`]
+//!   define the JSON in tagged fields.
+//! - [`links`] and [`tenants`] define two more types of config resources.
+//! - [`jobs`], [`job_definition`] and [`growth`] define configs of groups and topics, and the status that they return.
+
+pub mod connection_report;
+pub mod disk_report;
+pub mod growth;
+pub mod job_definition;
+pub mod jobs;
+pub mod links;
+pub mod placement;
+pub mod recovery;
+pub mod store_command;
+pub mod store_report;
+pub mod tenants;
