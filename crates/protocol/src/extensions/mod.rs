@@ -1,5 +1,6 @@
 //! Ottla's own administration protocol. It adds no API to Kafka's protocol, but uses tagged fields and configs.
 //!
+//! - [`table`] lists every extension with its carrier and permission, and has the rule for adding one.
 //! - [`connection_report`], [`disk_report`], [`placement`], [`recovery`], [`store_report`] and [`store_command`]
 //!   define the JSON in tagged fields.
 //! - [`links`] and [`tenants`] define two more types of config resources.
@@ -15,4 +16,5 @@ pub mod placement;
 pub mod recovery;
 pub mod store_command;
 pub mod store_report;
+pub mod table;
 pub mod tenants;
