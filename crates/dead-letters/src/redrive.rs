@@ -11,6 +11,7 @@ use ottla_client::producer::partition_for_key;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_platform::seed::Random;
 use ottla_protocol::TopicId;
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::records::{HEADER_LEN, ProducerStamp, Record};
 
 use crate::account::{Claim, LedgerEntry, LetterList, LetterState, name_of};
@@ -177,7 +178,7 @@ impl<'a> Redrive<'a> {
         };
         let job = self.queue.client.admin().job(name).await.ok().flatten();
         let source = job
-            .filter(|it| it.kind == ottla_client::admin::JobKind::Function)
+            .filter(|it| it.kind == JobKind::Function)
             .map(|it| it.topic.to_string());
         source.map(|it| self.trusted.insert(it)).is_some()
     }

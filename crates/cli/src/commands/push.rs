@@ -4,12 +4,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use ottla_client::admin::JobKind;
 use ottla_platform::seed::secret_bytes;
 use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, PUSH_CONCURRENCY, PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET,
     PUSH_TIMEOUT, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat,
 };
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_security::webhooks::new_signing_secret;
 
 use crate::commands::job::JobArgs;

@@ -9,6 +9,7 @@ use ottla_protocol::extensions::job_definition::{
     CAPTURE_TOPIC, DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_TOPIC, PUSH_URL, WORKER_LOG,
     capture_writers, is_job_secret, job_source,
 };
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{
     FORWARD_DEAD_TO, FORWARD_PREFIX, FORWARD_TO, ID_PREFIX, JOB_CONFIGS, JobState, JobStatus,
     PAUSED, STATUS_PREFIX, TableStatus,
@@ -23,14 +24,6 @@ use crate::partition::TopicPartition;
 /// A leader that is down must not hide the other partitions.
 const STATUS_WAIT_MAX: Duration = Duration::from_secs(3);
 const TOPICS_AT_ONCE_MAX: usize = 500;
-
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum JobKind {
-    Forward,
-    Function,
-    Push,
-    Capture,
-}
 
 /// A job as its configs define it.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -54,17 +47,6 @@ pub struct JobDescription {
 pub struct JobPartition {
     pub leader: Option<NodeId>,
     pub status: JobStatus,
-}
-
-impl JobKind {
-    pub fn name(self) -> &'static str {
-        match self {
-            JobKind::Forward => "forward",
-            JobKind::Function => "function",
-            JobKind::Push => "push",
-            JobKind::Capture => "capture",
-        }
-    }
 }
 
 impl Job {

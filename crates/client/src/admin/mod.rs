@@ -75,7 +75,7 @@ pub use features::ClusterFeature;
 pub use group_offsets::CommittedOffset;
 pub use groups::{GroupDescription, GroupListing, GroupMember};
 pub use handle::Admin;
-pub use jobs::{Job, JobDescription, JobKind, JobPartition};
+pub use jobs::{Job, JobDescription, JobPartition};
 pub use links::{LinkDescription, LinkedTopic};
 pub use log_dirs::LogDirDescription;
 pub use modern_groups::{GroupEpochs, MemberProgress};

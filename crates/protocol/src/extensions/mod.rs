@@ -4,12 +4,14 @@
 //! - [`connection_report`], [`disk_report`], [`placement`], [`recovery`], [`store_report`] and [`store_command`]
 //!   define the JSON in tagged fields.
 //! - [`links`] and [`tenants`] define two more types of config resources.
-//! - [`jobs`], [`job_definition`] and [`growth`] define configs of groups and topics, and the status that they return.
+//! - [`jobs`], [`job_kind`], [`job_definition`] and [`growth`] define configs of groups and topics, and the status
+//!   that they return.
 
 pub mod connection_report;
 pub mod disk_report;
 pub mod growth;
 pub mod job_definition;
+pub mod job_kind;
 pub mod jobs;
 pub mod links;
 pub mod placement;

@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt};
-use ottla_client::admin::{ActiveProducer, CommittedOffset, Job, JobKind};
+use ottla_client::admin::{ActiveProducer, CommittedOffset, Job};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{ID_PREFIX, is_job_producer};
 use ottla_protocol::records::BatchHeader;
 use tokio::time::{Instant, sleep};

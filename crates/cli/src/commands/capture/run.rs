@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use ottla_client::admin::{Job, JobDescription, JobKind};
+use ottla_client::admin::{Job, JobDescription};
 use ottla_client::{Client, IsolationLevel, OffsetSpec};
 use ottla_platform::clock;
 use ottla_protocol::extensions::job_definition::{
     CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HOLD, CAPTURE_INTERVAL, CAPTURE_PARTITION_BY,
     CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS, FLUSH, PartFormat, TimePartitioning,
 };
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{JobState, PAUSED};
 use tokio::time::{Instant, sleep};
 

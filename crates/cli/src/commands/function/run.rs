@@ -1,11 +1,11 @@
 //! The subcommands of `ottla function`.
 
 use clap::{Args, Subcommand};
-use ottla_client::admin::JobKind;
 use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TO, FUNCTION_TOPIC,
     FUNCTION_VALUE_FORMAT, FUNCTION_WASM,
 };
+use ottla_protocol::extensions::job_kind::JobKind;
 
 use super::modules::{ModuleCommand, upload};
 use super::program::ProgramArgs;

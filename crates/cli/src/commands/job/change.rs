@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use clap::Args;
-use ottla_client::admin::{ConfigResource, JobDescription, JobKind, JobPartition};
+use ottla_client::admin::{ConfigResource, JobDescription, JobPartition};
 use ottla_client::{Client, ClientError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, RESTART};
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{JobState, SKIP, parse_partition_offset};
 use tokio::time::{Instant, sleep};
 

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use clap::Args;
-use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job, JobKind, NewTopic};
+use ottla_client::admin::{AlterConfigOp, CommittedOffset, ConfigResource, Job, NewTopic};
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_config::text::decode;
 use ottla_platform::files::read_limited;
 use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, OPERATING_CONFIGS, TEXT_BYTES_MAX, check_job_name,
 };
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::{ErrorCode, Offset};
 

@@ -1,6 +1,6 @@
 //! `ottla job logs`.
 
-use ottla_client::admin::JobKind;
+use ottla_protocol::extensions::job_kind::JobKind;
 
 use super::run::JobArgs;
 use crate::escape::escaped;

@@ -2,7 +2,8 @@
 
 use clap::{Args, Subcommand};
 use ottla_client::Client;
-use ottla_client::admin::{Job, JobDescription, JobKind};
+use ottla_client::admin::{Job, JobDescription};
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{FORWARD_PREFIX, ID_PREFIX};
 
 use super::{change, logs, show};

@@ -2,9 +2,10 @@
 
 use clap::Args;
 use futures::StreamExt;
-use ottla_client::admin::{JobDescription, JobKind};
+use ottla_client::admin::JobDescription;
 use ottla_client::{Client, ClientError};
 use ottla_platform::clock;
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::JobState;
 use serde_json::{Value, json};
 

@@ -1,10 +1,11 @@
 //! Restores jobs. They come back paused, because the old cluster may have delivered more records after the backup.
 
-use ottla_client::admin::{Job, JobKind};
+use ottla_client::admin::Job;
 use ottla_client::{Client, ClientError};
 use ottla_job_rules::position::Position;
 use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, job_source};
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{EXPECTED_OFFSETS, ID_PREFIX, PAUSED, is_job_config};
 use ottla_protocol::{Offset, ProducerEpoch};
 

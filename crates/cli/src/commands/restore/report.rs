@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_client::admin::JobKind;
+use ottla_protocol::extensions::job_kind::JobKind;
 use serde_json::json;
 
 use super::plan::RestorePlan;

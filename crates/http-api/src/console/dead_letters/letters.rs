@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_client::admin::JobKind;
 use ottla_dead_letters::LetterState::{
     self, Discarded, Open, Pending, Redriven, Repeated, Uncertain,
 };
 use ottla_dead_letters::{CAUSES, DeadLetterQueue, Letter, LetterSelection, TOPIC_CONFIG};
 use ottla_metadata::image::ResourceType;
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::RETRY_GROUP;
 use ottla_protocol::records::Record;
 use ottla_record_formats::{DecodedRecord, RecordFormats};

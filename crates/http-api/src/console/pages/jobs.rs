@@ -6,11 +6,12 @@ use std::time::Duration;
 use futures::StreamExt;
 use maud::{Markup, html};
 use ottla_broker_state::authorizer::{AclResource, Operation};
-use ottla_client::admin::{Job, JobDescription, JobKind, JobPartition};
+use ottla_client::admin::{Job, JobDescription, JobPartition};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::text::escape::escaped_lines;
 use ottla_protocol::NodeId;
 use ottla_protocol::extensions::job_definition::{FUNCTION_JQ, FUNCTION_WASM};
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{FORWARD_TO, JobState, RETRY_GROUP};
 use tokio::time::timeout;
 
