@@ -763,7 +763,7 @@ SECTIONS { .text : {
 .text._ZN16ottla_job_runner7capture4hold5holds*
 .text._ZN16ottla_job_runner7cleanup14allow_deletion28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN16ottla_job_runner7clients10ClientPool10close_idle*
-.text._ZN16ottla_job_runner7defined11DefinedJobs4host*
+.text._ZN16ottla_job_runner7defined8JobTasks13start_missing*
 .text._ZN16ottla_job_runner7service9JobRunner8host_all28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN16parking_lot_core11parking_lot10ThreadData3new*
 .text._ZN16parking_lot_core11parking_lot16create_hashtable*

@@ -1,6 +1,7 @@
 //! What functions, push subscriptions and captures have in common: their tasks, their settings, and the check of a new definition.
 
 use std::cell::RefCell;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -12,9 +13,8 @@ use ottla_metadata::config::{JOB_PRINCIPAL, is_true};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_network::server::ClientPeer;
 use ottla_platform::work::blocking;
-use ottla_protocol::extensions::job_definition::{
-    CAPTURE_TOPIC, JobDefinition, PUSH_TOPIC, capture_writers, job_source,
-};
+use ottla_protocol::extensions::job_definition::{JobDefinition, capture_writers, job_source};
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::PAUSED;
 use ottla_schema::{RecordPart, SchemaName};
 use tokio::task::{AbortHandle, JoinSet};
@@ -24,68 +24,85 @@ use crate::instance::Instance;
 use crate::service::JobRunner;
 use crate::{capture, push};
 
-/// The tasks, by group and partition. Each ends by itself.
+/// The tasks of the functions, push subscriptions and captures on this broker. Each ends by itself.
 #[derive(Default)]
-pub(crate) struct DefinedJobs {
+pub(crate) struct JobTasks {
     tasks: JoinSet<()>,
-    hosted: BTreeMap<(String, Option<i32>), AbortHandle>,
+    running: BTreeMap<(String, TaskScope), AbortHandle>,
+}
+
+/// The part of a job that one task does.
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+enum TaskScope {
+    /// All partitions that this broker leads.
+    Broker,
+    Partition(i32),
 }
 
 /// What the metadata says about a job. It is read again before each step.
 pub(crate) struct DefinedSettings {
     pub(crate) configs: Arc<Configs>,
     pub(crate) is_paused: bool,
-    /// For people.
+    /// The principal, as messages show it.
     pub(crate) principal: String,
     /// The error says why the job has to wait.
     pub(crate) work: Result<(JobPrincipal, JobDefinition), String>,
 }
 
-impl DefinedJobs {
+impl JobTasks {
     /// Starts the tasks that are missing. Returns whether there are jobs or tasks.
-    pub(crate) fn host(&mut self, runner: &Arc<JobRunner>, image: &MetadataImage) -> bool {
+    pub(crate) fn start_missing(&mut self, runner: &Arc<JobRunner>, image: &MetadataImage) -> bool {
         while self.tasks.try_join_next().is_some() {}
-        self.hosted.retain(|_, task| !task.is_finished());
+        self.running.retain(|_, task| !task.is_finished());
         let mut groups = BTreeSet::new();
         for (group, configs) in image.defined_jobs() {
             groups.insert(group);
             let Some(topic) = job_source(configs).and_then(|it| image.topic(it)) else {
                 continue;
             };
-            let is_capture = configs.contains_key(CAPTURE_TOPIC);
-            let count = if is_capture {
-                capture_writers(configs)
-            } else {
-                usize::MAX
+            let Some(kind) = JobKind::of_group(configs) else {
+                continue;
+            };
+            let count = match kind {
+                JobKind::Capture => capture_writers(configs),
+                JobKind::Forward | JobKind::Function | JobKind::Push => usize::MAX,
             };
             for number in (0..).take(topic.partitions.len().min(count)) {
                 let replica = runner.open_replica(topic.id, number);
                 let Some(led) = replica.filter(|it| it.partition.leading_epoch().is_some()) else {
                     continue;
                 };
-                let key = (
-                    group.to_owned(),
-                    (!configs.contains_key(PUSH_TOPIC)).then_some(number),
-                );
-                if self.hosted.contains_key(&key) {
+                let scope = match kind {
+                    JobKind::Push => TaskScope::Broker,
+                    JobKind::Forward | JobKind::Function | JobKind::Capture => {
+                        TaskScope::Partition(number)
+                    }
+                };
+                let Entry::Vacant(missing) = self.running.entry((group.to_owned(), scope)) else {
                     continue;
-                } else if key.1.is_none() {
-                    self.hosted.insert(
-                        key,
-                        self.tasks
-                            .spawn(Box::pin(push::run(Arc::clone(runner), group.to_owned()))),
-                    );
-                } else if let Some(job) =
+                };
+                let instance = || {
                     Instance::new(runner, (topic.id, number), led.partition, |_| {
                         group.to_owned()
                     })
-                {
-                    let task = if is_capture {
-                        self.tasks.spawn(Box::pin(capture::run(job)))
-                    } else {
-                        self.tasks.spawn(Box::pin(function::run(job)))
-                    };
-                    self.hosted.insert(key, task);
+                };
+                let tasks = &mut self.tasks;
+                let task = match kind {
+                    JobKind::Push => {
+                        let run = Box::pin(push::run(Arc::clone(runner), group.to_owned()));
+                        Some(tasks.spawn(run))
+                    }
+                    JobKind::Capture => {
+                        instance().map(|it| tasks.spawn(Box::pin(capture::run(it))))
+                    }
+                    JobKind::Function => {
+                        instance().map(|it| tasks.spawn(Box::pin(function::run(it))))
+                    }
+                    // The runner starts these from the configs of topics.
+                    JobKind::Forward => None,
+                };
+                if let Some(task) = task {
+                    missing.insert(task);
                 }
             }
         }
@@ -96,7 +113,7 @@ impl DefinedJobs {
             .worker_logs
             .lock()
             .retain(|group, _| groups.contains(group.as_str()));
-        !groups.is_empty() || !self.hosted.is_empty()
+        !groups.is_empty() || !self.running.is_empty()
     }
 }
 

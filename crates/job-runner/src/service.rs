@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::capture::{self, Captures};
 use crate::cleanup::allow_deletion;
 use crate::clients::ClientPool;
-use crate::defined::{self, DefinedJobs};
+use crate::defined::{self, JobTasks};
 use crate::function::WorkerPool;
 use crate::host::JobHost;
 use crate::instance::Instance;
@@ -133,7 +133,7 @@ impl JobRunner {
     async fn host_all(self: Arc<Self>) {
         let (mut changes, mut tasks) = (self.broker.metadata_cache.subscribe(), JoinSet::new());
         let mut hosted = BTreeMap::<(TopicId, i32), AbortHandle>::new();
-        let mut defined = DefinedJobs::default();
+        let mut defined = JobTasks::default();
         let mut compared_at: Option<Instant> = None;
         loop {
             changes.mark_unchanged();
@@ -141,7 +141,7 @@ impl JobRunner {
             let all = waiting_topics(&image)
                 .flat_map(|topic| (0..).take(topic.partitions.len()).map(|it| (topic.id, it)));
             let all = BTreeSet::from_iter(all);
-            let has_defined = defined.host(&self, &image);
+            let has_defined = defined.start_missing(&self, &image);
             drop(image);
             if all.is_empty() && !has_defined {
                 self.clients.close_idle(Duration::ZERO);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ottla_protocol::extensions::job_definition::{
-    CAPTURE_TOPIC, DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_TOPIC, PUSH_URL, WORKER_LOG,
-    capture_writers, is_job_secret, job_source,
+    DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_URL, WORKER_LOG, capture_writers, is_job_secret,
+    job_source,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{
@@ -73,13 +73,7 @@ impl Job {
             .filter(|it| !it.0.starts_with(ID_PREFIX) && !is_job_secret(it.0));
         Some(Job {
             name: group.strip_prefix(ID_PREFIX)?.to_owned(),
-            kind: if configs.contains_key(PUSH_TOPIC) {
-                JobKind::Push
-            } else if configs.contains_key(CAPTURE_TOPIC) {
-                JobKind::Capture
-            } else {
-                JobKind::Function
-            },
+            kind: JobKind::of_group(configs)?,
             topic: job_source(configs)?.into(),
             configs: own
                 .map(|(name, value)| (name.clone(), value.clone()))

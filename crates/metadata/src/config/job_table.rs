@@ -8,6 +8,7 @@ use ottla_protocol::extensions::job_definition::{
     PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat, RESTART,
     TARGET_SCHEMAS, TimePartitioning,
 };
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{PAUSED, SKIP};
 
 use super::group_table::{GroupKey, GroupValueRule};
@@ -117,6 +118,6 @@ const fn secret(name: &'static str, documentation: &'static str) -> GroupKey {
 pub(super) fn push_default(configs: &Configs, name: &str) -> Option<&'static str> {
     let found = PUSH_DEFAULTS.iter().find(|it| it.0 == name);
     found
-        .filter(|_| configs.contains_key(PUSH_TOPIC))
+        .filter(|_| JobKind::of_group(configs) == Some(JobKind::Push))
         .map(|it| it.1)
 }

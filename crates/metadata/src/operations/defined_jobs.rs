@@ -8,6 +8,7 @@ use ottla_protocol::extensions::job_definition::{
     TARGET_SCHEMAS, TEXT_BYTES_MAX, check_capture_name, check_job_name, defines_job, is_job_secret,
     job_source, job_targets,
 };
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::forwarding::ForwardingPlan;
@@ -74,7 +75,7 @@ pub(super) fn settle_job(
         return Ok(());
     }
     check_job_name(name).map_err(invalid)?;
-    if next.contains_key(CAPTURE_TOPIC) {
+    if JobKind::of_group(next) == Some(JobKind::Capture) {
         check_capture_name(name).map_err(invalid)?;
     }
     check_brokers_run_functions(image)?;
@@ -189,10 +190,8 @@ fn settle_schemas(image: &MetadataImage, source: &str, current: &Configs, next: 
         .flat_map(|it| it.split(','));
     let subjects =
         targets.flat_map(|topic| ["key", "value"].map(|part| format!("{}-{part}", topic.trim())));
-    let subjects = subjects.chain(
-        next.contains_key(CAPTURE_TOPIC)
-            .then(|| format!("{source}-value")),
-    );
+    let is_capture = JobKind::of_group(next) == Some(JobKind::Capture);
+    let subjects = subjects.chain(is_capture.then(|| format!("{source}-value")));
     let schemas =
         Vec::from_iter(subjects.filter_map(|it| Some(format!("{it}:{}", latest(&it)?.id))));
     next.insert(DEFAULT_FORMAT.to_owned(), format.to_owned());

@@ -6,9 +6,9 @@ use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::extensions::job_definition::{
-    CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, DEFAULT_FORMAT, FUNCTION_JQ, FUNCTION_VALUE_FORMAT,
-    PUSH_TOPIC, PUSH_VALUE_FORMAT,
+    CAPTURE_VALUE_FORMAT, DEFAULT_FORMAT, FUNCTION_JQ, FUNCTION_VALUE_FORMAT, PUSH_VALUE_FORMAT,
 };
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::{ErrorCode, Offset};
 
 use super::manifest::{
@@ -197,16 +197,19 @@ fn group_configs(entries: &[ConfigEntry]) -> ConfigValues {
         .iter()
         .find(|it| it.name == DEFAULT_FORMAT)
         .and_then(|it| it.value.as_ref());
-    for (kind, format) in [
-        (FUNCTION_JQ, FUNCTION_VALUE_FORMAT),
-        (PUSH_TOPIC, PUSH_VALUE_FORMAT),
-        (CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT),
-    ] {
-        if let Some(default) = default.filter(|_| configs.contains_key(kind)) {
-            configs
-                .entry(format.to_owned())
-                .or_insert_with(|| default.clone());
-        }
+    let format = match JobKind::of_group(&configs) {
+        // A WebAssembly module reads bytes, so it has no format.
+        Some(JobKind::Function) => configs
+            .contains_key(FUNCTION_JQ)
+            .then_some(FUNCTION_VALUE_FORMAT),
+        Some(JobKind::Push) => Some(PUSH_VALUE_FORMAT),
+        Some(JobKind::Capture) => Some(CAPTURE_VALUE_FORMAT),
+        Some(JobKind::Forward) | None => None,
+    };
+    if let (Some(format), Some(default)) = (format, default) {
+        configs
+            .entry(format.to_owned())
+            .or_insert_with(|| default.clone());
     }
     configs
 }
