@@ -25,7 +25,9 @@ use crate::dynamic_config::DynamicConfig;
 use crate::fetch_session::FetchSessionCache;
 use crate::groups::TopologyDescriptions;
 use crate::groups::{GroupShards, LagMeter, PatternResolver};
+use crate::growth::GrowthBoard;
 use crate::jobs::{JobBoard, reserved_verdict};
+use crate::links::LinkStatuses;
 use crate::loggers::Loggers;
 use crate::metadata_cache::MetadataCache;
 use crate::metadata_runner::MetadataHandle;
@@ -37,79 +39,124 @@ use crate::schemas::SchemaService;
 use crate::share::{ShareManager, ShareShards};
 use crate::stored_users::ClusterUsers;
 use crate::telemetry::ClientTelemetry;
+use crate::tenants::TenantUsage;
 use crate::tiering::TieredStorage;
 use crate::transactions::{ProducerConnections, TransactionShards, TransactionVerifier};
 
-/// The components of a running broker.
+/// The components of a running broker. Those that serve one subject are in a struct for that subject.
 pub struct BrokerContext {
     pub node_id: NodeId,
     pub config: Arc<Config>,
+    /// The dynamic broker configuration and the defaults for topics.
+    pub dynamic_config: Arc<DynamicConfig>,
     pub metrics: Arc<Metrics>,
+    /// The levels of the broker's own logging.
+    pub loggers: Loggers,
     /// Wall clock.
     pub clock: Arc<dyn Clock>,
-    pub authorizer: Authorizer,
-    pub audit: AuditLog,
-    /// What clients use of their quotas.
-    pub client_quotas: ClientQuotas,
-    /// What tenants use of their limits.
-    pub tenants: crate::tenants::TenantUsage,
-    /// The metrics that clients push.
-    pub telemetry: ClientTelemetry,
+    /// Random numbers for ids. The lock is held for a single draw.
+    pub random: Mutex<Random>,
+
     /// The cluster metadata.
     pub metadata_cache: Arc<MetadataCache>,
-    /// The users in it.
-    pub stored_users: Arc<ClusterUsers>,
-    /// The schemas in it that were parsed.
+    /// Sends changes of the metadata to the controller.
+    pub metadata: MetadataHandle,
+    /// The schemas in the metadata that were parsed.
     pub schemas: SchemaService,
+    /// The producer IDs that this broker hands out.
+    pub producer_ids: ProducerIds,
+    /// The other brokers, and the leaders of all partitions.
+    pub peers: Arc<Cluster>,
     /// The replicas that this broker hosts.
     pub partitions: Arc<ReplicaManager>,
+
+    pub security: SecurityComponents,
+    pub clients: ClientComponents,
+    pub storage: StorageComponents,
+    pub fetches: FetchComponents,
+    pub groups: GroupComponents,
+    pub share: ShareComponents,
+    pub transactions: TransactionComponents,
+    pub statuses: Statuses,
+}
+
+/// Who the users are, what they may do, and the log of what they have done.
+pub struct SecurityComponents {
+    /// The users in the cluster metadata.
+    pub stored_users: Arc<ClusterUsers>,
+    pub authorizer: Authorizer,
+    pub audit: AuditLog,
+}
+
+/// What the broker measures of its clients, and what they report.
+pub struct ClientComponents {
+    /// What clients use of their quotas.
+    pub quotas: ClientQuotas,
+    /// What tenants use of their limits.
+    pub tenants: TenantUsage,
+    /// The metrics that clients push.
+    pub telemetry: ClientTelemetry,
+}
+
+/// The places in which the broker keeps logs, and what moves or recovers them.
+pub struct StorageComponents {
+    pub directories: LogDirSet,
+    /// Moves logs between the directories.
+    pub log_mover: Arc<LogMover>,
+    /// The witnesses that this broker hosts.
+    pub witnesses: Arc<ReplicaManager>,
+    /// `None` without an object store.
+    pub tiering: Option<Arc<TieredStorage>>,
+    pub recovery: Arc<Recovery>,
+}
+
+/// The state that fetches share.
+pub struct FetchComponents {
+    /// Incremental fetch sessions. The lock is held for a single lookup.
+    pub sessions: Mutex<FetchSessionCache>,
+    /// Fetches that are waiting for records.
+    pub purgatory: Purgatory,
+}
+
+/// The members and offsets of groups.
+pub struct GroupComponents {
     /// The group coordinators on this broker.
-    pub groups: Arc<GroupShards>,
+    pub coordinators: Arc<GroupShards>,
     /// The lag of their consumer groups.
     pub lag_meter: Arc<LagMeter>,
     /// Matches their regular expressions.
     pub pattern_resolver: Arc<PatternResolver>,
     /// How the members of streams groups describe their topologies.
     pub topology_descriptions: TopologyDescriptions,
+}
+
+/// The delivery of records to share groups.
+pub struct ShareComponents {
     /// The share coordinators on this broker.
-    pub share_coordinators: Arc<ShareShards>,
-    /// The cluster's time, and the status of the jobs on this broker.
-    pub jobs: JobBoard,
-    /// The status of the links on this broker.
-    pub links: crate::links::LinkBoard,
-    /// The status of the topics that grow.
-    pub growth: crate::growth::GrowthBoard,
+    pub coordinators: Arc<ShareShards>,
     /// The sessions and locks of share groups.
-    pub share: ShareManager,
+    pub manager: ShareManager,
+}
+
+/// Transactions and their producers.
+pub struct TransactionComponents {
     /// The transaction coordinators on this broker.
-    pub transactions: Arc<TransactionShards>,
+    pub coordinators: Arc<TransactionShards>,
     /// The connections of transactional producers.
     pub producer_connections: ProducerConnections,
     /// Verifies that a transaction may write to a partition led here (KIP-890).
-    pub transaction_verifier: TransactionVerifier,
-    /// Sends changes of the metadata to the controller.
-    pub metadata: MetadataHandle,
-    /// The other brokers, and the leaders of all partitions.
-    pub peers: Arc<Cluster>,
-    /// The dynamic broker configuration and the defaults for topics.
-    pub dynamic_config: Arc<DynamicConfig>,
-    pub directories: LogDirSet,
-    pub recovery: Arc<Recovery>,
-    /// Moves logs between them.
-    pub log_mover: Arc<LogMover>,
-    /// `None` without an object store.
-    pub tiering: Option<Arc<TieredStorage>>,
-    /// The witnesses that this broker hosts.
-    pub witnesses: Arc<ReplicaManager>,
-    /// The levels of the broker's own logging.
-    pub loggers: Loggers,
-    /// Random numbers for ids. The lock is held for a single draw.
-    pub random: Mutex<Random>,
-    pub producer_ids: ProducerIds,
-    /// Incremental fetch sessions. The lock is held for a single lookup.
-    pub fetch_sessions: Mutex<FetchSessionCache>,
-    /// Fetches that are waiting for records.
-    pub purgatory: Purgatory,
+    pub verifier: TransactionVerifier,
+}
+
+/// What services and background tasks publish for the request handlers and the metrics. None of it is stored.
+#[derive(Default)]
+pub struct Statuses {
+    /// The cluster's time, and the status of the jobs on this broker.
+    pub jobs: JobBoard,
+    /// The status of the links on this broker.
+    pub links: LinkStatuses,
+    /// The status of the topics that grow.
+    pub growth: GrowthBoard,
 }
 
 impl BrokerContext {
@@ -133,10 +180,10 @@ impl BrokerContext {
         operation: Operation,
         resource: AclResource<'_>,
     ) -> bool {
-        if self.authorizer.allows(peer, operation, resource) {
+        if self.security.authorizer.allows(peer, operation, resource) {
             return true;
         }
-        let is_trial = self.authorizer.is_trial();
+        let is_trial = self.security.authorizer.is_trial();
         if is_trial {
             let rejection = Rejection {
                 api,
@@ -144,7 +191,7 @@ impl BrokerContext {
                 resource,
                 is_trial,
             };
-            self.audit.rejected(peer, &rejection);
+            self.security.audit.rejected(peer, &rejection);
         }
         is_trial
     }
@@ -174,7 +221,8 @@ impl RequestContext<'_> {
     pub fn fetch_bytes_max(&self) -> usize {
         let broker = self.broker;
         let by_quota = broker
-            .client_quotas
+            .clients
+            .quotas
             .fetch_bytes_max(QuotaClient::new(self.peer, self.header));
         let limits = by_quota
             .into_iter()
@@ -210,13 +258,14 @@ impl RequestContext<'_> {
     /// What the ACLs say, also while they are only tried out. For questions whose answer is not the last word.
     pub fn has_right(&self, operation: Operation, resource: AclResource<'_>) -> bool {
         self.broker
+            .security
             .authorizer
             .allows(self.peer, operation, resource)
     }
 
     /// Returns whether it is done nevertheless.
     fn reject(&self, asked: &[(Operation, AclResource<'_>)]) -> bool {
-        let is_trial = self.broker.authorizer.is_trial();
+        let is_trial = self.broker.security.authorizer.is_trial();
         if let Some((operation, resource)) = asked.last() {
             let rejection = Rejection {
                 api: self.header.api.name,
@@ -224,7 +273,7 @@ impl RequestContext<'_> {
                 resource: *resource,
                 is_trial,
             };
-            self.broker.audit.rejected(self.peer, &rejection);
+            self.broker.security.audit.rejected(self.peer, &rejection);
         }
         is_trial
     }
@@ -232,6 +281,7 @@ impl RequestContext<'_> {
     /// All operations that the client may perform on a resource, as a bit field.
     pub fn allowed_operations(&self, resource: AclResource<'_>) -> i32 {
         self.broker
+            .security
             .authorizer
             .allowed_operations(self.peer, resource)
     }

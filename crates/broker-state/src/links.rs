@@ -20,7 +20,7 @@ use crate::partitions::PartitionId;
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
-pub struct LinkBoard {
+pub struct LinkStatuses {
     /// Of the mirrors that this broker leads.
     pub progress: Mutex<BTreeMap<PartitionId, CopyProgress>>,
     /// By link. Only the controller has them.
@@ -50,7 +50,13 @@ impl BrokerContext {
     ) -> Vec<(i32, MirrorStatus)> {
         let status = |number| {
             let partition = self.partitions.find(topic.id, number).ok()?.partition;
-            let progress = self.links.progress.lock().get(&(topic.id, number)).cloned();
+            let progress = self
+                .statuses
+                .links
+                .progress
+                .lock()
+                .get(&(topic.id, number))
+                .cloned();
             partition.is_leader().then(|| {
                 (
                     number,

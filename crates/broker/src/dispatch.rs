@@ -41,7 +41,7 @@ impl RequestHandler for Dispatch {
     }
 
     fn on_file_shortage(&self) {
-        let directories = self.broker.directories.clone();
+        let directories = self.broker.storage.directories.clone();
         // This blocks: logs that are being written to have to be waited for.
         tokio::spawn(blocking(move || {
             directories.iter().for_each(|it| it.close_files())
@@ -67,7 +67,7 @@ impl RequestHandler for Dispatch {
         if header.api.key != ApiKey::ApiVersions && self.sign_in_rejection(peer).is_some() {
             return HandlerReply::Now(ResponseAction::CloseConnection);
         }
-        let is_audited = call.broker.audit.is_enabled();
+        let is_audited = call.broker.security.audit.is_enabled();
         let change = is_audited
             .then(|| AuditedChange::of(&request, peer))
             .flatten();
@@ -214,10 +214,10 @@ impl RequestHandler for Dispatch {
     }
 
     fn on_close(&self, peer: &ClientPeer) {
-        self.broker.telemetry.disconnect(peer.connection_id);
+        self.broker.clients.telemetry.disconnect(peer.connection_id);
         // A shutdown is no failure of the deliveries that are under way.
-        if !self.broker.purgatory.is_stopped() {
-            self.broker.share.disconnect(peer.connection_id);
+        if !self.broker.fetches.purgatory.is_stopped() {
+            self.broker.share.manager.disconnect(peer.connection_id);
         }
     }
 
@@ -228,14 +228,15 @@ impl RequestHandler for Dispatch {
     }
 
     fn on_sign_in(&self, peer: &ClientPeer, sign_in: &SignIn<'_>) {
-        self.broker.audit.sign_in(peer, sign_in);
+        self.broker.security.audit.sign_in(peer, sign_in);
     }
 
     fn on_request(&self, peer: &ClientPeer, header: &RequestHeader, bytes: usize) -> Duration {
         let (broker, mut throttled) = (&self.broker, Duration::ZERO);
-        if header.api.key == ApiKey::Produce && broker.client_quotas.are_set() {
+        if header.api.key == ApiKey::Produce && broker.clients.quotas.are_set() {
             throttled = broker
-                .client_quotas
+                .clients
+                .quotas
                 .count_produced(QuotaClient::new(peer, header), bytes);
         }
         if header.api.key == ApiKey::Produce && broker.has_tenants() {
@@ -251,10 +252,10 @@ impl RequestHandler for Dispatch {
         if self.broker.has_tenants() {
             throttled = self.broker.count_response_for_tenant(request, response);
         }
-        if !self.broker.client_quotas.are_set() {
+        if !self.broker.clients.quotas.are_set() {
             return throttled;
         }
-        throttled = throttled.max(self.broker.client_quotas.count_response(request, response));
+        throttled = throttled.max(self.broker.clients.quotas.count_response(request, response));
         // The handler has set it if a quota of the whole cluster is used up.
         let by_handler_ms = response
             .throttle_time_ms()
@@ -267,11 +268,11 @@ impl RequestHandler for Dispatch {
     }
 
     fn needs_work_time(&self) -> bool {
-        self.broker.client_quotas.are_set() || self.broker.tenants.limits_request_time()
+        self.broker.clients.quotas.are_set() || self.broker.clients.tenants.limits_request_time()
     }
 
     fn connection_rate(&self, address: IpAddr) -> Option<f64> {
-        if !self.broker.client_quotas.are_set() {
+        if !self.broker.clients.quotas.are_set() {
             return None;
         }
         let image = self.broker.metadata_cache.current();

@@ -39,7 +39,7 @@ impl LogMaintenance {
             cleaner.config_sender(),
         );
         let retention = retention(
-            [&broker.partitions, &broker.witnesses].map(Arc::clone),
+            [&broker.partitions, &broker.storage.witnesses].map(Arc::clone),
             Arc::clone(&broker.clock),
             broker.config.log.retention_check_interval,
         );
@@ -52,13 +52,16 @@ impl LogMaintenance {
             )),
             tokio::spawn(compact(cleaner, Arc::clone(&broker.partitions))),
         ];
-        for directory in broker.directories.iter() {
+        for directory in broker.storage.directories.iter() {
             let every = broker.config.producers.expiration_check_interval;
             tasks.push(tokio::spawn(maintain_directory(directory.clone())));
             tasks.push(tokio::spawn(expire_producers(directory.clone(), every)));
         }
         if broker.config.lags.listed_max > 0 {
-            let (meter, clock) = (Arc::clone(&broker.lag_meter), Arc::clone(&broker.clock));
+            let (meter, clock) = (
+                Arc::clone(&broker.groups.lag_meter),
+                Arc::clone(&broker.clock),
+            );
             tasks.push(tokio::spawn(measure_lags(meter, clock, broker.config.lags)));
         }
         LogMaintenance { tasks }

@@ -126,8 +126,9 @@ async fn serve(
 fn visible_tables(admission: &Admission) -> Vec<String> {
     let (broker, peer) = (&admission.services.broker, &admission.caller.peer);
     let may_read = |topic| {
-        broker.authorizer.is_trial()
+        broker.security.authorizer.is_trial()
             || broker
+                .security
                 .authorizer
                 .allows(peer, Operation::Read, AclResource::Topic(topic))
     };
@@ -141,7 +142,7 @@ fn visible_tables(admission: &Admission) -> Vec<String> {
 }
 
 async fn load(admission: &Admission, name: &str) -> Response<Body> {
-    let loaded = match admission.services.broker.jobs.table_loader.get() {
+    let loaded = match admission.services.broker.statuses.jobs.table_loader.get() {
         Some(load) if visible_tables(admission).iter().any(|it| it == name) => {
             load(name.to_owned()).await
         }

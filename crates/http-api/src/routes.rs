@@ -188,7 +188,7 @@ impl HttpServices {
                 method,
                 rejection: None,
             };
-            self.broker.audit.sign_in(&caller.peer, &sign_in);
+            self.broker.security.audit.sign_in(&caller.peer, &sign_in);
         }
     }
 
@@ -204,7 +204,7 @@ impl HttpServices {
             method,
             rejection: Some(&why.to_string()),
         };
-        self.broker.audit.sign_in(&peer, &sign_in);
+        self.broker.security.audit.sign_in(&peer, &sign_in);
     }
 
     fn reject_sign_in(&self, connection: &HttpConnection, why: &SignInRejection) -> Response<Body> {

@@ -109,6 +109,7 @@ impl JobTasks {
         runner.workers.end_idle(&groups);
         runner
             .broker
+            .statuses
             .jobs
             .worker_logs
             .lock()

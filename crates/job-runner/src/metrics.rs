@@ -92,7 +92,7 @@ impl JobRunner {
         );
         page.sample(
             "ottla_unexpected_offsets_total",
-            self.broker.jobs.unexpected_offsets.get(),
+            self.broker.statuses.jobs.unexpected_offsets.get(),
         );
     }
 
@@ -123,7 +123,7 @@ impl JobRunner {
         );
         page.sample(
             "ottla_push_failure_reasons",
-            self.broker.jobs.push_failure_count(),
+            self.broker.statuses.jobs.push_failure_count(),
         );
     }
 
@@ -132,7 +132,7 @@ impl JobRunner {
             self.broker.cluster_time_ms(),
             BTreeMap::<String, JobSummary>::new(),
         );
-        for ((group, _), published) in self.broker.jobs.statuses.lock().iter() {
+        for ((group, _), published) in self.broker.statuses.jobs.statuses.lock().iter() {
             let status = &published.status;
             let job = jobs
                 .entry(group.strip_prefix(ID_PREFIX).unwrap_or(group).to_owned())

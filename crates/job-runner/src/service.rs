@@ -80,13 +80,18 @@ impl Service for JobService {
                 .for_each(|it| it.write_metrics(page))
         });
         let checking = Arc::downgrade(&runner);
-        runner.broker.jobs.definition_check.get_or_init(|| {
-            Box::new(move |group, configs| {
-                defined::check(checking.upgrade(), group, configs).boxed()
-            })
-        });
+        runner
+            .broker
+            .statuses
+            .jobs
+            .definition_check
+            .get_or_init(|| {
+                Box::new(move |group, configs| {
+                    defined::check(checking.upgrade(), group, configs).boxed()
+                })
+            });
         let loading = Arc::downgrade(&runner);
-        runner.broker.jobs.table_loader.get_or_init(|| {
+        runner.broker.statuses.jobs.table_loader.get_or_init(|| {
             Box::new(move |name| capture::newest_metadata(loading.upgrade(), name).boxed())
         });
         // Dropping the set ends all tasks.

@@ -35,6 +35,7 @@ impl ShownStatus {
     ) -> ShownStatus {
         let key = (group.to_owned(), partition.partition);
         broker
+            .statuses
             .jobs
             .statuses
             .lock()
@@ -67,6 +68,7 @@ impl ShownStatus {
         let (state, reason) = (status.state, status.reason.clone());
         let before = self
             .broker
+            .statuses
             .jobs
             .statuses
             .lock()
@@ -89,7 +91,7 @@ impl ShownStatus {
 
 impl Drop for ShownStatus {
     fn drop(&mut self) {
-        self.broker.jobs.statuses.lock().remove(&self.key);
+        self.broker.statuses.jobs.statuses.lock().remove(&self.key);
     }
 }
 

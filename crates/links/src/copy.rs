@@ -68,7 +68,7 @@ impl PartitionCopy {
         let Some((term, replica)) =
             replica.and_then(|it| Some((it.partition.leading_epoch()?, it)))
         else {
-            runner.broker.links.progress.lock().remove(&id);
+            runner.broker.statuses.links.progress.lock().remove(&id);
             return None;
         };
         let (partition, log_config) = (replica.partition, replica.settings.log_config());
@@ -326,6 +326,7 @@ impl PartitionCopy {
         change(
             self.runner
                 .broker
+                .statuses
                 .links
                 .progress
                 .lock()

@@ -90,7 +90,7 @@ impl LinkRunner {
             family.sample(&[("link", name)], ms as f64 / 1000.0);
         }
         let mut family = page.family("ottla_link_problems");
-        for (name, report) in self.broker.links.reports.lock().iter() {
+        for (name, report) in self.broker.statuses.links.reports.lock().iter() {
             let is_needed = image.link(name).is_some_and(|it| !it.is_primary);
             family.sample(
                 &[("link", name)],

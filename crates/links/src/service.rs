@@ -97,16 +97,22 @@ impl LinkRunner {
                 },
             ));
             self.broker
+                .statuses
                 .links
                 .reports
                 .lock()
                 .retain(|name, _| running.contains_key(name));
-            self.broker.links.progress.lock().retain(|(id, _), _| {
-                image.topic_by_id(*id).is_some_and(|it| {
-                    it.configs
-                        .contains_key(ottla_protocol::extensions::links::MIRROR)
-                })
-            });
+            self.broker
+                .statuses
+                .links
+                .progress
+                .lock()
+                .retain(|(id, _), _| {
+                    image.topic_by_id(*id).is_some_and(|it| {
+                        it.configs
+                            .contains_key(ottla_protocol::extensions::links::MIRROR)
+                    })
+                });
             let changed = loop {
                 if !image.uses_links() {
                     break changes.changed().await;

@@ -125,7 +125,15 @@ fn known_brokers(broker: &BrokerContext) -> ClusterView {
         Some((node.id, node))
     });
     ClusterView {
-        cluster_id: Some(broker.directories.first().meta().cluster_id.to_string()),
+        cluster_id: Some(
+            broker
+                .storage
+                .directories
+                .first()
+                .meta()
+                .cluster_id
+                .to_string(),
+        ),
         controller: Some(broker.node_id),
         brokers: brokers.collect(),
         ..ClusterView::default()

@@ -50,7 +50,7 @@ impl PatternResolver {
     /// Starts a job, with the topics that a client may see. It is dropped if there are too many, or the group has one
     /// already: its coordinator hands it out again.
     pub fn start(broker: Arc<BrokerContext>, job: PatternJob, visible: VisibleResources) {
-        let resolver = Arc::clone(&broker.pattern_resolver);
+        let resolver = Arc::clone(&broker.groups.pattern_resolver);
         let group_id = job.group_id.clone();
         let mut groups = resolver.groups.lock();
         if groups.len() >= PATTERN_JOBS_MAX || !groups.insert(group_id.clone()) {
@@ -77,8 +77,11 @@ impl PatternResolver {
         let mut topics = BTreeMap::new();
         for pattern in &job.patterns {
             let _turn = self.turn.lock().await;
-            let shard = broker.groups.partition_of(&group_id);
-            if shard.and_then(|id| broker.groups.shard(id)).is_err() {
+            let shard = broker.groups.coordinators.partition_of(&group_id);
+            if shard
+                .and_then(|id| broker.groups.coordinators.shard(id))
+                .is_err()
+            {
                 return;
             }
             let work = (Arc::clone(&broker), pattern.clone(), Arc::clone(&visible));
@@ -93,10 +96,13 @@ impl PatternResolver {
             }
         }
         let input = GroupInput::PatternsResolved(PatternsResolved { job, topics });
-        let stored = broker.groups.submit(&group_id, input, |reply| match reply {
-            GroupReply::PatternsResolved(result) => Some(result),
-            _ => None,
-        });
+        let stored = broker
+            .groups
+            .coordinators
+            .submit(&group_id, input, |reply| match reply {
+                GroupReply::PatternsResolved(result) => Some(result),
+                _ => None,
+            });
         if let Ok(Err(rejection)) = stored.await {
             tracing::warn!(
                 group = ?excerpt(&group_id),

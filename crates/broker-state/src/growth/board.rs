@@ -60,7 +60,7 @@ impl GrowthBoard {
 
 impl BrokerContext {
     pub fn write_growth_metrics(&self, page: &mut MetricsPage) {
-        let (board, image) = (&self.growth, self.metadata_cache.current());
+        let (board, image) = (&self.statuses.growth, self.metadata_cache.current());
         let topics = image
             .growing_topics()
             .filter(|_| self.metadata.is_controller());

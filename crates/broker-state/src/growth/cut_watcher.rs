@@ -80,7 +80,7 @@ impl CutWatcher {
 
     /// Begins and ends the watch of doublings.
     fn follow(&mut self, image: &MetadataImage) {
-        let (board, now_ms) = (&self.broker.growth, self.now_ms());
+        let (board, now_ms) = (&self.broker.statuses.growth, self.now_ms());
         board.forget_other_topics(image);
         let announced = board.announced.lock().clone();
         for (id, parents) in announced {
@@ -155,7 +155,7 @@ impl CutWatcher {
             }
         }
         self.doublings = doublings;
-        *self.broker.growth.searches.lock() = searches;
+        *self.broker.statuses.growth.searches.lock() = searches;
     }
 
     /// Returns the number of new batches with keys of the child, or `None` if this broker does not lead the parent.
@@ -217,7 +217,7 @@ impl CutWatcher {
         let Some(count) = late_batches else {
             return;
         };
-        self.broker.growth.late_batches.add(count);
+        self.broker.statuses.growth.late_batches.add(count);
         if !std::mem::replace(&mut doubling.has_warned, true) {
             tracing::warn!(
                 target: LOGGER, topic = %topic.name, partition, producer_id = search.stale_producer,

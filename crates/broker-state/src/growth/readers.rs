@@ -39,7 +39,7 @@ pub(super) async fn report(
         new_partitions: parents..count,
         known_since_ms: hold.as_ref().map(|it| it.started_ms + SPREAD_MS),
     };
-    let shards = broker.groups.loaded_shards().0.into_iter();
+    let shards = broker.groups.coordinators.loaded_shards().0.into_iter();
     let asked = shards
         .filter(|it| it.1.partition.is_leader())
         .map(|((_, number), shard)| {

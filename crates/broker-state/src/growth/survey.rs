@@ -62,7 +62,7 @@ pub(crate) async fn answer(
         }
         GrowthQuestion::Statuses(statuses) => {
             let known = statuses.into_iter().filter(|it| image.is_growing(it.0));
-            broker.growth.statuses.lock().extend(known);
+            broker.statuses.growth.statuses.lock().extend(known);
         }
     }
     Some(answer)
@@ -83,6 +83,7 @@ async fn report_parents(
     let hold = PartitionHold::of(&topic.configs);
     if let Some(hold) = hold.as_ref().filter(|_| question.is_known_everywhere)
         && broker
+            .statuses
             .growth
             .announced
             .lock()
@@ -129,6 +130,7 @@ async fn report_parents(
     let confirmed = read.await.unwrap_or_default().into_iter().map(
         async |(number, epoch, partition, mut report)| {
             let progress = broker
+                .statuses
                 .growth
                 .searches
                 .lock()

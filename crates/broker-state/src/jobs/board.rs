@@ -132,7 +132,8 @@ impl JobBoard {
 impl BrokerContext {
     /// The time by which records become due. It is this broker's own until the clocks have been compared.
     pub fn cluster_time_ms(&self) -> i64 {
-        self.jobs
+        self.statuses
+            .jobs
             .clock
             .lock()
             .now_ms(self.clock.boottime())
@@ -153,7 +154,7 @@ impl BrokerContext {
         let image = self.metadata_cache.current();
         let live = image.brokers().filter(|it| self.is_alive(it.id));
         let readings = join_all(Vec::from_iter(live.map(|it| self.read_clock(it.id)))).await;
-        self.jobs.clock.lock().adjust(
+        self.statuses.jobs.clock.lock().adjust(
             &Vec::from_iter(readings.into_iter().flatten()),
             self.clock.boottime(),
         );

@@ -84,6 +84,7 @@ impl JobPrincipal {
             ));
         }
         if let Some(tenant) = broker
+            .security
             .authorizer
             .memberships(&peer)
             .iter()
@@ -96,8 +97,9 @@ impl JobPrincipal {
             .map(|it| (Operation::Read, "READ", it))
             .chain(targets.map(|it| (Operation::Write, "WRITE", it)));
         let is_allowed = |operation, topic| {
-            broker.authorizer.is_trial()
+            broker.security.authorizer.is_trial()
                 || broker
+                    .security
                     .authorizer
                     .allows(&peer, operation, AclResource::Topic(topic))
         };

@@ -102,7 +102,7 @@ impl PeerRequestHandler for ControllerService {
                 let broker = self.load_reporter.broker();
                 let answer = async move {
                     let broker = broker.ok_or(PeerError::Unavailable)?;
-                    let logs = broker.lag_meter.prober.probe_here(probes).await;
+                    let logs = broker.groups.lag_meter.prober.probe_here(probes).await;
                     let encoded = serde_json::to_vec(&logs.ok_or(PeerError::Unavailable)?);
                     encoded.map(Bytes::from).map_err(|_| PeerError::Malformed)
                 };

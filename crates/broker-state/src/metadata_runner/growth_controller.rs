@@ -279,7 +279,7 @@ impl GrowthController {
         )?;
         self.alter(topic, count, GrowthStep::Double { keeps_order })
             .await?;
-        self.broker.growth.doublings.increment();
+        self.broker.statuses.growth.doublings.increment();
         tracing::info!(target: LOGGER, topic = %topic.name, partitions = 2 * count, "Doubled the partitions of a topic");
         Ok(())
     }
@@ -318,7 +318,7 @@ impl GrowthController {
         }
         tracing::info!(target: LOGGER, topic = %topic.name, count, "New partitions have become readable");
         for (partition, reason) in plan.unsafe_children.iter().filter(|_| plan.is_overdue) {
-            self.broker.growth.overdue_releases.increment();
+            self.broker.statuses.growth.overdue_releases.increment();
             tracing::warn!(
                 target: LOGGER, topic = %topic.name, partition, reason = reason.status().explanation(),
                 "Released a new partition because ottla.partitions.hold.max.ms has passed, so consumers may read its keys out of \

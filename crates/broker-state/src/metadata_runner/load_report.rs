@@ -51,7 +51,7 @@ impl LoadReporter {
                     ),
                 )
             });
-        let (replicas, dirs) = (replicas.collect(), broker.directories.clone());
+        let (replicas, dirs) = (replicas.collect(), broker.storage.directories.clone());
         let usable_bytes = blocking(move || {
             let open = dirs
                 .iter()

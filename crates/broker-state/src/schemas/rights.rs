@@ -42,7 +42,7 @@ impl SubjectRights<'_> {
 
     /// Whether the client could do something that it has not asked for.
     pub fn may(&self, operation: SubjectOperation, subject: &SubjectName) -> bool {
-        self.broker.authorizer.is_trial() || self.allows(operation, subject)
+        self.broker.security.authorizer.is_trial() || self.allows(operation, subject)
     }
 
     /// Whether the client may read a subject that has the schema. Only the rejection of all is audited.
@@ -91,12 +91,15 @@ impl SubjectRights<'_> {
     /// For what concerns a context or the whole registry. A rejection is audited.
     pub fn is_authorized_in_cluster(&self, operation: Operation) -> bool {
         let cluster = AclResource::Cluster;
-        self.broker.authorizer.allows(self.peer, operation, cluster)
+        self.broker
+            .security
+            .authorizer
+            .allows(self.peer, operation, cluster)
             || self.reject(operation, cluster)
     }
 
     fn allows(&self, operation: SubjectOperation, subject: &SubjectName) -> bool {
-        let authorizer = &self.broker.authorizer;
+        let authorizer = &self.broker.security.authorizer;
         if !authorizer.is_enabled() {
             return true;
         }
@@ -110,14 +113,14 @@ impl SubjectRights<'_> {
 
     /// Returns whether it is done nevertheless.
     fn reject(&self, operation: Operation, resource: AclResource<'_>) -> bool {
-        let is_trial = self.broker.authorizer.is_trial();
+        let is_trial = self.broker.security.authorizer.is_trial();
         let rejection = Rejection {
             api: self.api,
             operation,
             resource,
             is_trial,
         };
-        self.broker.audit.rejected(self.peer, &rejection);
+        self.broker.security.audit.rejected(self.peer, &rejection);
         is_trial
     }
 }

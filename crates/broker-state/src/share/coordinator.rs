@@ -62,7 +62,8 @@ pub fn operate_here(
     let name = key.to_string();
     let input = ShareStateInput::Operation(key, operation);
     let reply = broker
-        .share_coordinators
+        .share
+        .coordinators
         .submit(&name, input, |reply| match reply {
             ShareStateReply::Operation(result) => Some(result),
             _ => None,
@@ -77,7 +78,7 @@ pub(super) async fn operate(
     operation: ShareStateOperation,
 ) -> StateResult {
     let unavailable = ErrorCode::CoordinatorNotAvailable;
-    let id = broker.share_coordinators.partition_of(&key.to_string());
+    let id = broker.share.coordinators.partition_of(&key.to_string());
     let node = id
         .ok()
         .and_then(|id| leader_of(broker, id))

@@ -79,7 +79,7 @@ pub(super) async fn write_all(
                 let written = offsets.into_iter().filter(|it| it.start < end);
                 let written = Vec::from_iter(written.map(|it| it.start..it.end.min(end)));
                 for offsets in &written {
-                    broker.jobs.forget_push_failures(
+                    broker.statuses.jobs.forget_push_failures(
                         &hosted.key.group_id,
                         hosted.key.partition,
                         offsets.clone(),
@@ -93,6 +93,7 @@ pub(super) async fn write_all(
             Err(problem) => {
                 broker
                     .share
+                    .manager
                     .dead_letter_failures
                     .fetch_add(1, Ordering::Relaxed);
                 // What a change of leaders causes is over before that.
@@ -125,7 +126,7 @@ async fn write(
         return Ok(Offset::MAX);
     }
     let (target, bytes_max) = find_target(broker, name, key.partition).await?;
-    let _place = broker.share.dead_letter_writes.acquire().await;
+    let _place = broker.share.manager.dead_letter_writes.acquire().await;
     let image = broker.metadata_cache.current();
     let source = image
         .topic_by_id(key.topic_id)
@@ -144,7 +145,10 @@ async fn write(
         group: key.group_id.clone(),
         source: format!("{}:{created_ms}", key.topic_id),
         copies_records: config.copies_records,
-        push_failures: broker.jobs.push_failures_of(&key.group_id, key.partition),
+        push_failures: broker
+            .statuses
+            .jobs
+            .push_failures_of(&key.group_id, key.partition),
         bytes_max,
         now_ms: broker.clock.now_ms(),
         read,

@@ -70,9 +70,9 @@ impl Default for ShareManager {
 
 impl ShareTasks {
     pub fn start(broker: &Arc<BrokerContext>) -> Self {
-        *broker.share.tasks.lock() = Some(JoinSet::new());
-        let coordinators = Arc::clone(&broker.share_coordinators);
-        broker.share.spawn(shards::prune(
+        *broker.share.manager.tasks.lock() = Some(JoinSet::new());
+        let coordinators = Arc::clone(&broker.share.coordinators);
+        broker.share.manager.spawn(shards::prune(
             coordinators,
             broker.config.share_groups.prune_interval,
         ));
@@ -80,14 +80,14 @@ impl ShareTasks {
     }
 
     pub async fn stop(self) {
-        let tasks = self.0.share.tasks.lock().take();
+        let tasks = self.0.share.manager.tasks.lock().take();
         tasks.unwrap_or_default().shutdown().await;
     }
 }
 
 impl Drop for ShareTasks {
     fn drop(&mut self) {
-        let tasks = self.0.share.tasks.lock().take();
+        let tasks = self.0.share.manager.tasks.lock().take();
         drop(tasks);
     }
 }
@@ -145,7 +145,7 @@ impl ShareManager {
         id: PartitionId,
     ) -> Result<Arc<HostedSharePartition>, ErrorCode> {
         led_here(broker, id)?;
-        let hosted = broker.share.hosted.read().get(group_id, id);
+        let hosted = broker.share.manager.hosted.read().get(group_id, id);
         hosted.ok_or(ErrorCode::UnknownTopicOrPartition)
     }
 
@@ -157,7 +157,7 @@ impl ShareManager {
     ) -> Result<Arc<HostedSharePartition>, ErrorCode> {
         let log = led_here(broker, id)?.partition;
         let leader_epoch = log.leading_epoch().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let mut groups = broker.share.hosted.write();
+        let mut groups = broker.share.manager.hosted.write();
         // One of an earlier epoch is about to end, and wakes its fetches then.
         if let Some(hosted) = groups.get(group_id, id) {
             return Ok(hosted);
@@ -182,6 +182,7 @@ impl ShareManager {
         drop(groups);
         broker
             .share
+            .manager
             .spawn(task::run(Arc::clone(broker), Arc::clone(&hosted)));
         Ok(hosted)
     }

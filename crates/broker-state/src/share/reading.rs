@@ -152,7 +152,7 @@ impl FetchedRecords {
                     }
                 }
             };
-            let keys = keys_from.map(|from| (from, &broker.share.hashing));
+            let keys = keys_from.map(|from| (from, &broker.share.manager.hashing));
             let batches = locate(&data, from, keys, may_block)?;
             let offsets = usize::try_from(data.records.next_offset - data.records.first_offset);
             let record_bytes = data

@@ -86,7 +86,7 @@ pub(super) async fn ask<T: DeserializeOwned>(
     body.push(b'\n');
     body.extend_from_slice(batch);
     let response = async {
-        let _place = broker.share.peer_requests.acquire().await.ok()?;
+        let _place = broker.share.manager.peer_requests.acquire().await.ok()?;
         let response = broker
             .peers
             .request(node, PeerRequestKind::Share, 0, body.into());

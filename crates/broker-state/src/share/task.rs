@@ -33,7 +33,7 @@ pub(super) async fn run(broker: Arc<BrokerContext>, hosted: Arc<HostedShareParti
     };
     tracing::debug!(target: LOGGER, group = ?hosted.key.group_id, partition = %hosted.log.log().name(), reason = ?failure,
         "Unloaded a share partition from memory; its leader loads it again at the group's next fetch");
-    broker.share.remove(&hosted, failure);
+    broker.share.manager.remove(&hosted, failure);
 }
 
 /// A replica that is deleted or has stopped never learns of another leader, and its log cannot be opened again

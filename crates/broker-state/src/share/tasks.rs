@@ -29,7 +29,7 @@ type TaskFailures = BTreeMap<PartitionId, ShareFailure>;
 /// For a heartbeat. What fails is handed out again by a later one.
 pub fn initialize_in_background(broker: &Arc<BrokerContext>, task: ShareInitialization) {
     let own = Arc::clone(broker);
-    broker.share.spawn(async move {
+    broker.share.manager.spawn(async move {
         let mut failures = initialize(&own, &task).await;
         // It has a state, which is all that members need.
         failures.retain(|_, it| *it != ShareFailure::Rejected(ShareStateError::FencedStateEpoch));
@@ -82,6 +82,7 @@ async fn report_initialized(
     });
     let reply = broker
         .groups
+        .coordinators
         .submit(&task.group_id, input, |reply| match reply {
             GroupReply::ShareInitialized(result) => Some(result),
             _ => None,
@@ -103,10 +104,13 @@ pub async fn forget_topics(
         group_id: group_id.to_owned(),
         topics,
     });
-    let task = broker.groups.submit(group_id, input, |reply| match reply {
-        GroupReply::ForgetShareTopics(result) => Some(result),
-        _ => None,
-    });
+    let task = broker
+        .groups
+        .coordinators
+        .submit(group_id, input, |reply| match reply {
+            GroupReply::ForgetShareTopics(result) => Some(result),
+            _ => None,
+        });
     let task = task.await??;
     let state_epoch = task.state_epoch;
     let mut operations = Vec::new();
@@ -123,10 +127,13 @@ pub async fn forget_topics(
         state_epoch,
         succeeded: succeeded.map(|(id, _)| *id).collect(),
     });
-    let reply = broker.groups.submit(group_id, input, |reply| match reply {
-        GroupReply::ShareTopicsDeleted(result) => Some(result),
-        _ => None,
-    });
+    let reply = broker
+        .groups
+        .coordinators
+        .submit(group_id, input, |reply| match reply {
+            GroupReply::ShareTopicsDeleted(result) => Some(result),
+            _ => None,
+        });
     reply.await?.map(|()| results)
 }
 

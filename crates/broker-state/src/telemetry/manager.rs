@@ -100,7 +100,7 @@ impl ClientTelemetry {
             if push.data.is_empty() || subscription.prefixes.is_empty() {
                 return Ok(());
             }
-            let _place = broker.telemetry.decoders.acquire().await;
+            let _place = broker.clients.telemetry.decoders.acquire().await;
             let read = move || {
                 let codec = push.codec.unwrap_or(Compression::None);
                 let data =
@@ -122,7 +122,7 @@ impl ClientTelemetry {
                 tracing::debug!(target: LOGGER, connection_id, error = error.name(),
                     "Rejected the metrics that a client pushed, because they could not be decoded");
             })?;
-            let mut clients = broker.telemetry.clients.lock();
+            let mut clients = broker.clients.telemetry.clients.lock();
             clients.omitted_samples += further as u64;
             clients.store(connection_id, samples, limits.series_max);
             Ok(())
@@ -200,7 +200,7 @@ fn with_instance(
     instance_id: Uuid,
     admit: impl FnOnce(&mut ClientInstance) -> Result<(), ErrorCode>,
 ) -> Result<ClientSubscription, ErrorCode> {
-    let (telemetry, peer) = (&call.broker.telemetry, call.peer);
+    let (telemetry, peer) = (&call.broker.clients.telemetry, call.peer);
     let client_id = call.header.client_id.as_deref().unwrap_or_default();
     let (name, version) = peer.software.get();
     let (id, address, port) = (

@@ -37,7 +37,7 @@ impl RequestContext<'_> {
         &self,
         operation: Operation,
     ) -> (Access, Result<AdminReach, MetadataError>) {
-        let authorizer = &self.broker.authorizer;
+        let authorizer = &self.broker.security.authorizer;
         let scope = authorizer.tenant_scope(self.peer);
         if !scope.is_empty()
             && !authorizer.is_trial()
@@ -63,7 +63,7 @@ impl RequestContext<'_> {
         user: &str,
     ) -> Result<(), MetadataError> {
         managed.check_user(user)?;
-        if self.broker.authorizer.is_super_user_name(user) {
+        if self.broker.security.authorizer.is_super_user_name(user) {
             return Err(ManagedResources::privileged(&format!("User:{user}")));
         }
         Ok(())

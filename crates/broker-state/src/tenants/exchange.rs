@@ -44,7 +44,7 @@ pub async fn exchange_tenant_use(broker: Arc<BrokerContext>) {
             milliseconds(now),
         );
         reported_at = now;
-        let others = take_use(&broker.tenants.others, times_ms);
+        let others = take_use(&broker.clients.tenants.others, times_ms);
         let active = broker.take_tenant_use(&image, times_ms);
         let report = UseReport {
             broker: broker.node_id,
@@ -59,7 +59,7 @@ pub async fn exchange_tenant_use(broker: Arc<BrokerContext>) {
         let has_sizes = answer.as_ref().is_some_and(|it| it.storage_bytes.is_some());
         if let Some(answer) = answer {
             broker.apply_shares(&image, &answer.active, &active, others);
-            let mut totals = broker.tenants.totals.lock();
+            let mut totals = broker.clients.tenants.totals.lock();
             totals.active = Some(answer.active);
             totals.storage_bytes = answer.storage_bytes.or(totals.storage_bytes.take());
         }
@@ -93,7 +93,7 @@ impl BrokerContext {
         if !self.metadata.is_controller() {
             return None;
         }
-        self.tenants.ledger.lock().answer(
+        self.clients.tenants.ledger.lock().answer(
             report,
             &self.metadata_cache.current(),
             self.clock.monotonic(),
@@ -120,14 +120,15 @@ impl BrokerContext {
         image: &MetadataImage,
         times_ms: (f64, f64),
     ) -> BTreeMap<String, BrokerUse> {
-        let mut meters = self.tenants.meters.lock();
+        let mut meters = self.clients.tenants.meters.lock();
         // A connection may have found its tenant in an image that is newer than this one.
         meters.retain(|name, meter| {
             image.tenants().get(name).is_some() || Arc::strong_count(meter) > 1
         });
         let mut tenants = meters.keys().filter_map(|it| image.tenants().get(it));
         let limits_request_time = tenants.any(|it| it.limit(TenantLimit::RequestTime).is_some());
-        self.tenants
+        self.clients
+            .tenants
             .limits_request_time
             .store(limits_request_time, Ordering::Relaxed);
         let uses = meters
@@ -167,7 +168,7 @@ impl BrokerContext {
     ) {
         let capacities = self.dynamic_config.capacities();
         let (meters, now_ms) = (
-            self.tenants.meters.lock(),
+            self.clients.tenants.meters.lock(),
             milliseconds(self.clock.monotonic()),
         );
         let brokers = image.surviving_brokers().count().max(1) as f64;
@@ -211,8 +212,8 @@ impl BrokerContext {
     }
 
     fn update_full_tenants(&self, image: &MetadataImage) {
-        let (before, mut full) = (self.tenants.full.load_full(), BTreeSet::new());
-        let totals = self.tenants.totals.lock();
+        let (before, mut full) = (self.clients.tenants.full.load_full(), BTreeSet::new());
+        let totals = self.clients.tenants.totals.lock();
         let Some(storage_bytes) = &totals.storage_bytes else {
             return;
         };
@@ -240,9 +241,10 @@ impl BrokerContext {
                 _ => {}
             }
         }
-        self.tenants
+        self.clients
+            .tenants
             .is_any_full
             .store(!full.is_empty(), Ordering::Relaxed);
-        self.tenants.full.store(Arc::new(full));
+        self.clients.tenants.full.store(Arc::new(full));
     }
 }

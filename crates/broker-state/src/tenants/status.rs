@@ -25,7 +25,10 @@ impl BrokerContext {
         tenants: impl IntoIterator<Item = &'a Tenant>,
     ) -> Vec<(&'a Tenant, TenantStatus)> {
         let counted = COUNTED_LIMITS.map(|limit| (limit, counts(image, limit)));
-        let (totals, full) = (self.tenants.totals.lock(), self.tenants.full.load());
+        let (totals, full) = (
+            self.clients.tenants.totals.lock(),
+            self.clients.tenants.full.load(),
+        );
         let status_of = |tenant: &Tenant| {
             let name = &*tenant.name;
             let mut used = BTreeMap::from_iter(
@@ -161,7 +164,7 @@ impl BrokerContext {
     }
 
     fn write_meters(&self, page: &mut MetricsPage) {
-        let meters = self.tenants.meters.lock().clone();
+        let meters = self.clients.tenants.meters.lock().clone();
         for (metric, rate) in [
             ("ottla_tenant_produced_bytes_total", PRODUCE),
             ("ottla_tenant_consumed_bytes_total", CONSUME),

@@ -95,7 +95,7 @@ impl BrokerContext {
     ) -> Duration {
         let consumed = |bytes| self.take_from_tenant(request.peer, CONSUME, bytes as f64);
         let for_bytes = consumed_bytes(response).map_or(Duration::ZERO, consumed);
-        if !self.tenants.limits_request_time() {
+        if !self.clients.tenants.limits_request_time() {
             return for_bytes;
         }
         for_bytes.max(self.take_from_tenant(
@@ -161,9 +161,9 @@ impl BrokerContext {
     /// A lowered limit rejects only new connections.
     #[cold]
     fn find_membership(&self, peer: &ClientPeer, version: u64, is_new: bool) -> TenantMembership {
-        let tenants = self.authorizer.memberships(peer);
+        let tenants = self.security.authorizer.memberships(peer);
         if tenants.is_empty() {
-            return TenantMembership::new(version, vec![Arc::clone(&self.tenants.others)]);
+            return TenantMembership::new(version, vec![Arc::clone(&self.clients.tenants.others)]);
         }
         let mut membership = TenantMembership::new(
             version,
@@ -192,7 +192,7 @@ impl BrokerContext {
 
     /// Until the controller has answered, a tenant has an equal part of its rates on this broker.
     fn meter_of(&self, tenant: &Tenant) -> Arc<TenantMeter> {
-        let mut meters = self.tenants.meters.lock();
+        let mut meters = self.clients.tenants.meters.lock();
         let meter = meters.entry(Arc::clone(&tenant.name)).or_default();
         let brokers = self
             .metadata_cache

@@ -71,7 +71,7 @@ pub(super) async fn write_metadata(
 }
 
 pub(super) async fn write_offsets(store: &Store, broker: &BrokerContext) -> io::Result<()> {
-    for ((_, number), shard) in broker.groups.loaded_shards().0 {
+    for ((_, number), shard) in broker.groups.coordinators.loaded_shards().0 {
         let name = format!("{OFFSETS}/{number}");
         let Some(groups) = committed_offsets(&shard.handle).await else {
             continue;

@@ -37,7 +37,7 @@ pub fn run_command(
     command: StoreCommand,
 ) -> BoxFuture<'static, io::Result<Vec<u8>>> {
     Box::pin(async move {
-        let tiering = broker.tiering.clone().ok_or_else(|| {
+        let tiering = broker.storage.tiering.clone().ok_or_else(|| {
             io::Error::other("there is no object store, because ottla.remote.url is not set")
         })?;
         // An older controller would not understand the changes.

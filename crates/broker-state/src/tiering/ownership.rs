@@ -54,6 +54,7 @@ async fn owner_of_unclaimed(store: &Store) -> io::Result<Option<Owner>> {
 pub async fn check_at_start(broker: &BrokerContext) -> io::Result<()> {
     let image = broker.metadata_cache.current();
     let Some(tiering) = broker
+        .storage
         .tiering
         .as_ref()
         .filter(|_| image.store_state() == StoreState::Unclaimed)

@@ -46,7 +46,7 @@ pub fn restore(broker: &Arc<BrokerContext>) -> BoxFuture<'_, io::Result<()>> {
 }
 
 async fn attempt_until_restored(broker: &Arc<BrokerContext>) -> io::Result<()> {
-    let Some(tiering) = &broker.tiering else {
+    let Some(tiering) = &broker.storage.tiering else {
         return Ok(());
     };
     let mut reminded_at: Option<Instant> = None;

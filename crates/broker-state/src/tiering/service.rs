@@ -153,7 +153,7 @@ pub(super) fn required(tiering: Option<&Arc<TieredStorage>>) -> io::Result<&Arc<
 
 impl BrokerContext {
     pub(crate) fn remote_reader(&self) -> io::Result<&Arc<RemoteReader>> {
-        Ok(&required(self.tiering.as_ref())?.reader)
+        Ok(&required(self.storage.tiering.as_ref())?.reader)
     }
 
     /// After [`ReadError::Remote`]; see [`RemoteReader::read`].
@@ -191,7 +191,7 @@ impl BrokerContext {
         }
         let TieredStorage {
             reader, settings, ..
-        } = &**required(self.tiering.as_ref())?;
+        } = &**required(self.storage.tiering.as_ref())?;
         let remote = Box::pin(async {
             let timestamp = match wanted {
                 ByTime::AtOrAfter(timestamp) => timestamp,

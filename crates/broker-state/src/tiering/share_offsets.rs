@@ -32,7 +32,7 @@ const EPOCH: i32 = 2;
 type StartOffsets = Vec<(SharePartitionKey, Offset)>;
 
 pub(super) async fn write(store: &Store, broker: &BrokerContext) -> io::Result<()> {
-    for ((_, number), shard) in broker.share_coordinators.loaded_shards().0 {
+    for ((_, number), shard) in broker.share.coordinators.loaded_shards().0 {
         let Ok(ShareStateReply::List(states)) = shard.handle.submit(ShareStateInput::List).await
         else {
             continue;

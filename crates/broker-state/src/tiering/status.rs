@@ -86,7 +86,7 @@ impl BrokerContext {
     /// `None` if the broker has no object store.
     pub fn store_report(&self) -> Option<StoreReport> {
         let overdue = self.copy_lags().into_iter().filter(|lag| lag.is_overdue);
-        let tiering = self.tiering.as_ref()?;
+        let tiering = self.storage.tiering.as_ref()?;
         let is_paused = self.metadata_cache.current().store_ownership().is_paused;
         let problems = tiering.problems.lock();
         let errors = problems
@@ -109,7 +109,7 @@ impl BrokerContext {
     }
 
     fn copy_lags(&self) -> Vec<CopyLag> {
-        let Some(tiering) = &self.tiering else {
+        let Some(tiering) = &self.storage.tiering else {
             return Vec::new();
         };
         let settings = &tiering.settings;
@@ -145,7 +145,7 @@ impl BrokerContext {
     }
 
     pub fn write_tiering_metrics(&self, page: &mut MetricsPage) {
-        let (tiering, none) = (self.tiering.as_ref(), StoreStats::default());
+        let (tiering, none) = (self.storage.tiering.as_ref(), StoreStats::default());
         let stats = tiering.map_or(&none, |it| it.store.stats());
         let (mut segments, mut bytes, mut lag) = (0, 0, 0);
         for replica in tiering

@@ -50,7 +50,7 @@ impl TieringTasks {
     /// Ends the tasks. The last broker of a cluster tells the store, so that the next start need not wait.
     pub async fn shutdown(&mut self) {
         self.tasks.shutdown().await;
-        if let Some(tiering) = self.broker.tiering.clone() {
+        if let Some(tiering) = self.broker.storage.tiering.clone() {
             let (broker, mut leaving) = (Arc::clone(&self.broker), JoinSet::new());
             let runtime = tiering.runtime.handle();
             leaving.spawn_on(
@@ -73,7 +73,7 @@ pub fn start(broker: &Arc<BrokerContext>) -> TieringTasks {
 
 fn spawn_rounds(broker: &Arc<BrokerContext>) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
-    let Some(tiering) = broker.tiering.clone() else {
+    let Some(tiering) = broker.storage.tiering.clone() else {
         if let Some(topic) = broker
             .metadata_cache
             .current()

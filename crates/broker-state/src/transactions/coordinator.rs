@@ -161,7 +161,12 @@ pub fn submit<T>(
 ) -> impl Future<Output = Result<T, ErrorCode>> + Send + use<T> {
     // An empty id belongs to no partition, whoever leads it.
     let named = !transactional_id.is_empty();
-    let answer = named.then(|| broker.transactions.submit(transactional_id, input, of));
+    let answer = named.then(|| {
+        broker
+            .transactions
+            .coordinators
+            .submit(transactional_id, input, of)
+    });
     async move { answer.ok_or(ErrorCode::InvalidRequest)?.await }
 }
 

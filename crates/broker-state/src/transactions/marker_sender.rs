@@ -54,11 +54,11 @@ impl TransactionMarkerSender {
 
 /// Runs one task for each coordinator state machine on this broker.
 async fn follow(broker: Arc<BrokerContext>, mut stopped: oneshot::Receiver<()>) {
-    let mut moves = broker.transactions.changes();
+    let mut moves = broker.transactions.coordinators.changes();
     let mut running: BTreeMap<PartitionId, CoordinatorTask> = BTreeMap::new();
     loop {
         moves.mark_unchanged();
-        let (machines, _) = broker.transactions.loaded_shards();
+        let (machines, _) = broker.transactions.coordinators.loaded_shards();
         let machines: BTreeMap<PartitionId, LoadedShard<TransactionStateMachine>> =
             machines.into_iter().collect();
         running.retain(|id, one| {

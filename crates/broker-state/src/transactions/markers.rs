@@ -80,7 +80,8 @@ fn propose_marker(
     let term = leads_in.filter(is_expected);
     let term = term.ok_or(ErrorCode::NotLeaderOrFollower)?;
     broker
-        .transaction_verifier
+        .transactions
+        .verifier
         .end_transaction(&TransactionEnd {
             partition: id,
             producer_id: marker.producer_id,
@@ -124,7 +125,11 @@ fn end_in_group_coordinator(
 ) -> Result<BoxFuture<'static, ErrorCode>, ErrorCode> {
     // Transaction coordinators do not handle the errors of group coordinators.
     const NOT_READY: ErrorCode = ErrorCode::NotLeaderOrFollower;
-    let hosts = broker.groups.shard(id).map_err(|_| NOT_READY)?;
+    let hosts = broker
+        .groups
+        .coordinators
+        .shard(id)
+        .map_err(|_| NOT_READY)?;
     let answer = hosts
         .handle
         .submit(GroupInput::CompleteTransaction(CompleteTransaction {

@@ -104,7 +104,7 @@ impl TransactionVerifier {
             producer: (write.producer_id, write.producer_epoch),
             adds: write.adds_partition,
         };
-        if broker.transaction_verifier.table.lock().admit(write, then) {
+        if broker.transactions.verifier.table.lock().admit(write, then) {
             tokio::spawn(task.run());
         }
     }
@@ -324,7 +324,7 @@ impl VerificationTask {
     async fn run(self) {
         while let Some(asked) = self.next() {
             let response = self.ask(&asked).await;
-            let mut table = self.broker.transaction_verifier.table.lock();
+            let mut table = self.broker.transactions.verifier.table.lock();
             for ((key, _), code) in asked.into_iter().zip(response.codes) {
                 let answer = match code {
                     ErrorCode::None => Ok(response.coordinator_offset),
@@ -337,7 +337,8 @@ impl VerificationTask {
 
     fn next(&self) -> Option<Vec<(ProducerKey, String)>> {
         self.broker
-            .transaction_verifier
+            .transactions
+            .verifier
             .table
             .lock()
             .take(self.producer)

@@ -255,7 +255,7 @@ impl AuditedChange {
                 .iter_mut()
                 .for_each(|it| _ = it.outcome.get_or_insert(unknown));
         }
-        let audit = &broker.audit;
+        let audit = &broker.security.audit;
         audit.changed(peer, api.name, self.activity, &self.resources, &errors);
     }
 }
@@ -315,7 +315,7 @@ impl Drop for PendingChange {
                  been applied",
             ];
             let (activity, resources) = (change.activity, &change.resources);
-            let audit = &self.broker.audit;
+            let audit = &self.broker.security.audit;
             audit.changed(&self.peer, self.api.name, activity, resources, &unknown);
         }
     }

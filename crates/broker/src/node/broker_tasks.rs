@@ -6,7 +6,10 @@ use futures::FutureExt;
 use ottla_broker_state::audit::AuditLog;
 use ottla_broker_state::authorizer::Authorizer;
 use ottla_broker_state::client_quotas::ClientQuotas;
-use ottla_broker_state::context::BrokerContext;
+use ottla_broker_state::context::{
+    BrokerContext, ClientComponents, FetchComponents, GroupComponents, SecurityComponents,
+    ShareComponents, Statuses, StorageComponents, TransactionComponents,
+};
 use ottla_broker_state::fetch_session::FetchSessionCache;
 use ottla_broker_state::groups::LagMeter;
 use ottla_broker_state::growth::watch_cuts;
@@ -98,14 +101,9 @@ fn broker_context(
     coordinators: Coordinators,
     directories: LogDirSet,
 ) -> BrokerContext {
-    let Coordinators {
-        groups,
-        share_coordinators,
-        transactions,
-    } = coordinators;
     let lags = LagMeter::new(
-        Arc::clone(&groups),
-        Arc::clone(&share_coordinators),
+        Arc::clone(&coordinators.groups),
+        Arc::clone(&coordinators.share_coordinators),
         Arc::clone(&cluster.metadata_cache),
         Arc::clone(&cluster.partitions),
         Arc::clone(&cluster.peers),
@@ -123,50 +121,63 @@ fn broker_context(
         Arc::clone(&startup.metrics),
         startup.config.quotas,
     );
+    let stored_users = ClusterUsers::new(
+        Arc::clone(&cluster.metadata_cache),
+        &secret_bytes::<32>(),
+        administrator,
+        token_secret,
+        Arc::clone(&clock),
+    );
     BrokerContext {
+        security: SecurityComponents {
+            stored_users: Arc::new(stored_users),
+            authorizer,
+            audit: AuditLog::new(startup.config.audit, Arc::clone(&clock)),
+        },
+        clients: ClientComponents {
+            quotas: client_quotas,
+            tenants: Default::default(),
+            telemetry: Default::default(),
+        },
+        storage: StorageComponents {
+            directories,
+            log_mover: cluster.log_mover,
+            witnesses: cluster.witnesses,
+            tiering: startup.tiering,
+            recovery: cluster.recovery,
+        },
+        fetches: FetchComponents {
+            sessions: Mutex::new(FetchSessionCache::new(startup.config.fetch.sessions_max)),
+            purgatory: Purgatory::default(),
+        },
+        groups: GroupComponents {
+            coordinators: coordinators.groups,
+            lag_meter: Arc::new(lags),
+            pattern_resolver: Arc::default(),
+            topology_descriptions: Default::default(),
+        },
+        share: ShareComponents {
+            coordinators: coordinators.share_coordinators,
+            manager: ShareManager::default(),
+        },
+        transactions: TransactionComponents {
+            coordinators: coordinators.transactions,
+            producer_connections: ProducerConnections::default(),
+            verifier: TransactionVerifier::default(),
+        },
+        statuses: Statuses::default(),
         node_id: startup.config.node_id,
-        fetch_sessions: Mutex::new(FetchSessionCache::new(startup.config.fetch.sessions_max)),
-        audit: AuditLog::new(startup.config.audit, Arc::clone(&clock)),
         config: startup.config,
-        metrics: startup.metrics,
-        clock: Arc::clone(&clock),
-        authorizer,
-        stored_users: Arc::new(ClusterUsers::new(
-            Arc::clone(&cluster.metadata_cache),
-            &secret_bytes::<32>(),
-            administrator,
-            token_secret,
-            Arc::clone(&clock),
-        )),
-        client_quotas,
-        tenants: Default::default(),
-        schemas: Default::default(),
-        metadata_cache: cluster.metadata_cache,
-        partitions: cluster.partitions,
-        groups,
-        lag_meter: Arc::new(lags),
-        pattern_resolver: Arc::default(),
-        share_coordinators,
-        jobs: Default::default(),
-        links: Default::default(),
-        growth: Default::default(),
-        share: ShareManager::default(),
-        topology_descriptions: Default::default(),
-        telemetry: Default::default(),
-        transactions,
-        producer_connections: ProducerConnections::default(),
-        transaction_verifier: TransactionVerifier::default(),
-        metadata: cluster.metadata,
-        peers: cluster.peers,
-        recovery: cluster.recovery,
         dynamic_config: startup.dynamic_config,
-        directories,
-        log_mover: cluster.log_mover,
-        witnesses: cluster.witnesses,
-        tiering: startup.tiering,
+        metrics: startup.metrics,
         loggers: startup.loggers,
+        clock,
         random: Mutex::new(startup.random),
+        metadata_cache: cluster.metadata_cache,
+        metadata: cluster.metadata,
+        schemas: Default::default(),
         producer_ids: ProducerIds::default(),
-        purgatory: Purgatory::default(),
+        peers: cluster.peers,
+        partitions: cluster.partitions,
     }
 }

@@ -25,7 +25,7 @@ pub(super) fn register(
     observer: Arc<RequestObserver>,
 ) {
     let (weak_broker, weak_network) = (Arc::downgrade(broker), Arc::downgrade(network));
-    let directories = broker.directories.clone();
+    let directories = broker.storage.directories.clone();
     let has_kafka_names = broker.config.observability.has_kafka_names;
     let topics = Mutex::new(TopicMetrics::default());
     broker.metrics.register_collector(move |page| {
@@ -36,13 +36,13 @@ pub(super) fn register(
             topics.lock().write(&broker, page);
             collect_groups(&broker, page);
             broker.write_growth_metrics(page);
-            broker.telemetry.write_metrics(page);
+            broker.clients.telemetry.write_metrics(page);
             broker.write_tiering_metrics(page);
             broker.write_tenant_metrics(page);
             broker
                 .schemas
                 .write_metrics(&broker.metadata_cache.current(), page);
-            page.sample("ottla_quota_clients", broker.client_quotas.clients());
+            page.sample("ottla_quota_clients", broker.clients.quotas.clients());
             collect_logging(broker.loggers.writer_stats(), page);
             let free_bytes = network.memory().available_bytes() as u64;
             page.sample("ottla_request_memory_free_bytes", free_bytes);
@@ -64,7 +64,8 @@ pub(super) fn register(
 }
 
 fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
-    let ((open, offline), witnesses) = (broker.partitions.count(), broker.witnesses.count());
+    let ((open, offline), witnesses) =
+        (broker.partitions.count(), broker.storage.witnesses.count());
     let image = broker.metadata_cache.current();
     let gauges = [
         ("ottla_topics", image.topic_count()),
@@ -72,20 +73,26 @@ fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
         ("ottla_offline_replicas", offline),
         ("ottla_online_witnesses", witnesses.0),
         ("ottla_offline_witnesses", witnesses.1),
-        ("ottla_saved_logs", broker.recovery.saved_log_count()),
-        ("ottla_log_moves", broker.log_mover.moves().len()),
-        ("ottla_group_coordinator_partitions", broker.groups.count()),
+        (
+            "ottla_saved_logs",
+            broker.storage.recovery.saved_log_count(),
+        ),
+        ("ottla_log_moves", broker.storage.log_mover.moves().len()),
+        (
+            "ottla_group_coordinator_partitions",
+            broker.groups.coordinators.count(),
+        ),
         (
             "ottla_transaction_coordinator_partitions",
-            broker.transactions.count(),
+            broker.transactions.coordinators.count(),
         ),
         (
             "ottla_transaction_verified_producers",
-            broker.transaction_verifier.tracked_count(),
+            broker.transactions.verifier.tracked_count(),
         ),
         (
             "ottla_transaction_producer_connections",
-            broker.producer_connections.known(),
+            broker.transactions.producer_connections.known(),
         ),
         (
             "ottla_lease_renewals_waiting",
@@ -98,15 +105,18 @@ fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
         ),
         (
             "ottla_group_pattern_jobs",
-            broker.pattern_resolver.job_count(),
+            broker.groups.pattern_resolver.job_count(),
         ),
-        ("ottla_fetches_waiting", broker.purgatory.waiting_count()),
+        (
+            "ottla_fetches_waiting",
+            broker.fetches.purgatory.waiting_count(),
+        ),
     ];
     for (name, value) in gauges {
         page.sample(name, value as u64);
     }
     let (sessions, partitions, evictions) = {
-        let cache = broker.fetch_sessions.lock();
+        let cache = broker.fetches.sessions.lock();
         (cache.sessions(), cache.partitions(), cache.evictions())
     };
     page.sample("ottla_fetch_sessions", sessions as u64);
@@ -178,17 +188,18 @@ fn collect_controller(broker: &BrokerContext, page: &mut MetricsPage) {
 fn collect_groups(broker: &BrokerContext, page: &mut MetricsPage) {
     page.sample(
         "ottla_share_coordinator_partitions",
-        broker.share_coordinators.count(),
+        broker.share.coordinators.count(),
     );
     broker
         .share
+        .manager
         .write_metrics(page, broker.config.lags.listed_max);
     page.sample(
         "ottla_topology_description_bytes",
-        broker.topology_descriptions.size_bytes(),
+        broker.groups.topology_descriptions.size_bytes(),
     );
     if broker.config.lags.listed_max > 0 {
-        broker.lag_meter.latest().write(page);
+        broker.groups.lag_meter.latest().write(page);
     }
 }
 

@@ -101,7 +101,7 @@ impl HttpPort {
         let listeners = broker.config.listeners.iter();
         let sign_in = Arc::new(HttpSignIn {
             config: Arc::clone(&broker.config),
-            users: Arc::clone(&broker.stored_users) as _,
+            users: Arc::clone(&broker.security.stored_users) as _,
             access: self.access.clone(),
             passwords: Arc::default(),
             token_verifiers: listeners

@@ -60,9 +60,9 @@ pub(super) fn start_server(
         peers.set_client_streams(None);
         Ok(())
     });
-    if broker.config.authorizer.is_some() || broker.audit.is_enabled() {
+    if broker.config.authorizer.is_some() || broker.security.audit.is_enabled() {
         let audited = Arc::clone(broker);
-        let writing = tokio::spawn(async move { audited.audit.write_repeats().await });
+        let writing = tokio::spawn(async move { audited.security.audit.write_repeats().await });
         subsystems.started("repeated audit events", async move {
             writing.abort();
             let _ = writing.await;
@@ -151,7 +151,7 @@ fn listener_security(
         tls: keys.tls(name),
         sasl: sasl.map(|settings| ListenerSasl {
             settings: Arc::new(settings),
-            users: Arc::clone(&broker.stored_users) as _,
+            users: Arc::clone(&broker.security.stored_users) as _,
             tokens: token_keys.verifier(name),
             tickets: keytabs.verifier(name),
         }),

@@ -30,7 +30,7 @@ pub(super) fn admit_users(
         sign_in,
         is_authorized: Box::new(move |peer| {
             weak_broker.upgrade().is_some_and(|broker| {
-                let authorizer = &broker.authorizer;
+                let authorizer = &broker.security.authorizer;
                 authorizer.is_trial()
                     || authorizer.allows(peer, Operation::Describe, AclResource::Cluster)
             })

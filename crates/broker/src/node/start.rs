@@ -237,7 +237,7 @@ impl Node {
 
     /// The number of fetches in the purgatory.
     pub fn fetches_waiting(&self) -> usize {
-        self.broker.purgatory.waiting_count()
+        self.broker.fetches.purgatory.waiting_count()
     }
 
     pub fn cluster_id(&self) -> Option<String> {

@@ -33,10 +33,10 @@ impl Node {
             self.subsystems.stop_first(PEERS).await?;
         } else {
             controlled_shutdown::transfer_leadership(&self.broker).await;
-            self.broker.recovery.advance_before_stop().await;
+            self.broker.storage.recovery.advance_before_stop().await;
         }
         // Waiting fetches get the records that are available.
-        self.broker.purgatory.stop();
+        self.broker.fetches.purgatory.stop();
         self.subsystems.stop().await
     }
 }

@@ -217,7 +217,7 @@ pub(super) fn no_users(services: &HttpServices) -> Markup {
         p { "You must sign in to make changes, but this cluster has no users yet. This command \
              creates a user and prints the password:" }
         (widgets::command(&ShellCommand::new("ottla user create admin")))
-        @if services.broker.authorizer.is_enabled() {
+        @if services.broker.security.authorizer.is_enabled() {
             p { "This command grants the user all permissions on the cluster, its topics and its groups:" }
             (widgets::command(&ShellCommand::new(
                 "ottla acl create --allow User:admin --operation all --cluster --topic '*' --group '*'",

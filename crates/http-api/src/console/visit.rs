@@ -84,7 +84,7 @@ impl PageRequest {
 
     /// For lists and buttons. A rejection is not audited, since nothing was asked for.
     pub(super) fn may(&self, operation: Operation, resource: AclResource<'_>) -> bool {
-        let authorizer = &self.broker().authorizer;
+        let authorizer = &self.broker().security.authorizer;
         authorizer.is_trial() || authorizer.allows(&self.admission.caller.peer, operation, resource)
     }
 
@@ -95,6 +95,7 @@ impl PageRequest {
 
     pub(super) fn tenant_scope(&self) -> ottla_metadata::tenant::TenantScope {
         self.broker()
+            .security
             .authorizer
             .tenant_scope(&self.admission.caller.peer)
     }

@@ -365,7 +365,7 @@ impl RegistryCall {
             let broker = &admission.services.broker;
             let outcome = broker.metadata.alter_registry(alter).await;
             let outcome = outcome.unwrap_or_else(|_| Err(no_controller()));
-            if broker.audit.is_enabled() && outcome != Ok(RegistryOutcome::Outdated) {
+            if broker.security.audit.is_enabled() && outcome != Ok(RegistryOutcome::Outdated) {
                 let mut resource = AuditedResource::new("subject", scope);
                 if outcome == Err(no_controller()) {
                     resource.outcome = Some(ResourceOutcome::of(ErrorCode::RequestTimedOut));
@@ -375,9 +375,13 @@ impl RegistryCall {
                     .err()
                     .map(|it| it.code.number().to_string());
                 let errors: Vec<_> = code.as_deref().into_iter().collect();
-                broker
-                    .audit
-                    .changed(&admission.caller.peer, api, activity, &[resource], &errors);
+                broker.security.audit.changed(
+                    &admission.caller.peer,
+                    api,
+                    activity,
+                    &[resource],
+                    &errors,
+                );
             }
             outcome
         });

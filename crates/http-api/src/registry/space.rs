@@ -17,7 +17,7 @@ pub(super) async fn size_bytes_max_for(admission: &Admission) -> Option<usize> {
         broker.metadata_cache.current(),
         broker.config.http.registry_bytes_max,
     );
-    let (authorizer, peer) = (&broker.authorizer, &admission.caller.peer);
+    let (authorizer, peer) = (&broker.security.authorizer, &admission.caller.peer);
     if image.registry().size_bytes() < capacity / 4
         || authorizer.is_trial()
         || authorizer.allows(peer, Operation::AlterConfigs, AclResource::Cluster)

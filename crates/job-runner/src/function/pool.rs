@@ -216,10 +216,12 @@ impl Drop for Waiting<'_> {
 
 impl WorkerEvents for BrokerEvents {
     fn printed(&self, output: &[u8]) {
-        self.runner
-            .upgrade()
-            .into_iter()
-            .for_each(|it| it.broker.jobs.add_worker_output(&self.group, output));
+        self.runner.upgrade().into_iter().for_each(|it| {
+            it.broker
+                .statuses
+                .jobs
+                .add_worker_output(&self.group, output)
+        });
     }
 
     fn ended(&self, end: ChildEnd) {

@@ -366,7 +366,7 @@ impl<'a> PushSession<'a> {
     }
 
     fn answer(&self, (number, offset): HeldKey, verdict: PushVerdict, reason: String) {
-        let (board, group) = (&self.state.runner.broker.jobs, &self.state.group);
+        let (board, group) = (&self.state.runner.broker.statuses.jobs, &self.state.group);
         let answer = match verdict {
             PushVerdict::Accept => AcknowledgeType::Accept,
             PushVerdict::Release => AcknowledgeType::Release,

@@ -49,7 +49,7 @@ pub(crate) async fn synchronize(runner: Arc<LinkRunner>, name: String) {
             .then(|| broker.metadata_cache.current().link(&name))
             .flatten()
         else {
-            broker.links.reports.lock().remove(&name);
+            broker.statuses.links.reports.lock().remove(&name);
             memory = Memory::default();
             sleep(POLL_INTERVAL).await;
             continue;
@@ -106,6 +106,7 @@ fn publish(runner: &LinkRunner, link: &str, mut report: LinkReport) {
     }
     let before = runner
         .broker
+        .statuses
         .links
         .reports
         .lock()

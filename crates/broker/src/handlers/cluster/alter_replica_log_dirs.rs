@@ -50,7 +50,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterReplicaLogDirsReque
 
 /// The position of a directory that can take logs.
 fn check_directory(call: RequestContext<'_>, path: &str) -> Result<usize, ErrorCode> {
-    let directories = &call.broker.directories;
+    let directories = &call.broker.storage.directories;
     let position = call.broker.config.log_dir_position(path);
     let position = position.ok_or(ErrorCode::LogDirNotFound)?;
     if directories[position].has_failed() || directories[position].is_full() {
@@ -75,9 +75,11 @@ fn move_replica(
     let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     match call.broker.partitions.find(topic.id, partition) {
         Ok(replica) => {
-            call.broker
-                .log_mover
-                .request((topic.id, partition), &replica.partition, target);
+            call.broker.storage.log_mover.request(
+                (topic.id, partition),
+                &replica.partition,
+                target,
+            );
             Ok(())
         }
         Err(ReplicaUnavailable::NotHosted) => Err(ErrorCode::ReplicaNotAvailable),

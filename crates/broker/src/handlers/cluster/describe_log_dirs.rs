@@ -28,7 +28,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
             ..DescribeLogDirsResponse::default()
         });
     }
-    let directories = call.broker.directories.clone();
+    let directories = call.broker.storage.directories.clone();
     let topics = topics(call, request.0.topics.as_deref());
     let mut unknown_tagged_fields = BTreeMap::new();
     if request
@@ -139,7 +139,10 @@ fn topics(
         partitions.collect()
     });
     let image = call.metadata_image();
-    let (directories, moves) = (&call.broker.directories, call.broker.log_mover.moves());
+    let (directories, moves) = (
+        &call.broker.storage.directories,
+        call.broker.storage.log_mover.moves(),
+    );
     let mut listed: Vec<BTreeMap<&str, Vec<DescribeLogDirsPartition>>> =
         vec![BTreeMap::new(); directories.len()];
     for (id, replica) in call.broker.partitions.open_replicas_by_id() {

@@ -193,9 +193,10 @@ async fn check_locally(
                     Err(_elapsed) => Err(ErrorCode::RequestTimedOut.into()),
                 };
         }
-        if let (Some(configs), Some(check)) =
-            (pending.job.take(), broker.jobs.definition_check.get())
-        {
+        if let (Some(configs), Some(check)) = (
+            pending.job.take(),
+            broker.statuses.jobs.definition_check.get(),
+        ) {
             let checking = check(pending.change.resource.name.clone(), configs);
             outcomes[pending.position] = match timeout(ALTER_CONFIGS_TIMEOUT, checking).await {
                 Ok(checked) => checked

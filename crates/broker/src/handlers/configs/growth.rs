@@ -18,6 +18,7 @@ pub(super) fn status_entry(
     let image = call.metadata_image();
     let mut status = call
         .broker
+        .statuses
         .growth
         .status(&image, image.topic(&topic.resource_name)?)?;
     status

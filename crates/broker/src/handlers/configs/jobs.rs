@@ -94,7 +94,7 @@ pub(super) fn status_entries(
     let chosen = [DEFAULT_FORMAT, TARGET_SCHEMAS].into_iter();
     let chosen =
         chosen.filter_map(|name| Some(read_only(name.to_owned(), configs.get(name)?.clone())));
-    let statuses = call.broker.jobs.statuses.lock();
+    let statuses = call.broker.statuses.jobs.statuses.lock();
     let of_group = statuses.range((group.to_owned(), 0)..=(group.to_owned(), i32::MAX));
     let entries = of_group.map(|((_, partition), status)| {
         let mut status = status.current();
@@ -131,6 +131,7 @@ pub(super) fn log_entry(
     }
     let log = Vec::from(
         call.broker
+            .statuses
             .jobs
             .worker_logs
             .lock()

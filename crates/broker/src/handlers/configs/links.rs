@@ -106,7 +106,7 @@ pub(super) fn entries(call: RequestContext<'_>, link: &str) -> ConfigEntries {
             );
         }
     }
-    if let Some(report) = call.broker.links.reports.lock().get(link) {
+    if let Some(report) = call.broker.statuses.links.reports.lock().get(link) {
         add(REPORT.to_owned(), serde_json::to_string(report));
     }
     all

@@ -56,7 +56,7 @@ pub(super) fn check_change(
     check_brokers_know_tenants(&call.metadata_image())?;
     let invalid = |text: String| Err(ConfigFailure::with_message(ErrorCode::InvalidConfig, text));
     let set = change.applied_to(&Configs::new(), ResourceType::Tenant)?;
-    if set.contains_key(PREFIXES) && !call.broker.authorizer.is_enabled() {
+    if set.contains_key(PREFIXES) && !call.broker.security.authorizer.is_enabled() {
         let setting =
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
         return invalid(format!(

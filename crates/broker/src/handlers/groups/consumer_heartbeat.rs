@@ -43,6 +43,7 @@ pub(crate) fn handle(
     let decision = call
         .broker
         .groups
+        .coordinators
         .submit(&group_id, input, |reply| match reply {
             Decision::ConsumerHeartbeat(result) => Some(result),
             _ => None,

@@ -57,9 +57,12 @@ async fn delete_with_share_state(broker: &Arc<BrokerContext>, group_id: &str) ->
 async fn delete(broker: &BrokerContext, group_id: &str) -> Result<ErrorCode, ErrorCode> {
     let group_ids = vec![group_id.to_owned()];
     let input = GroupInput::DeleteGroups(DeleteGroups { group_ids });
-    let decision = broker.groups.submit(group_id, input, |reply| match reply {
-        Decision::DeleteGroups(mut groups) => Some(groups.pop()?.error),
-        _ => None,
-    });
+    let decision = broker
+        .groups
+        .coordinators
+        .submit(group_id, input, |reply| match reply {
+            Decision::DeleteGroups(mut groups) => Some(groups.pop()?.error),
+            _ => None,
+        });
     decision.await
 }

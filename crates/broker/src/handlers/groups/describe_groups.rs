@@ -63,6 +63,7 @@ fn ask(
     });
     call.broker
         .groups
+        .coordinators
         .submit(group_id, input, |reply| match reply {
             Decision::DescribeGroup(result) => Some(result),
             _ => None,

@@ -66,16 +66,24 @@ pub(crate) fn handle(call: RequestContext<'_>, request: FindCoordinatorRequest) 
                 TRANSACTION_STATE => {
                     broker
                         .transactions
+                        .coordinators
                         .wait_until_loaded(SHARDS_LOAD_TIMEOUT)
                         .await
                 }
                 SHARE_GROUP_STATE => {
                     broker
-                        .share_coordinators
+                        .share
+                        .coordinators
                         .wait_until_loaded(SHARDS_LOAD_TIMEOUT)
                         .await
                 }
-                _ => broker.groups.wait_until_loaded(SHARDS_LOAD_TIMEOUT).await,
+                _ => {
+                    broker
+                        .groups
+                        .coordinators
+                        .wait_until_loaded(SHARDS_LOAD_TIMEOUT)
+                        .await
+                }
             }
             respond()
         }),

@@ -23,6 +23,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: HeartbeatRequest) -> Rep
     let decision = call
         .broker
         .groups
+        .coordinators
         .submit(&group_id, input, |reply| match reply {
             Decision::Heartbeat(result) => Some(result),
             _ => None,

@@ -31,6 +31,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: JoinGroupRequest) -> Rep
     let decision = call
         .broker
         .groups
+        .coordinators
         .submit(&group_id, input, |reply| match reply {
             Decision::JoinGroup(result) => Some(result),
             _ => None,

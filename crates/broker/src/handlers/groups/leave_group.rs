@@ -25,6 +25,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: LeaveGroupRequest) -> Re
     let decision = call
         .broker
         .groups
+        .coordinators
         .submit(&group_id, input, |reply| match reply {
             Decision::LeaveGroup(result) => Some(result),
             _ => None,

@@ -11,7 +11,7 @@ use ottla_protocol::messages::list_groups_response::ListedGroup;
 use ottla_protocol::messages::{ListGroupsRequest, ListGroupsResponse, StrBytes};
 
 pub(crate) fn handle(call: RequestContext<'_>, request: ListGroupsRequest) -> Reply {
-    let (machines, is_loading) = call.broker.groups.loaded_shards();
+    let (machines, is_loading) = call.broker.groups.coordinators.loaded_shards();
     if is_loading {
         let code = ErrorCode::CoordinatorLoadInProgress.code();
         return Access::open(Open::Rejection)

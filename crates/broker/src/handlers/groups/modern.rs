@@ -75,7 +75,7 @@ impl ServedProtocol {
             if group_id.is_empty() {
                 Err(ErrorCode::InvalidGroupId.into())
             } else {
-                Ok(call.broker.groups.submit(group_id, input, of))
+                Ok(call.broker.groups.coordinators.submit(group_id, input, of))
             }
         });
         let operations = if with_operations {

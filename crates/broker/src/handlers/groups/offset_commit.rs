@@ -63,6 +63,7 @@ pub(crate) fn handle(
     let decision = call
         .broker
         .groups
+        .coordinators
         .submit(&group_id, input, |reply| match reply {
             Decision::OffsetCommit(result) => Some(result),
             _ => None,

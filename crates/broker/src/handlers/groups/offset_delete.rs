@@ -41,6 +41,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: OffsetDeleteRequest) -> 
     let decision = call
         .broker
         .groups
+        .coordinators
         .submit(&group_id, input, |reply| match reply {
             Decision::OffsetDelete(result) => Some(result),
             _ => None,

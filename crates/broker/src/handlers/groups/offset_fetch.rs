@@ -126,6 +126,7 @@ fn fetch(
     let decision = allowed.then(|| {
         call.broker
             .groups
+            .coordinators
             .submit(&group_id, input, |reply| match reply {
                 Decision::OffsetFetch(result) => Some(result),
                 _ => None,
@@ -222,6 +223,7 @@ fn named(
 ) -> Option<(TopicRef, Vec<OffsetFetchPartitionResult>)> {
     let resource = AclResource::Topic(&topic.name);
     if !broker
+        .security
         .authorizer
         .allows(peer, Operation::Describe, resource)
     {

@@ -53,7 +53,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: StreamsGroupDescribeRequ
             let group = answer.and_then(|(described, authorized_operations)| {
                 check_topics(&described, &visible)?;
                 let topology_description =
-                    is_requested.then(|| broker.topology_descriptions.get(&group_id));
+                    is_requested.then(|| broker.groups.topology_descriptions.get(&group_id));
                 let topology_description_status = match topology_description {
                     None => DESCRIPTION_NOT_REQUESTED,
                     Some(None) => DESCRIPTION_NOT_STORED,

@@ -36,6 +36,7 @@ pub(crate) fn handle(
         Ok(call
             .broker
             .groups
+            .coordinators
             .submit(&request.group_id, input, |reply| match reply {
                 Decision::DescribeStreamsGroup(result) => Some(result),
                 _ => None,
@@ -56,7 +57,7 @@ pub(crate) fn handle(
             ));
         }
         check_nodes(&request.topology_description)?;
-        let stored = broker.topology_descriptions.store(
+        let stored = broker.groups.topology_descriptions.store(
             &request.group_id,
             &request.topology_description,
             broker.clock.now_ms(),

@@ -56,6 +56,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: StreamsGroupHeartbeatReq
     let decision = call
         .broker
         .groups
+        .coordinators
         .submit(&group_id, input, |reply| match reply {
             Decision::StreamsHeartbeat(result) => Some(result),
             _ => None,
@@ -86,7 +87,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: StreamsGroupHeartbeatReq
         if let Some((status, failure)) = missing.zip(failure) {
             *status = StreamsStatus::new(status.code, format!("{}; {failure}.", status.detail));
         }
-        let descriptions = &broker.topology_descriptions;
+        let descriptions = &broker.groups.topology_descriptions;
         StreamsGroupHeartbeatResponse {
             topology_description_required: call.version() >= FIRST_WITH_DESCRIPTIONS
                 && reply.member_epoch > 0

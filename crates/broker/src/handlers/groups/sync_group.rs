@@ -33,6 +33,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: SyncGroupRequest) -> Rep
     let decision = call
         .broker
         .groups
+        .coordinators
         .submit(&group_id, input, |reply| match reply {
             Decision::SyncGroup(result) => Some(result),
             _ => None,

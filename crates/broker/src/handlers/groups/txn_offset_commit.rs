@@ -84,7 +84,7 @@ fn commit(
     topics: Vec<OffsetCommitTopic>,
 ) -> impl Future<Output = Committed> + Send + use<> {
     let version = call.version();
-    let groups = &call.broker.groups;
+    let groups = &call.broker.groups.coordinators;
     let machine = groups
         .partition_of(&request.group_id)
         .and_then(|id| Ok((id, groups.shard(id)?)))

@@ -33,7 +33,14 @@ pub(crate) fn handle(call: RequestContext<'_>, request: InitProducerIdRequest) -
         }));
     }
     // A new block passes through the local metadata log. The producer should ask another broker.
-    if call.broker.directories.first().condition().is_stalled() {
+    if call
+        .broker
+        .storage
+        .directories
+        .first()
+        .condition()
+        .is_stalled()
+    {
         return access.now(rejection(ErrorCode::CoordinatorLoadInProgress));
     }
     let broker = Arc::clone(call.broker);
@@ -115,6 +122,7 @@ fn transactional(
         match decided.await {
             Ok(producer) => {
                 broker
+                    .transactions
                     .producer_connections
                     .register(&own_id, peer.connection_id);
                 granted(producer)

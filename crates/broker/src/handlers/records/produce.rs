@@ -245,7 +245,7 @@ impl PendingProduce {
                 Ok(Ok(Err(AppendError::Rejected(
                     rejection @ Rejection::UnexpectedOffset { batch_index, .. },
                 )))) => {
-                    conditional.inspect(|it| it.jobs.unexpected_offsets.increment());
+                    conditional.inspect(|it| it.statuses.jobs.unexpected_offsets.increment());
                     let error = PartitionProduceError {
                         code: append_error(&rejection.into()),
                         message: Some(rejection.to_string()),

@@ -32,7 +32,7 @@ pub(super) fn check_owners(
     image: &MetadataImage,
     topic: &str,
 ) -> Result<(), PartitionProduceError> {
-    let Some(message) = call.broker.tenants.storage_rejection(image, topic) else {
+    let Some(message) = call.broker.clients.tenants.storage_rejection(image, topic) else {
         return Ok(());
     };
     // A job waits after this error, as it does for a full disk. After the other one, it would give up on the record.

@@ -95,7 +95,11 @@ impl AppendTarget<'_> {
             self.partition.leading_epoch(),
         ) {
             let write = write(self.topic, self.number, leader_epoch, id, &header);
-            self.call.broker.transaction_verifier.record_rejected(write);
+            self.call
+                .broker
+                .transactions
+                .verifier
+                .record_rejected(write);
         }
     }
 

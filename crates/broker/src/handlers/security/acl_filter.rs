@@ -61,7 +61,7 @@ pub(super) fn check_change(
     reach: Result<AdminReach, MetadataError>,
 ) -> Result<AdminReach, MetadataError> {
     let reach = reach?;
-    if !call.broker.authorizer.is_enabled() {
+    if !call.broker.security.authorizer.is_enabled() {
         return Err(security_disabled("No Authorizer is configured."));
     }
     // An older controller would not understand the request.

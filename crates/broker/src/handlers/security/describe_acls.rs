@@ -27,7 +27,7 @@ fn describe(
     request: DescribeAclsRequest,
     reach: &AdminReach,
 ) -> Result<Vec<DescribeAclsResource>, MetadataError> {
-    if !call.broker.authorizer.is_enabled() {
+    if !call.broker.security.authorizer.is_enabled() {
         return Err(security_disabled(
             "No Authorizer is configured on the broker",
         ));

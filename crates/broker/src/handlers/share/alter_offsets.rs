@@ -61,13 +61,14 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterShareGroupOffsetsRe
         group_id: request.group_id.to_string(),
         start_offsets,
     });
-    let job = call
-        .broker
-        .groups
-        .submit(&request.group_id, input, |reply| match reply {
-            Decision::AlterShareOffsets(result) => Some(result),
-            _ => None,
-        });
+    let job =
+        call.broker
+            .groups
+            .coordinators
+            .submit(&request.group_id, input, |reply| match reply {
+                Decision::AlterShareOffsets(result) => Some(result),
+                _ => None,
+            });
     let broker = Arc::clone(call.broker);
     let altered = async move {
         let failures = set_start_offsets(&broker, job.await??).await?;

@@ -46,6 +46,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ShareFetchRequest) -> Re
             let broker = std::sync::Arc::clone(call.broker);
             return access.later(async move {
                 broker
+                    .fetches
                     .purgatory
                     .wait(&PartitionWaiter::new(), deadline, || false)
                     .await;

@@ -39,6 +39,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ShareGroupHeartbeatReque
     let decision = call
         .broker
         .groups
+        .coordinators
         .submit(&request.group_id, input, |reply| match reply {
             Decision::ShareHeartbeat(result) => Some(result),
             _ => None,

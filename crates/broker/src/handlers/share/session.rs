@@ -95,6 +95,7 @@ pub(super) fn update_session(
     };
     call.broker
         .share
+        .manager
         .update_session(update, call.broker.config.share_groups.sessions_max)
 }
 
@@ -203,7 +204,7 @@ impl PendingAcknowledgements {
 
     /// Ends the session, which releases what the acknowledgements have left.
     pub(super) fn close(&mut self, broker: &BrokerContext, key: &ShareSessionKey) {
-        self.released = broker.share.close_session(key);
+        self.released = broker.share.manager.close_session(key);
     }
 
     /// Waits until they are saved. After a timeout they may still be.

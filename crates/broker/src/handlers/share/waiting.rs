@@ -95,7 +95,12 @@ impl PendingShareFetch {
             let mut has_waited = false;
             let is_woken = || std::mem::replace(&mut has_waited, true);
             if Instant::now() >= deadline
-                || !self.broker.purgatory.wait(waiter, deadline, is_woken).await
+                || !self
+                    .broker
+                    .fetches
+                    .purgatory
+                    .wait(waiter, deadline, is_woken)
+                    .await
             {
                 return self.partitions;
             }

@@ -168,7 +168,7 @@ async fn elect_uncleanly(
             Some((it.partition().ok()?.group_id, (topic, it.number)))
         })
         .collect();
-    let recovery = &broker.recovery;
+    let recovery = &broker.storage.recovery;
     let elections = recovery
         .plan_elections(image, &[], by_group.into_values().collect())
         .await;

@@ -71,7 +71,7 @@ pub(crate) fn handle(
     let Some(plans_elections) = plans_elections else {
         return access.now(response);
     };
-    let reporting = Arc::clone(&call.broker.recovery).report(plans_elections);
+    let reporting = Arc::clone(&call.broker.storage.recovery).report(plans_elections);
     access.later(async move {
         let report =
             serde_json::to_vec(&reporting.await).expect("texts and numbers can be written");

@@ -18,7 +18,7 @@ pub(super) fn ask(
     is_strict: bool,
     partitions: &dyn Fn() -> Vec<u32>,
 ) -> Option<impl Future<Output = MutationGrant> + use<>> {
-    if !call.broker.client_quotas.are_set() {
+    if !call.broker.clients.quotas.are_set() {
         return None;
     }
     let client = QuotaClient::new(call.peer, call.header);

@@ -69,7 +69,7 @@ fn add(
 
 /// The partition of the group's offsets.
 fn partition_of(broker: &BrokerContext, group_id: &str) -> Result<i32, ErrorCode> {
-    let partition = broker.groups.partition_of(group_id);
+    let partition = broker.groups.coordinators.partition_of(group_id);
     let (_, number) = partition.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
     Ok(number)
 }

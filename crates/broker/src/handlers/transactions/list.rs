@@ -17,7 +17,7 @@ use ottla_transactions::state::TransactionPhase;
 use regex::Regex;
 
 pub(crate) fn handle(call: RequestContext<'_>, request: ListTransactionsRequest) -> Reply {
-    let (machines, is_loading) = call.broker.transactions.loaded_shards();
+    let (machines, is_loading) = call.broker.transactions.coordinators.loaded_shards();
     if is_loading {
         let code = ErrorCode::CoordinatorLoadInProgress;
         return Access::open(Open::Rejection).now(rejection(code));
@@ -56,7 +56,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ListTransactionsRequest)
     let answers = join_all(answers.collect::<Vec<_>>());
     let (access, visible) = call.visible(Operation::Describe);
     let (patterns, clock) = (
-        Arc::clone(&call.broker.pattern_resolver),
+        Arc::clone(&call.broker.groups.pattern_resolver),
         Arc::clone(&call.broker.clock),
     );
     access.later(async move {

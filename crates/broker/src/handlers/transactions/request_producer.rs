@@ -29,13 +29,13 @@ impl RequestProducer {
 
     /// Whether the producer has to retry: it has used a newer connection, and may have abandoned this one.
     pub(super) fn is_stale(&self) -> bool {
-        let connections = &self.broker.producer_connections;
+        let connections = &self.broker.transactions.producer_connections;
         connections.is_stale(&self.transactional_id, self.peer.connection_id)
     }
 
     /// Creates the response, given its error code.
     pub(super) fn respond(&self, code: ErrorCode, response: impl Into<Response>) -> ResponseAction {
-        let connections = &self.broker.producer_connections;
+        let connections = &self.broker.transactions.producer_connections;
         connections.record_response(&self.transactional_id, self.peer.connection_id, code);
         ResponseAction::Send(response.into())
     }

@@ -83,7 +83,7 @@ impl<'a> ShownRecord<'a> {
             ),
         };
         let (authorizer, peer) = (
-            &self.admission.services.broker.authorizer,
+            &self.admission.services.broker.security.authorizer,
             &self.admission.caller.peer,
         );
         let may_write = authorizer.is_trial()

@@ -17,7 +17,7 @@ use crate::console::widgets::{Tone, badge, link, warning};
 const MEMBERS_NAMED_MAX: usize = 50;
 
 pub(super) async fn read_acls(visit: &PageRequest) -> Result<Vec<AclEntry>, PageError> {
-    if !visit.broker().authorizer.is_enabled() {
+    if !visit.broker().security.authorizer.is_enabled() {
         return Ok(Vec::new());
     }
     let entry = |acl: AclBinding| {
@@ -118,7 +118,7 @@ pub(in crate::console) async fn roles(visit: &PageRequest) -> PageResult {
 }
 
 fn page(visit: &PageRequest, body: Markup) -> hyper::Response<axum::body::Body> {
-    let authorizer = &visit.broker().authorizer;
+    let authorizer = &visit.broker().security.authorizer;
     let body = html! {
         @if !authorizer.is_enabled() { (warning("Authorization is disabled on this broker, so \
              every client has full access.")) }

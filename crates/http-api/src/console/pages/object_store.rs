@@ -16,7 +16,8 @@ pub(super) struct StoreHealth(Vec<(NodeId, StoreReport)>);
 
 impl StoreHealth {
     pub(super) async fn of(visit: &PageRequest, brokers: Vec<NodeId>) -> StoreHealth {
-        if visit.broker().tiering.is_none() || !visit.may(Operation::Describe, AclResource::Cluster)
+        if visit.broker().storage.tiering.is_none()
+            || !visit.may(Operation::Describe, AclResource::Cluster)
         {
             return StoreHealth(Vec::new());
         }

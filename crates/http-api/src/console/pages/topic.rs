@@ -148,7 +148,7 @@ pub(in crate::console) async fn partitions(visit: &PageRequest) -> PageResult {
 
 /// Whether the topic grows, and why not.
 fn growth(visit: &PageRequest, topic: &TopicImage) -> Markup {
-    let mut status = visit.broker().growth.status(&visit.image, topic);
+    let mut status = visit.broker().statuses.growth.status(&visit.image, topic);
     status.take_if(|_| !visit.may(Operation::DescribeConfigs, AclResource::Topic(&topic.name)));
     if let Some(status) = &mut status {
         status

@@ -32,7 +32,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: FetchRequest) -> Reply {
     let session_request = request::session_request(call, &image, request);
     let begun = {
         let now_ms = call.broker.clock.now_ms();
-        let mut sessions = call.broker.fetch_sessions.lock();
+        let mut sessions = call.broker.fetches.sessions.lock();
         sessions.begin(session_request, now_ms, |id| request::name_of(&image, id))
     };
     let StartedFetch { context, targets } = begun;
@@ -86,7 +86,7 @@ async fn finish_later(
     let waiter = PartitionWaiter::new();
     let _registrations = round.register(&waiter);
     let is_ready = || reading.try_complete(&mut round);
-    let purgatory = &reading.broker.purgatory;
+    let purgatory = &reading.broker.fetches.purgatory;
     if !purgatory.wait(&waiter, deadline, is_ready).await {
         round = reading.read_once();
     }

@@ -50,7 +50,8 @@ pub(super) fn finish(
         let now_ms = broker.clock.now_ms();
         let fresh_id = || (broker.random.lock().next_u64() >> 33) as i32;
         broker
-            .fetch_sessions
+            .fetches
+            .sessions
             .lock()
             .finish(context, &statuses, now_ms, fresh_id)
     };

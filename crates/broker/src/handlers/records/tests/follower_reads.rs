@@ -216,7 +216,7 @@ async fn a_waiting_fetch_at_a_follower_is_completed_by_a_commit() {
     };
     let producing = async {
         wait_until("the fetch waits", async || {
-            near.broker().purgatory.waiting_count() == 1
+            near.broker().fetches.purgatory.waiting_count() == 1
         })
         .await;
         assert_eq!(produce(&nodes, "t", "b").await, 1);
