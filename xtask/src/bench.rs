@@ -1,6 +1,6 @@
 //! `cargo xtask bench`: benchmarks, with an optimised build. Not part of CI.
 //!
-//! This file has only the command lines; the programs are in `ottla-benches` and `ottla-tests`.
+//! This file has only the command lines; the programs are in `ottla-benches`, except for a few cases of `ottla-tests`.
 
 mod chart;
 mod figures;
@@ -79,7 +79,7 @@ pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
 }
 
 fn command_of(program: &str) -> CommandResult<Command> {
-    let (mut package, mut command) = ("ottla-benches", shell::cargo());
+    let mut command = shell::cargo();
     match program {
         "capture" => return Ok(shell::command(shell::root().join("tests/capture/run"))),
         "suites" => {
@@ -90,13 +90,12 @@ fn command_of(program: &str) -> CommandResult<Command> {
             return Ok(command);
         }
         "links" | "timers" => {
-            package = "ottla-tests";
             command.env("OTTLA_BIN", shell::broker_under_test()?);
         }
         _ => {}
     }
     command
-        .args(["run", "--release", "--package", package])
+        .args(["run", "--release", "--package", "ottla-benches"])
         .args(["--bin", program, "--"]);
     Ok(command)
 }
