@@ -6,41 +6,9 @@
 //! ```
 #![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
 
-mod chaos;
-mod cli;
-mod console;
-mod crash;
-mod differential;
-mod examples;
-#[path = "compat/frameworks/mod.rs"]
-mod frameworks;
-mod gateway;
-#[path = "compat/go_client.rs"]
-mod go_client;
-#[path = "compat/java_client.rs"]
-mod java_client;
-#[path = "compat/kafka_tools/mod.rs"]
-mod kafka_tools;
-#[path = "compat/kcat.rs"]
-mod kcat;
-mod kerberos;
-mod machine;
-mod manual;
-mod monitoring;
-#[path = "compat/python_client.rs"]
-mod python_client;
-#[path = "compat/racks.rs"]
-mod racks;
-#[path = "compat/rdkafka/mod.rs"]
-mod rdkafka_client;
-mod registry;
-#[path = "compat/registry_clients.rs"]
-mod registry_clients;
-mod released;
-mod security;
-mod tenants;
-mod tool_runs;
-mod upgrade;
+mod compat;
+mod faults;
+mod product;
 
 use std::process::ExitCode;
 
@@ -49,32 +17,32 @@ use ottla_tests::queue::{self, NamedSuite};
 /// Suites that run their cases one at a time come first, then those with the longest cases, so that
 /// the run does not end with a single long case.
 const SUITES: &[NamedSuite] = &[
-    ("tool_runs", tool_runs::suite),
-    ("frameworks", frameworks::suite),
-    ("differential", differential::suite),
-    ("racks", racks::suite),
-    ("chaos", chaos::suite),
-    ("upgrade", upgrade::suite),
-    ("released", released::suite),
-    ("crash", crash::suite),
-    ("examples", examples::suite),
-    ("console", console::suite),
-    ("java_client", java_client::suite),
-    ("kafka_tools", kafka_tools::suite),
-    ("security", security::suite),
-    ("kerberos", kerberos::suite),
-    ("monitoring", monitoring::suite),
-    ("machine", machine::suite),
-    ("registry", registry::suite),
-    ("tenants", tenants::suite),
-    ("gateway", gateway::suite),
-    ("manual", manual::suite),
-    ("cli", cli::suite),
-    ("python_client", python_client::suite),
-    ("go_client", go_client::suite),
-    ("registry_clients", registry_clients::suite),
-    ("rdkafka", rdkafka_client::suite),
-    ("kcat", kcat::suite),
+    ("tool_runs", compat::tool_runs::suite),
+    ("frameworks", compat::frameworks::suite),
+    ("differential", compat::differential::suite),
+    ("racks", compat::racks::suite),
+    ("chaos", faults::chaos::suite),
+    ("upgrade", product::upgrade::suite),
+    ("released", product::released::suite),
+    ("crash", faults::crash::suite),
+    ("examples", product::examples::suite),
+    ("console", product::console::suite),
+    ("java_client", compat::java_client::suite),
+    ("kafka_tools", compat::kafka_tools::suite),
+    ("security", product::security::suite),
+    ("kerberos", product::kerberos::suite),
+    ("monitoring", product::monitoring::suite),
+    ("machine", product::machine::suite),
+    ("registry", product::registry::suite),
+    ("tenants", product::tenants::suite),
+    ("gateway", product::gateway::suite),
+    ("manual", product::manual::suite),
+    ("cli", product::cli::suite),
+    ("python_client", compat::python_client::suite),
+    ("go_client", compat::go_client::suite),
+    ("registry_clients", compat::registry_clients::suite),
+    ("rdkafka", compat::rdkafka::suite),
+    ("kcat", compat::kcat::suite),
 ];
 
 fn main() -> ExitCode {

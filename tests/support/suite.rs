@@ -46,8 +46,8 @@ pub(crate) struct Case {
 macro_rules! standalone_cases {
     ($suite:expr; $($case:ident),+ $(,)?) => {$(
         let name = concat!(module_path!(), "::", stringify!($case));
-        // The path begins with the names of the program and the suite.
-        $suite.standalone(name.splitn(3, "::").last().unwrap_or(name), $case);
+        // The path begins with the names of the program, the suite's directory and the suite.
+        $suite.standalone(name.splitn(4, "::").last().unwrap_or(name), $case);
     )+};
 }
 

@@ -81,7 +81,7 @@ pub(crate) fn run(arguments: &BenchArgs) -> CommandResult {
 fn command_of(program: &str) -> CommandResult<Command> {
     let mut command = shell::cargo();
     match program {
-        "capture" => return Ok(shell::command(shell::root().join("tests/capture/run"))),
+        "capture" => return Ok(shell::command(shell::root().join("tests/long/capture/run"))),
         "suites" => {
             command
                 .args(["test", "--package", "ottla-tests", "--test", "suites"])

@@ -1,6 +1,6 @@
 //! `cargo xtask ecosystem`: runs Debezium, Flink, Spark and other programs against three brokers. Not part of CI.
 //!
-//! This file has only the command line; the program is in `tests/ecosystem`.
+//! This file has only the command line; the program is in `tests/compat/ecosystem`.
 
 use clap::Args;
 
@@ -21,7 +21,7 @@ pub(crate) fn run(arguments: &EcosystemArgs) -> CommandResult {
         .ok_or("python3 is missing. On Debian, run: apt-get install python3-venv")?;
     let mut command = shell::command(python);
     command
-        .arg("tests/ecosystem/main.py")
+        .arg("tests/compat/ecosystem/main.py")
         .args(&arguments.names)
         .env("PYTHONDONTWRITEBYTECODE", "1");
     if arguments.list {

@@ -171,7 +171,7 @@ fn word_count(minutes: u32) -> CommandResult {
 }
 
 fn everything(minutes: u64, seed: u64, is_steady: bool) -> CommandResult {
-    let mut command = shell::command(shell::root().join("tests/everything/run"));
+    let mut command = shell::command(shell::root().join("tests/long/everything/run"));
     command
         .args([format!("--minutes={minutes}"), format!("--seed={seed}")])
         .env("OTTLA_BIN", shell::broker_under_test()?);

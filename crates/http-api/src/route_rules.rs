@@ -1,4 +1,4 @@
-//! Every route needs a permission rule in `tests/registry/routes.txt`, from which the suite `registry` makes its test.
+//! Every route needs a permission rule in `tests/product/registry/routes.txt`, from which the suite `registry` makes its test.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use axum::routing::MethodFilter;
 
 use crate::{console, gateway, registry};
 
-const RULES: &str = include_str!("../../../tests/registry/routes.txt");
+const RULES: &str = include_str!("../../../tests/product/registry/routes.txt");
 const ACTIONS: &str = "/ui/actions/";
 const METHODS: [(&str, MethodFilter); 5] = [
     ("GET", MethodFilter::GET),
@@ -50,6 +50,6 @@ fn every_route_has_a_permission_rule() {
     let different = Vec::from_iter(routes.symmetric_difference(&with_rule));
     assert!(
         different.is_empty(),
-        "add or remove these in tests/registry/routes.txt: {different:?}"
+        "add or remove these in tests/product/registry/routes.txt: {different:?}"
     );
 }

@@ -16,8 +16,8 @@ use ottla_tests::process::ChildProcess;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::frameworks::broker_kills::{self, BROKERS, create_topic};
-use crate::frameworks::read::committed;
+use crate::compat::frameworks::broker_kills::{self, BROKERS, create_topic};
+use crate::compat::frameworks::read::committed;
 
 const LINES: usize = 4_000;
 const LINES_PER_STEP: usize = 20;

@@ -14,7 +14,7 @@ use ottla_tests::process::ChildProcess;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ports, wait};
 use tokio::runtime::Runtime;
 
-use crate::frameworks::connect::start_java;
+use crate::compat::frameworks::connect::start_java;
 
 const RECORDS: usize = 100;
 const COPY: &str = "east.orders";

@@ -17,8 +17,8 @@ use ottla_tests::process::ChildProcess;
 use rustix::process::Signal;
 use tokio::time::sleep;
 
-use crate::frameworks::broker_kills::{self, BROKERS, create_topic};
-use crate::frameworks::read::{CommittedPair, committed};
+use crate::compat::frameworks::broker_kills::{self, BROKERS, create_topic};
+use crate::compat::frameworks::read::{CommittedPair, committed};
 
 const APPLICATION: &str = "counting";
 pub(super) const PARTITIONS: i32 = 4;

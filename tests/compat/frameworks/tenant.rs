@@ -7,9 +7,9 @@ use ottla_tests::ports;
 use ottla_tests::process::ChildProcess;
 use serde_json::json;
 
-use crate::frameworks::connect::ConnectWorker;
-use crate::frameworks::streams::TOPICS;
-use crate::tenants::site::{TenantSite, settings};
+use crate::compat::frameworks::connect::ConnectWorker;
+use crate::compat::frameworks::streams::TOPICS;
+use crate::product::tenants::site::{TenantSite, settings};
 
 const MEMBER: &str = "acme.app";
 
@@ -103,7 +103,7 @@ pub(super) fn connect() {
             .then_some(())
     };
     assert!(
-        ottla_tests::wait::poll(crate::cli::run::SETTLED_WITHIN, is_copied).is_some(),
+        ottla_tests::wait::poll(crate::product::cli::run::SETTLED_WITHIN, is_copied).is_some(),
         "{}",
         running.log()
     );

@@ -15,7 +15,7 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.errors.InvalidRecordStateException;
 
 /**
- * Share consumers that misbehave and report what they do, in the lines of {@code tests/queues/judge.rs}.
+ * Share consumers that misbehave and report what they do, in the lines of {@code tests/long/queues/judge.rs}.
  *
  * <p>{@code QueueWorkers HOST:PORT TOPIC GROUP COUNT SEED}, until it is killed.
  */

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ottla_tests::{BrokerProcess, Suite, Tool, ToolOutput, wait};
 
-use crate::kafka_tools::create_topic;
+use crate::compat::kafka_tools::create_topic;
 
 /// The node id of brokers of both kinds.
 const NODE: &str = "1";
@@ -244,8 +244,8 @@ fn group(broker: &BrokerProcess) {
 fn log_dirs(broker: &BrokerProcess) {
     let name = "in-log-dirs";
     create_topic(broker, name, &["--partitions", "2"]);
-    crate::kafka_tools::produce_lines(broker, name, "one\ntwo\n");
-    let output = crate::kafka_tools::tool("LogDirsCommand", broker)
+    crate::compat::kafka_tools::produce_lines(broker, name, "one\ntwo\n");
+    let output = crate::compat::kafka_tools::tool("LogDirsCommand", broker)
         .args(["--describe", "--topic-list", name])
         .succeed();
     for text in [

@@ -4,8 +4,8 @@ use ottla_tests::group_member::MemberKind;
 use ottla_tests::metrics_page::{http_address, http_get};
 use ottla_tests::{BrokerKind, BrokerProcess, Suite, wait};
 
-use crate::kafka_tools::new_groups::{MEMBER_MAX, fill, join, leave};
-use crate::kafka_tools::tool;
+use crate::compat::kafka_tools::new_groups::{MEMBER_MAX, fill, join, leave};
+use crate::compat::kafka_tools::tool;
 
 pub(crate) fn add_to(suite: &mut Suite) {
     suite.case("java_and_librdkafka_push_what_is_subscribed_to", pushed);

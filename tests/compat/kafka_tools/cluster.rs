@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ottla_tests::{BrokerProcess, Suite, Tool, ToolOutput};
 
-use crate::kafka_tools::tool;
+use crate::compat::kafka_tools::tool;
 
 /// The version ranges that both kinds of brokers must support, as `oldest to newest` or a single
 /// number.

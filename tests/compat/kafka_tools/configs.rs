@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ottla_tests::{BrokerProcess, Suite, Tool, ToolOutput};
 
-use crate::kafka_tools::create_topic;
+use crate::compat::kafka_tools::create_topic;
 
 /// The public topic configs of Kafka 4.4 with their defaults.
 const DEFAULTS: &[(&str, &str)] = &[

@@ -2,7 +2,7 @@
 
 use ottla_tests::{BrokerProcess, Suite, ToolOutput};
 
-use crate::kafka_tools::{create_topic, produce_lines, tool};
+use crate::compat::kafka_tools::{create_topic, produce_lines, tool};
 
 pub(crate) fn add_to(suite: &mut Suite) {
     suite

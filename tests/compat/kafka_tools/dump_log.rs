@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use ottla_tests::{BrokerProcess, Suite, Tool, ToolOutput};
 
-use crate::kafka_tools::{create_topic, produce_lines, tool};
+use crate::compat::kafka_tools::{create_topic, produce_lines, tool};
 
 /// The smallest segment that Kafka allows.
 const SEGMENT_BYTES: &str = "segment.bytes=1048576";

@@ -5,7 +5,7 @@ use std::io::Write;
 use ottla_tests::{BrokerProcess, Suite, Tool, ToolOutput};
 use tempfile::NamedTempFile;
 
-use crate::kafka_tools::{create_topic, produce_lines, tool};
+use crate::compat::kafka_tools::{create_topic, produce_lines, tool};
 
 pub(crate) fn add_to(suite: &mut Suite) {
     suite

@@ -9,9 +9,9 @@ use ottla_tests::java::JavaCaseRunner;
 use ottla_tests::process::ChildProcess;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool, ToolOutput, wait};
 
-use crate::kafka_tools::dump_log::{dump, files};
-use crate::kafka_tools::groups::{described_offsets, groups, table_rows};
-use crate::kafka_tools::{create_topic, produce_lines, tool};
+use crate::compat::kafka_tools::dump_log::{dump, files};
+use crate::compat::kafka_tools::groups::{described_offsets, groups, table_rows};
+use crate::compat::kafka_tools::{create_topic, produce_lines, tool};
 
 /// Longer than a member needs to start, join and commit, or to leave, on a slow and busy machine.
 pub(crate) const MEMBER_MAX: Duration = Duration::from_secs(90);

@@ -3,7 +3,7 @@
 use ottla_tests::{BrokerProcess, Suite};
 use serde_json::Value;
 
-use crate::kafka_tools::{create_topic, tool};
+use crate::compat::kafka_tools::{create_topic, tool};
 
 pub(crate) fn add_to(suite: &mut Suite) {
     suite

@@ -7,10 +7,10 @@ use std::time::Duration;
 use ottla_tests::process::ChildProcess;
 use ottla_tests::{BrokerProcess, BrokerSettings, Suite, wait};
 
-use crate::kafka_tools::groups::{
+use crate::compat::kafka_tools::groups::{
     consume, create_partly_read_topic, described_offsets, groups, table_rows,
 };
-use crate::kafka_tools::{create_topic, tool};
+use crate::compat::kafka_tools::{create_topic, tool};
 
 /// Longer than a session timeout and a rebalance take on a slow and busy machine.
 const TAKEOVER_MAX: Duration = Duration::from_secs(90);

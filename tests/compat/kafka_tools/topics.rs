@@ -2,7 +2,7 @@
 
 use ottla_tests::{BrokerProcess, Suite};
 
-use crate::kafka_tools::{create_topic, kafka_topics};
+use crate::compat::kafka_tools::{create_topic, kafka_topics};
 
 pub(crate) fn add_to(suite: &mut Suite) {
     suite

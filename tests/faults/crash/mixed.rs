@@ -1,0 +1,146 @@
+//! A rolling upgrade of three brokers under load with `acks=all`, from the program in
+//! `OTTLA_RELEASED_BIN` to the program under test.
+//!
+//! After the first and after the second broker is upgraded, each of the three is killed while it
+//! leads a partition. The other two must then acknowledge records without it, so each version has to
+//! take over from the other and replicate to it. The cluster can then return to the release, again one broker at a time.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use ottla_client::Client;
+use ottla_protocol::NodeId;
+use ottla_tests::client::{connect_to, end_offsets};
+use ottla_tests::{BrokerProcess, ClusterProcesses};
+use tokio::task::block_in_place;
+
+use crate::faults::crash::cluster::{BROKERS, create_topic, wait_until_in_sync};
+use crate::faults::crash::load::{AcknowledgementLog, ProducerLoad};
+use crate::faults::crash::run::{CrashPlan, PARTITIONS, TOPIC, read_all};
+
+const RELEASED_PROGRAM: &str = "OTTLA_RELEASED_BIN";
+/// The number of records that each partition acknowledges between two steps. It exceeds the number
+/// in flight, so some of them are sent after the first step.
+const RECORDS_PER_STEP: usize = 1_000;
+const STEP_WITHIN: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Runs the upgrade, and panics at the first violation.
+pub(crate) fn run(plan: &CrashPlan, rolls_back: bool) {
+    let released = std::env::var_os(RELEASED_PROGRAM);
+    let released = released.unwrap_or_else(|| panic!("{RELEASED_PROGRAM} is not set"));
+    println!("rolling upgrade, OTTLA_CRASH_SEED={}", plan.seed);
+    tokio::runtime::Runtime::new()
+        .expect("a runtime can be started")
+        .block_on(upgrade(plan, released.into(), rolls_back));
+}
+
+async fn upgrade(plan: &CrashPlan, released: PathBuf, rolls_back: bool) {
+    let mut settings = plan.settings.clone();
+    settings.launch.program = Some(released.clone());
+    let cluster = ClusterProcesses::start(BROKERS, settings);
+    let mut cluster = cluster.unwrap_or_else(|reason| panic!("{reason}"));
+    let client = connect_to(&cluster.bootstrap()).await;
+    create_topic(&client).await;
+    let book = AcknowledgementLog::default();
+    let load = ProducerLoad::start(&client, TOPIC, PARTITIONS, plan, &book);
+    for upgraded in 1..=BROKERS {
+        wait_for_acknowledgements(&book, RECORDS_PER_STEP).await;
+        let broker = &mut cluster.brokers()[upgraded - 1];
+        broker.set_program(None);
+        block_in_place(|| broker.restart()).unwrap_or_else(|reason| panic!("{reason}"));
+        wait_until_in_sync(&client).await;
+        println!("{} released and {upgraded} new", BROKERS - upgraded);
+        if upgraded == BROKERS {
+            break;
+        }
+        for (id, broker) in (1..).zip(cluster.brokers()) {
+            let is_new = usize::try_from(id).is_ok_and(|id| id <= upgraded);
+            let version = if is_new { "new" } else { "released" };
+            let report = kill_leader(&client, &book, NodeId(id), broker).await;
+            println!("  killed broker {id} ({version}), {report}");
+        }
+    }
+    wait_for_acknowledgements(&book, RECORDS_PER_STEP).await;
+    for (id, broker) in (1..).zip(cluster.brokers()).filter(|_| rolls_back) {
+        broker.set_program(Some(released.clone()));
+        block_in_place(|| broker.restart()).unwrap_or_else(|reason| panic!("{reason}"));
+        wait_until_in_sync(&client).await;
+        wait_for_acknowledgements(&book, RECORDS_PER_STEP).await;
+        println!("broker {id} has returned to the release");
+    }
+    load.finish().await;
+    let ends = end_offsets(&client, TOPIC, PARTITIONS).await;
+    read_all(&client, plan, &book).await;
+    let acknowledged: usize = book.copy().iter().map(Vec::len).sum();
+    assert_eq!(i64::try_from(acknowledged), Ok(ends.iter().sum()));
+}
+
+/// Kills a broker while it leads a partition, and starts it again after the others have taken over.
+/// Returns a description of what happened.
+async fn kill_leader(
+    client: &Client,
+    book: &AcknowledgementLog,
+    id: NodeId,
+    broker: &mut BrokerProcess,
+) -> String {
+    let partitions = make_leader(client, book, id).await;
+    let quorum = client.admin().describe_quorum().await;
+    let controller = quorum.expect("the metadata has a leader").leader;
+    book.reset_longest_wait();
+    broker.kill();
+    let acknowledged = wait_for_acknowledgements(book, RECORDS_PER_STEP).await;
+    let longest = book.longest_wait();
+    block_in_place(|| broker.start_again()).unwrap_or_else(|reason| panic!("{reason}"));
+    wait_until_in_sync(client).await;
+    let also = if controller == id {
+        " and controller"
+    } else {
+        ""
+    };
+    format!(
+        "leader of partitions {partitions:?}{also}: longest time without an acknowledgement \
+         {longest:?}, {acknowledged} records acknowledged so far"
+    )
+}
+
+/// Elects the preferred leaders until this broker leads under load. Returns its partitions.
+async fn make_leader(client: &Client, book: &AcknowledgementLog, id: NodeId) -> Vec<usize> {
+    let began = Instant::now();
+    loop {
+        let elected = client.admin().elect_preferred_leaders().await;
+        wait_for_acknowledgements(book, RECORDS_PER_STEP).await;
+        let topic = client.admin().describe_topic(TOPIC).await;
+        let partitions = topic.iter().flat_map(|it| it.partitions.iter().enumerate());
+        let led = partitions.filter(|(_, partition)| partition.leader == Some(id));
+        let led: Vec<usize> = led.map(|(index, _)| index).collect();
+        if !led.is_empty() {
+            return led;
+        }
+        assert!(
+            began.elapsed() < STEP_WITHIN,
+            "broker {id} leads no partition: {elected:?}, {topic:?}"
+        );
+    }
+}
+
+/// Waits until each partition has acknowledged this number of records from the newest load. Returns the total so far.
+pub(crate) async fn wait_for_acknowledgements(book: &AcknowledgementLog, records: usize) -> usize {
+    let (began, before) = (Instant::now(), book.counts());
+    loop {
+        let counts = book.counts();
+        let mut pairs = counts
+            .iter()
+            .zip(&before)
+            .rev()
+            .take(PARTITIONS.unsigned_abs() as usize);
+        if pairs.all(|(now, before)| now - before >= records) {
+            return counts.iter().sum();
+        }
+        assert!(
+            began.elapsed() < STEP_WITHIN,
+            "the acknowledgements by partition only went from {before:?} to {counts:?}"
+        );
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

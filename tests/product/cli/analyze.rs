@@ -1,0 +1,128 @@
+//! `ottla topic analyze`, and lag in seconds.
+
+use ottla_client::ProducerRecord;
+use ottla_platform::clock::{Clock, SystemClock};
+use ottla_tests::transactional::TestTransactionalProducer;
+use ottla_tests::{BrokerProcess, Suite};
+use serde_json::{Value, json};
+
+use crate::product::cli::records::RecordAccess;
+use crate::product::cli::run::{json_of, ottla_line};
+
+pub(crate) fn add(suite: &mut Suite) {
+    suite
+        .case(
+            "an_analysis_finds_a_hot_key_and_what_compression_would_save",
+            hot_key,
+        )
+        .case(
+            "lag_in_seconds_is_the_age_of_the_oldest_record_not_committed",
+            seconds,
+        )
+        .case("a_subscription_to_client_metrics_has_configs", subscription);
+}
+
+fn hot_key(broker: &BrokerProcess) {
+    let run = |line: &str| ottla_line(broker, line);
+    run("topic create analyzed --partitions 4").succeed();
+    run("topic analyze analyzed")
+        .succeed()
+        .expect_text("has no records");
+    run("topic analyze unheard-of")
+        .fail()
+        .expect_error_text("UNKNOWN_TOPIC");
+    let key = |number: usize| {
+        if !number.is_multiple_of(4) {
+            "hot\u{1b}[2J".to_owned()
+        } else {
+            number.to_string()
+        }
+    };
+    let keys: Vec<String> = (0..4_000).map(key).collect();
+    let records = keys.iter().map(|key| ProducerRecord {
+        topic: "analyzed",
+        key: Some(key.as_bytes()),
+        value: Some(&[b'x'; 200]),
+        headers: &[("trace", Some(b"123"))],
+        ..ProducerRecord::default()
+    });
+    RecordAccess::at(&broker.bootstrap()).write(&[], records);
+    let found = &json_of(broker, "topic analyze analyzed")[0];
+    assert_eq!(
+        json!([
+            found["records"],
+            found["distinct_keys"],
+            found["top_keys"][0]["records"]
+        ]),
+        json!([4_000, 1_001, 3_000])
+    );
+    assert_eq!(
+        json!([found["value_bytes"]["p50"], found["header_bytes"]["max"]]),
+        json!([200, 8])
+    );
+    let checks = found["findings"]
+        .as_array()
+        .expect("a list")
+        .iter()
+        .map(|it| it["check"].clone());
+    assert_eq!(Value::from_iter(checks), json!(["skew", "compression"]));
+    let text = run("topic analyze analyzed").succeed();
+    text.expect_text("hot\\u{1b}[2J")
+        .expect_text("75.0 %")
+        .expect_text("choose a key with more distinct values");
+    let some = json_of(broker, "topic analyze analyzed --records 400")[0]["records"].as_u64();
+    assert!(
+        some.is_some_and(|count| (400..800).contains(&count)),
+        "{some:?}"
+    );
+}
+
+fn seconds(broker: &BrokerProcess) {
+    let run = |line: &str| ottla_line(broker, line).succeed();
+    run("topic create aged --partitions 2");
+    let access = RecordAccess::at(&broker.bootstrap());
+    let now_ms = SystemClock::default().now_ms();
+    let aged = |hours: i64| ProducerRecord {
+        topic: "aged",
+        partition: Some(0),
+        timestamp: Some(now_ms - hours * 3_600_000),
+        ..ProducerRecord::default()
+    };
+    access.write(&[("linger.ms", "100")], [3, 2, 1].map(aged));
+    access.runtime.block_on(async {
+        let mut producer =
+            TestTransactionalProducer::begin(&access.client, "aged", "aged", 1).await;
+        producer.write(1, b"value").await;
+        producer.end(true).await;
+    });
+    run("group reset-offsets aging --topic aged --to 1 --execute");
+    let lag = &json_of(broker, "group lag aging --seconds")[0];
+    let seconds = lag["lag_seconds"].as_f64().expect("it is known");
+    assert!((7_200.0..10_000.0).contains(&seconds), "{lag}");
+    // All that is left of the other partition is a marker.
+    assert_eq!(lag["partitions"][1]["lag_seconds"], 0.0);
+    run("group lag aging --seconds").expect_text("LAG  SECONDS");
+    assert!(!run("group lag aging").stdout.contains("SECONDS"));
+}
+
+fn subscription(broker: &BrokerProcess) {
+    ottla_line(
+        broker,
+        "config alter client-metrics slow --set interval.ms=60000",
+    )
+    .succeed();
+    ottla_tests::wait::until(
+        "it is described",
+        crate::product::cli::authorized_broker::APPLIED_WITHIN,
+        || {
+            let described = ottla_line(broker, "config describe client-metrics slow").succeed();
+            (described.stdout.contains("60000") && described.stdout.contains("subscription"))
+                .then_some(())
+        },
+    );
+    ottla_line(
+        broker,
+        "config alter client-metrics slow --unset interval.ms",
+    )
+    .succeed();
+}

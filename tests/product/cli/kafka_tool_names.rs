@@ -1,0 +1,195 @@
+//! The program under the names of Kafka's tools. Its output is compared with that of the real tools.
+
+use std::os::unix::fs::symlink;
+
+use ottla_tests::broker::ottla_program;
+use ottla_tests::{BrokerKind, BrokerProcess, Requirement, Suite, Tool, wait};
+use tempfile::TempDir;
+
+use crate::product::cli::run::{SETTLED_WITHIN, expect_usage_error, own_broker};
+
+const TOOLS: [(&str, &str); 6] = [
+    ("topics", "TopicCommand"),
+    ("configs", "ConfigCommand"),
+    ("console-producer", "ConsoleProducer"),
+    ("console-consumer", "consumer.ConsoleConsumer"),
+    ("broker-api-versions", "BrokerApiVersionsCommand"),
+    ("cluster", "ClusterTool"),
+];
+
+pub(crate) fn add(suite: &mut Suite) {
+    suite
+        .standalone_needing(
+            &[Requirement::KafkaTools],
+            "tools_print_what_kafkas_tools_print",
+            same_output,
+        )
+        .standalone(
+            "the_console_consumer_continues_where_its_group_stopped",
+            group,
+        )
+        .standalone(
+            "tools_wait_for_the_broker_and_reject_what_they_cannot_do",
+            errors,
+        );
+}
+
+struct ToolLinks {
+    directory: TempDir,
+    broker: BrokerProcess,
+}
+
+impl ToolLinks {
+    fn new() -> ToolLinks {
+        let (directory, program) = (tempfile::tempdir().unwrap(), ottla_program().unwrap());
+        for (name, _) in TOOLS {
+            symlink(&program, directory.path().join(format!("kafka-{name}.sh"))).unwrap();
+        }
+        ToolLinks {
+            directory,
+            broker: own_broker(BrokerKind::Ottla),
+        }
+    }
+
+    /// A line starts with the tool's name, without `kafka-`.
+    fn ours(&self, line: &str) -> Tool {
+        self.with_arguments(line, |name| {
+            Tool::program(self.directory.path().join(format!("kafka-{name}.sh")))
+        })
+    }
+
+    fn kafkas(&self, line: &str) -> Tool {
+        self.with_arguments(line, |name| {
+            let (_, class) = TOOLS.iter().find(|it| it.0 == name).unwrap();
+            Tool::kafka(&format!("org.apache.kafka.tools.{class}"))
+        })
+    }
+
+    fn with_arguments(&self, line: &str, tool: impl Fn(&str) -> Tool) -> Tool {
+        let mut words = line.split_whitespace();
+        let tool = tool(words.next().unwrap()).args(words);
+        tool.args(["--bootstrap-server", &self.broker.bootstrap()])
+    }
+}
+
+fn same_output() {
+    let tools = ToolLinks::new();
+    let create = "topics --create --topic t --partitions 1 --replication-factor 1 --config cleanup.policy=compact,delete";
+    tools
+        .ours(create)
+        .succeed()
+        .expect_lines(&["Created topic t."]);
+    tools
+        .ours("topics --alter --topic t --partitions 2")
+        .succeed();
+    let produce = "console-producer --topic t --property parse.key=true --property key.separator=: --property null.marker=-";
+    tools.ours(produce).stdin("a:1\r\na:-\n").succeed();
+    for line in [
+        "topics --create --topic t --if-not-exists",
+        "topics --describe --topic t",
+        "topics --list --exclude-internal",
+        "topics --delete --topic missing --if-exists",
+        "configs --alter --entity-type topics --entity-name t --add-config retention.ms=99999999,cleanup.policy=[compact,delete]",
+        "configs --describe --topic t",
+        "configs --alter --entity-type users --entity-name ann --add-config SCRAM-SHA-512=[iterations=8192,password=p]",
+        "configs --alter --user ann --add-config producer_byte_rate=10485760",
+        "configs --describe --entity-type users",
+        "configs --alter --entity-type brokers --entity-default --add-config log.retention.ms=99999999",
+        "configs --describe --entity-type brokers --entity-default",
+        "console-consumer --include t|u --from-beginning --max-messages 2 --formatter-property print.key=true \
+         --formatter-property print.timestamp=true --formatter-property print.offset=true \
+         --formatter-property print.partition=true --formatter-property print.headers=true",
+        "broker-api-versions",
+        "cluster cluster-id",
+    ] {
+        let (ours, kafkas) = (tools.ours(line).succeed(), tools.kafkas(line).succeed());
+        assert_eq!(ours.stdout, kafkas.stdout, "{line}");
+    }
+}
+
+fn group() {
+    let tools = ToolLinks::new();
+    tools
+        .ours("console-producer --topic t --sync --request-required-acks -1")
+        .stdin("1\n2\n3\n4\n")
+        .succeed();
+    let consume = |more: &str| {
+        tools
+            .ours(&format!("console-consumer --topic t {more}"))
+            .succeed()
+    };
+    consume("--group g --from-beginning --max-messages 1")
+        .expect_lines(&["1"])
+        .expect_error_text("a total of 1 messages");
+    consume("--consumer-property group.id=g --max-messages 2").expect_lines(&["2", "3"]);
+    consume("--partition 0 --offset 1 --max-messages 1").expect_lines(&["2"]);
+    consume("--timeout-ms 300").expect_lines(&[]);
+
+    let log = tools.directory.path().join("consumer.log");
+    let mut running = tools
+        .ours("console-consumer --topic t --group g")
+        .spawn(&log)
+        .unwrap();
+    wait::until("the last record is printed", SETTLED_WITHIN, || {
+        (running.log() == "4\n").then_some(())
+    });
+    running.terminate();
+    assert_eq!(running.wait(SETTLED_WITHIN).unwrap().code(), Some(0));
+    tools
+        .ours("console-producer --topic t")
+        .stdin("5\n")
+        .succeed();
+    consume("--group g --max-messages 1").expect_lines(&["5"]);
+}
+
+fn errors() {
+    let mut tools = ToolLinks::new();
+    tools
+        .ours("topics --describe --topic missing")
+        .fail()
+        .expect_error_text("does not exist");
+    tools
+        .ours("topics --list --command-property no.such=1")
+        .succeed()
+        .expect_error_text("ignored: no.such");
+    for (line, reason) in [
+        ("topics --list --zookeeper z:2181", "does not use ZooKeeper"),
+        ("topics --list --partitions 3", "cannot be used with"),
+        (
+            "configs --alter --entity-type topics --add-config a=1",
+            "--entity-name",
+        ),
+        (
+            "configs --alter --user a --add-config SCRAM-SHA-256=[secret]",
+            "[password=PASSWORD]",
+        ),
+        (
+            "console-producer --topic t --property parse.headers=true",
+            "parse.headers is not supported",
+        ),
+        (
+            "console-consumer --topic t --formatter Other",
+            "DefaultMessageFormatter",
+        ),
+    ] {
+        expect_usage_error(tools.ours(line), reason);
+    }
+
+    tools.broker.kill();
+    tools.ours("broker-api-versions").fail();
+    let log = tools.directory.path().join("waiting.log");
+    let mut waiting = tools
+        .ours("topics --create --topic late")
+        .spawn(&log)
+        .unwrap();
+    wait::until("the tool waits", SETTLED_WITHIN, || {
+        waiting.log().contains("retrying").then_some(())
+    });
+    tools.broker.start_again().unwrap();
+    assert_eq!(
+        waiting.wait(SETTLED_WITHIN).unwrap().code(),
+        Some(0),
+        "{}",
+        waiting.log()
+    );
+}

@@ -1,0 +1,112 @@
+//! The brokers of each script, with what commands cannot set up.
+
+use std::time::Duration;
+
+use ottla_tests::dead_letters::FailingQueue;
+use ottla_tests::share_member::{ShareAnswer, ShareMember};
+use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, idle_member};
+
+use crate::product::console::fixtures::{browse, ottla, secured, start};
+
+pub(crate) fn pages() {
+    // The members send no heartbeats.
+    let settings = secured()
+        .with_group_sessions(Duration::from_secs(900))
+        .with("group.share.max.session.timeout.ms", "900000")
+        .with("group.share.session.timeout.ms", "900000")
+        .with("group.consumer.max.session.timeout.ms", "900000")
+        .with("group.streams.max.session.timeout.ms", "900000");
+    let broker = start(settings);
+    ottla(&broker, "topic create orders --partitions 3").succeed();
+    ottla(&broker, "topic create jobs").succeed();
+    ottla(&broker, "produce orders --partition 0")
+        .stdin("order\n".repeat(1200))
+        .succeed();
+    ottla(&broker, "produce jobs")
+        .stdin("job\n".repeat(10))
+        .succeed();
+    for (group, offset) in [("billing", 200), ("shipping", 1150)] {
+        let line = format!("group reset-offsets {group} --topic orders:0 --to {offset} --execute");
+        ottla(&broker, &line).succeed();
+    }
+    idle_member::join(&broker, "billing", "orders");
+    idle_member::join_as_consumer(&broker, "shipping", "orders");
+    idle_member::join_as_streams(&broker, "totals", "orders");
+    ottla(
+        &broker,
+        "config alter group workers --set share.auto.offset.reset=earliest",
+    )
+    .succeed();
+    let mut worker = ShareMember::join(&broker, "workers", "jobs");
+    worker.answer(10, |_| ShareAnswer::Accept);
+    ottla(&broker, "produce jobs")
+        .stdin("job\n".repeat(7))
+        .succeed();
+    browse("pages", &[&broker]);
+}
+
+pub(crate) fn actions() {
+    browse("actions", &[&start(secured())]);
+}
+
+pub(crate) fn messages() {
+    let settings = secured().with("ottla.http.search.bytes.max", "33554432");
+    browse("messages", &[&start(settings)]);
+}
+
+pub(crate) fn records() {
+    let settings = secured()
+        .with("ottla.console.cluster.name", "Production")
+        .with("ottla.console.cluster.color", "red");
+    browse("records", &[&start(settings)]);
+}
+
+pub(crate) fn dead_letters() {
+    let broker = start(secured());
+    for group in ["by-mouse", "by-keyboard", "by-command", "untouched"] {
+        FailingQueue::rejected(&broker, group, 1, 120);
+    }
+    browse("dead_letters", &[&broker]);
+}
+
+pub(crate) fn jobs() {
+    let lake = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", lake.path().display());
+    browse("jobs", &[&start(secured().with("ottla.capture.url", &url))]);
+}
+
+pub(crate) fn charts() {
+    let settings = secured()
+        .with("ottla.group.lag.interval.ms", "1000")
+        .with("ottla.peer.secret", "bQ3kXv9sYtR7wLm2Zc8dPf5hJn6gTa4e");
+    let mut cluster = ClusterProcesses::start(3, settings).expect("the cluster starts");
+    let brokers: Vec<&BrokerProcess> = cluster.brokers().iter().collect();
+    browse("charts", &brokers);
+}
+
+pub(crate) fn hostile_names() {
+    browse("hostile_names", &[&start(secured())]);
+}
+
+pub(crate) fn rights() {
+    browse("rights", &[&start(secured())]);
+}
+
+pub(crate) fn other_sites() {
+    browse("other_sites", &[&start(secured())]);
+}
+
+pub(crate) fn no_users() {
+    browse("no_users", &[&start(BrokerSettings::quick())]);
+}
+
+pub(crate) fn three_brokers() {
+    let mut cluster = ClusterProcesses::start(3, secured()).expect("the cluster starts");
+    let brokers = cluster.brokers();
+    browse(
+        "three_brokers",
+        &brokers.iter().collect::<Vec<&BrokerProcess>>(),
+    );
+    brokers[2].kill();
+    browse("broker_down", &[&brokers[0]]);
+}

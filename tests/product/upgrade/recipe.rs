@@ -1,0 +1,111 @@
+//! Writes the data that later programs have to read, with the program in `OTTLA_BIN`. Run it for each
+//! release, and with the last program before an on-disk format changes.
+//!
+//! | archive in `data/<name>` | content |
+//! |---|---|
+//! | `stopped.tar.gz` | the two log directories and the object store of a broker that was shut down |
+//! | `killed.tar.gz` | the same of a broker that was killed |
+//! | `backup.tar.gz` | a backup of such a broker, and its exported schemas |
+//! | `jobs.tar.gz` | a killed broker with a job, and its backup |
+//! | `links.tar.gz` | a killed broker with a link |
+//! | `tenant.tar.gz` | a killed broker with a tenant, functions, a push subscription and a capture, and its backup |
+//!
+//! There is no archive of several brokers, and so none of a witness: brokers find each other at the
+//! addresses in their metadata, and a test cannot rely on the same ports being free.
+#![allow(
+    clippy::print_stdout,
+    reason = "a command line tool talks to its terminal"
+)]
+
+#[allow(dead_code, reason = "the recipe writes, the test reads")]
+mod contents;
+#[allow(dead_code, reason = "the recipe writes, the test reads")]
+mod features;
+#[allow(dead_code, reason = "the recipe writes, the test reads")]
+mod ledger;
+#[allow(dead_code, reason = "the recipe writes, the test reads")]
+mod place;
+#[allow(dead_code, reason = "the recipe writes, the test reads")]
+mod schemas;
+#[allow(dead_code, reason = "the recipe writes, the test reads")]
+mod tiered;
+
+// The modules name each other by the path that they have among the suites.
+use crate as product;
+use crate as upgrade;
+
+use std::path::Path;
+use std::time::Duration;
+
+use clap::Parser;
+use features::{backup, broker, commands, jobs, links, store, tenant};
+use ottla_tests::BrokerProcess;
+use ottla_tests::process::kill_all_on_panic;
+
+/// Write the archives for the upgrade tests.
+#[derive(Parser)]
+struct RecipeOptions {
+    /// The name of the directory for the archives
+    name: String,
+    /// Use a small write-ahead log from the start, which the killed broker leaves behind
+    #[arg(long)]
+    write_ahead_log: bool,
+}
+
+/// After this time, background work such as compaction is done.
+const BACKGROUND_WORK_MAX: Duration = Duration::from_secs(3);
+
+fn main() {
+    kill_all_on_panic();
+    let options = RecipeOptions::parse();
+    let target = place::archive_directory().join(&options.name);
+    std::fs::create_dir_all(&target).expect("the directory can be created");
+    write(&target.join(place::LINKS), |directory| {
+        let mut broker = broker::start(place::settings(directory));
+        links::fill(
+            &broker,
+            &broker::start(ottla_tests::BrokerSettings::quick()),
+        );
+        std::thread::sleep(BACKGROUND_WORK_MAX);
+        broker.kill();
+    });
+    write(&target.join(place::JOBS), |directory| {
+        let mut broker = broker::start(place::settings(&directory.join(jobs::DATA)));
+        jobs::fill(&broker);
+        std::thread::sleep(BACKGROUND_WORK_MAX);
+        commands::ottla(&broker, "backup --data")
+            .arg(directory.join(jobs::BACKUP))
+            .succeed();
+        broker.kill();
+    });
+    write(&target.join(place::TENANT), tenant::fill);
+    write(&target.join(place::STOPPED), |directory| {
+        let mut broker = filled_broker(directory, &options);
+        write(&target.join(place::BACKUP), |it| backup::write(&broker, it));
+        broker.terminate().expect("the broker shuts down");
+    });
+    write(&target.join(place::KILLED), |it| {
+        filled_broker(it, &options).kill()
+    });
+}
+
+/// Packs what `fill` writes into an empty directory.
+fn write(archive: &Path, fill: impl FnOnce(&Path)) {
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
+    fill(directory.path());
+    place::pack(directory.path(), archive);
+    println!("{}", archive.display());
+}
+
+fn filled_broker(directory: &Path, options: &RecipeOptions) -> BrokerProcess {
+    let mut broker = broker::start_empty(directory);
+    if options.write_ahead_log {
+        broker.set_config("ottla.wal.start.after.syncs", "1");
+        broker.set_config("ottla.wal.bytes", "1048576");
+        broker.restart().expect("the broker starts again");
+    }
+    broker::fill(&broker, directory);
+    std::thread::sleep(BACKGROUND_WORK_MAX);
+    store::wait_until_copied(directory);
+    broker
+}
