@@ -1,7 +1,7 @@
 //! `cargo xtask docker`: builds the static program and the image, and tests the image: alone, and
 //! as a cluster of three with compose.
 //!
-//! The program `docker` of `ottla-tests` runs the containers; this command builds what it needs.
+//! `long-tests docker`, a program of `ottla-tests`, runs the containers; this command builds what it needs.
 
 mod context;
 mod engine;
@@ -15,12 +15,14 @@ pub(crate) use program::{BuildProfile, build_static, build_static_for_arm, has_a
 
 use crate::shell::{self, CommandResult};
 
+const TEST_PROGRAM: &str = "long-tests";
+
 #[derive(Args)]
 pub(crate) struct DockerArgs {
     /// Prove an unoptimised program, which is made sooner
     #[arg(long)]
     quick: bool,
-    /// Build nothing: use the static program `ottla` and the test program `docker` in this
+    /// Build nothing: use the static program `ottla` and the test program `long-tests` in this
     /// directory, as CI does
     #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["quick", "image_only"])]
     built: Option<PathBuf>,
@@ -50,7 +52,7 @@ pub(crate) fn run(arguments: &DockerArgs) -> CommandResult {
         let path = |directory: &PathBuf| shell::root().join(directory).join(name);
         arguments.built.as_ref().map(path)
     };
-    let test_program = built("docker").map_or_else(build_test_program, Ok)?;
+    let test_program = built(TEST_PROGRAM).map_or_else(build_test_program, Ok)?;
     let engine = match DockerEngine::find(&test_program) {
         Err(reason) if arguments.if_possible => {
             println!("docker: skipped: {reason}");
@@ -81,8 +83,8 @@ pub(crate) fn save_images(program: &Path, version: &str, directory: &Path) -> Co
 fn build_test_program() -> CommandResult<PathBuf> {
     let mut build = shell::cargo();
     build.args(["build", "--quiet", "--package", "ottla-tests"]);
-    shell::run(build.args(["--bin", "docker"]))?;
+    shell::run(build.args(["--bin", TEST_PROGRAM]))?;
     let this =
         std::env::current_exe().map_err(|error| format!("cannot find this program: {error}"))?;
-    Ok(this.with_file_name("docker"))
+    Ok(this.with_file_name(TEST_PROGRAM))
 }

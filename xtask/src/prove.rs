@@ -1,7 +1,7 @@
 //! `cargo xtask prove`: the long tests, with an optimised build. Not part of CI.
 //!
-//! This file has only the command lines; the suites and programs are `crash`, `chaos`, `bulk`, `churn`,
-//! `frameworks`, `queues` and `rolls` of `ottla-tests`, the random runs of the coordinator, and the fuzz
+//! This file has only the command lines; the tests are the suites `crash`, `chaos` and
+//! `frameworks` and the program `long-tests` of `ottla-tests`, the random runs of the coordinator, and the fuzz
 //! targets. Each run, good or bad, adds a line to [`results`](crate::results).
 
 mod arguments;
@@ -119,7 +119,7 @@ fn run_bulk(generator: &str, bulk: &BulkArgs) -> CommandResult {
     let mut command = shell::cargo();
     command
         .args(["run", "--release", "--package", "ottla-tests"])
-        .args(["--bin", "bulk", "--", generator])
+        .args(["--bin", "long-tests", "--", "bulk", generator])
         .arg(format!("--gib={}", bulk.gib))
         .args(&bulk.more);
     let what = format!("gib={} {}", bulk.gib, bulk.more.join(" "));
@@ -147,15 +147,16 @@ fn queue(minutes: u64, seed: u64) -> CommandResult {
 }
 
 /// The program only starts and watches processes, so it needs no optimised build.
-fn run_watcher(test: &str, [program, subcommand]: [&str; 2], options: &[String]) -> CommandResult {
+fn run_watcher(test: &str, subcommand: [&str; 2], options: &[String]) -> CommandResult {
     let broker = shell::broker_under_test()?;
-    let program = ["--package", "ottla-tests", "--bin", program];
+    let program = ["--package", "ottla-tests", "--bin", "long-tests"];
     shell::run(shell::cargo().arg("build").args(program))?;
     let mut command = shell::cargo();
     command
         .arg("run")
         .args(program)
-        .args(["--", subcommand])
+        .arg("--")
+        .args(subcommand)
         .args(options)
         .env("OTTLA_BIN", broker);
     let what = options.join(" ").replace("--", "");
@@ -235,7 +236,7 @@ fn run_rolls(rolls: u32) -> CommandResult {
     let mut command = shell::cargo();
     command
         .args(["run", "--release", "--package", "ottla-tests"])
-        .args(["--bin", "rolls", "--"])
+        .args(["--bin", "long-tests", "--", "rolls"])
         .arg(format!("--rolls={rolls}"));
     run_and_record("rolls", &format!("rolls={rolls}"), || {
         shell::run(&mut command)

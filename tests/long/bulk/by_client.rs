@@ -9,7 +9,7 @@ use ottla_platform::seed::{Random, mix};
 use ottla_tests::BrokerProcess;
 use ottla_tests::client::{connect, create_topic};
 
-use crate::{BulkOptions, TOPIC, print_cost, read_back};
+use crate::bulk::{BulkOptions, TOPIC, print_cost, read_back};
 
 /// The most records in flight per partition.
 const WINDOW: usize = 4_096;

@@ -4,7 +4,7 @@
 
 use ottla_tests::{BrokerProcess, Tool};
 
-use crate::{BulkOptions, TOPIC, WITHIN, print_cost, read_back};
+use crate::bulk::{BulkOptions, TOPIC, WITHIN, print_cost, read_back};
 
 /// Produces, counts, and fails unless the numbers agree.
 pub(crate) fn prove(options: &BulkOptions) -> Result<(), String> {

@@ -2,7 +2,7 @@
 
 use ottla_tests::{BrokerProcess, Tool};
 
-use crate::{BulkOptions, TOPIC, WITHIN, print_cost};
+use crate::bulk::{BulkOptions, TOPIC, WITHIN, print_cost};
 
 /// The records of a partition.
 #[derive(Debug, Default, PartialEq, Eq)]

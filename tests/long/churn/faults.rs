@@ -8,9 +8,9 @@ use ottla_platform::seed::Random;
 use ottla_tests::group_member::{MemberKind, SESSION};
 use rustix::process::Signal;
 
-use crate::group::{Group, Member, now};
-use crate::judge::judge;
-use crate::stage::Outcome;
+use crate::churn::group::{Group, Member, now};
+use crate::churn::judge::judge;
+use crate::churn::stage::Outcome;
 
 /// A pause that a session has to survive.
 const SHORT_PAUSE: Duration = Duration::from_secs(3);

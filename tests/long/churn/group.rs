@@ -10,8 +10,8 @@ use ottla_tests::group_member::MemberKind;
 use ottla_tests::process::ChildProcess;
 use ottla_tests::wait;
 
-use crate::history::{self, History, Life};
-use crate::stage::{PARTITIONS, Stage, TOPIC};
+use crate::churn::history::{self, History, Life};
+use crate::churn::stage::{PARTITIONS, Stage, TOPIC};
 
 /// The number of members at a time.
 pub(crate) const MEMBERS: usize = 3;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ottla_tests::group_member::SESSION;
 
-use crate::history::{Event, History, Ownership};
+use crate::churn::history::{Event, History, Ownership};
 
 /// Two members may fall silent at a time, and a classic group may wait for one after the other. The
 /// rest is for the rebalance on a busy machine.
@@ -179,7 +179,7 @@ impl fmt::Display for Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Life, parse};
+    use crate::churn::history::{Life, parse};
 
     /// A member that lives until second 100. Reports are `SECOND WHAT OFFSET`, for partition 0.
     fn life(reports: &str) -> Life {

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use ottla_tests::group_member::MemberKind;
 
-use crate::group::{Group, MEMBERS, now};
-use crate::judge::{judge, records_by_second};
-use crate::stage::Outcome;
+use crate::churn::group::{Group, MEMBERS, now};
+use crate::churn::judge::{judge, records_by_second};
+use crate::churn::stage::Outcome;
 
 /// The classic members that are tested.
 pub(crate) const KINDS: [MemberKind; 2] = [MemberKind::JavaCooperative, MemberKind::JavaEager];

@@ -9,7 +9,7 @@ use ottla_tests::group_member::{MemberKind, SESSION};
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, wait};
 use tokio::runtime::Runtime;
 
-use crate::group::Group;
+use crate::churn::group::Group;
 
 pub(crate) const TOPIC: &str = "input";
 pub(crate) const PARTITIONS: i32 = 6;

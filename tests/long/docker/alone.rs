@@ -1,9 +1,9 @@
 //! `docker run -p 9092:9092` without any other option: a broker at localhost:9092, whose data
 //! survives the container.
 
-use crate::clients::Clients;
-use crate::container::TemporaryContainer;
-use crate::image::TestImage;
+use crate::docker::clients::Clients;
+use crate::docker::container::TemporaryContainer;
+use crate::docker::image::TestImage;
 
 const BOOTSTRAP: &str = "localhost:9092";
 const TOPIC: &str = "greetings";

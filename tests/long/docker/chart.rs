@@ -9,8 +9,8 @@ use std::path::Path;
 use ottla_tests::{Tool, folders};
 use serde_json::Value;
 
-use crate::container::{Container, TemporaryContainer};
-use crate::image::TestImage;
+use crate::docker::container::{Container, TemporaryContainer};
+use crate::docker::image::TestImage;
 
 const NETWORK: &str = "ottla-proof-chart";
 const SERVICE: &str = "ottla.shop.svc";

@@ -6,10 +6,10 @@ use std::time::Duration;
 use ottla_tests::{folders, wait};
 use serde_json::Value;
 
-use crate::clients::{Clients, kafka};
-use crate::compose::Compose;
-use crate::container::Container;
-use crate::image::TestImage;
+use crate::docker::clients::{Clients, kafka};
+use crate::docker::compose::Compose;
+use crate::docker::container::Container;
+use crate::docker::image::TestImage;
 
 const SERVICES: [&str; 3] = ["broker-1", "broker-2", "broker-3"];
 const OUTSIDE: [&str; 3] = ["localhost:19092", "localhost:19093", "localhost:19094"];

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use ottla_tests::Tool;
 
-use crate::container::Container;
-use crate::engine::TestEngine;
-use crate::image::TestImage;
+use crate::docker::container::Container;
+use crate::docker::engine::TestEngine;
+use crate::docker::image::TestImage;
 
 /// The prefix of containers, volumes and the network, which no other project uses.
 const PROJECT: &str = "ottla-proof";

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ottla_tests::{Tool, wait};
 
-use crate::engine::TestEngine;
-use crate::image::TestImage;
+use crate::docker::engine::TestEngine;
+use crate::docker::image::TestImage;
 
 /// Docker runs the first health check ten seconds after the start.
 const HEALTHY_WITHIN: Duration = Duration::from_secs(90);

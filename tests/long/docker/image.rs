@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ottla_tests::{Tool, folders};
 
-use crate::engine::TestEngine;
+use crate::docker::engine::TestEngine;
 
 const BUILT_WITHIN: Duration = Duration::from_secs(300);
 

@@ -7,10 +7,10 @@ use ottla_tests::metrics_page::http_get;
 use ottla_tests::{Tool, folders};
 use tempfile::TempDir;
 
-use crate::clients::{Clients, kafka};
-use crate::compose::Compose;
-use crate::container::Container;
-use crate::image::TestImage;
+use crate::docker::clients::{Clients, kafka};
+use crate::docker::compose::Compose;
+use crate::docker::container::Container;
+use crate::docker::image::TestImage;
 
 const SERVICES: [&str; 3] = ["broker-1", "broker-2", "broker-3"];
 const BOOTSTRAP: &str = "localhost:29092";

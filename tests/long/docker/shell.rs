@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use ottla_tests::{folders, wait};
 
-use crate::clients::Clients;
-use crate::compose::Compose;
-use crate::container::{Container, TemporaryContainer};
-use crate::image::TestImage;
+use crate::docker::clients::Clients;
+use crate::docker::compose::Compose;
+use crate::docker::container::{Container, TemporaryContainer};
+use crate::docker::image::TestImage;
 
 const READY_WITHIN: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(300);

@@ -15,7 +15,7 @@ use ottla_tests::{BrokerSettings, ClusterProcesses, wait};
 use rustix::process::Signal;
 use tokio::runtime::Runtime;
 
-use crate::judge::QueueHistory;
+use crate::queues::judge::QueueHistory;
 
 /// Of the topic and of the group.
 const NAME: &str = "jobs";

@@ -1,8 +1,8 @@
 //! Data directories that earlier programs wrote, for each on-disk format and each release: the
 //! current program reads them and adds data.
 //!
-//! They are in `data`, as archives. `recipe.rs` wrote them, with the program of their time. Those
-//! in the subdirectories of `data` use more features, and have their cases in `releases.rs`.
+//! They are in `data`, as archives. `tests/long/upgrade_recipe.rs` wrote them, with the program of
+//! their time. Those in the subdirectories of `data` use more features, and have their cases in `releases.rs`.
 
 #[allow(dead_code, reason = "the recipe writes, the test reads")]
 mod contents;

@@ -66,20 +66,20 @@ impl DockerEngine {
         Ok(DockerEngine { docker, temporary })
     }
 
-    /// The test program, without its subcommand.
+    /// The command `long-tests docker`, without its subcommand.
     pub(super) fn test_command(&self, program: &Path) -> Command {
         let mut command = match &self.temporary {
             None => shell::command(program),
-            Some(directory) => {
+            Some(_) => {
                 let mut command = shell::command("unshare");
-                command
-                    .args(["--net", "--mount", "--"])
-                    .arg(program)
-                    .arg("--own-engine")
-                    .arg(directory);
+                command.args(["--net", "--mount", "--"]).arg(program);
                 command
             }
         };
+        command.arg("docker");
+        if let Some(directory) = &self.temporary {
+            command.arg("--own-engine").arg(directory);
+        }
         command.arg("--docker").arg(&self.docker);
         command
     }

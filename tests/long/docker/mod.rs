@@ -4,10 +4,6 @@
 //! Like a user, the test publishes the documented ports, so they have to be free. Failures panic,
 //! and the containers are removed while unwinding: an engine that is killed would leave them
 //! running.
-#![allow(
-    clippy::print_stdout,
-    reason = "a command line tool talks to its terminal"
-)]
 
 mod alone;
 mod chart;
@@ -21,17 +17,15 @@ mod secure;
 mod shell;
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{Args, Subcommand};
 use clients::Clients;
 use compose::Compose;
 use engine::TestEngine;
 use image::TestImage;
 
-/// Test the image of Ottla with a Docker engine.
-#[derive(Parser)]
-struct DockerTestOptions {
+#[derive(Args)]
+pub(crate) struct DockerTestOptions {
     /// The Docker client to use
     #[arg(long, value_name = "PROGRAM")]
     docker: PathBuf,
@@ -56,17 +50,7 @@ enum DockerTestCommand {
     },
 }
 
-fn main() -> ExitCode {
-    match run(DockerTestOptions::parse()) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            eprintln!("error: {failure}");
-            ExitCode::FAILURE
-        }
-    }
-}
-
-fn run(options: DockerTestOptions) -> Result<(), String> {
+pub(crate) fn run(options: DockerTestOptions) -> Result<(), String> {
     let engine = TestEngine::open(options.docker, options.own_engine.as_deref())?;
     let composes = Compose::find(&engine)?;
     let context = match options.command {

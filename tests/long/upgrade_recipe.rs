@@ -1,7 +1,7 @@
 //! Writes the data that later programs have to read, with the program in `OTTLA_BIN`. Run it for each
 //! release, and with the last program before an on-disk format changes.
 //!
-//! | archive in `data/<name>` | content |
+//! | archive in `tests/product/upgrade/data/<name>` | content |
 //! |---|---|
 //! | `stopped.tar.gz` | the two log directories and the object store of a broker that was shut down |
 //! | `killed.tar.gz` | the same of a broker that was killed |
@@ -12,39 +12,18 @@
 //!
 //! There is no archive of several brokers, and so none of a witness: brokers find each other at the
 //! addresses in their metadata, and a test cannot rely on the same ports being free.
-#![allow(
-    clippy::print_stdout,
-    reason = "a command line tool talks to its terminal"
-)]
-
-#[allow(dead_code, reason = "the recipe writes, the test reads")]
-mod contents;
-#[allow(dead_code, reason = "the recipe writes, the test reads")]
-mod features;
-#[allow(dead_code, reason = "the recipe writes, the test reads")]
-mod ledger;
-#[allow(dead_code, reason = "the recipe writes, the test reads")]
-mod place;
-#[allow(dead_code, reason = "the recipe writes, the test reads")]
-mod schemas;
-#[allow(dead_code, reason = "the recipe writes, the test reads")]
-mod tiered;
-
-// The modules name each other by the path that they have among the suites.
-use crate as product;
-use crate as upgrade;
 
 use std::path::Path;
 use std::time::Duration;
 
-use clap::Parser;
-use features::{backup, broker, commands, jobs, links, store, tenant};
+use clap::Args;
 use ottla_tests::BrokerProcess;
-use ottla_tests::process::kill_all_on_panic;
 
-/// Write the archives for the upgrade tests.
-#[derive(Parser)]
-struct RecipeOptions {
+use crate::product::upgrade::features::{backup, broker, commands, jobs, links, store, tenant};
+use crate::product::upgrade::place;
+
+#[derive(Args)]
+pub(crate) struct RecipeOptions {
     /// The name of the directory for the archives
     name: String,
     /// Use a small write-ahead log from the start, which the killed broker leaves behind
@@ -55,9 +34,7 @@ struct RecipeOptions {
 /// After this time, background work such as compaction is done.
 const BACKGROUND_WORK_MAX: Duration = Duration::from_secs(3);
 
-fn main() {
-    kill_all_on_panic();
-    let options = RecipeOptions::parse();
+pub(crate) fn run(options: &RecipeOptions) {
     let target = place::archive_directory().join(&options.name);
     std::fs::create_dir_all(&target).expect("the directory can be created");
     write(&target.join(place::LINKS), |directory| {
@@ -80,12 +57,12 @@ fn main() {
     });
     write(&target.join(place::TENANT), tenant::fill);
     write(&target.join(place::STOPPED), |directory| {
-        let mut broker = filled_broker(directory, &options);
+        let mut broker = filled_broker(directory, options);
         write(&target.join(place::BACKUP), |it| backup::write(&broker, it));
         broker.terminate().expect("the broker shuts down");
     });
     write(&target.join(place::KILLED), |it| {
-        filled_broker(it, &options).kill()
+        filled_broker(it, options).kill()
     });
 }
 

@@ -3,32 +3,19 @@
 //! `bulk java` fills a topic with Kafka's producer-perf-test and counts the records with the Java
 //! consumer; `bulk client` fills it with Ottla's client and payloads that follow from a seed, and
 //! the Java consumer has to compute the same checksum for each partition as the producer.
-#![allow(
-    clippy::print_stdout,
-    reason = "a command line tool talks to its terminal"
-)]
 
 mod by_client;
 mod by_java;
 mod read_back;
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
-use ottla_tests::process::kill_all_on_panic;
+use clap::{Args, Subcommand, ValueEnum};
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings};
 
-/// Produce much data and read it back.
-#[derive(Parser)]
-struct BulkCli {
-    #[command(subcommand)]
-    generator: Generator,
-}
-
 #[derive(Subcommand)]
-enum Generator {
+pub(crate) enum Generator {
     /// Kafka's producer-perf-test; the Java consumer counts the records
     Java(BulkOptions),
     /// Ottla's client with seeded payloads; the Java consumer compares the checksums
@@ -36,7 +23,7 @@ enum Generator {
 }
 
 #[derive(Args)]
-struct BulkOptions {
+pub(crate) struct BulkOptions {
     /// How much to produce, in GiB
     #[arg(long, default_value_t = 10.0)]
     gib: f64,
@@ -71,18 +58,10 @@ enum BrokerChoice {
 const TOPIC: &str = "bulk";
 const GIB: f64 = (1_u64 << 30) as f64;
 
-fn main() -> ExitCode {
-    kill_all_on_panic();
-    let outcome = match BulkCli::parse().generator {
-        Generator::Java(options) => by_java::prove(&options),
-        Generator::Client(options) => by_client::prove(&options),
-    };
-    match outcome {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            eprintln!("error: {failure}");
-            ExitCode::FAILURE
-        }
+pub(crate) fn run(generator: &Generator) -> Result<(), String> {
+    match generator {
+        Generator::Java(options) => by_java::prove(options),
+        Generator::Client(options) => by_client::prove(options),
     }
 }
 

@@ -1,22 +1,15 @@
 //! Long tests of share groups. Run manually, not by CI.
-#![allow(
-    clippy::print_stdout,
-    reason = "a command line tool talks to its terminal"
-)]
 
 mod judge;
 mod redrive;
 mod workers;
 
-use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::Parser;
-use ottla_tests::process::kill_all_on_panic;
+use clap::Subcommand;
 
-/// Long tests of share groups.
-#[derive(Parser)]
-enum QueueTest {
+#[derive(Subcommand)]
+pub(crate) enum QueueTest {
     /// Workers misbehave, are killed and paused, while brokers are killed
     Workers {
         /// How long the faults go on
@@ -34,19 +27,11 @@ enum QueueTest {
     },
 }
 
-fn main() -> ExitCode {
-    kill_all_on_panic();
-    let outcome = match QueueTest::parse() {
+pub(crate) fn run(test: &QueueTest) -> Result<(), String> {
+    match *test {
         QueueTest::Workers { minutes, seed } => {
             workers::run(Duration::from_secs(minutes * 60), seed)
         }
         QueueTest::Redrive { letters } => redrive::run(letters),
-    };
-    match outcome {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            eprintln!("error: {failure}");
-            ExitCode::FAILURE
-        }
     }
 }

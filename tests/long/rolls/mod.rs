@@ -3,30 +3,24 @@
 //! that the data that it needs next is deleted. Consumers receive the remaining records in order;
 //! at the end no broker has more open files, mappings or memory than after the first segments. Run
 //! manually, not by CI.
-#![allow(
-    clippy::print_stdout,
-    reason = "a command line tool talks to its terminal"
-)]
 
 mod readers;
 mod writer;
 
-use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::Parser;
+use clap::Args;
 use ottla_client::Client;
 use ottla_tests::client::{connect_to, create_topic};
-use ottla_tests::process::{OpenResources, ResourceUsage, kill_all_on_panic};
+use ottla_tests::process::{OpenResources, ResourceUsage};
 use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, wait};
 use readers::RollsReaders;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 use writer::SegmentWriter;
 
-/// Roll and delete the segments of a busy partition all the time.
-#[derive(Parser)]
-struct RollsOptions {
+#[derive(Args)]
+pub(crate) struct RollsOptions {
     /// How many segments are rolled
     #[arg(long, default_value_t = 500)]
     rolls: u32,
@@ -55,18 +49,7 @@ struct ResourceMeasurement {
     usage: ResourceUsage,
 }
 
-fn main() -> ExitCode {
-    kill_all_on_panic();
-    match run_test(&RollsOptions::parse()) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            eprintln!("error: {failure}");
-            ExitCode::FAILURE
-        }
-    }
-}
-
-fn run_test(options: &RollsOptions) -> Result<(), String> {
+pub(crate) fn run(options: &RollsOptions) -> Result<(), String> {
     let settings = BrokerSettings::default()
         .with("default.replication.factor", "3")
         .with("log.retention.check.interval.ms", "50");

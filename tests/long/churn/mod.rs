@@ -1,8 +1,4 @@
 //! Groups whose members come and go. Run manually, not by CI.
-#![allow(
-    clippy::print_stdout,
-    reason = "a command line tool talks to its terminal"
-)]
 
 mod crowd;
 mod faults;
@@ -12,19 +8,16 @@ mod judge;
 mod migration;
 mod stage;
 
-use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{Args, Subcommand, ValueEnum};
 use ottla_tests::BrokerKind;
 use ottla_tests::group_member::MemberKind;
-use ottla_tests::process::kill_all_on_panic;
 
-use crate::stage::run_side_by_side;
+use crate::churn::stage::run_side_by_side;
 
-/// Groups whose members come and go.
-#[derive(Parser)]
-struct ChurnOptions {
+#[derive(Args)]
+pub(crate) struct ChurnOptions {
     #[command(subcommand)]
     test: Test,
     /// How long the test runs
@@ -51,18 +44,7 @@ enum Test {
     Migration,
 }
 
-fn main() -> ExitCode {
-    kill_all_on_panic();
-    match run_test(&ChurnOptions::parse()) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            eprintln!("error: {failure}");
-            ExitCode::FAILURE
-        }
-    }
-}
-
-fn run_test(options: &ChurnOptions) -> Result<(), String> {
+pub(crate) fn run(options: &ChurnOptions) -> Result<(), String> {
     let broker = if options.kafka {
         BrokerKind::Kafka
     } else {
