@@ -14,8 +14,8 @@ use ottla_tests::{BrokerKind, Tool};
 use serde_json::Value;
 
 use super::broker_kills;
-use crate::product::cli::link_site::Site;
-use crate::product::cli::run::{SETTLED_WITHIN, json_lines};
+use crate::product::common::link_site::Site;
+use crate::product::common::run::{SETTLED_WITHIN, json_lines};
 
 const KEYS: usize = 3 * 50;
 

@@ -18,7 +18,7 @@ use ottla_tests::{BrokerKind, BrokerProcess, ClusterProcesses, Tool, ToolOutput}
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::broker_kills::{self, BROKERS};
-use crate::product::cli::run::{
+use crate::product::common::run::{
     SETTLED_WITHIN, json_lines, ottla_at, partitions_of, produce_numbers, wait_for_in_sync,
 };
 

@@ -13,8 +13,8 @@ use ottla_tests::wait::poll_at;
 use ottla_tests::{BrokerProcess, Tool};
 use serde_json::Value;
 
-use crate::product::cli::link_site::{Site, settings, start};
-use crate::product::cli::run::json_lines;
+use crate::product::common::link_site::{Site, settings, start};
+use crate::product::common::run::json_lines;
 
 const LISTENER: &str = "APPLICATIONS";
 

@@ -10,7 +10,7 @@ use ottla_tests::{BrokerKind, BrokerProcess, Tool, folders};
 use super::streams::{
     PAIRS, PARTITIONS, TOPICS, WINDOW_MS, expect_results, now_ms, start_instance, write_input,
 };
-use crate::product::cli::link_site::{Site, settings, start_kind};
+use crate::product::common::link_site::{Site, settings, start_kind};
 
 const MECHANISM: &str = "SCRAM-SHA-512";
 

@@ -103,7 +103,7 @@ pub(super) fn connect() {
             .then_some(())
     };
     assert!(
-        ottla_tests::wait::poll(crate::product::cli::run::SETTLED_WITHIN, is_copied).is_some(),
+        ottla_tests::wait::poll(crate::product::common::run::SETTLED_WITHIN, is_copied).is_some(),
         "{}",
         running.log()
     );

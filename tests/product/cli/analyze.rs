@@ -6,8 +6,8 @@ use ottla_tests::transactional::TestTransactionalProducer;
 use ottla_tests::{BrokerProcess, Suite};
 use serde_json::{Value, json};
 
-use crate::product::cli::records::RecordAccess;
-use crate::product::cli::run::{json_of, ottla_line};
+use crate::product::common::records::RecordAccess;
+use crate::product::common::run::{json_of, ottla_line};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite
@@ -113,7 +113,7 @@ fn subscription(broker: &BrokerProcess) {
     .succeed();
     ottla_tests::wait::until(
         "it is described",
-        crate::product::cli::authorized_broker::APPLIED_WITHIN,
+        crate::product::common::authorized_broker::APPLIED_WITHIN,
         || {
             let described = ottla_line(broker, "config describe client-metrics slow").succeed();
             (described.stdout.contains("60000") && described.stdout.contains("subscription"))

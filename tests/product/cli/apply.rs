@@ -6,8 +6,10 @@ use ottla_tests::dead_letters::FailingQueue;
 use ottla_tests::wait::until;
 use ottla_tests::{BrokerProcess, Suite, Tool};
 
-use crate::product::cli::authorized_broker::{APPLIED_WITHIN, AuthorizedBroker};
-use crate::product::cli::run::{expect_usage_error, json_lines, json_of, ottla_line, own_broker};
+use crate::product::common::authorized_broker::{APPLIED_WITHIN, AuthorizedBroker};
+use crate::product::common::run::{
+    expect_usage_error, json_lines, json_of, ottla_line, own_broker,
+};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite

@@ -8,7 +8,7 @@ use ottla_tests::wait::until;
 use ottla_tests::{BrokerProcess, BrokerSettings, ClusterProcesses, Suite, Tool};
 use serde_json::Value;
 
-use crate::product::cli::run::{expect_usage_error, json_lines, offline};
+use crate::product::common::run::{expect_usage_error, json_lines, offline};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.case("a_broker_is_decommissioned_under_load", decommission);

@@ -3,7 +3,7 @@
 use ottla_tests::{BrokerProcess, Suite, ToolOutput};
 use serde_json::{Value, json};
 
-use crate::product::cli::run::{
+use crate::product::common::run::{
     create_topic_with, expect_usage_error, json_lines, json_of, ottla, ottla_line,
 };
 

@@ -8,7 +8,7 @@ use ottla_tests::ports::free_port;
 use ottla_tests::process::ChildProcess;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool, wait};
 
-use crate::product::cli::run::{
+use crate::product::common::run::{
     SETTLED_WITHIN, expect_numbers, expect_usage_error, offline, ottla_at, ottla_line,
     partitions_of, produce_numbers,
 };

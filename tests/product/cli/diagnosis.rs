@@ -7,8 +7,8 @@ use ottla_tests::wait::until;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite, Tool};
 use serde_json::Value;
 
-use crate::product::cli::authorized_broker::AuthorizedBroker;
-use crate::product::cli::run::{json_lines, ottla_at, ottla_line};
+use crate::product::common::authorized_broker::AuthorizedBroker;
+use crate::product::common::run::{json_lines, ottla_at, ottla_line};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite
@@ -101,7 +101,7 @@ fn doctor(shared: &BrokerProcess) {
     const SECRET: &str = "no-one-may-read-this";
     let settings = BrokerSettings::quick().with("delegation.token.secret.key", SECRET);
     let broker = BrokerProcess::start(shared.kind(), settings).expect("it starts");
-    crate::product::cli::run::create_topic_with(&broker, "examined", 1, SECRET);
+    crate::product::common::run::create_topic_with(&broker, "examined", 1, SECRET);
     let directory = tempfile::tempdir().expect("there is room for a folder");
     let (data, bundle) = (
         broker.data_directory(),

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use ottla_tests::{BrokerProcess, Suite, ToolOutput};
 use serde_json::Value;
 
-use crate::product::cli::run::{create_topic_with, json_lines, offline, ottla};
+use crate::product::common::run::{create_topic_with, json_lines, offline, ottla};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite

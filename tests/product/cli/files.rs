@@ -4,7 +4,7 @@
 use ottla_tests::{BrokerProcess, Suite};
 use serde_json::Value;
 
-use crate::product::cli::run::{create_topic_with, json_lines, offline, ottla};
+use crate::product::common::run::{create_topic_with, json_lines, offline, ottla};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.case("settings_are_read_from_files_in_each_encoding", settings);

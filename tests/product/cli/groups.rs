@@ -2,7 +2,9 @@
 
 use ottla_tests::{BrokerProcess, Suite, idle_member};
 
-use crate::product::cli::run::{create_topic_with, expect_usage_error, json_lines, offline, ottla};
+use crate::product::common::run::{
+    create_topic_with, expect_usage_error, json_lines, offline, ottla,
+};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite
@@ -294,7 +296,7 @@ fn deleted(broker: &BrokerProcess) {
     create_topic_with(broker, "deleted", 1, "a\n");
     group(broker, "deleted", "deleted", "latest");
     expect_usage_error(ottla(broker, &["group", "delete", "deleted"]), "--yes");
-    let dry = |line: &str| crate::product::cli::run::ottla_line(broker, line).arg("--dry-run");
+    let dry = |line: &str| crate::product::common::run::ottla_line(broker, line).arg("--dry-run");
     dry("group delete deleted")
         .succeed()
         .expect_error_text("would delete group deleted");

@@ -4,7 +4,7 @@ use ottla_tests::metrics_page::http_address;
 use ottla_tests::ports::free_port;
 use ottla_tests::{BrokerProcess, Suite};
 
-use crate::product::cli::run::{offline, ottla};
+use crate::product::common::run::{offline, ottla};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite

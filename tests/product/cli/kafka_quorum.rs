@@ -11,7 +11,7 @@ use ottla_tests::process::ChildProcess;
 use ottla_tests::{Suite, wait};
 use tempfile::TempDir;
 
-use crate::product::cli::run::{
+use crate::product::common::run::{
     SETTLED_WITHIN, expect_numbers, ottla_at, partitions_of, produce_numbers, wait_for_in_sync,
 };
 

@@ -6,7 +6,7 @@ use ottla_tests::broker::ottla_program;
 use ottla_tests::{BrokerKind, BrokerProcess, Requirement, Suite, Tool, wait};
 use tempfile::TempDir;
 
-use crate::product::cli::run::{SETTLED_WITHIN, expect_usage_error, own_broker};
+use crate::product::common::run::{SETTLED_WITHIN, expect_usage_error, own_broker};
 
 const TOOLS: [(&str, &str); 6] = [
     ("topics", "TopicCommand"),

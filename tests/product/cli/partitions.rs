@@ -5,8 +5,8 @@ use ottla_tests::wait::until;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite};
 use serde_json::{Value, json};
 
-use crate::product::cli::records::RecordAccess;
-use crate::product::cli::run::{
+use crate::product::common::records::RecordAccess;
+use crate::product::common::run::{
     SETTLED_WITHIN, create_topic_with, expect_numbers, expect_usage_error, json_lines, json_of,
     ottla_at, ottla_line, own_broker, partitions_of, produce_numbers, wait_for_in_sync,
 };

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use ottla_tests::{BrokerProcess, Suite};
 
-use crate::product::cli::run::{expect_usage_error, json_lines, ottla};
+use crate::product::common::run::{expect_usage_error, json_lines, ottla};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite

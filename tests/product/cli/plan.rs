@@ -8,8 +8,8 @@ use ottla_tests::wait::until;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Suite};
 use serde_json::json;
 
-use crate::product::cli::records::RecordAccess;
-use crate::product::cli::run::{
+use crate::product::common::records::RecordAccess;
+use crate::product::common::run::{
     expect_usage_error, json_lines, json_of, ottla_at, ottla_line, own_broker,
 };
 

@@ -3,7 +3,7 @@
 use ottla_tests::ports::free_port;
 use ottla_tests::{BrokerProcess, Suite};
 
-use crate::product::cli::run::{expect_usage_error, offline};
+use crate::product::common::run::{expect_usage_error, offline};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.case("commands_use_the_cluster_of_a_profile", by_name);

@@ -7,7 +7,7 @@ use ottla_tests::{BrokerProcess, Suite, wait};
 use serde_json::json;
 
 use crate::product::cli::dead_letters::{letters, listed, write_letter};
-use crate::product::cli::run::{create_topic_with, json_of, ottla_line};
+use crate::product::common::run::{create_topic_with, json_of, ottla_line};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -255,7 +255,7 @@ fn skipped(broker: &BrokerProcess) {
 
     // The new topic has other records at the same offsets.
     ottla_line(broker, "topic delete sparse --yes").succeed();
-    crate::product::cli::run::create_topic_with(broker, "sparse", 1, "a\nb\nc\n");
+    crate::product::common::run::create_topic_with(broker, "sparse", 1, "a\nb\nc\n");
     let failed = letters(broker, redrive).arg("--trust-topic=sparse").fail();
     failed.expect_text("0 records redriven, 3 skipped");
     failed

@@ -5,7 +5,9 @@ use std::path::Path;
 use ottla_tests::metrics_page::http_address;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool};
 
-use crate::product::cli::run::{expect_usage_error, json_lines, json_of, ottla_line, own_broker};
+use crate::product::common::run::{
+    expect_usage_error, json_lines, json_of, ottla_line, own_broker,
+};
 
 const PAYMENT: &str = r#"{"type": "record", "name": "Payment", "fields": [
   {"name": "amount", "type": {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}}MORE]}"#;
@@ -45,7 +47,7 @@ impl RegistryLab {
         };
         ottla_tests::wait::until(
             "the registry responds",
-            crate::product::cli::run::SETTLED_WITHIN,
+            crate::product::common::run::SETTLED_WITHIN,
             || (lab.run("schema list").run().code == Some(0)).then_some(()),
         );
         lab.save("v1.avsc", &PAYMENT.replace("MORE", ""));
@@ -304,7 +306,7 @@ fn permissions() {
     }
     ottla_tests::wait::until(
         "the ACLs apply",
-        crate::product::cli::run::SETTLED_WITHIN,
+        crate::product::common::run::SETTLED_WITHIN,
         || {
             lab.run("cluster connections")
                 .run()

@@ -12,7 +12,7 @@ use ottla_tests::process::ChildProcess;
 use ottla_tests::{BrokerProcess, Suite, Tool, wait};
 use tempfile::TempDir;
 
-use crate::product::cli::run::{expect_usage_error, json_lines, offline};
+use crate::product::common::run::{expect_usage_error, json_lines, offline};
 
 const START_MAX: Duration = Duration::from_secs(60);
 /// After this time a client has to authenticate again.

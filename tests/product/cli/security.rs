@@ -5,8 +5,8 @@ use std::path::Path;
 use ottla_tests::{BrokerKind, BrokerProcess, Suite, wait};
 use serde_json::json;
 
-use crate::product::cli::authorized_broker::{APPLIED_WITHIN, AuthorizedBroker};
-use crate::product::cli::run::{expect_usage_error, json_lines};
+use crate::product::common::authorized_broker::{APPLIED_WITHIN, AuthorizedBroker};
+use crate::product::common::run::{expect_usage_error, json_lines};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite

@@ -17,7 +17,7 @@ use rustix::fs::{CWD, FileType, Mode, mknodat};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::product::cli::run::offline;
+use crate::product::common::run::offline;
 
 /// Longer than a start or a stop takes.
 const START_OR_STOP_MAX: Duration = Duration::from_secs(30);

@@ -5,7 +5,7 @@ use ottla_tests::share_member::{ShareAnswer, ShareMember};
 use ottla_tests::{BrokerKind, BrokerProcess, Suite};
 use serde_json::{Value, json};
 
-use crate::product::cli::run::{expect_usage_error, json_of, ottla_line};
+use crate::product::common::run::{expect_usage_error, json_of, ottla_line};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite

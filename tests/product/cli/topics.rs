@@ -2,7 +2,7 @@
 
 use ottla_tests::{BrokerProcess, Suite};
 
-use crate::product::cli::run::{expect_usage_error, ottla, ottla_line, own_broker};
+use crate::product::common::run::{expect_usage_error, ottla, ottla_line, own_broker};
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.case(

@@ -3,7 +3,7 @@
 use ottla_tests::metrics_page::{http_address, http_get_with, metric};
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite, Tool};
 
-use crate::product::cli::run::ottla_line;
+use crate::product::common::run::ottla_line;
 
 const ANN: &str = "Authorization: Basic YW5uOnNlY3JldA=="; // ann:secret
 const ANN_CHANGED: &str = "Authorization: Basic YW5uOmNoYW5nZWQ="; // ann:changed

@@ -4,7 +4,7 @@ use ottla_tests::registry::{RegistryClient, avro_record};
 use ottla_tests::{BrokerSettings, Requirement, Suite, Tool, standalone_cases};
 
 use super::site::{OPERATOR, TenantSite, settings};
-use crate::product::cli::run::ottla_line;
+use crate::product::common::run::ottla_line;
 use crate::product::registry::rights::ANN;
 
 pub(super) fn add(suite: &mut Suite) {
@@ -263,14 +263,14 @@ fn a_suspended_tenant_has_no_sessions_and_no_jobs() {
         .tool("ann", "consume acme.in -f earliest")
         .spawn(&directory.path().join("reader.log"))
         .unwrap();
-    crate::product::cli::tiered_topic::eventually("the reader has a record", || {
+    crate::product::common::tiered_topic::eventually("the reader has a record", || {
         reader.log().contains('1')
     });
     // The operator is an admin too, but does not lock itself out.
     site.run(OPERATOR, "tenant suspend acme");
     assert!(
         reader
-            .wait(crate::product::cli::run::SETTLED_WITHIN)
+            .wait(crate::product::common::run::SETTLED_WITHIN)
             .is_some(),
         "{}",
         reader.log()

@@ -7,7 +7,7 @@ use ottla_tests::wait::until;
 use ottla_tests::{Suite, standalone_cases};
 
 use super::site::{OPERATOR, TenantSite, settings};
-use crate::product::cli::run::SETTLED_WITHIN;
+use crate::product::common::run::SETTLED_WITHIN;
 use crate::product::registry::rights::{ADMIN, ANN};
 
 pub(super) fn add(suite: &mut Suite) {
@@ -141,7 +141,7 @@ fn a_full_tenant_still_reads_commits_and_deletes() {
         "ann",
         "function create acme.copy --topic acme.small --to acme.copies --from earliest --jq .",
     );
-    thread::sleep(crate::product::cli::job_broker::QUIET);
+    thread::sleep(crate::product::common::job_broker::QUIET);
     site.run("ann", "consume acme.copies -f earliest -e")
         .expect_lines(&[]);
     site.run("ann", "topic delete acme.big -y");

@@ -5,8 +5,8 @@ use ottla_tests::{
 };
 
 use super::site::{OPERATOR, TenantSite, settings};
-use crate::product::cli::job_broker::JobBroker;
-use crate::product::cli::tiered_topic::eventually;
+use crate::product::common::job_broker::JobBroker;
+use crate::product::common::tiered_topic::eventually;
 
 const PATTERN: (&str, &str) = ("ottla.topic.policy.pattern", r"[a-z]+\.[a-z]+\.[a-z]+");
 const EXAMPLE: (&str, &str) = ("ottla.topic.policy.example", "shop.order.created");
@@ -96,7 +96,7 @@ fn rules_of_the_cluster_are_tried_out_and_then_enforced() {
     // Automatic creation gets the defaults, and groups still get their internal topic.
     broker.tool("produce a.b.c").stdin("x\n").succeed();
     assert_eq!(
-        crate::product::cli::run::partitions_of(&broker.0.bootstrap(), "a.b.c").len(),
+        crate::product::common::run::partitions_of(&broker.0.bootstrap(), "a.b.c").len(),
         3
     );
     broker.run("topic describe a.b.c").expect_text("1000000");

@@ -6,7 +6,7 @@ use ottla_tests::registry::RegistryClient;
 use ottla_tests::{ClusterProcesses, Suite, standalone_cases};
 
 use super::site::{OPERATOR, TenantSite, settings};
-use crate::product::cli::tiered_topic::{DirectoryStore, eventually, local_bytes};
+use crate::product::common::tiered_topic::{DirectoryStore, eventually, local_bytes};
 use crate::product::registry::rights::ANN;
 
 pub(super) fn add(suite: &mut Suite) {
@@ -55,7 +55,7 @@ fn apply_defines_tenants_and_keeps_their_defaults() {
     let exported = site.run(OPERATOR, "apply --export").stdout;
     assert!(exported.contains("storage = \"1G\""), "{exported}");
     apply(&exported, "--check --prune tenants").succeed();
-    crate::product::cli::run::expect_usage_error(
+    crate::product::common::run::expect_usage_error(
         apply(&DEFINITIONS.replace("storage", "disk"), "-y"),
         "\"disk\" is not an option of a tenant",
     );

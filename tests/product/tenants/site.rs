@@ -4,7 +4,7 @@ use ottla_tests::wait::poll;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Tool, ToolOutput};
 use serde_json::Value;
 
-use crate::product::cli::run::{SETTLED_WITHIN, json_lines, ottla_at};
+use crate::product::common::run::{SETTLED_WITHIN, json_lines, ottla_at};
 pub(crate) use crate::product::registry::rights::settings;
 
 const LISTENER: &str = "SASL_PLAINTEXT";

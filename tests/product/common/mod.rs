@@ -1,0 +1,9 @@
+//! The helpers with which several suites run the commands of `ottla`. This module is not a suite.
+
+pub(crate) mod authorized_broker;
+mod function_broker;
+pub(crate) mod job_broker;
+pub(crate) mod link_site;
+pub(crate) mod records;
+pub(crate) mod run;
+pub(crate) mod tiered_topic;

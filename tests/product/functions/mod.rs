@@ -1,0 +1,17 @@
+//! Functions and push subscriptions.
+
+mod function_programs;
+mod function_seams;
+mod jq_functions;
+mod push;
+
+use ottla_tests::Suite;
+
+pub(crate) fn suite() -> Suite {
+    let mut suite = Suite::new(&[]);
+    jq_functions::add(&mut suite);
+    function_programs::add(&mut suite);
+    function_seams::add(&mut suite);
+    push::add(&mut suite);
+    suite
+}

@@ -1,0 +1,284 @@
+//! Push subscriptions. The example `webhooks` verifies signatures with a third-party library, and has an outage.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use ottla_tests::endpoint::{TestEndpoint, status};
+use ottla_tests::registry::RegistryClient;
+use ottla_tests::{Requirement, Suite, Tool};
+use serde_json::json;
+
+use crate::product::common::job_broker::{JobBroker, QUIET};
+
+pub(crate) fn add(suite: &mut Suite) {
+    suite.standalone(
+        "push_sends_records_with_headers_and_keeps_its_secrets",
+        requests,
+    );
+    suite.standalone("push_treats_each_response_as_documented", responses);
+    suite.standalone("push_goes_only_to_allowed_urls", destinations);
+    suite.standalone(
+        "push_keeps_its_lock_while_the_endpoint_is_slow",
+        slow_endpoint,
+    );
+    suite.standalone_needing(
+        &[Requirement::KafkaTools],
+        "push_waits_out_an_outage_and_kafkas_tool_shows_the_lag",
+        outage,
+    );
+}
+
+fn subscribed(endpoint: &TestEndpoint, options: &str) -> (JobBroker, String) {
+    let broker = JobBroker::with_settings(&[("ottla.push.allowed.urls", &endpoint.url)]);
+    let secret = broker
+        .run(format!("push create p --topic in --url {} {options}", endpoint.url).trim())
+        .stdout;
+    (broker, secret.trim().to_owned())
+}
+
+fn requests() {
+    let (endpoint, directory) = (
+        TestEndpoint::start(|_, _| status("204 No Content")),
+        tempfile::tempdir().unwrap(),
+    );
+    let file = directory.path().join("headers.txt");
+    std::fs::write(&file, "\u{feff}Authorization: Bearer hunter2\r\n").unwrap();
+    let (broker, secret) = subscribed(&endpoint, &format!("--header-file {}", file.display()));
+    let records = json!([{"key": "a\r\nb: c", "value": "1", "headers": {"x y": "\u{e9}"}}, {"key": "gone", "value": null}]);
+    broker
+        .tool("produce in --input records")
+        .stdin(records.to_string())
+        .succeed();
+    let headers = endpoint.wait_for("1").headers;
+    for (name, value) in [
+        ("authorization", "Bearer hunter2"),
+        ("content-type", "application/json"),
+        ("ottla-key", "a%0D%0Ab%3A%20c"),
+        ("ottla-header-x%20y", "%C3%A9"),
+        ("ottla-offset", "0"),
+        ("ottla-attempt", "1"),
+    ] {
+        assert_eq!(headers[name], value);
+    }
+    assert_eq!(endpoint.wait_for("").headers["ottla-tombstone"], "true");
+    let after = |line: &str, body: &str| {
+        broker.run(line);
+        sleep(QUIET);
+        broker.feed(body);
+        endpoint.wait_for(body).headers
+    };
+    assert_eq!(
+        after("push rotate-secret p", "2")["webhook-signature"]
+            .split(' ')
+            .count(),
+        2
+    );
+    let shown = [
+        "job describe p",
+        "config describe group ottla.job.p",
+        "apply --export",
+    ]
+    .map(|it| broker.run(it).stdout)
+    .concat();
+    assert!(
+        [shown, broker.0.log()]
+            .iter()
+            .all(|it| !it.contains(&secret) && !it.contains("hunter2"))
+    );
+    assert_eq!(
+        after("push rotate-secret p --finish", "3")["webhook-signature"]
+            .split(' ')
+            .count(),
+        1
+    );
+    assert!(
+        !after(&format!("push update p --url {}/new", endpoint.url), "4")
+            .contains_key("authorization")
+    );
+
+    RegistryClient::of(&broker.0).register("out-value", &json!({"schema": "\"string\""}));
+    broker.run(&format!(
+        "push create typed --topic out --url {}",
+        endpoint.url
+    ));
+    broker
+        .tool("produce out")
+        .stdin("\0\0\0\0\u{1}\u{2}a\nno schema\n")
+        .succeed();
+    endpoint.wait_for("\"a\"");
+    broker.expect_reasons("dlq.typed", &["has no schema ID"]);
+    broker.run("job delete p --yes");
+    broker
+        .function("create p --topic in --to out", "empty")
+        .succeed();
+    assert_eq!(endpoint.requests_with("1").len(), 1);
+}
+
+fn responses() {
+    let elsewhere = TestEndpoint::start(|_, _| status("200 OK"));
+    let redirect = format!("307 Moved\r\nlocation: {}", elsewhere.url);
+    let endpoint = TestEndpoint::start(move |request, earlier| match (&*request.body, earlier) {
+        ("invalid", _) => "HTTP/1.1 422 No\r\ncontent-length: 8\r\n\r\n<html>\r\n".to_owned(),
+        ("broken", _) | ("flaky", 0) => status("500 Error"),
+        ("garbage", 0) => "\0\u{1}nonsense\r\n\r\n".to_owned(),
+        ("silent", 0) => String::new(),
+        ("endless", _) => format!(
+            "HTTP/1.1 200 OK\r\ncontent-length: 99999999\r\n\r\n{}",
+            "x".repeat(100_000)
+        ),
+        ("busy", 0..3) => status("429 Busy\r\nretry-after: 1"),
+        ("moved", 0..3) => status(&redirect),
+        _ => status("200 OK"),
+    });
+    let (broker, _) = subscribed(&endpoint, "--attempts 2 --timeout 2s");
+    broker.run("config alter group ottla.job.p --set ottla.share.breaker.percent=0");
+    let counts = [
+        ("invalid", 1),
+        ("broken", 2),
+        ("flaky", 2),
+        ("garbage", 2),
+        ("silent", 2),
+        ("endless", 1),
+        ("busy", 4),
+        ("moved", 4),
+    ];
+    broker.feed(&counts.map(|it| it.0).join("\n"));
+    broker.expect_reasons("dlq.p", &["HTTP status 422", "HTTP status 500"]);
+    broker.wait_until_idle("p");
+    assert_eq!(
+        counts.map(|it| (it.0, endpoint.requests_with(it.0).len())),
+        counts
+    );
+    assert_eq!(broker.values("dlq.p"), ["invalid", "broken"]);
+    assert!(elsewhere.requests_with("moved").is_empty());
+    let flaky = endpoint.requests_with("flaky");
+    assert_eq!(
+        (
+            &flaky[0].headers["webhook-id"],
+            &*flaky[1].headers["ottla-attempt"]
+        ),
+        (&flaky[1].headers["webhook-id"], "2")
+    );
+    broker.expect_metric(r#"ottla_push_requests_total{outcome="unavailable"}"#, 6.0);
+}
+
+fn destinations() {
+    let (endpoint, other) = (
+        TestEndpoint::start(|_, _| status("200 OK")),
+        TestEndpoint::start(|_, _| status("200 OK")),
+    );
+    let (mut broker, _) = subscribed(&endpoint, "");
+    for url in [
+        other.url.clone(),
+        format!("{}s", endpoint.url),
+        format!("{}/../admin", endpoint.url),
+    ] {
+        broker.expect_error(
+            &format!("push create q --topic in --url {url}"),
+            "does not allow this URL",
+        );
+    }
+    broker.expect_error(
+        &format!(
+            "push update p --url {}",
+            endpoint.url.replace("//", "//user:password@")
+        ),
+        "must not have a user",
+    );
+    assert!(!broker.run("topic list").stdout.contains("dlq.q"));
+    // A wildcard matches the name, but not the address behind it.
+    let wildcard = endpoint.url.replace("127.0.0.1", "*");
+    broker.0.set_config("ottla.push.allowed.urls", &wildcard);
+    broker.0.restart().unwrap();
+    broker.feed("1\n");
+    broker.expect_job("p", "does not allow this URL");
+    broker.run(&format!(
+        "push update p --url {}",
+        wildcard.replace('*', "localhost")
+    ));
+    broker.expect_job("p", "the host has no public address");
+    assert!(endpoint.requests_with("1").is_empty());
+    broker.0.set_config(
+        "ottla.push.allowed.urls",
+        &wildcard.replace('*', "localhost"),
+    );
+    broker.0.restart().unwrap();
+    endpoint.wait_for("1");
+}
+
+fn slow_endpoint() {
+    let endpoint = TestEndpoint::start(|_, _| {
+        sleep(Duration::from_secs(7));
+        status("200 OK")
+    });
+    let settings = [
+        ("ottla.push.allowed.urls", &*endpoint.url),
+        ("group.share.min.record.lock.duration.ms", "1000"),
+    ];
+    let broker = JobBroker::with_settings(&settings);
+    broker.run("config alter group ottla.job.p --set share.record.lock.duration.ms=3000");
+    broker.run(&format!("push create p --topic in --url {}", endpoint.url));
+    broker.feed("1\n");
+    endpoint.wait_for("1");
+    broker.wait_until_idle("p");
+    assert_eq!(
+        (
+            endpoint.requests_with("1").len(),
+            broker.values("dlq.p").len()
+        ),
+        (1, 0)
+    );
+}
+
+fn outage() {
+    let endpoint = TestEndpoint::start(|request, _| {
+        status(if request.headers.contains_key("token") {
+            "200 OK"
+        } else {
+            "401 No"
+        })
+    });
+    let (broker, _) = subscribed(&endpoint, "--attempts 2");
+    broker.feed("1\n2\n3\n");
+    broker.expect_job("p", "the server returned HTTP status 401");
+    let tool = Tool::kafka("org.apache.kafka.tools.consumer.group.ShareGroupCommand");
+    let described = tool
+        .args([
+            "--bootstrap-server",
+            &broker.0.bootstrap(),
+            "--describe",
+            "--group",
+            "ottla.job.p",
+        ])
+        .succeed();
+    assert!(
+        described
+            .lines()
+            .iter()
+            .any(|it| it.starts_with("ottla.job.p") && it.trim_end().ends_with(" 3")),
+        "{described}"
+    );
+    // Neither a pause nor a resume uses up an attempt.
+    for _ in 0..3 {
+        broker.run("job pause p");
+        broker.run("job resume p");
+        sleep(QUIET);
+    }
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "Token: 1").unwrap();
+    broker
+        .tool("push update p")
+        .arg("--header-file")
+        .arg(file.path())
+        .succeed();
+    broker.wait_until_idle("p");
+    assert!(["1", "2", "3"].iter().all(|it| {
+        endpoint
+            .requests_with(it)
+            .pop()
+            .unwrap()
+            .headers
+            .contains_key("token")
+    }));
+    assert_eq!(broker.values("dlq.p").len(), 0);
+}

@@ -1,0 +1,23 @@
+//! Tiered storage, restores from the object store, and clones.
+
+mod clones;
+mod tiered_directory;
+mod tiered_ownership;
+mod tiered_restore;
+mod tiered_s3;
+pub(crate) mod tiered_safety;
+mod tiered_topic_restore;
+
+use ottla_tests::Suite;
+
+pub(crate) fn suite() -> Suite {
+    let mut suite = Suite::new(&[]);
+    tiered_directory::add(&mut suite);
+    tiered_s3::add(&mut suite);
+    tiered_restore::add(&mut suite);
+    tiered_safety::add(&mut suite);
+    tiered_ownership::add(&mut suite);
+    tiered_topic_restore::add(&mut suite);
+    clones::add(&mut suite);
+    suite
+}
