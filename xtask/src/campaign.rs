@@ -133,7 +133,10 @@ fn last_verdicts(recorded: &str) -> BTreeMap<&str, bool> {
 
 /// The steps that are most likely to find something come first.
 fn steps() -> Vec<String> {
-    let mut steps = vec![format!("prove everything --minutes=20 --seed={FIRST_SEED}")];
+    let mut steps = vec![
+        "prove shipped".to_owned(),
+        format!("prove everything --minutes=20 --seed={FIRST_SEED}"),
+    ];
     steps.extend(RELEASES.map(|it| format!("prove upgrade --from={it}")));
     steps.push(format!("prove upgrade --from={LATEST_RELEASE} --roll-back"));
     // Two steps of each kind, and two of ordinary runs with debug assertions, make 3,000 seeds.

@@ -61,7 +61,7 @@ enum XtaskCommand {
     Dist(dist::DistArgs),
     /// Update the list of functions that the linker puts together, so that an idle broker uses less memory
     LinkOrder,
-    /// Run one of the long tests: crash, chaos, bulk-java, bulk-client, churn, members, fuzz and others
+    /// Run one of the long tests: shipped, crash, chaos, bulk-java, bulk-client, churn, members, fuzz and others
     Prove(prove::ProveArgs),
     /// Run all long tests that a release needs; a second call continues where the first has stopped
     Campaign(campaign::CampaignArgs),

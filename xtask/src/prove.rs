@@ -12,9 +12,13 @@ use std::process::Command;
 use arguments::{BulkArgs, LongTest};
 pub(crate) use arguments::{FUZZ_TARGETS, ProveArgs};
 
+use crate::docker::{BuildProfile, build_static};
 use crate::releases::{self, LATEST_RELEASE};
 use crate::results::{new_seed, run_and_record};
 use crate::shell::{self, CommandResult};
+
+/// Selects the suites. With `--workspace`, they reuse the build of `cargo test`.
+const SUITES: [&str; 3] = ["--workspace", "--test", "suites"];
 
 /// Builds what is needed for release, runs the test and records the result.
 pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
@@ -42,6 +46,7 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
             steady,
         } => everything(*minutes, seed.unwrap_or_else(new_seed), *steady),
         LongTest::Upgrade { from, roll_back } => upgrade(from, *roll_back),
+        LongTest::Shipped { filters } => shipped(filters),
         LongTest::Differential => differential(),
         LongTest::BulkJava(bulk) => run_bulk("java", bulk),
         LongTest::BulkClient(bulk) => run_bulk("client", bulk),
@@ -92,7 +97,7 @@ fn crash(test: &str, tests: &str, rounds: u32, seed: u64) -> CommandResult {
 }
 
 fn chaos(minutes: u64, nemesis: &str, seed: u64) -> CommandResult {
-    let mut command = cases_with(&build_with_fail_points()?, &["chaos::"])?;
+    let mut command = cases_of(&SUITES, &build_with_fail_points()?, &["chaos::"])?;
     command
         .env("OTTLA_CHAOS_SECONDS", (minutes * 60).to_string())
         .env("OTTLA_CHAOS_NEMESIS", nemesis)
@@ -202,6 +207,29 @@ fn upgrade(release: &str, rolls_back: bool) -> CommandResult {
     })
 }
 
+/// The optimizer and static linking can cause faults that no other build has.
+fn shipped(filters: &[String]) -> CommandResult {
+    let program = match shell::given_program()? {
+        Some(program) => program,
+        None => build_static(BuildProfile::Release)?,
+    };
+    let filters = Vec::from_iter(filters.iter().map(String::as_str));
+    // With rdkafka, a library of the program has other features, so one command for both would build the program again.
+    let quick = ["--test", "program"];
+    let suites = [&SUITES[..], &["--features", "ottla-tests/rdkafka"]].concat();
+    let mut quick = cases_of(&quick, &program, &filters)?;
+    let mut suites = cases_of(&suites, &program, &filters)?;
+    let what = if filters.is_empty() {
+        "all".to_owned()
+    } else {
+        filters.join(" ")
+    };
+    run_and_record("shipped", &what, || {
+        let quick = shell::run(&mut quick);
+        shell::run(&mut suites).and(quick)
+    })
+}
+
 fn differential() -> CommandResult {
     ["differential", "tool_runs"]
         .into_iter()
@@ -212,13 +240,12 @@ fn differential() -> CommandResult {
 }
 
 fn cases_of_suites(arguments: &[&str]) -> CommandResult<Command> {
-    cases_with(&shell::broker_under_test()?, arguments)
+    cases_of(&SUITES, &shell::broker_under_test()?, arguments)
 }
 
-/// Builds the suites, and returns the command that runs some of their cases. They only drive the broker, so they need no
+/// Builds a test program, and returns the command that runs some of its cases. They only drive the broker, so they need no
 /// optimized build.
-fn cases_with(broker: &Path, arguments: &[&str]) -> CommandResult<Command> {
-    let tests = ["--package", "ottla-tests", "--test", "suites"];
+fn cases_of(tests: &[&str], broker: &Path, arguments: &[&str]) -> CommandResult<Command> {
     shell::run(shell::cargo().args(["test", "--no-run"]).args(tests))?;
     let mut command = shell::cargo();
     command

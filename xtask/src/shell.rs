@@ -87,12 +87,15 @@ pub(crate) fn release_program() -> CommandResult<PathBuf> {
 
 /// The program in `OTTLA_BIN`, or else an optimized build.
 pub(crate) fn broker_under_test() -> CommandResult<PathBuf> {
-    match std::env::var_os("OTTLA_BIN") {
-        Some(program) => {
-            std::path::absolute(program).map_err(|error| format!("OTTLA_BIN: {error}"))
-        }
-        None => release_program(),
-    }
+    given_program()?.map_or_else(release_program, Ok)
+}
+
+/// The absolute path of the program in `OTTLA_BIN`, if that is set.
+pub(crate) fn given_program() -> CommandResult<Option<PathBuf>> {
+    let program = std::env::var_os("OTTLA_BIN").map(std::path::absolute);
+    program
+        .transpose()
+        .map_err(|error| format!("OTTLA_BIN: {error}"))
 }
 
 pub(crate) fn write(file: &Path, text: &str) -> CommandResult {

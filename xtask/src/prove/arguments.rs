@@ -98,6 +98,11 @@ pub(super) enum LongTest {
         #[arg(long)]
         roll_back: bool,
     },
+    /// Build the optimized, static program that a release contains, and run the end-to-end tests and all suites against it
+    Shipped {
+        /// Run only the cases whose names contain one of these texts
+        filters: Vec<String>,
+    },
     /// Send the same requests to Ottla and to Apache Kafka, run Kafka's tools against both, and compare the results
     Differential,
     /// Fill a topic with Kafka's producer-perf-test and count it back with the Java consumer
