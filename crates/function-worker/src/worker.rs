@@ -11,6 +11,8 @@ use crate::{jq, wasm};
 
 /// Compiling and starting a program may take as much CPU time as this many records.
 const START_RECORDS: u32 = 10;
+/// The interpreters are much slower in the unoptimized build, where ordinary records would otherwise exceed the limit.
+const CPU_LIMIT_FACTOR: u32 = if cfg!(debug_assertions) { 10 } else { 1 };
 
 /// Returns when the standard input ends, or after it has reported that the program is invalid.
 ///
@@ -20,7 +22,7 @@ pub fn run() -> io::Result<()> {
     let start = read_frame(&mut io::stdin())?.and_then(WorkerStart::decode);
     let start = start.ok_or_else(|| io::Error::other("only a broker can run this command"))?;
     confine(start.memory_bytes)?;
-    let record_cpu = Duration::from_millis(start.record_cpu_ms);
+    let record_cpu = Duration::from_millis(start.record_cpu_ms) * CPU_LIMIT_FACTOR;
     CpuLimit::new(record_cpu * START_RECORDS).restart();
     let channel = Channel::new(
         Box::new(io::stdin()),
