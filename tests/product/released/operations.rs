@@ -4,7 +4,6 @@ use ottla_tests::client::connect_to;
 use ottla_tests::transactional::TestTransactionalProducer;
 use ottla_tests::wait::until;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, Tool};
-use serde_json::Value;
 
 use super::Features;
 use super::features::{ottla, walk};
@@ -12,7 +11,10 @@ use super::jobs::SETTLED_WITHIN;
 use super::services::{fields, objects, run};
 
 /// `doctor` prints these only on some machines.
-const OPTIONAL_LIMITS: [&str; 2] = ["memory_limit_bytes", "address_space_bytes_max"];
+const OPTIONAL_LIMITS: [&str; 2] = [
+    ".machine.memory_limit_bytes number",
+    ".machine.address_space_bytes_max number",
+];
 
 pub(crate) fn collect(offers: &mut Features) {
     hanging_transaction(offers);
@@ -26,14 +28,20 @@ pub(crate) fn collect(offers: &mut Features) {
     failures(&mut cluster, offers);
 }
 
-/// Repeats a command until its output has a value at the JSON pointer, and returns that output. The exit status does not
+/// Repeats a command until its output has the expected field, and adds the fields of that output. The exit status does not
 /// matter, because some commands fail to report what they have found.
-fn output_with(pointer: &str, command: impl Fn() -> Tool) -> Value {
-    let what = format!("a command prints {pointer}");
-    until(&what, SETTLED_WITHIN, || {
-        let object = objects(&command().arg("--json").run().stdout).pop()?;
-        (!object.pointer(pointer)?.is_null()).then_some(object)
-    })
+fn fields_with(name: &str, expected: &str, offers: &mut Features, command: impl Fn() -> Tool) {
+    let what = format!("`ottla {name}` prints {expected}");
+    offers.extend(until(&what, SETTLED_WITHIN, || {
+        let mut found = Features::new();
+        for object in objects(&command().arg("--json").run().stdout) {
+            walk(name, String::new(), &object, &mut found);
+        }
+        found
+            .iter()
+            .any(|it| it.detail == expected)
+            .then_some(found)
+    }));
 }
 
 fn hanging_transaction(offers: &mut Features) {
@@ -51,41 +59,26 @@ fn hanging_transaction(offers: &mut Features) {
         "topic delete __transaction_state --allow-internal --yes",
     )
     .succeed();
-    let found = output_with("/topic", || {
+    fields_with("transaction find-hanging", ".topic string", offers, || {
         run(broker, "transaction find-hanging --idle-for 0")
     });
-    walk("transaction find-hanging", String::new(), &found, offers);
 }
 
 fn changes(broker: &BrokerProcess, offers: &mut Features) {
     for name in ["cluster add-voter", "cluster remove-voter"] {
         for options in ["4 --dry-run", "4"] {
             // A change is rejected until the previous one is complete.
-            let changed = output_with("/node", || run(broker, &format!("{name} {options}")));
-            walk(name, String::new(), &changed, offers);
+            fields_with(name, ".node number", offers, || {
+                run(broker, &format!("{name} {options}"))
+            });
         }
     }
     run(broker, "topic create leaving --replica-assignment 5").succeed();
     let decommission = run(broker, "cluster decommission 5 --yes");
     fields("cluster decommission", decommission, offers);
-
-    // At this rate, the records are not copied before the test ends.
-    run(broker, "topic create moving --replica-assignment 1").succeed();
-    run(
-        broker,
-        "perf produce --topic moving -n 4000 --record-size 1000",
-    )
-    .succeed();
-    run(
-        broker,
-        "partition move moving --replicas 3 --throttle 1K --no-wait",
-    )
-    .succeed();
-    let moving = output_with("/adding/0", || run(broker, "partition moves"));
-    walk("partition moves", String::new(), &moving, offers);
-
-    let plan = run(broker, "plan capacity --sample 1s");
-    fields("plan capacity", plan, offers);
+    fields_with("plan capacity", ".brokers_needed number", offers, || {
+        run(broker, "plan capacity --sample 1s")
+    });
 }
 
 fn failures(cluster: &mut ClusterProcesses, offers: &mut Features) {
@@ -93,29 +86,36 @@ fn failures(cluster: &mut ClusterProcesses, offers: &mut Features) {
     let [first, second, third, fourth, _] = cluster.brokers() else {
         panic!("the cluster has five brokers");
     };
+    run(first, "topic create moving --replica-assignment 1").succeed();
     run(first, "topic create lost --replica-assignment 1:2:4").succeed();
     run(first, "produce lost --value 1").succeed();
-    second.kill();
     fourth.kill();
-    let plan = output_with("/partitions/0/action/Continue/newest_timestamp_ms", || {
+    // This move never completes.
+    run(first, "partition move moving --replicas 4 --no-wait").succeed();
+    fields_with("partition moves", ".adding[] number", offers, || {
+        run(first, "partition moves")
+    });
+
+    second.kill();
+    let timestamp = ".partitions[].action.Continue.newest_timestamp_ms number";
+    fields_with("recover partition", timestamp, offers, || {
         run(first, "recover partition lost --dry-run")
     });
-    walk("recover partition", String::new(), &plan, offers);
-
-    let health = output_with("/findings/0/affected/0", || run(first, "cluster health"));
-    walk("cluster health", String::new(), &health, offers);
-    let mut report = output_with("/machine/clock_ahead_ms", || {
-        run(first, "doctor")
-            .arg("--data")
-            .arg(first.data_directory())
+    let affected = ".findings[].affected[] string";
+    fields_with("cluster health", affected, offers, || {
+        run(first, "cluster health")
     });
-    for name in OPTIONAL_LIMITS {
-        report["machine"][name] = Value::Null;
+    for expected in [affected, ".machine.clock_ahead_ms number"] {
+        fields_with("doctor", expected, offers, || {
+            run(first, "doctor")
+                .arg("--data")
+                .arg(first.data_directory())
+        });
     }
-    walk("doctor", String::new(), &report, offers);
+    offers.retain(|it| !OPTIONAL_LIMITS.contains(&it.detail.as_str()));
 
     third.kill();
-    let plan = output_with("/metadata_from", || {
+    fields_with("recover majority", timestamp, offers, || {
         ottla(&["recover", "majority", "--lost", "2,3,4", "--dry-run"]).args([
             "--set",
             "node.id=1",
@@ -123,5 +123,4 @@ fn failures(cluster: &mut ClusterProcesses, offers: &mut Features) {
             &peer_listener,
         ])
     });
-    walk("recover majority", String::new(), &plan, offers);
 }
