@@ -210,7 +210,13 @@ fn upgrade(release: &str, rolls_back: bool) -> CommandResult {
 /// The optimizer and static linking can cause faults that no other build has.
 fn shipped(filters: &[String]) -> CommandResult {
     let program = match shell::given_program()? {
-        Some(program) => program,
+        Some(program) if program.ends_with("ottla") => program,
+        Some(program) => {
+            return Err(format!(
+                "OTTLA_BIN is {}, but some suites find the program by its name: rename the file to ottla",
+                program.display()
+            ));
+        }
         None => build_static(BuildProfile::Release)?,
     };
     let filters = Vec::from_iter(filters.iter().map(String::as_str));
