@@ -81,7 +81,10 @@ mod tests {
     use crate::node::testing::TestNode;
 
     #[tokio::test]
-    #[cfg(target_os = "linux")]
+    #[cfg_attr(
+        not(target_os = "linux"),
+        ignore = "the metrics of the process need /proc"
+    )]
     async fn the_page_has_all_metrics_and_their_aliases() {
         let node = TestNode::start(&["ottla.http.address=127.0.0.1:0"]).await;
         let page = node.metrics();
