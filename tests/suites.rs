@@ -2,7 +2,7 @@
 //! from one queue. The name of a case begins with that of its suite:
 //!
 //! ```text
-//! cargo test -p ottla-tests --test suites cli::
+//! cargo test --workspace --test suites cli::
 //! ```
 #![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
 

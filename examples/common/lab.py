@@ -86,7 +86,7 @@ def find_ottla() -> str:
             return path
     if named:
         raise CannotRun(f"OTTLA_BIN is {named}, which is not an executable file")
-    raise CannotRun("ottla was not found: run `cargo build --release`, put it on the PATH, or set OTTLA_BIN to it")
+    raise CannotRun("ottla was not found: run `cargo build`, put it on the PATH, or set OTTLA_BIN to it")
 
 
 class Lab:
