@@ -46,7 +46,7 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
             steady,
         } => everything(*minutes, seed.unwrap_or_else(new_seed), *steady),
         LongTest::Upgrade { from, roll_back } => upgrade(from, *roll_back),
-        LongTest::Shipped { filters } => shipped(filters),
+        LongTest::Shipped { filter } => shipped(filter.as_deref()),
         LongTest::Differential => differential(),
         LongTest::BulkJava(bulk) => run_bulk("java", bulk),
         LongTest::BulkClient(bulk) => run_bulk("client", bulk),
@@ -208,7 +208,7 @@ fn upgrade(release: &str, rolls_back: bool) -> CommandResult {
 }
 
 /// The optimizer and static linking can cause faults that no other build has.
-fn shipped(filters: &[String]) -> CommandResult {
+fn shipped(filter: Option<&str>) -> CommandResult {
     let program = match shell::given_program()? {
         Some(program) if program.ends_with("ottla") => program,
         Some(program) => {
@@ -219,18 +219,12 @@ fn shipped(filters: &[String]) -> CommandResult {
         }
         None => build_static(BuildProfile::Release)?,
     };
-    let filters = Vec::from_iter(filters.iter().map(String::as_str));
     // With rdkafka, a library of the program has other features, so one command for both would build the program again.
     let quick = ["--test", "program"];
     let suites = [&SUITES[..], &["--features", "ottla-tests/rdkafka"]].concat();
-    let mut quick = cases_of(&quick, &program, &filters)?;
-    let mut suites = cases_of(&suites, &program, &filters)?;
-    let what = if filters.is_empty() {
-        "all".to_owned()
-    } else {
-        filters.join(" ")
-    };
-    run_and_record("shipped", &what, || {
+    let mut quick = cases_of(&quick, &program, filter.as_slice())?;
+    let mut suites = cases_of(&suites, &program, filter.as_slice())?;
+    run_and_record("shipped", filter.unwrap_or("all"), || {
         let quick = shell::run(&mut quick);
         shell::run(&mut suites).and(quick)
     })

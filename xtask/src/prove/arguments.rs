@@ -100,8 +100,8 @@ pub(super) enum LongTest {
     },
     /// Build the optimized, static program that a release contains, and run the end-to-end tests and all suites against it
     Shipped {
-        /// Run only the cases whose names contain one of these texts
-        filters: Vec<String>,
+        /// Run only the cases whose names contain this text
+        filter: Option<String>,
     },
     /// Send the same requests to Ottla and to Apache Kafka, run Kafka's tools against both, and compare the results
     Differential,
