@@ -57,6 +57,18 @@ impl JobBroker {
     }
 
     /// Waits for as many dead letters as there are texts, and checks that each reason has its text.
+    /// A broker whose functions get this much CPU time for a record, in an unoptimized build too.
+    pub(crate) fn with_cpu_limit(limit_ms: u32) -> JobBroker {
+        const SETTING: &str = "ottla.functions.record.cpu.ms";
+        let mut broker = JobBroker::with_settings(&[(SETTING, &limit_ms.to_string())]);
+        // Such a build allows ten times the configured time.
+        if broker.0.log().contains("is not optimized") {
+            broker.0.set_config(SETTING, &(limit_ms / 10).to_string());
+            broker.0.restart().expect("the broker starts again");
+        }
+        broker
+    }
+
     pub(crate) fn expect_reasons(&self, topic: &str, texts: &[&str]) {
         let letters = until("the dead letters arrive", SETTLED_WITHIN, || {
             Some(self.records(topic)).filter(|it| it.len() >= texts.len())

@@ -131,7 +131,7 @@ pub(crate) fn module_path() -> String {
 }
 
 fn module() {
-    let mut broker = JobBroker::with_settings(&[("ottla.functions.record.cpu.ms", "50")]);
+    let mut broker = JobBroker::with_cpu_limit(500);
     broker.run("topic create other");
     let create = |options: &str| {
         broker

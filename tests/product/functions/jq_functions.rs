@@ -235,7 +235,7 @@ fn long_step() {
 }
 
 fn limits() {
-    let broker = JobBroker::with_settings(&[("ottla.functions.record.cpu.ms", "50")]);
+    let broker = JobBroker::with_cpu_limit(200);
     broker.run("config alter topic out --set max.message.bytes=1000");
     let cases = [
         ("last(repeat(1))", "CPU time"),
