@@ -32,6 +32,7 @@ SECTIONS { .text : {
 .text._ZN103_$LT$ottla..commands..cluster..decommission..DecommissionArgs$u20$as$u20$clap_builder..derive..Args$GT$1*
 .text._ZN103_$LT$ottla..commands..serve..settings..SettingsArgs$u20$as$u20$clap_builder..derive..FromArgMatches$GT$2*
 .text._ZN103_$LT$ottla..commands..transaction..producers..FindHangingArgs$u20$as$u20$clap_builder..derive..Args$GT$1*
+.text._ZN103_$LT$tokio..runtime..blocking..schedule..BlockingSchedule$u20$as$u20$tokio..runtime..task..Schedule$GT$7*
 .text._ZN103_$LT$tracing_subscriber..fmt..time..SystemTime$u20$as$u20$tracing_subscriber..fmt..time..FormatTime$GT$1*
 .text._ZN104_$LT$alloc..collections..btree..set..Iter$LT$T$GT$$u20$as$u20$core..iter..traits..iterator..Iterator$GT$*
 .text._ZN104_$LT$core..iter..adapters..cloned..Cloned$LT$I$GT$$u20$as$u20$core..iter..traits..iterator..Iterator$GT$*
@@ -65,9 +66,6 @@ SECTIONS { .text : {
 .text._ZN109_$LT$alloc..vec..extract_if..ExtractIf$LT$T$C$F$C$A$GT$$u20$as$u20$core..iter..traits..iterator..Iterato*
 .text._ZN109_$LT$core..option..Option$LT$u64$GT$$u20$as$u20$openraft..log_id..log_index_option_ext..LogIndexOptionEx*
 .text._ZN109_$LT$socket2..sockaddr..SockAddr$u20$as$u20$core..convert..From$LT$core..net..socket_addr..SocketAddr$GT*
-.text._ZN10ottla_http6routes10HttpRoutes3new28_$u7b$$u7b$closure$u7d$$u7d$*
-.text._ZN10ottla_http7gateway7service14GatewayService3new28_$u7b$$u7b$closure$u7d$$u7d$*
-.text._ZN10ottla_jobs5clock12ClusterClock6now_ms*
 .text._ZN10quorum_set6quorum15quorum_set_impl145_$LT$impl$u20$quorum_set..quorum..quorum_set..QuorumSet$u20$for$u20$*
 .text._ZN10quorum_set6quorum24quorum_intersection_impl198_$LT$impl$u20$quorum_set..quorum..quorum_intersection..Quor*
 .text._ZN10quorum_set8progress12vec_progress29VecProgress$LT$Entry$C$QS$GT$17update_entry_with*
@@ -387,6 +385,7 @@ SECTIONS { .text : {
 .text._ZN137_$LT$alloc..collections..btree..dedup_sorted_iter..DedupSortedIter$LT$K$C$V$C$I$GT$$u20$as$u20$core..ite*
 .text._ZN137_$LT$alloc..vec..Vec$LT$T$GT$$u20$as$u20$alloc..vec..spec_from_iter..SpecFromIter$LT$T$C$alloc..vec..int*
 .text._ZN139_$LT$core..result..Result$LT$T$C$std..io..error..Error$GT$$u20$as$u20$openraft..errors..storage_io_resul*
+.text._ZN13ottla_network16connection_slots15ConnectionSlots3new*
 .text._ZN13ottla_network6server10connection29ClientConnectionTask$LT$S$GT$7respond*
 .text._ZN13ottla_network6server10send_queue9SendQueue14poll_send_file*
 .text._ZN13ottla_network6server10send_queue9SendQueue4push*
@@ -596,6 +595,8 @@ SECTIONS { .text : {
 .text._ZN14kafka_protocol8protocol9str_bytes8StrBytes15from_static_str*
 .text._ZN14kafka_protocol8protocol9str_bytes8StrBytes6as_str*
 .text._ZN14kafka_protocol8protocol9str_bytes8StrBytes9from_utf8*
+.text._ZN14ottla_http_api6routes10HttpRoutes3new28_$u7b$$u7b$closure$u7d$$u7d$*
+.text._ZN14ottla_http_api7gateway7service14GatewayService3new28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN14ottla_metadata10operations8replicas28replicas_in_lost_directories*
 .text._ZN14ottla_metadata10operations9witnesses12SetWitnesses4plan*
 .text._ZN14ottla_metadata5image12defined_jobs61_$LT$impl$u20$ottla_metadata..image..image..MetadataImage$GT$12define*
@@ -705,6 +706,7 @@ SECTIONS { .text : {
 .text._ZN14ottla_platform7process8cpu_time*
 .text._ZN14ottla_platform7process9host_name*
 .text._ZN14ottla_platform9allocator17keep_freed_memory*
+.text._ZN14ottla_protocol10extensions7tenants10list_items*
 .text._ZN14ottla_protocol10generation17GenerationHistory7confirm*
 .text._ZN14ottla_protocol10generation17GenerationHistory7propose*
 .text._ZN14ottla_protocol10generation1_102_$LT$impl$u20$serde_core..ser..Serialize$u20$for$u20$ottla_protocol..gener*
@@ -740,7 +742,6 @@ SECTIONS { .text : {
 .text._ZN14ottla_protocol7request11decode_body*
 .text._ZN14ottla_protocol7request14decode_request*
 .text._ZN14ottla_protocol7request9decode_as*
-.text._ZN14ottla_protocol10extensions7tenants10list_items*
 .text._ZN14ottla_protocol8messages8encoding15unsigned_varint*
 .text._ZN14ottla_protocol8messages8encoding8Encoding13tagged_fields*
 .text._ZN14ottla_protocol8messages8encoding8Encoding15nullable_string*
@@ -758,6 +759,7 @@ SECTIONS { .text : {
 .text._ZN155_$LT$openraft_rt_tokio..watch..TokioWatchReceiver$LT$T$GT$$u20$as$u20$openraft_rt..watch..WatchReceiver$*
 .text._ZN157_$LT$core..option..Option$LT$$RF$str$GT$$u20$as$u20$clap_builder..builder..resettable..IntoResettable$LT*
 .text._ZN158_$LT$$LT$futures_util..future..future..shared..Shared$LT$Fut$GT$$u20$as$u20$core..future..future..Future*
+.text._ZN15ottla_job_rules5clock12ClusterClock6now_ms*
 .text._ZN166_$LT$tracing_subscriber..fmt..format..Format$LT$tracing_subscriber..fmt..format..Full$C$T$GT$$u20$as$u20*
 .text._ZN16ottla_job_runner7capture4hold14hold_retention28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN16ottla_job_runner7capture4hold5holds*
@@ -1028,6 +1030,7 @@ SECTIONS { .text : {
 .text._ZN18ottla_broker_state8recovery7monitor10retirement*
 .text._ZN18ottla_broker_state8recovery7monitor65_$LT$impl$u20$ottla_broker_state..recovery..service..Recovery$GT$10s*
 .text._ZN18ottla_broker_state8recovery7monitor65_$LT$impl$u20$ottla_broker_state..recovery..service..Recovery$GT$11s*
+.text._ZN18ottla_broker_state8recovery7monitor65_$LT$impl$u20$ottla_broker_state..recovery..service..Recovery$GT$13w*
 .text._ZN18ottla_broker_state8recovery7monitor65_$LT$impl$u20$ottla_broker_state..recovery..service..Recovery$GT$15s*
 .text._ZN18ottla_broker_state8recovery7monitor65_$LT$impl$u20$ottla_broker_state..recovery..service..Recovery$GT$7mo*
 .text._ZN18ottla_broker_state8recovery7service8Recovery5start*
@@ -1147,12 +1150,13 @@ SECTIONS { .text : {
 .text._ZN4core3ptr102drop_in_place$LT$smallvec..IntoIter$LT$$u5b$ottla_replication..entry..LogEntry$u3b$$u20$1$u5d$$*
 .text._ZN4core3ptr103drop_in_place$LT$$u5b$$LP$$RF$str$C$$LP$bool$C$ottla_client..admin..links..LinkedTopic$RP$$RP$$*
 .text._ZN4core3ptr103drop_in_place$LT$alloc..collections..btree..map..BTreeMap$LT$core..net..ip_addr..IpAddr$C$usize*
+.text._ZN4core3ptr103drop_in_place$LT$core..option..Option$LT$ottla_protocol..extensions..store_command..StoredOwner*
 .text._ZN4core3ptr103drop_in_place$LT$core..option..Option$LT$ottla_replication..transport..discovery..BrokerAddress*
 .text._ZN4core3ptr103drop_in_place$LT$ottla_broker..node..coordinators..Coordinators..start..$u7b$$u7b$closure$u7d$$*
+.text._ZN4core3ptr103drop_in_place$LT$ottla_http_api..gateway..service..GatewayService..new..$u7b$$u7b$closure$u7d$$*
 .text._ZN4core3ptr104drop_in_place$LT$alloc..collections..vec_deque..VecDeque$LT$tokio..runtime..blocking..pool..Tas*
 .text._ZN4core3ptr104drop_in_place$LT$alloc..collections..vec_deque..drain..Drain$LT$ottla_storage..tail..RecentEntr*
 .text._ZN4core3ptr104drop_in_place$LT$core..ops..control_flow..ControlFlow$LT$$LP$$RF$str$C$alloc..string..String$RP*
-.text._ZN4core3ptr104drop_in_place$LT$core..result..Result$LT$bool$C$ottla_metadata..operations..error..MetadataErro*
 .text._ZN4core3ptr104drop_in_place$LT$openraft..core..raft_msg..RaftMsg$LT$ottla_replication..type_config..TypeConfi*
 .text._ZN4core3ptr104drop_in_place$LT$ottla_broker..node..cluster_components..topic_settings..$u7b$$u7b$closure$u7d$*
 .text._ZN4core3ptr104drop_in_place$LT$ottla_broker..node..keytabs..Keytabs..register_metrics..$u7b$$u7b$closure$u7d$*
@@ -1168,7 +1172,6 @@ SECTIONS { .text : {
 .text._ZN4core3ptr108drop_in_place$LT$ottla..commands..apply..initial..InitialDefinitions..apply..$u7b$$u7b$closure$*
 .text._ZN4core3ptr108drop_in_place$LT$ottla_broker..node..lost_directories..report_lost_replicas..$u7b$$u7b$closure$*
 .text._ZN4core3ptr108drop_in_place$LT$ottla_broker_state..tenants..exchange..exchange_tenant_use..$u7b$$u7b$closure$*
-.text._ZN4core3ptr108drop_in_place$LT$ottla_http..gateway..consumers..table..ConsumerTable..stop..$u7b$$u7b$closure$*
 .text._ZN4core3ptr108drop_in_place$LT$tokio..sync..watch..Receiver$LT$alloc..sync..Arc$LT$ottla_config..typed..Confi*
 .text._ZN4core3ptr109drop_in_place$LT$alloc..vec..Vec$LT$$LP$alloc..string..String$C$ottla_links..service..RunningLi*
 .text._ZN4core3ptr109drop_in_place$LT$alloc..vec..into_iter..IntoIter$LT$ottla_storage..dir..failure_record..Failure*
@@ -1183,7 +1186,7 @@ SECTIONS { .text : {
 .text._ZN4core3ptr111drop_in_place$LT$ottla_broker_state..partitions..log_mover..LogMover..run_loop..$u7b$$u7b$closu*
 .text._ZN4core3ptr111drop_in_place$LT$ottla_replication..log_store..LogStore..headers_once_readable..$u7b$$u7b$closu*
 .text._ZN4core3ptr112drop_in_place$LT$ottla_broker_state..preferred_leader..LeaderBalancer..run_loop..$u7b$$u7b$clos*
-.text._ZN4core3ptr113drop_in_place$LT$alloc..collections..btree..map..BTreeMap$LT$u64$C$ottla_protocol..recovery..Fo*
+.text._ZN4core3ptr112drop_in_place$LT$ottla_http_api..gateway..consumers..table..ConsumerTable..stop..$u7b$$u7b$clos*
 .text._ZN4core3ptr113drop_in_place$LT$alloc..collections..vec_deque..VecDeque$LT$ottla_storage..write_path..submit..*
 .text._ZN4core3ptr113drop_in_place$LT$ottla_broker..node..cluster_components..ClusterComponents..join..$u7b$$u7b$clo*
 .text._ZN4core3ptr113drop_in_place$LT$smallvec..IntoIter$LT$$u5b$ottla_storage..write_path..submit..Submission$u3b$$*
@@ -1221,7 +1224,7 @@ SECTIONS { .text : {
 .text._ZN4core3ptr122drop_in_place$LT$ottla_network..server..connection_quotas..ConnectionQuotas..acquire_slot..$u7b*
 .text._ZN4core3ptr123drop_in_place$LT$alloc..collections..btree..map..BTreeMap$LT$alloc..string..String$C$ottla_secu*
 .text._ZN4core3ptr123drop_in_place$LT$ottla_broker_state..metadata_runner..record_level..RecordLevelUpdate..run..$u7*
-.text._ZN4core3ptr125drop_in_place$LT$$u5b$$LP$$RF$ottla_metadata..tenant..definition..Tenant$C$ottla_protocol..tena*
+.text._ZN4core3ptr125drop_in_place$LT$alloc..collections..btree..map..BTreeMap$LT$u64$C$ottla_protocol..extensions..*
 .text._ZN4core3ptr125drop_in_place$LT$ottla_broker..node..storage..NodeStorage..open..$u7b$$u7b$closure$u7d$$u7d$..$*
 .text._ZN4core3ptr125drop_in_place$LT$std..collections..hash..map..HashMap$LT$usize$C$std..thread..join_handle..Join*
 .text._ZN4core3ptr126drop_in_place$LT$core..option..Option$LT$core..result..Result$LT$core..convert..Infallible$C$al*
@@ -1242,6 +1245,7 @@ SECTIONS { .text : {
 .text._ZN4core3ptr136drop_in_place$LT$core..option..Option$LT$tokio..sync..mpsc..block..Read$LT$ottla_broker_state..*
 .text._ZN4core3ptr136drop_in_place$LT$imbl..ord..set..Iter$LT$$LP$ottla_protocol..types..TopicId$C$i32$RP$$C$archery*
 .text._ZN4core3ptr136drop_in_place$LT$tokio..runtime..task..core..Stage$LT$ottla_broker..node..http_port..record_his*
+.text._ZN4core3ptr137drop_in_place$LT$$u5b$$LP$$RF$ottla_metadata..tenant..definition..Tenant$C$ottla_protocol..exte*
 .text._ZN4core3ptr137drop_in_place$LT$$u5b$core..option..Option$LT$alloc..sync..Arc$LT$dyn$u20$ottla_platform..disk.*
 .text._ZN4core3ptr137drop_in_place$LT$tokio..runtime..task..core..Stage$LT$ottla_job_runner..service..JobRunner..hos*
 .text._ZN4core3ptr138drop_in_place$LT$ottla_broker_state..metadata_runner..reassignment_tracker..ReassignmentTracker*
@@ -1249,10 +1253,10 @@ SECTIONS { .text : {
 .text._ZN4core3ptr139drop_in_place$LT$alloc..collections..btree..map..BTreeMap$LT$u64$C$ottla_replication..cluster..*
 .text._ZN4core3ptr139drop_in_place$LT$openraft..raft..io_completion_forwarder$LT$ottla_replication..type_config..Typ*
 .text._ZN4core3ptr139drop_in_place$LT$tokio..sync..watch..changed_impl$LT$core..option..Option$LT$alloc..string..Str*
-.text._ZN4core3ptr140drop_in_place$LT$$LT$ottla_http..service..HttpService$u20$as$u20$ottla_service..service..Servic*
 .text._ZN4core3ptr140drop_in_place$LT$tokio..runtime..task..core..Stage$LT$ottla_broker_state..partitions..plan_task*
 .text._ZN4core3ptr141drop_in_place$LT$$LT$ottla_links..service..LinkService$u20$as$u20$ottla_service..service..Servi*
 .text._ZN4core3ptr141drop_in_place$LT$tokio..future..maybe_done..MaybeDone$LT$tokio..sync..semaphore..Semaphore..acq*
+.text._ZN4core3ptr144drop_in_place$LT$$LT$ottla_http_api..service..HttpService$u20$as$u20$ottla_service..service..Se*
 .text._ZN4core3ptr144drop_in_place$LT$tokio..future..maybe_done..MaybeDone$LT$tokio..sync..rwlock..RwLock$LT$$LP$$RP*
 .text._ZN4core3ptr145drop_in_place$LT$$LT$ottla_job_runner..service..JobService$u20$as$u20$ottla_service..service..S*
 .text._ZN4core3ptr146drop_in_place$LT$alloc..vec..Vec$LT$$LP$ottla_replication..partition..Partition$C$alloc..vec..V*
@@ -1279,11 +1283,10 @@ SECTIONS { .text : {
 .text._ZN4core3ptr157drop_in_place$LT$ottla_broker_state..shard..handle..ShardHandle$LT$ottla_metadata..machine..Met*
 .text._ZN4core3ptr158drop_in_place$LT$alloc..collections..btree..map..BTreeMap$LT$ottla_protocol..types..TopicId$C$o*
 .text._ZN4core3ptr158drop_in_place$LT$core..option..Option$LT$$LP$ottla_replication..transport..endpoint..PeerBroker*
-.text._ZN4core3ptr159drop_in_place$LT$alloc..vec..Vec$LT$$LP$$RF$alloc..sync..Arc$LT$ottla_metadata..image..topic..T*
 .text._ZN4core3ptr159drop_in_place$LT$openraft..core..deadline_notifier..DeadlineNotifier$LT$ottla_replication..type*
 .text._ZN4core3ptr162drop_in_place$LT$ottla_broker_state..recovery..monitor..$LT$impl$u20$ottla_broker_state..recove*
-.text._ZN4core3ptr162drop_in_place$LT$ottla_broker_state..shard..manager..ShardManager$LT$ottla_coordinator..machine*
 .text._ZN4core3ptr163drop_in_place$LT$openraft_rt_tokio..mpsc..TokioMpscReceiver$LT$openraft..core..notification..No*
+.text._ZN4core3ptr163drop_in_place$LT$ottla_broker_state..shard..manager..ShardManager$LT$ottla_share..state..machin*
 .text._ZN4core3ptr165drop_in_place$LT$alloc..collections..btree..map..BTreeMap$LT$$LP$ottla_protocol..types..TopicId*
 .text._ZN4core3ptr165drop_in_place$LT$openraft..core..step_down_watcher..StepDownWatcher$LT$ottla_replication..type_*
 .text._ZN4core3ptr165drop_in_place$LT$tokio..sync..mpsc..bounded..Receiver$LT$ottla_broker_state..shard..handle..Sha*
@@ -1295,11 +1298,12 @@ SECTIONS { .text : {
 .text._ZN4core3ptr168drop_in_place$LT$ottla_broker_state..metadata_runner..handle..MetadataHandle..ask$LT$ottla_meta*
 .text._ZN4core3ptr169drop_in_place$LT$ottla_network..server..connection..ClientConnectionTask$LT$ottla_security..tls*
 .text._ZN4core3ptr170drop_in_place$LT$ottla_broker_state..recovery..elections..$LT$impl$u20$ottla_broker_state..reco*
-.text._ZN4core3ptr170drop_in_place$LT$ottla_broker_state..shard..manager..ShardManager$LT$ottla_coordinator..machine*
+.text._ZN4core3ptr171drop_in_place$LT$alloc..vec..Vec$LT$$LP$$RF$alloc..sync..Arc$LT$ottla_metadata..image..topic..T*
 .text._ZN4core3ptr171drop_in_place$LT$futures_util..future..join_all..JoinAll$LT$ottla_broker_state..partitions..rep*
 .text._ZN4core3ptr171drop_in_place$LT$openraft..core..notification_channel..NotificationChannel$LT$ottla_replication*
 .text._ZN4core3ptr171drop_in_place$LT$openraft..core..sm..worker..intake..Intake$LT$ottla_replication..type_config..*
 .text._ZN4core3ptr171drop_in_place$LT$ottla_broker_state..recovery..elections..$LT$impl$u20$ottla_broker_state..reco*
+.text._ZN4core3ptr171drop_in_place$LT$ottla_broker_state..shard..manager..ShardManager$LT$ottla_share..state..machin*
 .text._ZN4core3ptr173drop_in_place$LT$$u5b$$LP$ottla_replication..transport..discovery..BrokerAddress$C$alloc..vec..*
 .text._ZN4core3ptr173drop_in_place$LT$tokio..util..sharded_list..ShardGuard$LT$tokio..runtime..task..Task$LT$alloc..*
 .text._ZN4core3ptr174drop_in_place$LT$imbl..ord..map..GenericOrdMap$LT$uuid..Uuid$C$alloc..sync..Arc$LT$ottla_metada*
@@ -1324,10 +1328,10 @@ SECTIONS { .text : {
 .text._ZN4core3ptr192drop_in_place$LT$alloc..collections..vec_deque..drain..Drain$LT$$LP$u64$C$openraft..raft..respo*
 .text._ZN4core3ptr193drop_in_place$LT$$u5b$$LP$$LP$ottla_protocol..types..TopicId$C$i32$RP$$C$ottla_broker_state..sh*
 .text._ZN4core3ptr193drop_in_place$LT$alloc..collections..btree..map..BTreeMap$LT$$LP$ottla_storage..ids..PartitionI*
-.text._ZN4core3ptr196drop_in_place$LT$tokio..time..timeout..Timeout$LT$futures_util..future..join_all..JoinAll$LT$ot*
 .text._ZN4core3ptr198drop_in_place$LT$openraft..core..sm..handle..Handle$LT$ottla_replication..type_config..TypeConf*
 .text._ZN4core3ptr199drop_in_place$LT$imbl..ord..map..Values$LT$ottla_protocol..types..NodeId$C$alloc..sync..Arc$LT$*
 .text._ZN4core3ptr199drop_in_place$LT$openraft..core..sm..worker..Worker$LT$ottla_replication..type_config..TypeConf*
+.text._ZN4core3ptr200drop_in_place$LT$tokio..time..timeout..Timeout$LT$futures_util..future..join_all..JoinAll$LT$ot*
 .text._ZN4core3ptr202drop_in_place$LT$smallvec..SmallVec$LT$$u5b$core..option..Option$LT$openraft..raft..responder..*
 .text._ZN4core3ptr203drop_in_place$LT$alloc..vec..into_iter..IntoIter$LT$ottla_broker_state..groups..log_probes..Log*
 .text._ZN4core3ptr203drop_in_place$LT$tokio..time..timeout..Timeout$LT$ottla_broker_state..recovery..generations..$L*
@@ -1343,12 +1347,12 @@ SECTIONS { .text : {
 .text._ZN4core3ptr216drop_in_place$LT$futures_util..future..future..Map$LT$ottla_broker_state..shard..manager..Shard*
 .text._ZN4core3ptr217drop_in_place$LT$futures_util..future..future..Map$LT$ottla_broker..node..cluster_components..M*
 .text._ZN4core3ptr217drop_in_place$LT$openraft_rt_tokio..mpsc..TokioMpscReceiver$LT$openraft..core..sm..worker..work*
-.text._ZN4core3ptr217drop_in_place$LT$ottla_broker_state..shard..manager..ShardManager$LT$ottla_coordinator..machine*
 .text._ZN4core3ptr217drop_in_place$LT$ottla_broker_state..shard..task..Shard$LT$ottla_metadata..machine..MetadataSta*
 .text._ZN4core3ptr219drop_in_place$LT$tokio..runtime..task..core..Stage$LT$tokio..runtime..blocking..task..BlockingT*
-.text._ZN4core3ptr220drop_in_place$LT$core..pin..Pin$LT$alloc..boxed..Box$LT$$u5b$futures_util..future..maybe_done..*
 .text._ZN4core3ptr220drop_in_place$LT$ottla_broker_state..shard..task..Shard$LT$ottla_metadata..machine..MetadataSta*
 .text._ZN4core3ptr221drop_in_place$LT$core..ops..control_flow..ControlFlow$LT$$LP$$LP$ottla_protocol..types..TopicId*
+.text._ZN4core3ptr223drop_in_place$LT$ottla_broker_state..shard..manager..ShardManager$LT$ottla_group_coordinator..m*
+.text._ZN4core3ptr224drop_in_place$LT$core..pin..Pin$LT$alloc..boxed..Box$LT$$u5b$futures_util..future..maybe_done..*
 .text._ZN4core3ptr224drop_in_place$LT$ottla_broker_state..shard..manager..ShardManager$LT$ottla_share..state..machin*
 .text._ZN4core3ptr224drop_in_place$LT$tokio..runtime..task..core..Stage$LT$tokio..runtime..blocking..task..BlockingT*
 .text._ZN4core3ptr233drop_in_place$LT$core..option..Option$LT$tokio..sync..mpsc..block..Read$LT$openraft..core..sm..*
@@ -1391,7 +1395,6 @@ SECTIONS { .text : {
 .text._ZN4core3ptr256drop_in_place$LT$ottla_broker_state..partitions..replica_manager..ReplicaManager..wait_for_curr*
 .text._ZN4core3ptr258drop_in_place$LT$core..option..Option$LT$alloc..collections..btree..map..BTreeMap$LT$ottla_repl*
 .text._ZN4core3ptr258drop_in_place$LT$openraft..storage..helper..StorageHelper$LT$ottla_replication..type_config..Ty*
-.text._ZN4core3ptr258drop_in_place$LT$tokio..runtime..task..core..Stage$LT$ottla_broker_state..shard..manager..Shard*
 .text._ZN4core3ptr259drop_in_place$LT$ottla_platform..work..threads..blocking$LT$core..option..Option$LT$u64$GT$$C$o*
 .text._ZN4core3ptr25swap_nonoverlapping_bytes26swap_nonoverlapping_chunks*
 .text._ZN4core3ptr261drop_in_place$LT$core..iter..adapters..filter_map..FilterMap$LT$core..array..iter..IntoIter$LT$*
@@ -1400,6 +1403,7 @@ SECTIONS { .text : {
 .text._ZN4core3ptr263drop_in_place$LT$futures_util..future..try_maybe_done..TryMaybeDone$LT$openraft..core..sm..work*
 .text._ZN4core3ptr263drop_in_place$LT$openraft..storage..helper..StorageHelper$LT$ottla_replication..type_config..Ty*
 .text._ZN4core3ptr264drop_in_place$LT$$LP$ottla_broker_state..shard..handle..ShardHandle$LT$ottla_metadata..machine.*
+.text._ZN4core3ptr264drop_in_place$LT$tokio..runtime..task..core..Stage$LT$ottla_broker_state..shard..manager..Shard*
 .text._ZN4core3ptr265drop_in_place$LT$tokio..runtime..task..core..Stage$LT$ottla_broker_state..shard..manager..Shard*
 .text._ZN4core3ptr269drop_in_place$LT$core..iter..adapters..filter..Filter$LT$core..iter..adapters..flatten..Flatten*
 .text._ZN4core3ptr269drop_in_place$LT$futures_util..future..future..Map$LT$core..pin..Pin$LT$alloc..boxed..Box$LT$dy*
@@ -1427,6 +1431,7 @@ SECTIONS { .text : {
 .text._ZN4core3ptr293drop_in_place$LT$$LP$$RF$mut$u20$tokio..sync..oneshot..Receiver$LT$$LP$$RP$$GT$$C$ottla_broker_*
 .text._ZN4core3ptr296drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$tokio..runtime..block*
 .text._ZN4core3ptr297drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$tokio..runtime..block*
+.text._ZN4core3ptr298drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$tokio..runtime..block*
 .text._ZN4core3ptr299drop_in_place$LT$futures_util..future..join_all..JoinAll$LT$ottla_replication..cleaner..Cleaner*
 .text._ZN4core3ptr300drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$tokio..runtime..block*
 .text._ZN4core3ptr302drop_in_place$LT$std..collections..hash..map..HashMap$LT$$LP$ottla_protocol..types..NodeId$C$ot*
@@ -1466,9 +1471,9 @@ SECTIONS { .text : {
 .text._ZN4core3ptr358drop_in_place$LT$ottla_platform..work..threads..blocking$LT$core..result..Result$LT$$LP$ottla_s*
 .text._ZN4core3ptr359drop_in_place$LT$futures_util..future..future..shared..Shared$LT$core..pin..Pin$LT$alloc..boxed*
 .text._ZN4core3ptr359drop_in_place$LT$ottla_replication..transport..discovery..answer_discovery_while$LT$$LP$core..o*
-.text._ZN4core3ptr364drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$ottla_broker_state..s*
 .text._ZN4core3ptr366drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$tokio..runtime..block*
 .text._ZN4core3ptr368drop_in_place$LT$alloc..collections..btree..map..BTreeMap$LT$openraft..core..linearizable_read.*
+.text._ZN4core3ptr370drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$ottla_broker_state..s*
 .text._ZN4core3ptr371drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$ottla_broker_state..s*
 .text._ZN4core3ptr373drop_in_place$LT$ottla_network..http_port..server..serve..$u7b$$u7b$closure$u7d$$u7d$..__tokio_*
 .text._ZN4core3ptr377drop_in_place$LT$tokio..runtime..task..core..Stage$LT$tracing..instrument..Instrumented$LT$open*
@@ -1477,10 +1482,12 @@ SECTIONS { .text : {
 .text._ZN4core3ptr389drop_in_place$LT$ottla..commands..serve..run..stop$LT$std..io..error..Error$C$core..pin..Pin$LT*
 .text._ZN4core3ptr397drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$ottla_broker_state..s*
 .text._ZN4core3ptr399drop_in_place$LT$core..iter..adapters..filter_map..FilterMap$LT$core..iter..adapters..flatten..*
+.text._ZN4core3ptr421drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$tokio..runtime..block*
 .text._ZN4core3ptr426drop_in_place$LT$ottla..logging..filter_reloader$LT$tracing_subscriber..layer..layered..Layered*
 .text._ZN4core3ptr428drop_in_place$LT$openraft_rt..mpsc..peekable_receiver..PeekableReceiver$LT$openraft_rt_tokio..m*
 .text._ZN4core3ptr42drop_in_place$LT$std..io..error..Error$GT$*
 .text._ZN4core3ptr436drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$tracing..instrument..*
+.text._ZN4core3ptr458drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$tokio..runtime..block*
 .text._ZN4core3ptr460drop_in_place$LT$$LT$openraft..core..raft_core..RaftCore$LT$ottla_replication..type_config..Typ*
 .text._ZN4core3ptr465drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$futures_util..future.*
 .text._ZN4core3ptr46drop_in_place$LT$ottla_storage..tail..Tail$GT$*
@@ -1495,7 +1502,6 @@ SECTIONS { .text : {
 .text._ZN4core3ptr50drop_in_place$LT$ottla_config..peers..PeerKeys$GT$*
 .text._ZN4core3ptr518drop_in_place$LT$alloc..boxed..Box$LT$tokio..runtime..task..core..Cell$LT$tokio..runtime..block*
 .text._ZN4core3ptr519drop_in_place$LT$core..pin..Pin$LT$alloc..boxed..Box$LT$futures_util..stream..try_stream..MapOk*
-.text._ZN4core3ptr51drop_in_place$LT$ottla_http..routes..HttpRoutes$GT$*
 .text._ZN4core3ptr51drop_in_place$LT$tokio..runtime..driver..Driver$GT$*
 .text._ZN4core3ptr51drop_in_place$LT$tokio..runtime..driver..Handle$GT$*
 .text._ZN4core3ptr52drop_in_place$LT$ottla_config..key..SettingValue$GT$*
@@ -1505,6 +1511,7 @@ SECTIONS { .text : {
 .text._ZN4core3ptr53drop_in_place$LT$tokio..runtime..runtime..Runtime$GT$*
 .text._ZN4core3ptr54drop_in_place$LT$ottla_replication..entry..Payload$GT$*
 .text._ZN4core3ptr54drop_in_place$LT$tokio..runtime..scheduler..Handle$GT$*
+.text._ZN4core3ptr55drop_in_place$LT$ottla_http_api..routes..HttpRoutes$GT$*
 .text._ZN4core3ptr55drop_in_place$LT$ottla_platform..net..tcp..Listener$GT$*
 .text._ZN4core3ptr55drop_in_place$LT$ottla_replication..entry..Proposal$GT$*
 .text._ZN4core3ptr55drop_in_place$LT$ottla_replication..lease..TermAcks$GT$*
@@ -1586,6 +1593,7 @@ SECTIONS { .text : {
 .text._ZN4core3ptr73drop_in_place$LT$ottla_replication..transport..discovery..ClusterInfo$GT$*
 .text._ZN4core3ptr73drop_in_place$LT$std..sync..poison..mutex..MutexGuard$LT$$LP$$RP$$GT$$GT$*
 .text._ZN4core3ptr73drop_in_place$LT$std..thread..join_handle..JoinHandle$LT$$LP$$RP$$GT$$GT$*
+.text._ZN4core3ptr73drop_in_place$LT$tokio..runtime..blocking..schedule..BlockingSchedule$GT$*
 .text._ZN4core3ptr74drop_in_place$LT$ottla_metadata..config..defaults..TopicConfigDefaults$GT$*
 .text._ZN4core3ptr74drop_in_place$LT$ottla_replication..replica..log_failures..LogFailures$GT$*
 .text._ZN4core3ptr74drop_in_place$LT$tracing_subscriber..filter..env..directive..Directive$GT$*
@@ -1594,7 +1602,6 @@ SECTIONS { .text : {
 .text._ZN4core3ptr75drop_in_place$LT$clap_builder..parser..matches..arg_matches..ArgMatches$GT$*
 .text._ZN4core3ptr75drop_in_place$LT$clap_builder..parser..matches..matched_arg..MatchedArg$GT$*
 .text._ZN4core3ptr75drop_in_place$LT$ottla_broker_state..recovery..service..RecoveryService$GT$*
-.text._ZN4core3ptr75drop_in_place$LT$ottla_coordinator..state..state..GroupCoordinatorState$GT$*
 .text._ZN4core3ptr76drop_in_place$LT$ottla..commands..apply..definitions..ClusterDefinitions$GT$*
 .text._ZN4core3ptr76drop_in_place$LT$ottla_broker_state..metadata_runner..balancer..Balancer$GT$*
 .text._ZN4core3ptr76drop_in_place$LT$ottla_metadata..operations..bootstrap..BootstrapCluster$GT$*
@@ -1613,6 +1620,7 @@ SECTIONS { .text : {
 .text._ZN4core3ptr81drop_in_place$LT$alloc..vec..Vec$LT$ottla_config..raw_setting..RawSetting$GT$$GT$*
 .text._ZN4core3ptr81drop_in_place$LT$core..result..Result$LT$$LP$$RP$$C$std..io..error..Error$GT$$GT$*
 .text._ZN4core3ptr81drop_in_place$LT$ottla_broker_state..metadata_runner..known_brokers..PeerView$GT$*
+.text._ZN4core3ptr81drop_in_place$LT$ottla_group_coordinator..state..state..GroupCoordinatorState$GT$*
 .text._ZN4core3ptr81drop_in_place$LT$ottla_network..server..connection_quotas..AdmittedConnection$GT$*
 .text._ZN4core3ptr826drop_in_place$LT$core..iter..adapters..map..Map$LT$core..iter..adapters..filter..Filter$LT$core*
 .text._ZN4core3ptr82drop_in_place$LT$core..option..Option$LT$ottla_config..quorum..KafkaQuorum$GT$$GT$*
@@ -1623,7 +1631,6 @@ SECTIONS { .text : {
 .text._ZN4core3ptr84drop_in_place$LT$ottla..commands..serve..run..serve..$u7b$$u7b$closure$u7d$$u7d$$GT$*
 .text._ZN4core3ptr85drop_in_place$LT$ottla_broker..node..listeners..open..$u7b$$u7b$closure$u7d$$u7d$$GT$*
 .text._ZN4core3ptr85drop_in_place$LT$ottla_broker..node..recovery..start..$u7b$$u7b$closure$u7d$$u7d$$GT$*
-.text._ZN4core3ptr85drop_in_place$LT$ottla_http..routes..HttpRoutes..new..$u7b$$u7b$closure$u7d$$u7d$$GT$*
 .text._ZN4core3ptr86drop_in_place$LT$alloc..vec..Vec$LT$ottla_metadata..reconcile..ReconcileAction$GT$$GT$*
 .text._ZN4core3ptr86drop_in_place$LT$tokio..sync..watch..Receiver$LT$ottla_protocol..types..Offset$GT$$GT$*
 .text._ZN4core3ptr87drop_in_place$LT$ottla_replication..groups..stop_group..$u7b$$u7b$closure$u7d$$u7d$$GT$*
@@ -1636,6 +1643,7 @@ SECTIONS { .text : {
 .text._ZN4core3ptr89drop_in_place$LT$core..option..Option$LT$clap_builder..parser..parser..PendingArg$GT$$GT$*
 .text._ZN4core3ptr89drop_in_place$LT$ottla_broker..node..broker_tasks..start..$u7b$$u7b$closure$u7d$$u7d$$GT$*
 .text._ZN4core3ptr89drop_in_place$LT$ottla_broker_state..metadata_runner..growth_controller..GrowthMemory$GT$*
+.text._ZN4core3ptr89drop_in_place$LT$ottla_http_api..routes..HttpRoutes..new..$u7b$$u7b$closure$u7d$$u7d$$GT$*
 .text._ZN4core3ptr89drop_in_place$LT$ottla_network..server..listener..accept..$u7b$$u7b$closure$u7d$$u7d$$GT$*
 .text._ZN4core3ptr90drop_in_place$LT$ottla_broker..log_maintenance..retention..$u7b$$u7b$closure$u7d$$u7d$$GT$*
 .text._ZN4core3ptr90drop_in_place$LT$ottla_broker..node..collectors..register..$u7b$$u7b$closure$u7d$$u7d$$GT$*
@@ -1689,7 +1697,6 @@ SECTIONS { .text : {
 .text._ZN4core3ptr99drop_in_place$LT$ottla_broker..log_maintenance..maintain_directory..$u7b$$u7b$closure$u7d$$u7d$$*
 .text._ZN4core3ptr99drop_in_place$LT$ottla_broker_state..metadata_runner..reassignment_tracker..ReassignmentTracker$*
 .text._ZN4core3ptr99drop_in_place$LT$ottla_broker_state..partitions..plan_task..follow..$u7b$$u7b$closure$u7d$$u7d$$*
-.text._ZN4core3ptr99drop_in_place$LT$ottla_http..gateway..service..GatewayService..new..$u7b$$u7b$closure$u7d$$u7d$$*
 .text._ZN4core3str21_$LT$impl$u20$str$GT$11starts_with*
 .text._ZN4core3str21_$LT$impl$u20$str$GT$12strip_prefix*
 .text._ZN4core3str21_$LT$impl$u20$str$GT$12strip_suffix*
@@ -1917,6 +1924,7 @@ SECTIONS { .text : {
 .text._ZN5tokio4task8join_set16JoinSet$LT$T$GT$6insert*
 .text._ZN5tokio4task8join_set16JoinSet$LT$T$GT$9abort_all*
 .text._ZN5tokio4task8join_set16JoinSet$LT$T$GT$9join_next28_$u7b$$u7b$closure$u7d$$u7d$*
+.text._ZN5tokio4time5clock5Clock3now*
 .text._ZN5tokio4time5sleep11sleep_until*
 .text._ZN5tokio4time5sleep5Sleep11new_timeout*
 .text._ZN5tokio4time5sleep5sleep*
@@ -2017,6 +2025,7 @@ SECTIONS { .text : {
 .text._ZN5tokio7runtime4time5entry1_91_$LT$impl$u20$core..ops..drop..Drop$u20$for$u20$tokio..runtime..time..entry..T*
 .text._ZN5tokio7runtime4time5wheel5Wheel6remove*
 .text._ZN5tokio7runtime4time6Driver13park_internal*
+.text._ZN5tokio7runtime4time6Driver19park_thread_timeout*
 .text._ZN5tokio7runtime6driver6Driver12park_timeout*
 .text._ZN5tokio7runtime6driver6Driver3new*
 .text._ZN5tokio7runtime6driver6Driver4park*
@@ -2044,6 +2053,7 @@ SECTIONS { .text : {
 .text._ZN5tokio7runtime8blocking4pool7Spawner10spawn_task28_$u7b$$u7b$closure$u7d$$u7d$*
 .text._ZN5tokio7runtime8blocking4pool7Spawner14spawn_blocking*
 .text._ZN5tokio7runtime8blocking4pool7Spawner20spawn_blocking_inner*
+.text._ZN5tokio7runtime8blocking8schedule16BlockingSchedule3new*
 .text._ZN5tokio7runtime9scheduler12multi_thread4idle4Idle16worker_to_notify*
 .text._ZN5tokio7runtime9scheduler12multi_thread4park8Unparker6unpark*
 .text._ZN5tokio7runtime9scheduler12multi_thread6handle140_$LT$impl$u20$tokio..runtime..task..Schedule$u20$for$u20$al*
@@ -2183,7 +2193,6 @@ SECTIONS { .text : {
 .text._ZN82_$LT$tracing_core..metadata..LevelFilter$u20$as$u20$core..str..traits..FromStr$GT$8from_str*
 .text._ZN83_$LT$ottla..arguments..OttlaCommand$u20$as$u20$clap_builder..derive..Subcommand$GT$19augment_subcommands*
 .text._ZN83_$LT$ottla..commands..dump..run..DumpArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
-.text._ZN83_$LT$ottla_coordinator..config..GroupSettings$u20$as$u20$core..default..Default$GT$7default*
 .text._ZN83_$LT$ottla_platform..clock..SystemClock$u20$as$u20$ottla_platform..clock..Clock$GT$6now_ms*
 .text._ZN83_$LT$ottla_platform..clock..SystemClock$u20$as$u20$ottla_platform..clock..Clock$GT$8boottime*
 .text._ZN84_$LT$imbl..nodes..btree..Node$LT$K$C$V$C$P$GT$$u20$as$u20$core..default..Default$GT$7default*
@@ -2191,14 +2200,10 @@ SECTIONS { .text : {
 .text._ZN84_$LT$ottla..arguments..OttlaArgs$u20$as$u20$clap_builder..derive..FromArgMatches$GT$20from_arg_matches_mu*
 .text._ZN84_$LT$ottla..commands..push..CreatePushArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
 .text._ZN84_$LT$ottla..commands..push..UpdatePushArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
-.text._ZN84_$LT$ottla_http..service..HttpService$u20$as$u20$ottla_service..service..Service$GT$4name*
-.text._ZN84_$LT$ottla_http..service..HttpService$u20$as$u20$ottla_service..service..Service$GT$5start*
-.text._ZN84_$LT$ottla_http..service..HttpService$u20$as$u20$ottla_service..service..Service$GT$5start28_$u7b$$u7b$cl*
 .text._ZN84_$LT$tokio..sync..mpsc..chan..Chan$LT$T$C$S$GT$$u20$as$u20$core..ops..drop..Drop$GT$4drop*
 .text._ZN84_$LT$tokio..task..coop..with_budget..ResetGuard$u20$as$u20$core..ops..drop..Drop$GT$4drop*
 .text._ZN85_$LT$ottla..commands..apply..run..ApplyArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
 .text._ZN85_$LT$ottla..commands..serve..run..ServeArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
-.text._ZN85_$LT$ottla_http..console..stream..StreamedPages$u20$as$u20$core..default..Default$GT$7default*
 .text._ZN85_$LT$ottla_links..service..LinkService$u20$as$u20$ottla_service..service..Service$GT$4name*
 .text._ZN85_$LT$ottla_links..service..LinkService$u20$as$u20$ottla_service..service..Service$GT$5start*
 .text._ZN85_$LT$ottla_links..service..LinkService$u20$as$u20$ottla_service..service..Service$GT$5start28_$u7b$$u7b$c*
@@ -2239,6 +2244,9 @@ SECTIONS { .text : {
 .text._ZN88_$LT$ottla..commands..perf..load..PerfLoadArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
 .text._ZN88_$LT$ottla..commands..quota..set..SetQuotaArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
 .text._ZN88_$LT$ottla_broker_state..share..manager..ShareTasks$u20$as$u20$core..ops..drop..Drop$GT$4drop*
+.text._ZN88_$LT$ottla_http_api..service..HttpService$u20$as$u20$ottla_service..service..Service$GT$4name*
+.text._ZN88_$LT$ottla_http_api..service..HttpService$u20$as$u20$ottla_service..service..Service$GT$5start*
+.text._ZN88_$LT$ottla_http_api..service..HttpService$u20$as$u20$ottla_service..service..Service$GT$5start28_$u7b$$u7*
 .text._ZN88_$LT$ottla_platform..disk..real..RealDisk$u20$as$u20$ottla_platform..disk..api..Disk$GT$10free_bytes*
 .text._ZN88_$LT$ottla_platform..disk..real..RealDisk$u20$as$u20$ottla_platform..disk..api..Disk$GT$11remove_file*
 .text._ZN88_$LT$ottla_platform..disk..real..RealDisk$u20$as$u20$ottla_platform..disk..api..Disk$GT$11total_bytes*
@@ -2269,6 +2277,8 @@ SECTIONS { .text : {
 .text._ZN89_$LT$ottla..commands..store..session..StoreArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
 .text._ZN89_$LT$ottla..commands..token..change..TokensArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
 .text._ZN89_$LT$ottla..commands..user..list..ListUsersArgs$u20$as$u20$clap_builder..derive..Args$GT$12augment_args*
+.text._ZN89_$LT$ottla_group_coordinator..config..GroupSettings$u20$as$u20$core..default..Default$GT$7default*
+.text._ZN89_$LT$ottla_http_api..console..stream..StreamedPages$u20$as$u20$core..default..Default$GT$7default*
 .text._ZN89_$LT$ottla_job_runner..service..JobService$u20$as$u20$ottla_service..service..Service$GT$4name*
 .text._ZN89_$LT$ottla_job_runner..service..JobService$u20$as$u20$ottla_service..service..Service$GT$5start*
 .text._ZN89_$LT$ottla_job_runner..service..JobService$u20$as$u20$ottla_service..service..Service$GT$5start28_$u7b$$u*
