@@ -17,7 +17,7 @@ ARG OTTLA_COMMIT=
 # With --target, what is static is the program alone, and not the macros that the compiler loads.
 RUN target="$(rustc --print host-tuple)" \
     && RUSTFLAGS="-C target-feature=+crt-static -C relro-level=partial" \
-       cargo build --locked --release --package ottla-cli --target "$target" \
+       cargo build --locked --release --package ottla-cli --no-default-features --target "$target" \
     && apt-get update \
     && docker/assemble.sh "target/$target/release/ottla" /image \
     && rm -r target

@@ -312,7 +312,7 @@ fn fuzz(target: &str, minutes: u64) -> CommandResult {
 
 /// Builds first, so that the recorded minutes are those of the test.
 fn build_for_release() -> CommandResult {
-    shell::run(shell::cargo().args(["build", "--release", "--package", "ottla-cli"]))?;
+    shell::release_program()?;
     shell::run(shell::cargo().args([
         "build",
         "--release",

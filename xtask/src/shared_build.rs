@@ -26,7 +26,7 @@ pub(crate) fn check() -> CommandResult {
         if !differences.is_empty() {
             return Err(format!(
                 "`{command}` builds these packages with other features than the program does, so they are built twice. \
-                 Enable the same features in crates/cli/Cargo.toml.\n  {}",
+                 Add the features to `shared-build` in crates/cli/Cargo.toml.\n  {}",
                 differences.join("\n  ")
             ));
         }

@@ -81,7 +81,13 @@ pub(crate) fn output_of(command: &mut Command) -> CommandResult<String> {
 
 /// Builds the broker for release, and returns its path.
 pub(crate) fn release_program() -> CommandResult<PathBuf> {
-    run(cargo().args(["build", "--release", "--package", "ottla-cli"]))?;
+    run(cargo().args([
+        "build",
+        "--release",
+        "--package",
+        "ottla-cli",
+        "--no-default-features",
+    ]))?;
     Ok(build_directory().join("release").join("ottla"))
 }
 

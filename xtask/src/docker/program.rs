@@ -84,6 +84,7 @@ fn build_for(target: &str, profile: BuildProfile, mut build: Command) -> Command
     // be static.
     build
         .args(["build", "--package", "ottla-cli", "--target", target])
+        .arg("--no-default-features")
         .args(profile.options())
         // The variable replaces the flags in .cargo/config.toml, which explains the second one.
         .env(
