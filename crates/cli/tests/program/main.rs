@@ -1,4 +1,4 @@
-//! The quick end-to-end tests: one case for each main feature, with the real program.
+//! The quick end-to-end tests: records, groups, transactions, failover, HTTP and jobs, with the real program.
 //!
 //! Plain `cargo test` runs them, so they need no other program and no privileges, and use nothing that only Linux has. The
 //! suites in `tests/` test each feature in depth. `OTTLA_BIN` names another program to test.
