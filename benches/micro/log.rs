@@ -36,6 +36,7 @@ impl BenchLog {
             open_files_max: 100,
             mapped_files_max: 100,
             reserve_bytes: 0,
+            memory: Default::default(),
             wal: WalOptions::default(),
             on_failure: Box::new(|text| panic!("{text}")),
         };

@@ -11,6 +11,7 @@ use ottla_network::server::ClientPeer;
 use ottla_platform::clock::Clock;
 use ottla_platform::seed::Random;
 use ottla_protocol::NodeId;
+use ottla_protocol::extensions::memory_report::MemoryShortage;
 use ottla_protocol::request::RequestHeader;
 use ottla_protocol::types::uuid_from_random_bytes;
 use ottla_replication::cluster::Cluster;
@@ -157,6 +158,8 @@ pub struct Statuses {
     pub links: LinkStatuses,
     /// The status of the topics that grow.
     pub growth: GrowthBoard,
+    /// The parts of the memory budget that are short.
+    pub memory: Mutex<Vec<MemoryShortage>>,
 }
 
 impl BrokerContext {

@@ -87,7 +87,7 @@ pub fn append_error(error: &AppendError) -> ErrorCode {
             Rejection::ConditionFailed | Rejection::Mirror => ErrorCode::NotLeaderOrFollower,
         },
         // Retriable: the condition clears by itself.
-        AppendError::DiskFull(_) | AppendError::Busy => ErrorCode::NotEnoughReplicas,
+        AppendError::NoRoom(_) | AppendError::Busy => ErrorCode::NotEnoughReplicas,
         // The batch may have been appended: retriable, and safe for an idempotent producer either way.
         AppendError::OutcomeUnknown => ErrorCode::NotLeaderOrFollower,
     }

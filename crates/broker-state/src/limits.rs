@@ -67,6 +67,16 @@ pub const ALTER_CONFIGS_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often deleted files are removed, the files of idle logs closed and the free disk space checked.
 pub const LOG_DIR_MAINTENANCE_INTERVAL: Duration = Duration::from_secs(5);
 
+/// How often retention is applied in a log directory that is full.
+pub const FULL_DISK_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How long retention waits for one partition: for a commit, which may be behind records that no majority has space for,
+/// or for the removal of segments.
+pub const RETENTION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Partitions on a full disk whose space is freed concurrently.
+pub const FULL_DISK_CONCURRENCY_MAX: usize = 64;
+
 /// Partitions whose retention is checked concurrently.
 pub const RETENTION_CONCURRENCY_MAX: usize = 4;
 

@@ -8,6 +8,7 @@ use ottla_metadata::config::{
     Forwarding, ThrottledReplicas, TopicCompression as Stored, TopicConfig, TopicFlushMode,
     TopicTimestampType as Stamped,
 };
+use ottla_metadata::topic_name::is_internal;
 use ottla_protocol::NodeId;
 use ottla_protocol::records::commands::CommandKinds;
 use ottla_protocol::records::{CheckRules, Compression, TimestampType};
@@ -41,6 +42,13 @@ impl TopicSettings {
             log_config,
             recompress,
         }
+    }
+
+    /// Adds what follows from the topic's name.
+    #[must_use]
+    pub fn of_topic(mut self, name: &str) -> Self {
+        self.log_config.may_use_reserve = is_internal(name);
+        self
     }
 
     /// The settings for a witness: small segments, so that what is committed is soon deleted.

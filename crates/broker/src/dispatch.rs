@@ -15,6 +15,7 @@ use ottla_platform::work::blocking;
 use ottla_protocol::api::ApiKey;
 use ottla_protocol::request::{Request, RequestHeader};
 use ottla_protocol::response::Response;
+use tokio::time::Instant;
 
 use crate::audited_changes::AuditedChange;
 use crate::handlers::{
@@ -229,6 +230,10 @@ impl RequestHandler for Dispatch {
 
     fn on_sign_in(&self, peer: &ClientPeer, sign_in: &SignIn<'_>) {
         self.broker.security.audit.sign_in(peer, sign_in);
+    }
+
+    fn must_wait(&self, request: &Request, arrived: Instant) -> bool {
+        matches!(request, Request::Produce(it) if records::backlog::must_wait(&self.broker, it, || arrived.elapsed()))
     }
 
     fn on_request(&self, peer: &ClientPeer, header: &RequestHeader, bytes: usize) -> Duration {

@@ -16,8 +16,10 @@
 mod audited_changes;
 pub mod dispatch;
 mod features;
+mod full_disk;
 pub mod handlers;
 pub mod log_maintenance;
+mod memory_monitor;
 pub mod node;
 mod observer;
 pub mod reference;

@@ -10,7 +10,9 @@ use futures::StreamExt;
 use ottla_broker_state::context::BrokerContext;
 use ottla_broker_state::groups::LagMeter;
 use ottla_broker_state::jobs::maintain_runs;
-use ottla_broker_state::limits::{LOG_DIR_MAINTENANCE_INTERVAL, RETENTION_CONCURRENCY_MAX};
+use ottla_broker_state::limits::{
+    LOG_DIR_MAINTENANCE_INTERVAL, RETENTION_CONCURRENCY_MAX, RETENTION_TIMEOUT,
+};
 use ottla_broker_state::partitions::ReplicaManager;
 use ottla_config::{Config, LagLimits};
 use ottla_network::server::SocketServer;
@@ -20,7 +22,9 @@ use ottla_replication::{Cleaner, CleanerConfig, Partition};
 use ottla_storage::LogDir;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::{MissedTickBehavior, interval, timeout};
+
+use crate::{full_disk, memory_monitor};
 
 /// The running maintenance tasks.
 pub struct LogMaintenance {
@@ -29,7 +33,7 @@ pub struct LogMaintenance {
 
 impl LogMaintenance {
     pub fn start(
-        broker: &BrokerContext,
+        broker: &Arc<BrokerContext>,
         network: &Arc<SocketServer>,
         cleaner: Cleaner,
     ) -> LogMaintenance {
@@ -46,6 +50,11 @@ impl LogMaintenance {
         let mut tasks = vec![
             tokio::spawn(settings),
             tokio::spawn(retention),
+            tokio::spawn(full_disk::free_space(Arc::downgrade(broker))),
+            tokio::spawn(memory_monitor::run(
+                Arc::downgrade(broker),
+                Arc::clone(network),
+            )),
             tokio::spawn(maintain_runs(
                 Arc::clone(&broker.metadata_cache),
                 Arc::clone(&broker.partitions),
@@ -109,13 +118,18 @@ async fn retention(hosted: [Arc<ReplicaManager>; 2], clock: Arc<dyn Clock>, ever
             futures::stream::iter([hosted[0].open_replicas(), hosted[1].open_replicas()].concat());
         replicas
             .for_each_concurrent(RETENTION_CONCURRENCY_MAX, |replica| async move {
-                apply_retention(&replica.partition, now_ms).await;
+                // A partition that cannot commit must not hold up the others. Its deletion stays proposed.
+                let _ = timeout(
+                    RETENTION_TIMEOUT,
+                    apply_retention(&replica.partition, now_ms),
+                )
+                .await;
             })
             .await;
     }
 }
 
-async fn apply_retention(partition: &Partition, now_ms: i64) {
+pub(crate) async fn apply_retention(partition: &Partition, now_ms: i64) {
     let name = partition.log().name();
     match partition.apply_retention(now_ms).await {
         Ok(Some(log_start_offset)) => {

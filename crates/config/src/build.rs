@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
+use ottla_platform::memory::request_share;
 use ottla_protocol::types::NodeId;
 use ottla_replication::{CleanerConfig, ScrubConfig};
 use ottla_transactions::config::TransactionConfig;
@@ -17,6 +18,7 @@ use super::groups::groups;
 use super::internal_topics::{InternalTopicSettings, internal_topic};
 use super::listeners::{self, ControllerListener};
 use super::log_dirs;
+use super::memory::BUDGET;
 use super::node;
 use super::node_setup::NodeSetup;
 use super::numbers::{int, size, time};
@@ -228,15 +230,19 @@ fn quotas(settings: &MergedSettings) -> QuotaWindows {
     }
 }
 
-/// In Kafka the default is unlimited; here it is at least the largest request. An explicit limit has to be large enough
-/// for one request.
+/// In Kafka the default is unlimited; here it is a share of the memory budget. A larger request waits until it is the only
+/// one. An explicit limit has to be large enough for any request.
 fn queued(settings: &MergedSettings, report: &mut ConfigReport) -> usize {
     const KEY: &str = "queued.max.request.bytes";
-    const DEFAULT: i64 = 256 * 1024 * 1024;
-    let request_bytes_max = settings.number("socket.request.max.bytes");
+    const REQUEST_KEY: &str = "socket.request.max.bytes";
+    let request_bytes_max = settings.number(REQUEST_KEY);
     let chosen = settings.number(KEY);
     if !settings.is_explicit(KEY) || chosen <= 0 {
-        return size(DEFAULT.max(request_bytes_max));
+        let share = request_share(size(settings.number(BUDGET)));
+        let wanted = settings
+            .is_explicit(REQUEST_KEY)
+            .then(|| size(request_bytes_max));
+        return share.max(wanted.unwrap_or(0));
     }
     if chosen < request_bytes_max {
         settings.reject(
@@ -308,6 +314,7 @@ pub(super) fn log(settings: &MergedSettings) -> LogSettings {
     LogSettings {
         flush,
         wal_bytes: settings.number("ottla.wal.bytes").unsigned_abs(),
+        memory_budget_bytes: size(settings.number(BUDGET)),
         wal_start_after_syncs: settings
             .number("ottla.wal.start.after.syncs")
             .unsigned_abs(),

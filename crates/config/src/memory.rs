@@ -13,10 +13,10 @@ const MIB: u64 = 1 << 20;
 const FULL_BYTES: u64 = 2048 * MIB;
 /// The budgets do not shrink further below this limit.
 const SMALLEST_BYTES: u64 = 256 * MIB;
-const REQUESTS: &str = "queued.max.request.bytes";
+pub(super) const BUDGET: &str = "ottla.memory.budget.bytes";
 const WORKERS: &str = "ottla.functions.workers.max";
 const BUDGETS: [&str; 5] = [
-    REQUESTS,
+    BUDGET,
     "ottla.capture.memory.bytes",
     "log.cleaner.dedupe.buffer.size",
     "ottla.remote.cache.bytes",
@@ -52,14 +52,7 @@ pub(super) fn fit_budgets(
     };
     let (limit, mib) = (MemoryLimit(bytes.max(SMALLEST_BYTES)), bytes / MIB);
     let size = |name| usize::try_from(settings.number(name)).unwrap_or_default();
-    // The largest request has to fit.
-    let request_bytes_max = size("socket.request.max.bytes");
-    let fitted = BUDGETS.map(
-        |name| match limit.fit(size(name).min(FULL_BYTES as usize)) {
-            bytes if name == REQUESTS => (name, bytes.max(request_bytes_max)),
-            bytes => (name, bytes),
-        },
-    );
+    let fitted = BUDGETS.map(|name| (name, limit.fit(size(name).min(FULL_BYTES as usize))));
     for (name, bytes) in fitted {
         if !settings.is_explicit(name) {
             settings.derive(name, &bytes.to_string(), &SettingSource::MemoryLimit);

@@ -91,7 +91,7 @@ pub struct Config {
 pub struct NetworkLimits {
     /// `socket.request.max.bytes`.
     pub request_bytes_max: usize,
-    /// `queued.max.request.bytes`; at least `request_bytes_max`, so that there is enough memory for any request.
+    /// `queued.max.request.bytes`.
     pub queued_request_bytes_max: usize,
     /// `max.connections`.
     pub connections_max: usize,
@@ -186,6 +186,8 @@ pub struct LogSettings {
     pub flush: FlushSetting,
     /// `ottla.wal.bytes`.
     pub wal_bytes: u64,
+    /// `ottla.memory.budget.bytes`, which is divided among the log directories.
+    pub memory_budget_bytes: usize,
     /// `ottla.wal.start.after.syncs`.
     pub wal_start_after_syncs: u64,
     /// `ottla.background.bytes.per.second`.

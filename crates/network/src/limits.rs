@@ -10,6 +10,12 @@ pub const IN_FLIGHT_PER_CONNECTION_MAX: usize = 64;
 /// of the log, so this limits encoded headers, not memory for records.
 pub const UNSENT_RESPONSE_BYTES_MAX: usize = 1 << 20;
 
+/// A response that takes less memory than this is not charged to the budget. A connection's own buffers are larger.
+pub const CHARGED_RESPONSE_BYTES_MIN: usize = 4096;
+
+/// How often a request that has to wait for the broker asks again.
+pub const ADMISSION_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
 /// Slices in one vectored write; Linux takes at most 1,024.
 pub const SLICES_PER_WRITE_MAX: usize = 64;
 
@@ -17,7 +23,8 @@ pub const SLICES_PER_WRITE_MAX: usize = 64;
 pub const SHARED_READ_BYTES_MAX: usize = 64 * 1024;
 
 /// How long a client may pause in the middle of a frame. The memory for the frame is already reserved, and other
-/// connections may be waiting for it.
+/// connections may be waiting for it. While the memory for responses is used up, this also limits how long a client may
+/// leave a response unread.
 pub const STALLED_FRAME_MAX: Duration = Duration::from_secs(30);
 
 /// How long sending the outstanding responses may take at shutdown.

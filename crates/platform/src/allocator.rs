@@ -1,7 +1,9 @@
-//! Settings of the C library's allocator.
+//! The C library's allocator: its settings, its statistics, and returning freed memory to the operating system.
+//!
+//! jemalloc returns freed memory no better than `malloc_trim` does, and mimalloc returns less (docs/performance.md).
 #![allow(
     unsafe_code,
-    reason = "the C library has no safe way to set its allocator's thresholds"
+    reason = "the C library has no safe way to control its allocator"
 )]
 
 /// Keeps freed memory for the next buffers instead of returning it to the operating system.
@@ -33,6 +35,94 @@ pub fn keep_freed_memory() {
 #[cfg(not(target_env = "gnu"))]
 pub fn keep_freed_memory() {}
 
+/// The size of the heap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HeapUsage {
+    /// Allocated and not freed. Pages that were never written to count too, although they are not resident.
+    pub live_bytes: u64,
+    /// Freed, whether or not its pages have been returned.
+    pub free_bytes: u64,
+}
+
+/// Walks the allocator's lists of free memory. `None` where the C library cannot.
+pub fn heap_usage() -> Option<HeapUsage> {
+    let report = heap_report()?;
+    // The totals of all arenas come last.
+    let size = |element: &str| {
+        let (_, rest) = report.rsplit_once(element)?;
+        let (_, rest) = rest.split_once("size=\"")?;
+        rest.split_once('"')?.0.parse::<u64>().ok()
+    };
+    let free_bytes = size("<total type=\"fast\"")? + size("<total type=\"rest\"")?;
+    let all_bytes = size("<system type=\"current\"")? + size("<total type=\"mmap\"")?;
+    Some(HeapUsage {
+        live_bytes: all_bytes.saturating_sub(free_bytes),
+        free_bytes,
+    })
+}
+
+/// The XML of `malloc_info`. The simpler `mallinfo2` would require glibc 2.33.
+#[cfg(target_env = "gnu")]
+fn heap_report() -> Option<String> {
+    let (mut text, mut len) = (std::ptr::null_mut(), 0);
+    // SAFETY: The stream refers to the two variables only until it is closed. After that, `text` is null or points to
+    // `len` bytes from `malloc`, which are copied before they are freed.
+    unsafe {
+        let stream = libc::open_memstream(&raw mut text, &raw mut len);
+        if stream.is_null() {
+            return None;
+        }
+        libc::malloc_info(0, stream);
+        libc::fclose(stream);
+        let bytes =
+            (!text.is_null()).then(|| std::slice::from_raw_parts(text.cast::<u8>(), len).to_vec());
+        libc::free(text.cast());
+        String::from_utf8(bytes?).ok()
+    }
+}
+
+#[cfg(not(target_env = "gnu"))]
+fn heap_report() -> Option<String> {
+    None
+}
+
+/// Returns the free pages inside the heap to the operating system, which glibc does not do by itself.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct HeapTrimmer {
+    /// The least free memory since the last trim. That much is not resident any more.
+    returned_bytes: u64,
+}
+
+impl HeapTrimmer {
+    /// A trim locks the allocator, and the pages have to be cleared when they are used again. So it waits for this much.
+    const GAIN_BYTES_MIN: u64 = 8 << 20;
+
+    /// Whether the process is large enough for [`HeapTrimmer::run`].
+    pub fn is_worthwhile() -> bool {
+        !cfg!(ottla_sim)
+            && crate::process::anonymous_bytes() > Some(2 * HeapTrimmer::GAIN_BYTES_MIN)
+    }
+
+    /// Trims the heap if enough has been freed since the last time. Blocks.
+    #[must_use]
+    pub fn run(mut self) -> HeapTrimmer {
+        if heap_usage().is_some_and(|it| self.is_due(it.free_bytes)) {
+            // SAFETY: malloc_trim locks the allocator itself, and touches only free memory.
+            #[cfg(target_env = "gnu")]
+            unsafe {
+                libc::malloc_trim(0)
+            };
+            self.returned_bytes = heap_usage().map_or(0, |it| it.free_bytes);
+        }
+        self
+    }
+
+    fn is_due(&mut self, free_bytes: u64) -> bool {
+        self.returned_bytes = self.returned_bytes.min(free_bytes);
+        free_bytes >= self.returned_bytes + HeapTrimmer::GAIN_BYTES_MIN
+    }
+}
+
 #[cfg(test)]
 #[cfg(target_env = "gnu")]
 mod tests {
@@ -48,6 +138,23 @@ mod tests {
     fn use_and_free(buffers: usize) {
         let filled: Vec<Vec<u8>> = (0..buffers).map(|_| vec![1; 1024 * 1024]).collect();
         std::hint::black_box(filled);
+    }
+
+    #[test]
+    fn the_live_heap_includes_a_buffer() {
+        let buffer = std::hint::black_box(Vec::<u8>::with_capacity(64 << 20));
+        assert!(heap_usage().unwrap().live_bytes >= buffer.capacity() as u64);
+    }
+
+    #[test]
+    fn a_trim_is_due_when_enough_was_freed_since_the_heap_was_fullest() {
+        let mut trimmer = HeapTrimmer {
+            returned_bytes: 100 << 20,
+        };
+        assert_eq!(
+            [101, 50, 57, 58].map(|mib| trimmer.is_due(mib << 20)),
+            [false, false, false, true]
+        );
     }
 
     #[test]

@@ -17,6 +17,7 @@ pub mod disk;
 )]
 mod faults;
 pub mod files;
+pub mod memory;
 pub mod net;
 pub mod planted;
 pub mod process;

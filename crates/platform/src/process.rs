@@ -93,6 +93,11 @@ pub fn resident_bytes() -> Option<u64> {
     status_bytes("VmRSS:")
 }
 
+/// The part of that which no file backs.
+pub fn anonymous_bytes() -> Option<u64> {
+    status_bytes("RssAnon:")
+}
+
 /// Virtual memory of this process; `None` where it is not available.
 pub fn virtual_bytes() -> Option<u64> {
     status_bytes("VmSize:")

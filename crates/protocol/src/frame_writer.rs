@@ -6,10 +6,12 @@ use crate::frame::SIZE_BYTES;
 use crate::frame_part::FramePart;
 
 /// A complete frame: size, header and body.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub struct ResponseFrame {
     /// To be written in order. None of them is empty.
     pub parts: Vec<FramePart>,
+    /// The size of the buffer with the encoded bytes. The inserted slices of the log are not in it.
+    pub buffer_bytes: usize,
 }
 
 impl ResponseFrame {
@@ -70,6 +72,7 @@ impl FrameWriter {
         let size_bytes = self.written.len() - SIZE_BYTES + self.inserted_bytes;
         let size_field = i32::try_from(size_bytes).map_err(|_| FrameTooLarge { size_bytes })?;
         self.written[..SIZE_BYTES].copy_from_slice(&size_field.to_be_bytes());
+        let buffer_bytes = self.written.capacity();
         let mut rest = self.written.freeze();
         let mut parts = Vec::with_capacity(2 * self.inserted.len() + 1);
         let mut split_at = 0;
@@ -83,7 +86,10 @@ impl FrameWriter {
         if !rest.is_empty() {
             parts.push(rest.into());
         }
-        Ok(ResponseFrame { parts })
+        Ok(ResponseFrame {
+            parts,
+            buffer_bytes,
+        })
     }
 }
 

@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 use crate::entry::Proposal;
 use crate::partition::Partition;
 
-/// openraft is told of this many direct appends together. Their headers must still be in the log's memory then.
-const UNTOLD_MAX: u64 = 256;
+/// openraft is told of at most this many direct appends together, while their headers are still in the log's memory.
+const UNTOLD_MAX: usize = 256;
 
 #[derive(Default)]
 pub(crate) struct DirectAppends {
@@ -74,7 +74,7 @@ impl Partition {
         state.commits.appended(id.index, outcome, ticket);
         direct.last = Some(id);
         direct.untold += 1;
-        if direct.untold >= UNTOLD_MAX {
+        if direct.untold >= UNTOLD_MAX.min(log.recent_entries_max() / 2) as u64 {
             self.tell_raft(&mut direct);
         }
         drop(direct);

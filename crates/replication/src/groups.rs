@@ -25,6 +25,7 @@ use crate::codec::{encode_membership, encode_vote};
 use crate::corruption::CorruptLogs;
 use crate::log_conflict::resolve_conflict;
 use crate::log_store::LogStore;
+use crate::lost_in_wal::compare_logs;
 use crate::lost_vote::recover_vote;
 use crate::members::ReplicaKey;
 use crate::partition::{Partition, Raft};
@@ -258,6 +259,15 @@ impl RaftGroups {
             let planned = if is_only { &[][..] } else { &voters[..] };
             let peers = self.peer_client(&partition.state, None);
             recover_vote(&partition, planned, peers).await;
+        }
+        if !partition.state.catch_up.may_vote() && partition.state.catch_up.is_only_in_doubt() {
+            let planned = voters.iter().map(|it| it.node).collect();
+            let peers = self.peer_client(&partition.state, None);
+            tokio::spawn(compare_logs(
+                Arc::downgrade(&partition.state),
+                planned,
+                peers,
+            ));
         }
         if is_only && let Err(error) = self.elect_only_member(&partition, &founders).await {
             // Closing may fail as well, for lack of space; the first error is the one to report.

@@ -14,7 +14,8 @@
 //! - `direct` appends to a partition's only replica without openraft.
 //! - `witness` implements voters that store no records.
 //! - `raft_rpc` sends and handles Raft requests.
-//! - `lost_vote` recovers a replica whose last vote may have been lost.
+//! - `room` decides what a replica does when its disk or its memory is full.
+//! - `lost_vote` and `lost_in_wal` recover a replica whose last vote or last entries may have been lost.
 //! - `survey` and `forced` let one replica continue a group that has lost its majority.
 //! - `cluster` communicates with the other brokers on behalf of all groups on this broker.
 //! - `cleaner` compacts logs, and `scrubber` finds and repairs corrupt data.
@@ -37,6 +38,7 @@ mod lease_renewal;
 mod limits;
 mod log_conflict;
 mod log_store;
+mod lost_in_wal;
 mod lost_vote;
 mod members;
 mod partition;
@@ -45,6 +47,7 @@ mod raft_config;
 mod raft_rpc;
 mod renewal_limit;
 mod replica;
+mod room;
 mod scrubber;
 mod snapshot;
 mod state_machine;

@@ -210,7 +210,7 @@ impl Partition {
             return AppendTicket::ready(Err(AppendError::NotLeader));
         }
         let header = &batch.batch().header;
-        if let Err(full) = self.state.log.check_room(batch.batch().size_bytes()) {
+        if let Err(full) = self.check_room(batch.batch().size_bytes()) {
             return AppendTicket::ready(Err(full.into()));
         }
         // A mirror copies the duplicates of its source too.

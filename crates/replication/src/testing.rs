@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 pub(crate) const NOW_MS: i64 = 1_700_000_000_000;
+pub(crate) const RESERVE_BYTES: u64 = 256 << 10;
 
 pub(crate) fn manual_clock() -> Arc<dyn Clock> {
     Arc::new(ManualClock::at(NOW_MS))
@@ -80,7 +81,8 @@ pub(crate) fn open_log_dir(disk: Arc<dyn Disk>, path: &Path) -> LogDir {
         io_driver: IoDriver::Workers,
         open_files_max: 100,
         mapped_files_max: 100,
-        reserve_bytes: 0,
+        reserve_bytes: RESERVE_BYTES,
+        memory: Default::default(),
         wal: WalOptions::default(),
         on_failure: Box::new(|error| panic!("{error}")),
     };

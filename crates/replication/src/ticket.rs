@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use ottla_protocol::Offset;
-use ottla_storage::{DiskFull, Rejection};
+use ottla_storage::{NoRoom, Rejection};
 use tokio::sync::oneshot;
 
 use crate::direct::RaftTurn;
@@ -31,7 +31,7 @@ pub enum AppendError {
     #[error(transparent)]
     Rejected(#[from] Rejection),
     #[error(transparent)]
-    DiskFull(#[from] DiskFull),
+    NoRoom(#[from] NoRoom),
     /// More proposals are in flight than the group accepts.
     #[error("too many writes to the partition are in progress: try again later")]
     Busy,

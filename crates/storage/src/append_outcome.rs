@@ -130,7 +130,12 @@ pub enum FollowerAppendError {
     Corrupt,
 }
 
-/// The log directory is full: nothing may be proposed until space has been freed.
+/// Why a log accepts no records at present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the log directory is full")]
-pub struct DiskFull;
+pub enum NoRoom {
+    #[error("the log directory is full")]
+    DiskFull,
+    /// The memory for unwritten records is used up.
+    #[error("too many records are waiting to be written to the disk: try again later")]
+    Backlog,
+}

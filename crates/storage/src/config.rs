@@ -55,8 +55,8 @@ pub struct LogConfig {
     pub preallocate: bool,
     /// Expire producers that were idle this long (`producer.id.expiration.ms`).
     pub producer_id_expiration_ms: i64,
-    /// On a full disk, accept records until half of the reserved space is used. For the cluster metadata: deleting
-    /// topics and lowering their retention frees space.
+    /// The log accepts records on a full disk, until most of the reserve is used. This is for internal topics, without
+    /// which consumer groups cannot read.
     pub may_use_reserve: bool,
     /// Records wait until their timestamps (`ottla.forward.to`). Only [delivered](crate::DeliveredRecords) ones are deleted,
     /// and the log has runs by due time.

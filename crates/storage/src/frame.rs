@@ -349,7 +349,8 @@ pub(crate) fn decode_raft_only(
     let body = payload.slice(PREFIX_LEN..);
     let private = match (version, kind) {
         (VERSION, BLANK) => RaftOnly::Blank,
-        (VERSION, MEMBERSHIP) => RaftOnly::Membership(body),
+        // A log keeps its memberships, and a slice would keep the whole buffer in which the frame arrived.
+        (VERSION, MEMBERSHIP) => RaftOnly::Membership(Bytes::copy_from_slice(&body)),
         (VERSION, LOG_START) => RaftOnly::LogStart {
             offset: Offset(i64::from_be_bytes(*body.first_chunk().ok_or(short)?)),
         },

@@ -34,14 +34,14 @@ mod wal;
 mod write_path;
 
 pub use append_outcome::{
-    AppendCondition, AppendInfo, AppendOutcome, DiskFull, FollowerAppendError, Rejection,
+    AppendCondition, AppendInfo, AppendOutcome, FollowerAppendError, NoRoom, Rejection,
 };
 pub use compaction::CompactionNeed;
 pub use config::{FlushPolicy, LogConfig, Retention, TieringConfig};
 pub use dir::{
-    DirectoryMeta, DiskCondition, DiskProbe, IoDriver, LogDir, LogDirError, LogDirOptions,
-    LogDirSet, LogDirSetError, LogDirStats, OnFailure, PartitionDirectory, VolumeSpace,
-    lock_log_directory, read_generation_file, write_generation_file,
+    DirectoryMeta, DiskCondition, DiskProbe, DiskSpace, IoDriver, LogDir, LogDirError,
+    LogDirOptions, LogDirSet, LogDirSetError, LogDirStats, OnFailure, PartitionDirectory,
+    VolumeSpace, lock_log_directory, read_generation_file, write_generation_file,
 };
 pub use entry::{EntryKind, EntryMeta};
 pub use epochs::{EpochEnd, EpochStart};

@@ -1,10 +1,11 @@
 //! The newest entries of a log, in memory: unwritten frames in full; recently written ones without
-//! data, so that applying and reading at the end of the log need no file.
+//! data, so that applying and reading at the end of the log need no file. Both count against the memory budget.
 
 use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::Bytes;
+use ottla_platform::memory::{MemoryAccount, MemoryBudget, MemoryCharge};
 use ottla_protocol::Offset;
 use ottla_protocol::records::BatchHeader;
 
@@ -12,8 +13,20 @@ use crate::LogIndex;
 use crate::entry::EntryMeta;
 use crate::frame::Frame;
 
-/// Written entries kept in memory; an idle log keeps none.
-const WRITTEN_KEPT: usize = 1024;
+/// How many entries a log keeps, depending on its share of the memory for tails. It keeps more than its share while they
+/// are not committed, and all that are not written. An idle log keeps none.
+const ENTRIES_MIN: usize = 64;
+const ENTRIES_MAX: usize = 1024;
+/// What an unwritten frame costs besides its bytes.
+const FRAME_OVERHEAD_BYTES: usize = size_of::<UnwrittenFrame>() + size_of::<RecentEntry>();
+/// Frames stay in memory by choice only while less than this fraction of their account is in use.
+const KEPT_FRAMES_DIVISOR: usize = 4;
+
+/// The number of entries that each active log may keep. It is a power of two, like the capacity of a queue.
+pub(crate) fn entries_max(tails: &MemoryAccount) -> usize {
+    let share = tails.fair_share() / size_of::<RecentEntry>();
+    1 << share.clamp(ENTRIES_MIN, ENTRIES_MAX).ilog2()
+}
 
 /// An entry and its position in the log.
 #[derive(Debug, Clone)]
@@ -33,6 +46,10 @@ pub(crate) struct UnwrittenFrame {
 }
 
 impl UnwrittenFrame {
+    fn memory_bytes(&self) -> usize {
+        self.frame.payload.len() + FRAME_OVERHEAD_BYTES
+    }
+
     /// The frame with its CRC, ready to be written.
     pub(crate) fn with_crc(mut self) -> Frame {
         self.frame.header = self.header_with_crc();
@@ -49,16 +66,69 @@ impl UnwrittenFrame {
 }
 
 /// Entries with adjacent indexes up to the end of the log; the last of them may be unwritten.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Tail {
     recent: VecDeque<RecentEntry>,
     unwritten: VecDeque<UnwrittenFrame>,
+    entries_memory: MemoryCharge,
+    frames_memory: MemoryCharge,
 }
 
 impl Tail {
-    pub(crate) fn push(&mut self, recent: RecentEntry, unwritten: UnwrittenFrame) {
+    pub(crate) fn new(memory: &MemoryBudget) -> Tail {
+        Tail {
+            recent: VecDeque::new(),
+            unwritten: VecDeque::new(),
+            entries_memory: memory.tails.charge(0),
+            frames_memory: memory.unwritten.charge(0),
+        }
+    }
+
+    /// Sets the account of the unwritten frames, which depends on whether the replica leads or follows.
+    pub(crate) fn charge_frames_to(&mut self, account: &MemoryAccount) {
+        self.frames_memory.move_to(account);
+    }
+
+    /// Adds an entry in place of the oldest one, if the log has its share. `committed` is the last committed index.
+    pub(crate) fn push(
+        &mut self,
+        recent: RecentEntry,
+        unwritten: UnwrittenFrame,
+        committed: Option<LogIndex>,
+    ) {
+        let kept = entries_max(self.entries_memory.account());
+        while self.recent.len() >= kept.max(self.unwritten.len() + 1)
+            && (self.recent.len() >= ENTRIES_MAX || Some(self.recent[0].meta.id.index) <= committed)
+        {
+            self.recent.pop_front();
+        }
         self.recent.push_back(recent);
+        // A queue grows to twice its length, and so this does not shrink one that has just grown.
+        if self.recent.len() <= kept && self.recent.capacity() > 2 * kept {
+            self.recent.shrink_to(kept);
+        }
+        self.charge_entries();
+        let charged = self.frames_memory.bytes();
+        self.frames_memory.set(charged + unwritten.memory_bytes());
         self.unwritten.push_back(unwritten);
+    }
+
+    fn charge_entries(&mut self) {
+        self.entries_memory
+            .set(self.recent.capacity() * size_of::<RecentEntry>());
+    }
+
+    /// Whether there is enough memory for frames that need not be written yet.
+    pub(crate) fn may_keep_frames(&self) -> bool {
+        !self
+            .frames_memory
+            .account()
+            .is_above_fraction(KEPT_FRAMES_DIVISOR)
+    }
+
+    /// Whether the unwritten frames take half of the entries that the log may keep.
+    pub(crate) fn has_many_unwritten(&self) -> bool {
+        self.unwritten.len() >= entries_max(self.entries_memory.account()) / 2
     }
 
     /// The entry that covers an index.
@@ -139,12 +209,17 @@ impl Tail {
 
     /// Marks the first `count` unwritten frames as written.
     pub(crate) fn mark_written(&mut self, count: usize) {
-        self.unwritten.drain(..count);
+        let freed: usize = self
+            .unwritten
+            .drain(..count)
+            .map(|it| it.memory_bytes())
+            .sum();
+        self.frames_memory.set(self.frames_memory.bytes() - freed);
         if self.unwritten.is_empty() {
             self.unwritten.shrink_to(64);
         }
         let written = self.recent.len() - self.unwritten.len();
-        self.recent.drain(..written.saturating_sub(WRITTEN_KEPT));
+        self.recent.drain(..written.saturating_sub(ENTRIES_MAX));
     }
 
     /// Removes written entries from memory.
@@ -153,6 +228,7 @@ impl Tail {
         self.recent.drain(..written);
         self.recent.shrink_to_fit();
         self.unwritten.shrink_to_fit();
+        self.charge_entries();
     }
 
     /// Removes entries below an index, all of which are written: their positions have changed.
@@ -163,6 +239,8 @@ impl Tail {
     }
 
     pub(crate) fn clear(&mut self) {
-        *self = Tail::default();
+        (self.recent, self.unwritten) = Default::default();
+        self.frames_memory.set(0);
+        self.charge_entries();
     }
 }

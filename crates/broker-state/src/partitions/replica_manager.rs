@@ -338,7 +338,7 @@ impl ReplicaManager {
                 .await;
             prepared.map_err(|error| OpenPartitionError::Foundation(error.to_string()))?;
         }
-        let settings = Arc::new((self.resolve)(&described.configs));
+        let settings = Arc::new((self.resolve)(&described.configs).of_topic(&described.id.topic));
         let spec = PartitionSpec {
             topic: Arc::clone(&described.id.topic),
             partition: described.id.partition,
@@ -515,7 +515,7 @@ impl ReplicaManager {
     }
 
     fn configure(&self, topic_id: TopicId, partitions: i32, configs: &Arc<Configs>) {
-        let settings = Arc::new((self.resolve)(configs));
+        let mut settings = None;
         let hold = PartitionHold::of(configs);
         let mut all = self.hosted.write();
         for number in 0..partitions {
@@ -524,6 +524,9 @@ impl ReplicaManager {
             };
             hosted.described.configs = Arc::clone(configs);
             if let HostedState::Open(replica) = &mut hosted.state {
+                let resolve =
+                    || Arc::new((self.resolve)(configs).of_topic(&hosted.described.id.topic));
+                let settings = Arc::clone(settings.get_or_insert_with(resolve));
                 replica.partition.set_config(settings.log_config().clone());
                 replica
                     .partition

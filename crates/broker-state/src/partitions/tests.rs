@@ -42,6 +42,7 @@ fn partitions(disk: &SimDisk) -> ReplicaManager {
         open_files_max: 100,
         mapped_files_max: 100,
         reserve_bytes: 0,
+        memory: Default::default(),
         wal: WalOptions::default(),
         on_failure: Box::new(|error| panic!("{error}")),
     };

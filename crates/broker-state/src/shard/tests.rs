@@ -83,6 +83,7 @@ fn log_dir(node: i32) -> LogDir {
         open_files_max: 100,
         mapped_files_max: 100,
         reserve_bytes: 0,
+        memory: Default::default(),
         wal: WalOptions::default(),
         on_failure: Box::new(|error| panic!("{error}")),
     };

@@ -165,9 +165,24 @@ impl BrokerContext {
         min_one: bool,
         isolation: FetchIsolation,
     ) -> Result<ReadData, ReadError> {
-        Ok(self
-            .remote_reader()?
-            .read(partition, offset, max_bytes, min_one, isolation)?)
+        // A response keeps its records in memory, also after the cache has dropped them.
+        let memory = partition.log().directory().memory();
+        let allowed = memory.copy_allowance(min_one);
+        if allowed < max_bytes {
+            memory.note_shortened_response();
+        }
+        let reader = self.remote_reader()?;
+        let mut data = reader.read(
+            partition,
+            offset,
+            max_bytes.min(allowed),
+            min_one,
+            isolation,
+        )?;
+        for part in &mut data.records.slices {
+            part.bytes = memory.responses.attach(std::mem::take(&mut part.bytes));
+        }
+        Ok(data)
     }
 
     /// Searches the local and remote records below an offset.

@@ -202,7 +202,6 @@ fn metadata_partition(beginning: ReplicaBeginning) -> PartitionSpec {
         // It has no retention: every record is needed.
         config: LogConfig {
             retention_ms: None,
-            may_use_reserve: true,
             ..LogConfig::default()
         },
     }
@@ -287,7 +286,7 @@ where
             } else {
                 tracing::warn!(
                     "Waiting for a majority of the metadata quorum to register this broker; check that the other \
-                     brokers are running and reachable. If their disks are permanently lost, run \
+                     brokers are running and reachable, and that no disk is full. If their disks are permanently lost, run \
                      `ottla recover majority`"
                 );
             }
@@ -323,6 +322,7 @@ mod tests {
             open_files_max: 100,
             mapped_files_max: 100,
             reserve_bytes: 0,
+            memory: Default::default(),
             wal: WalOptions::default(),
             on_failure: Box::new(|error| panic!("{error}")),
         };

@@ -15,6 +15,7 @@ use ottla_storage::{DiskCondition, LogDir, LogDirSet, LogDirStats, VolumeSpace};
 use parking_lot::Mutex;
 
 use super::topic_metrics::TopicMetrics;
+use crate::memory_monitor;
 use crate::observer::RequestObserver;
 
 /// Registers the collector. It has weak references to the components, so that it does not keep them alive.
@@ -44,6 +45,7 @@ pub(super) fn register(
                 .write_metrics(&broker.metadata_cache.current(), page);
             page.sample("ottla_quota_clients", broker.clients.quotas.clients());
             collect_logging(broker.loggers.writer_stats(), page);
+            memory_monitor::write_metrics(&broker, &network, page);
             let free_bytes = network.memory().available_bytes() as u64;
             page.sample("ottla_request_memory_free_bytes", free_bytes);
             page.sample(

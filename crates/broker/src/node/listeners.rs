@@ -44,7 +44,8 @@ pub(super) fn start_server(
 ) -> (Arc<SocketServer>, Relay) {
     let dispatch = Arc::new(Dispatch::new(Arc::clone(broker), Arc::clone(&observer)));
     let limits = broker.config.network.clone();
-    let network = SocketServer::new(dispatch, limits, Arc::clone(&broker.metrics));
+    let responses = storage.directories.first().memory().responses.clone();
+    let network = SocketServer::new(dispatch, limits, responses, Arc::clone(&broker.metrics));
     let cleaner = storage.groups.cleaner(broker.config.log.cleaner);
     collectors::register(broker, &network, cleaner.stats(), Arc::clone(&observer));
     let exporting = tokio::spawn(observer.export());

@@ -15,6 +15,7 @@ use ottla_config::{HostPort, KAFKA_QUORUM_FILE};
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::machine::MetadataStateMachine;
 use ottla_platform::disk::{Disk, OpenMode};
+use ottla_platform::memory::MemoryBudget;
 use ottla_platform::net::Listener;
 use ottla_platform::process::segment_files_max;
 use ottla_platform::seed::Random;
@@ -77,10 +78,12 @@ impl NodeStorage {
         let (mut meta, is_new) =
             read_or_create_identity(context, &disk, (&listener, advertised)).await?;
         let (state_disk, config) = (Arc::clone(&disk), Arc::clone(&context.config));
-        let options = directory_options(context);
-        let others = config.other_dirs.iter().map(|path| {
+        let mut budgets =
+            MemoryBudget::divide(config.log.memory_budget_bytes, config.log_dirs().count());
+        let options = directory_options(context, budgets.remove(0));
+        let others = config.other_dirs.iter().zip(budgets).map(|(path, memory)| {
             let id = bootstrap::random_uuid(&mut context.random);
-            (path.clone(), id, directory_options(context))
+            (path.clone(), id, directory_options(context, memory))
         });
         let others = others.collect();
         let opening = blocking(move || {
@@ -180,13 +183,14 @@ impl NodeStorage {
     }
 }
 
-fn directory_options(context: &StartupContext) -> LogDirOptions {
+fn directory_options(context: &StartupContext, memory: MemoryBudget) -> LogDirOptions {
     LogDirOptions {
         clock: Arc::clone(&context.clock),
         io_driver: IoDriver::Workers,
         open_files_max: segment_files_max() / context.config.log_dirs().count(),
         mapped_files_max: MAPPED_FILES_MAX / context.config.log_dirs().count(),
         reserve_bytes: DISK_RESERVE_BYTES,
+        memory,
         wal: WalOptions {
             bytes: context.config.log.wal_bytes,
             start_after_syncs: context.config.log.wal_start_after_syncs,

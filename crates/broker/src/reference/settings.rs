@@ -95,7 +95,7 @@ ottla.flush=async                                           # environment OTTLA_
 | `log.flush.*`, `flush.messages`, `flush.ms` | They apply only with `ottla.flush=async`. By default, every write is synced to disk before it is acknowledged. |
 | `default.replication.factor` | If it is not set, a topic gets up to three replicas instead of one. |
 | Replication factors of internal topics | If the cluster has too few brokers, the topic is created with fewer replicas. |
-| `queued.max.request.bytes` | Request memory is always limited. The default is 256 MiB, and -1 selects that default. |
+| `queued.max.request.bytes` | Request memory is always limited. The default is a quarter of `ottla.memory.budget.bytes`, and -1 selects that default. |
 | `listeners` | By default, the broker listens only on 127.0.0.1. |
 | `log.dirs`, `node.id` | The defaults are `./ottla-data` and 1. |
 | `socket.send.buffer.bytes`, `socket.receive.buffer.bytes` | By default, the operating system chooses the buffer sizes. |

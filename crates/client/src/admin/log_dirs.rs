@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_protocol::extensions::disk_report::{DISK_REPORT_TAG, DiskReport};
+use ottla_protocol::extensions::memory_report::{MEMORY_REPORT_TAG, MemoryShortage};
 use ottla_protocol::extensions::store_report::{STORE_REPORT_TAG, StoreReport};
 use ottla_protocol::messages::alter_replica_log_dirs_request::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic,
@@ -26,6 +27,8 @@ pub struct LogDirDescription {
     pub error: Option<ErrorCode>,
     /// What is wrong with its disk; only Ottla reports that.
     pub disk: Option<DiskReport>,
+    /// The parts of the broker's memory budget that are short. Only Ottla reports them, with its first directory.
+    pub memory: Vec<MemoryShortage>,
     /// The size of its volume; `None` if the broker does not report it.
     pub total_bytes: Option<u64>,
     pub usable_bytes: Option<u64>,
@@ -119,6 +122,7 @@ impl Admin<'_> {
             if version >= 2 {
                 let tagged = &mut request.0.unknown_tagged_fields;
                 tagged.insert(DISK_REPORT_TAG, bytes::Bytes::new());
+                tagged.insert(MEMORY_REPORT_TAG, bytes::Bytes::new());
             }
             request
         };
@@ -144,7 +148,11 @@ fn description(result: &DescribeLogDirsResult) -> LogDirDescription {
         }
     }
     let disk = result.unknown_tagged_fields.get(&DISK_REPORT_TAG);
+    let memory = result.unknown_tagged_fields.get(&MEMORY_REPORT_TAG);
     LogDirDescription {
+        memory: memory
+            .and_then(|json| serde_json::from_slice(json).ok())
+            .unwrap_or_default(),
         disk: disk.and_then(|json| serde_json::from_slice(json).ok()),
         path: result.log_dir.to_string(),
         error: Some(ErrorCode::from_code(result.error_code)).filter(|code| code.is_error()),

@@ -64,8 +64,17 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         Some("268435456"),
         SettingValidator::Any,
         "The memory for requests, shared by all connections. When it is exhausted, the broker stops reading \
-         requests until memory is free. A value of 0 or less selects the default limit, whereas in Kafka it \
-         means no limit.",
+         requests until memory is free. The default is a quarter of ottla.memory.budget.bytes. A value of 0 or less \
+         selects the default, whereas in Kafka it means no limit.",
+    ),
+    SettingDefinition::new(
+        "ottla.memory.budget.bytes",
+        SettingType::Long,
+        Some("1073741824"),
+        SettingValidator::AtLeast(1 << 20),
+        "The memory for everything that grows with the load: requests, responses, records that wait for the disk, \
+         and the positions of recent batches. When a part of it is used up, the broker slows its clients. Under a \
+         memory limit below 2 GiB, the default is half of the limit.",
     ),
     SettingDefinition::new(
         "ottla.worker.threads",

@@ -231,15 +231,15 @@ fn budgets_without_a_setting_shrink_with_the_memory_limit() {
     };
     assert_eq!(mib(&under(4096, "")), [256, 128, 64]);
     assert_eq!(mib(&under(1024, "")), [128, 64, 32]);
-    assert_eq!(mib(&under(256, "")), [100, 16, 8]);
-    assert_eq!(mib(&under(256, "OTTLA_WAL_BYTES=0")), [100, 0, 8]);
+    assert_eq!(mib(&under(256, "")), [32, 16, 8]);
+    assert_eq!(mib(&under(256, "OTTLA_WAL_BYTES=0")), [32, 0, 8]);
     assert_eq!(
         [1024, 256].map(|it| under(it, "").config.jobs.workers_max),
         [4, 1]
     );
     assert!(under(1024, "OTTLA_FUNCTIONS_WORKERS_MAX=5").warnings[0].contains("more than half"));
     let small = under(64, "");
-    assert_eq!(mib(&small), [100, 16, 8]);
+    assert_eq!(mib(&small), [32, 16, 8]);
     assert!(small.warnings[0].contains("64 MiB is too low"));
 }
 

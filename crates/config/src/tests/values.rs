@@ -61,6 +61,7 @@ fn the_default_configuration_is_a_broker_for_this_machine() {
         LogSettings {
             flush: FlushSetting::Fsync,
             wal_bytes: 128 << 20,
+            memory_budget_bytes: 1 << 30,
             wal_start_after_syncs: 5_000,
             background_bytes_per_second: 64 << 20,
             scrub: ScrubConfig {

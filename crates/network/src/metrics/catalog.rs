@@ -6,6 +6,7 @@ mod disk;
 mod growth;
 mod jobs;
 mod links;
+mod memory;
 mod tenants;
 
 use super::page::MetricType;
@@ -28,7 +29,7 @@ pub(super) fn definition(name: &str) -> &'static MetricDefinition {
 }
 
 /// The metrics by subject.
-pub const SECTIONS: [(&str, &[MetricDefinition]); 17] = [
+pub const SECTIONS: [(&str, &[MetricDefinition]); 18] = [
     ("Requests and connections", REQUESTS),
     ("Fetches", FETCHES),
     ("Cluster and partitions", PARTITIONS),
@@ -43,6 +44,7 @@ pub const SECTIONS: [(&str, &[MetricDefinition]); 17] = [
     ("Client metrics", CLIENTS),
     ("HTTP port and schema registry", HTTP),
     ("Disk", disk::DISK),
+    ("Memory", memory::MEMORY),
     ("Compaction", COMPACTION),
     ("Tiered storage", TIERING),
     ("Process", PROCESS),

@@ -114,6 +114,11 @@ impl NetworkMetrics {
 }
 
 impl MemoryMetrics {
+    /// How many requests have had to wait for memory.
+    pub fn wait_count(&self) -> u64 {
+        self.waits.get()
+    }
+
     /// Counts a request that has to wait for memory.
     pub fn waited(&self) {
         self.waits.increment();

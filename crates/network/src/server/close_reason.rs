@@ -19,6 +19,8 @@ pub(super) enum CloseReason {
     Idle,
     /// The client paused in the middle of a frame.
     Stalled,
+    /// The client did not read its responses, while the memory for responses was used up.
+    NotReading,
     /// The bytes are not a valid frame.
     Frame(FrameError),
     /// A frame is not a supported request.
@@ -52,6 +54,9 @@ impl CloseReason {
             }
             CloseReason::Idle => {
                 tracing::debug!(target: LOGGER, %peer, %listener, "Closed an idle connection")
+            }
+            CloseReason::NotReading => {
+                tracing::warn!(%peer, %listener, "Closed a connection whose client does not read its responses, because the memory for responses is used up");
             }
             CloseReason::Stalled => {
                 tracing::warn!(target: LOGGER, %peer, %listener, "Closed a connection: its client stopped sending in the middle of a request");

@@ -5,7 +5,7 @@
 //! sent in the order of their requests; those that are ready share a write.
 //!
 //! Backpressure: the task stops reading while too many response bytes are unsent, while too many requests are in
-//! flight, or while there is no memory for the next request. After a protocol violation the outstanding responses are
+//! flight, while there is no memory for the next request, or while the service makes that request wait. After a protocol violation the outstanding responses are
 //! sent and the connection is closed; other connections are not affected.
 
 use std::collections::VecDeque;
@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_platform::net;
+use ottla_protocol::frame_part::FramePart;
 use ottla_protocol::request::{DecodeRequestError, Request, RequestHeader, decode_request};
 use ottla_protocol::response::{
     Response, ResponseFrame, encode_response, unsupported_version_response,
@@ -37,7 +38,10 @@ use super::request_handler::{
 use super::sasl_session::SaslSession;
 use super::send_queue::{ResponseSink, SendQueue};
 use super::work_time::WorkTime;
-use crate::limits::{IN_FLIGHT_PER_CONNECTION_MAX, STALLED_FRAME_MAX, UNSENT_RESPONSE_BYTES_MAX};
+use crate::limits::{
+    ADMISSION_POLL_INTERVAL, CHARGED_RESPONSE_BYTES_MIN, IN_FLIGHT_PER_CONNECTION_MAX,
+    STALLED_FRAME_MAX, UNSENT_RESPONSE_BYTES_MAX,
+};
 use crate::metrics::ListedConnection;
 
 /// How long a connection that is closed because of a topic waits for its client.
@@ -128,6 +132,8 @@ struct ClientConnectionTask<S> {
     next: Option<DecodedRequest>,
     in_flight: VecDeque<InFlight>,
     outbox: SendQueue,
+    /// How many bytes the outbox had at the last timer tick, and since when.
+    unsent: (usize, Instant),
     /// Set when nothing more is read: why the connection is closed once all outstanding responses are sent.
     ending: Option<CloseReason>,
     last_active: Instant,
@@ -196,6 +202,7 @@ impl<S: RequestStream> ClientConnectionTask<S> {
             next: None,
             in_flight: VecDeque::new(),
             outbox: SendQueue::default(),
+            unsent: (0, Instant::now()),
             ending: None,
             last_active: Instant::now(),
             work_time: WorkTime::default(),
@@ -301,6 +308,15 @@ impl<S: RequestStream> ClientConnectionTask<S> {
                 .next
                 .take_if(|next| may_pipeline(&self.in_flight, &next.request))
             {
+                if self
+                    .network
+                    .service
+                    .must_wait(&next.request, next.info.started)
+                {
+                    self.throttled_until = Some(Instant::now() + ADMISSION_POLL_INTERVAL);
+                    self.next = Some(next);
+                    break;
+                }
                 self.dispatch(next);
                 progressed = true;
             } else if self.next.is_some() || self.ending.is_some() || self.is_draining() {
@@ -470,7 +486,10 @@ impl<S: RequestStream> ClientConnectionTask<S> {
 
     fn queue(&mut self, frame: ResponseFrame, permit: MemoryPermit) -> usize {
         let bytes = frame.size_bytes();
-        self.outbox.push(frame.parts, permit);
+        let memory_bytes = frame.buffer_bytes + frame.parts.capacity() * size_of::<FramePart>();
+        let charge = || self.network.response_memory.charge(memory_bytes);
+        let charge = (memory_bytes >= CHARGED_RESPONSE_BYTES_MIN).then(charge);
+        self.outbox.push(frame.parts, (permit, charge));
         bytes
     }
 
@@ -498,6 +517,15 @@ impl<S: RequestStream> ClientConnectionTask<S> {
 
     /// Why the connection has timed out, if it has. One whose client is waiting for a response has not.
     fn timed_out(&mut self) -> Option<CloseReason> {
+        let unsent_bytes = self.outbox.bytes();
+        if unsent_bytes == 0 || std::mem::replace(&mut self.unsent.0, unsent_bytes) != unsent_bytes
+        {
+            self.unsent = (unsent_bytes, Instant::now());
+        } else if self.unsent.1.elapsed() >= STALLED_FRAME_MAX
+            && self.network.response_memory.is_used_up()
+        {
+            return Some(CloseReason::NotReading);
+        }
         if self.has_waiting_client() {
             self.last_active = Instant::now();
             return None;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ottla_config::NetworkLimits;
+use ottla_platform::memory::MemoryAccount;
 use ottla_platform::net::{Listener, Socket, may_keep_connection};
 use ottla_security::principal::Principal;
 use tokio::sync::Semaphore;
@@ -36,6 +37,7 @@ pub struct SocketServer {
     pub(super) service: Arc<dyn RequestHandler>,
     pub(super) limits: NetworkLimits,
     pub(super) memory: RequestMemory,
+    pub(super) response_memory: MemoryAccount,
     pub(super) metrics: Arc<Metrics>,
     pub(super) registry: Arc<ConnectionRegistry>,
     admission: Arc<ConnectionQuotas>,
@@ -56,11 +58,13 @@ impl SocketServer {
     pub fn new(
         service: Arc<dyn RequestHandler>,
         limits: NetworkLimits,
+        response_memory: MemoryAccount,
         metrics: Arc<Metrics>,
     ) -> Arc<Self> {
         Arc::new(SocketServer {
             service,
             memory: RequestMemory::new(limits.queued_request_bytes_max),
+            response_memory,
             admission: Arc::new(ConnectionQuotas::new(&limits)),
             unauthenticated: UnauthenticatedConnections::default(),
             unauthenticated_memory: RequestMemory::new(UNAUTHENTICATED_REQUEST_BYTES_MAX),

@@ -1,7 +1,7 @@
 //! The memory for requests of all connections together (`queued.max.request.bytes`).
 //!
 //! A permit for a frame's size is acquired when its size is known, before its bytes are read, and released when its
-//! response has been sent. It is the broker's only backpressure: when no memory is left, a connection stops reading,
+//! response has been sent. When no memory is left, a connection stops reading,
 //! and TCP's flow control slows down the client. Waiters are served in order, so small requests do not starve a large
 //! one. A request larger than the limit waits for all of the memory.
 
@@ -31,6 +31,10 @@ impl RequestMemory {
             bytes: Arc::new(Semaphore::new(permits)),
             bytes_max,
         }
+    }
+
+    pub fn limit_bytes(&self) -> usize {
+        self.bytes_max as usize
     }
 
     /// The free memory.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use ottla_protocol::request::{Request, RequestHeader};
 use ottla_protocol::response::Response;
 use ottla_security::principal::Principal;
+use tokio::time::Instant;
 
 use super::client_groups::ClientGroups;
 use super::handler_reply::HandlerReply;
@@ -21,6 +22,12 @@ pub trait RequestHandler: Send + Sync + 'static {
         header: &RequestHeader,
         request: Request,
     ) -> HandlerReply;
+
+    /// Whether a request that arrived at this time has to wait before it is handled. The connection reads nothing
+    /// meanwhile, and asks again after a moment.
+    fn must_wait(&self, _: &Request, _arrived: Instant) -> bool {
+        false
+    }
 
     /// Called with each request before it is handled. Returns for how long the client is throttled: nothing more is read from
     /// its connection meanwhile, and the next response says so.

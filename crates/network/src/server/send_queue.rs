@@ -1,14 +1,15 @@
 //! The send queue of a connection: responses are written in order, several per call, without copying their bytes.
 //!
 //! A response consists of a few parts: an encoded header, and for a fetch slices of the log's files. On a connection
-//! without encryption the kernel sends those by itself. The response's memory permit is released once its last byte has
-//! been written.
+//! without encryption the kernel sends those by itself. The memory of the request and of the response is released once
+//! the last byte has been written.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use ottla_platform::memory::MemoryCharge;
 use ottla_platform::net::{self, Socket};
 use ottla_protocol::frame_part::FramePart;
 use ottla_security::tls::MaybeTlsStream;
@@ -47,7 +48,7 @@ pub(super) struct SendQueue {
 
 struct QueuedResponse {
     parts: VecDeque<FramePart>,
-    _permit: MemoryPermit,
+    _memory: (MemoryPermit, Option<MemoryCharge>),
 }
 
 impl Default for SendQueue {
@@ -63,7 +64,11 @@ impl Default for SendQueue {
 
 impl SendQueue {
     /// Appends a response.
-    pub(super) fn push(&mut self, mut parts: Vec<FramePart>, permit: MemoryPermit) {
+    pub(super) fn push(
+        &mut self,
+        mut parts: Vec<FramePart>,
+        memory: (MemoryPermit, Option<MemoryCharge>),
+    ) {
         parts.retain(|part| !part.is_empty());
         if parts.is_empty() {
             return;
@@ -71,7 +76,7 @@ impl SendQueue {
         self.bytes += parts.iter().map(FramePart::len).sum::<usize>();
         self.responses.push_back(QueuedResponse {
             parts: parts.into(),
-            _permit: permit,
+            _memory: memory,
         });
     }
 
@@ -262,7 +267,7 @@ mod tests {
     fn send_parts(responses: Vec<Vec<FramePart>>, per_write: usize) -> LimitedSocket {
         let mut outbox = SendQueue::default();
         for parts in responses {
-            outbox.push(parts, MemoryPermit::none());
+            outbox.push(parts, (MemoryPermit::none(), None));
         }
         let mut socket = LimitedSocket::new(per_write);
         let mut context = Context::from_waker(std::task::Waker::noop());
@@ -345,7 +350,7 @@ mod tests {
             tokio::try_join!(net::connect("127.0.0.1", port), listener.accept())?;
         let mut far = ClientStream::Plain(far);
         let mut outbox = SendQueue::default();
-        outbox.push(parts, MemoryPermit::none());
+        outbox.push(parts, (MemoryPermit::none(), None));
         let mut received = vec![0; outbox.bytes()];
         let send = std::future::poll_fn(|context| outbox.poll_send(context, &mut far));
         tokio::try_join!(send, near.read_exact(&mut received))?;

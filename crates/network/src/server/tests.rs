@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use ottla_config::NetworkLimits;
+use ottla_platform::memory::MemoryBudget;
 use ottla_platform::net::{Listener, Socket, connect};
 use ottla_protocol::client_codec::{encode_request, peek_correlation_id};
 use ottla_protocol::frame::FrameDecoder;
@@ -111,7 +112,12 @@ impl NetworkHarness {
     async fn start_with(limits: NetworkLimits, security: ListenerSecurity) -> NetworkHarness {
         let (sender, calls) = mpsc::unbounded_channel();
         let service = Arc::new(MockService { calls: sender });
-        let network = SocketServer::new(service, limits, Arc::new(Metrics::new()));
+        let network = SocketServer::new(
+            service,
+            limits,
+            MemoryBudget::default().responses,
+            Arc::new(Metrics::new()),
+        );
         let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let listening = vec![network.listen(listener, "CLIENTS", Arc::new(security))];

@@ -153,13 +153,18 @@ impl Tree {
 
     /// Space used by files that have a name.
     pub(super) fn space(&self) -> u64 {
-        let names = self.dirs.values().flat_map(|dir| dir.now.values());
-        names
-            .filter_map(|node| match node {
-                TreeNode::File(id) => Some(self.files[id].space()),
-                TreeNode::Dir(_) => None,
-            })
-            .sum()
+        self.space_of(TreeNode::Dir(ROOT))
+    }
+
+    fn space_of(&self, node: TreeNode) -> u64 {
+        match node {
+            TreeNode::File(id) => self.files[&id].space(),
+            TreeNode::Dir(id) => self.dirs[&id]
+                .now
+                .values()
+                .map(|it| self.space_of(*it))
+                .sum(),
+        }
     }
 
     pub(super) fn lose_power(&mut self, survival: Survival, random: &mut Random) {

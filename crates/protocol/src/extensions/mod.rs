@@ -14,6 +14,7 @@ pub mod job_definition;
 pub mod job_kind;
 pub mod jobs;
 pub mod links;
+pub mod memory_report;
 pub mod placement;
 pub mod recovery;
 pub mod store_command;

@@ -12,6 +12,7 @@ use super::growth::GROWTH_STATUS;
 use super::job_definition::WORKER_LOG;
 use super::jobs::STATUS_PREFIX;
 use super::links::{LINK_RESOURCE, PARTITION_STATUS_PREFIX, REPORT, TOPIC_STATUS_PREFIX};
+use super::memory_report::MEMORY_REPORT_TAG;
 use super::placement::PLACEMENT_TAG;
 use super::recovery::RECOVERY_TAG;
 use super::store_command::STORE_COMMAND_TAG;
@@ -73,6 +74,11 @@ pub const EXTENSIONS: &[Extension] = &[
         "The problem of a disk",
         &[ApiKey::DescribeLogDirs],
         DISK_REPORT_TAG,
+    ),
+    report(
+        "The parts of the memory budget that are short",
+        &[ApiKey::DescribeLogDirs],
+        MEMORY_REPORT_TAG,
     ),
     Extension {
         purpose: "The commands of `ottla store`",

@@ -5,28 +5,35 @@
 //! | failed | stop announcing themselves | reject requests |
 //! | stalled | stop announcing themselves and renewing their leases, if the other voters can elect a leader | the same |
 //! | slow | hand over only if they have a witness, see [`delays_commits`] | campaign last |
+//! | overloaded: producers keep waiting for it | hand over | campaign last |
+//! | full | hand over, or else reject records, see [`crate::room`] | campaign last |
 //!
 //! Replicas also campaign last for a while after a stall or a slow period has ended. This runs on the control thread, and
 //! never waits for a disk.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::types::NodeId;
-use ottla_storage::{DiskCondition, DiskProbe, LogDir};
+use ottla_storage::{DiskCondition, DiskProbe, DiskSpace, LogDir};
 use tokio::task::JoinHandle;
 
 use super::handle::Cluster;
 use super::registry::HostedReplica;
 use super::replica_conditions::{Conditions, ReplicaCondition, decode_report};
+use crate::room::lacks_majority_with_space;
 use crate::transport::{PeerError, RemoteBroker};
 use crate::witness::{PATIENCE, replica_group};
 
 /// A stall counts once it has been seen for this long: after a pause of the whole process, every disk seems stalled.
 const STALL_CONFIRMED_AFTER: Duration = Duration::from_millis(200);
+/// A disk is overloaded when producers have waited for it for this long, without a pause of the following length.
+const OVERLOADED_AFTER: Duration = Duration::from_secs(10);
+const OVERLOAD_PAUSE: Duration = Duration::from_secs(2);
 /// How long replicas remain suspect after their disk has recovered.
 const SUSPECT_FOR: Duration = Duration::from_secs(300);
 /// The main runtime is blocked if it has not run a task for this long during a stall.
@@ -35,12 +42,19 @@ const RUNTIME_BLOCKED_AFTER: Duration = Duration::from_secs(2);
 const LISTING_INTERVAL: Duration = Duration::from_secs(1);
 const HAND_OVER_INTERVAL: Duration = Duration::from_secs(10);
 
+/// This many leaders can send as fast as they can before a follower has to reject records for lack of memory.
+const CONNECTIONS_PER_BUDGET: usize = 4;
+
 /// What is remembered of one disk. Pure.
 #[derive(Debug, Default)]
 struct DiskHistory {
     stall_seen_at: Option<Duration>,
     suspect_until: Duration,
     is_slow: bool,
+    space: DiskSpace,
+    /// How often producers have waited for the disk, and when the latest series of waits began and ended.
+    waits: u64,
+    waiting: Option<(Duration, Duration)>,
     condition: Option<ReplicaCondition>,
 }
 
@@ -50,7 +64,7 @@ impl DiskHistory {
         let is_confirmed = |seen_at| now >= seen_at + STALL_CONFIRMED_AFTER;
         let is_stalled = self.stall_seen_at.is_some_and(is_confirmed);
         self.is_slow = matches!(disk, DiskCondition::Slow { .. });
-        if is_stalled || self.is_slow {
+        if is_stalled || self.is_slow || self.is_overloaded() {
             self.suspect_until = now + SUSPECT_FOR;
         }
         self.condition = if disk == DiskCondition::Failed {
@@ -60,6 +74,25 @@ impl DiskHistory {
         } else {
             (now < self.suspect_until).then_some(ReplicaCondition::Suspect)
         };
+    }
+
+    /// Takes the count of the producers' waits.
+    fn observe_waits(&mut self, waits: u64, now: Duration) {
+        self.waiting
+            .take_if(|(_, last)| now > *last + OVERLOAD_PAUSE);
+        if std::mem::replace(&mut self.waits, waits) != waits {
+            self.waiting = Some((self.waiting.map_or(now, |it| it.0), now));
+        }
+    }
+
+    fn is_overloaded(&self) -> bool {
+        self.waiting
+            .is_some_and(|(first, last)| last >= first + OVERLOADED_AFTER)
+    }
+
+    /// Whether leaders on this disk may have a reason to hand over.
+    fn hinders_leaders(&self) -> bool {
+        self.is_slow || self.is_overloaded() || self.space != DiskSpace::Enough
     }
 
     fn is_stalled(&self) -> bool {
@@ -87,6 +120,7 @@ pub(super) struct DiskMonitor {
     is_runtime_blocked: bool,
     next_listing: Duration,
     next_hand_over: Duration,
+    next_space_check: Duration,
 }
 
 impl DiskMonitor {
@@ -99,22 +133,40 @@ impl DiskMonitor {
             let (before, was_stalled, was_slow) =
                 (history.condition, history.is_stalled(), history.is_slow);
             let disk = probe.condition().unwrap_or(DiskCondition::Healthy);
+            history.observe_waits(probe.producer_waits(), now);
             history.observe(disk, now);
             has_changed |= history.condition != before;
+            let space = probe.space();
+            has_changed |= std::mem::replace(&mut history.space, space) != space;
             log_change(probe, history, was_stalled, was_slow);
         }
         let is_blocked = self.check_runtime(cluster, now);
         has_changed |= std::mem::replace(&mut self.is_runtime_blocked, is_blocked) != is_blocked;
-        let has_bad_disk = self.disks.iter().any(|(_, it)| it.condition.is_some());
+        let has_bad_disk = self
+            .disks
+            .iter()
+            .any(|(_, it)| it.condition.is_some() || it.space != DiskSpace::Enough);
         if has_changed || has_bad_disk && now >= self.next_listing {
             self.next_listing = now + LISTING_INTERVAL;
             let open = self.list_replicas(cluster);
             let changed = cluster.conditions.write().set_open(open);
             cluster.conditions_changed(changed);
         }
-        if self.disks.iter().any(|(_, it)| it.is_slow) && now >= self.next_hand_over {
+        // Members and live brokers change without a report.
+        if now >= self.next_space_check {
+            self.next_space_check = now + LISTING_INTERVAL;
+            let groups = cluster.conditions.read().groups_with_full_members();
+            groups
+                .into_iter()
+                .for_each(|it| cluster.update_full_members(it));
+        }
+        if self.disks.iter().any(|(_, it)| it.hinders_leaders()) && now >= self.next_hand_over {
             self.next_hand_over = now + HAND_OVER_INTERVAL;
-            cluster.hand_over_from_slow_disks();
+            let is_overloaded = |directory: &LogDir| {
+                let mut disks = self.disks.iter();
+                disks.any(|(probe, history)| probe.is_of(directory) && history.is_overloaded())
+            };
+            cluster.hand_over_from_bad_disks(is_overloaded);
         }
     }
 
@@ -139,11 +191,14 @@ impl DiskMonitor {
             let replica = cluster.registry.get(group)?;
             let directory = replica.partition.log().directory();
             let (_, history) = self.disks.iter().find(|(it, _)| it.is_of(directory))?;
-            let condition = match history.condition {
-                None | Some(ReplicaCondition::Suspect) if self.is_runtime_blocked => {
-                    ReplicaCondition::Stalled
-                }
-                condition => condition?,
+            let log = replica.partition.log();
+            let needs_space = || !log.identity().is_witness() && !log.may_use_reserve();
+            let condition = match (history.condition, history.space) {
+                (Some(condition), _) if condition.is_unusable() => condition,
+                _ if self.is_runtime_blocked => ReplicaCondition::Stalled,
+                (_, DiskSpace::Full) if needs_space() => ReplicaCondition::Full,
+                (_, DiskSpace::Exhausted) if needs_space() => ReplicaCondition::Exhausted,
+                (condition, _) => condition?,
             };
             Some((group, condition))
         };
@@ -188,6 +243,8 @@ impl Cluster {
         let mut disks = self.disks.lock();
         if !disks.iter().any(|it| it.is_of(directory)) {
             disks.push(directory.probe());
+            let share = directory.memory().replication.limit_bytes() / CONNECTIONS_PER_BUDGET;
+            self.connection_bytes_max.store(share, Ordering::Relaxed);
         }
     }
 
@@ -208,7 +265,10 @@ impl Cluster {
     pub(super) fn must_give_up(&self, group: u64, replica: &HostedReplica) -> bool {
         let condition = self.conditions.read().of_open(group);
         match condition {
-            None | Some(ReplicaCondition::Suspect) => false,
+            None
+            | Some(
+                ReplicaCondition::Suspect | ReplicaCondition::Full | ReplicaCondition::Exhausted,
+            ) => false,
             Some(ReplicaCondition::Offline) => true,
             Some(ReplicaCondition::Stalled) => {
                 let voters = replica.electorate();
@@ -223,13 +283,19 @@ impl Cluster {
         }
     }
 
-    fn hand_over_from_slow_disks(&self) {
+    fn hand_over_from_bad_disks(&self, is_overloaded: impl Fn(&LogDir) -> bool) {
         for group in self.registry.groups() {
             let Some(partition) = self.registry.partition(group) else {
                 continue;
             };
-            let disk = partition.log().directory().condition();
-            if !partition.is_leader() || !delays_commits(disk, &partition.voters()) {
+            let (directory, condition) = (
+                partition.log().directory(),
+                self.replica_condition(self.me(), group),
+            );
+            let is_hindered = delays_commits(directory.condition(), &partition.voters())
+                || is_overloaded(directory)
+                || condition.is_some_and(ReplicaCondition::is_full);
+            if !partition.is_leader() || !is_hindered {
                 continue;
             }
             let in_sync = self
@@ -240,7 +306,7 @@ impl Cluster {
             if let Some(successor) = in_sync.iter().copied().find(is_better) {
                 tracing::info!(
                     partition = %partition.log().name(), %successor,
-                    "Transferring leadership, because the slow disk delays the partition's writes"
+                    "Transferring leadership, because the slow or full disk delays the partition's writes"
                 );
                 tokio::spawn(async move { partition.transfer_leadership(successor).await });
             }
@@ -277,11 +343,36 @@ impl Cluster {
         self.conditions_changed(changed);
     }
 
+    /// Tells the replica of a group here which members are on full disks.
+    fn update_full_members(&self, group: u64) {
+        let Some(partition) = self.registry.partition(group) else {
+            return;
+        };
+        let (voters, condition) = (partition.voters(), |it| self.replica_condition(it, group));
+        // This replica's own disk is checked with each proposal, without the delay of a report.
+        let is_full =
+            |it: NodeId| it != self.me() && condition(it).is_some_and(ReplicaCondition::is_full);
+        let is_alive = |it: NodeId| it.host() == self.me() || self.is_alive(it.host());
+        let members = partition.state.membership.members();
+        let members = members
+            .voters
+            .keys()
+            .chain(members.learners.keys())
+            .copied();
+        let exhausted = members.filter(|it| condition(*it) == Some(ReplicaCondition::Exhausted));
+        let lacks_majority = lacks_majority_with_space(&voters, is_full, is_alive);
+        partition
+            .state
+            .full_members
+            .set(lacks_majority, exhausted.collect());
+    }
+
     fn conditions_changed(&self, groups: Vec<u64>) {
         if groups.is_empty() {
             return;
         }
         for group in groups {
+            self.update_full_members(group);
             self.active_groups.wake(replica_group(group));
         }
         self.active_groups.request_pass();
@@ -300,6 +391,19 @@ mod tests {
     fn slow(ms: u64) -> DiskCondition {
         let flush_time = Duration::from_millis(ms);
         DiskCondition::Slow { flush_time }
+    }
+
+    #[test]
+    fn a_disk_is_overloaded_while_producers_keep_waiting_for_it() {
+        let mut history = DiskHistory::default();
+        let mut is_overloaded_at = |second, waits| {
+            history.observe_waits(waits, Duration::from_secs(second));
+            history.is_overloaded()
+        };
+        assert!((1..=10).all(|second| !is_overloaded_at(second, second)));
+        assert!(is_overloaded_at(11, 11));
+        assert!(is_overloaded_at(13, 11));
+        assert!(!is_overloaded_at(14, 12), "a pause ends the series");
     }
 
     #[test]

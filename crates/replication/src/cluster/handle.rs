@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -97,6 +98,8 @@ pub struct Cluster {
     pub(super) forced_leaders: Mutex<BTreeMap<u64, ForcedLeader>>,
     /// The directories that have had a replica. The list only grows.
     pub(super) disks: Mutex<Vec<DiskProbe>>,
+    /// See [`PeerRequestHandler::active_bytes_max`].
+    pub(super) connection_bytes_max: AtomicUsize,
     /// Lock order: nothing else is locked while it is held.
     pub(super) conditions: RwLock<ReplicaConditions>,
     pub(super) tasks: Mutex<ClusterTasks>,
@@ -143,6 +146,7 @@ impl Cluster {
             forced_leaders: Mutex::default(),
             main_runtime: Handle::current(),
             disks: Mutex::default(),
+            connection_bytes_max: AtomicUsize::new(usize::MAX),
             conditions: RwLock::default(),
             tasks: Mutex::default(),
             #[cfg(test)]

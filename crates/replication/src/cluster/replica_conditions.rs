@@ -1,4 +1,4 @@
-//! Which replicas in the cluster are offline or on a bad disk. Pure.
+//! Which replicas in the cluster are offline, or on a bad or full disk. Pure.
 //!
 //! Each broker reports its own replicas to all others, whenever the list changes. A broker without such replicas sends
 //! nothing. The reports are hints for choosing leaders and for Metadata responses; safety never depends on them.
@@ -32,12 +32,20 @@ pub enum ReplicaCondition {
     Stalled = 2,
     /// Its log cannot be used.
     Offline = 3,
+    /// Its disk is full, but it still accepts records from its leader.
+    Full = 4,
+    /// It rejects those too.
+    Exhausted = 5,
 }
 
 impl ReplicaCondition {
     /// Whether the replica can neither vote nor acknowledge entries.
     pub fn is_unusable(self) -> bool {
-        self != ReplicaCondition::Suspect
+        matches!(self, ReplicaCondition::Stalled | ReplicaCondition::Offline)
+    }
+
+    pub(super) fn is_full(self) -> bool {
+        matches!(self, ReplicaCondition::Full | ReplicaCondition::Exhausted)
     }
 }
 
@@ -103,6 +111,12 @@ impl ReplicaConditions {
         changed
     }
 
+    /// The groups that have a member on a full disk.
+    pub(super) fn groups_with_full_members(&self) -> BTreeSet<u64> {
+        let all = self.peers.values().flat_map(|it| &it.1).chain(&self.open);
+        all.filter(|it| it.1.is_full()).map(|it| *it.0).collect()
+    }
+
     /// Whether the peer's report is from an earlier process.
     pub(super) fn is_outdated(&self, node: NodeId, incarnation: Uuid) -> bool {
         self.peers
@@ -131,11 +145,11 @@ impl ReplicaConditions {
 
 /// `None` if it is malformed.
 pub(super) fn decode_report(body: &[u8]) -> Option<Conditions> {
-    use ReplicaCondition::{Offline, Stalled, Suspect};
+    use ReplicaCondition::{Exhausted, Full, Offline, Stalled, Suspect};
     let (mut from, mut report) = (body.strip_prefix(&MARK[..])?, Conditions::new());
     while !from.is_empty() {
         let (group, code) = (from.try_get_u64().ok()?, from.try_get_u8().ok()?);
-        let known = [Suspect, Stalled, Offline].into_iter();
+        let known = [Suspect, Stalled, Offline, Full, Exhausted].into_iter();
         report.extend(known.filter(|it| *it as u8 == code).map(|it| (group, it)));
     }
     Some(report)

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures::FutureExt;
 use ottla_protocol::types::NodeId;
@@ -19,6 +20,10 @@ use crate::transport::{
 use crate::witness::replica_group;
 
 impl PeerRequestHandler for Cluster {
+    fn active_bytes_max(&self) -> usize {
+        self.connection_bytes_max.load(Ordering::Relaxed)
+    }
+
     fn handle(&self, from: &RemoteBroker, call: IncomingRequest) -> ResponseFuture {
         match call.kind {
             PeerRequestKind::Heartbeat if call.group == REPORT_GROUP => {

@@ -27,8 +27,10 @@ use crate::{
 
 mod compaction;
 mod corruption;
+mod full_disks;
 mod leadership_transfer;
 mod leases;
+mod lost_in_wal;
 mod lost_votes;
 mod membership_changes;
 mod new_replicas;

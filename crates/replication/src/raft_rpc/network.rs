@@ -30,6 +30,7 @@ use super::wire::{self, AppendResponse, PeerVoteRequest};
 use crate::heartbeat_requests::{HeartbeatPurpose, SeenRequests};
 use crate::lease::LeaseTracker;
 use crate::replica::ReplicaState;
+use crate::room::FullMembers;
 use crate::throttle::ReplicationThrottle;
 use crate::transport::{
     Channel, Endpoint, PeerConnection, PeerConnectionError, PeerRequestKind, PeerResponseFuture,
@@ -58,6 +59,7 @@ pub(crate) struct RaftPeerClient {
     lease_tracker: Arc<LeaseTracker>,
     clock: Arc<dyn Clock>,
     state: Weak<ReplicaState>,
+    full_members: Arc<FullMembers>,
     retries: RetryDelays,
     target: NodeId,
     /// The log directory of the target's replica, according to the group. A replica in another directory is
@@ -83,6 +85,7 @@ impl RaftPeerClient {
             lease_tracker: Arc::clone(&state.lease_tracker),
             clock: Arc::clone(&state.clock),
             state: Arc::downgrade(state),
+            full_members: Arc::clone(&state.full_members),
             retries,
             target: NodeId::NONE,
             directory: DirectoryId::default(),
@@ -161,6 +164,13 @@ impl RaftPeerClient {
         mut request: AppendEntriesRequest<TypeConfig>,
     ) -> Rpc<(InFlightAppend, PeerResponseFuture)> {
         self.prepare_for_witness(&mut request).await?;
+        let replicas = &*self.retries.replica_count;
+        if let Some(pause) = self
+            .full_members
+            .pause(self.target, &request.entries, replicas)
+        {
+            tokio::time::sleep(pause).await;
+        }
         let sent = self.track_append(&request);
         let is_empty = request.entries.is_empty();
         let body = wire::encode_append_request(request);

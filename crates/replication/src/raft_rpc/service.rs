@@ -85,7 +85,10 @@ fn takes_part(partition: &Partition, request: &RaftRequest) -> bool {
             vote.leader_id().term.0 >= state.forced_term.get()
                 && state.conflicting_entry.get().is_none()
         }
-        RaftRequest::Vote(_) | RaftRequest::PreVote(_) | RaftRequest::Transfer(_) => {
+        RaftRequest::Vote(asked) | RaftRequest::PreVote(asked) => {
+            state.catch_up.may_vote_for(asked.last_log_id) && !state.forced_term.is_ahead_of(log)
+        }
+        RaftRequest::Transfer(_) => {
             state.catch_up.may_vote() && !state.forced_term.is_ahead_of(log)
         }
     };
@@ -94,7 +97,9 @@ fn takes_part(partition: &Partition, request: &RaftRequest) -> bool {
 
 async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, PeerError> {
     let (raft, _turn) = (&partition.raft, partition.take_raft_turn());
-    if !takes_part(&partition, &request) {
+    let lacks_room =
+        matches!(&request, RaftRequest::Append(it) if !partition.has_room_for(&it.entries));
+    if !takes_part(&partition, &request) || lacks_room {
         return Err(PeerError::Unavailable);
     }
     // During a leadership transfer the leader itself asks for votes, and no longer relies on its lease.

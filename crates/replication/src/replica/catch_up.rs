@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use ottla_platform::planted::PlantedBug;
 use ottla_platform::work::blocking;
 use ottla_storage::{Log, LogIndex};
+use parking_lot::Mutex;
 
 use crate::types::{RaftLogId, Term};
 
@@ -20,6 +21,10 @@ pub(crate) struct CatchUp {
     log: Log,
     is_pending: AtomicBool,
     has_lost_entries: bool,
+    /// A damaged write-ahead log is the only reason for that.
+    is_only_in_doubt: bool,
+    /// The replica may vote for candidates whose logs end here or later. See [`crate::lost_in_wal`].
+    eligible_from: Mutex<Option<RaftLogId>>,
     /// The log has everything once it has this length.
     enough: OnceLock<LogIndex>,
 }
@@ -29,6 +34,8 @@ impl CatchUp {
     pub(super) fn new(log: Log) -> io::Result<CatchUp> {
         let has_lost_entries = log.has_lost_frames()?;
         Ok(CatchUp {
+            is_only_in_doubt: has_lost_entries && log.has_lost_frames_only_in_wal()?,
+            eligible_from: Mutex::default(),
             log,
             is_pending: AtomicBool::new(has_lost_entries),
             has_lost_entries,
@@ -69,7 +76,7 @@ impl CatchUp {
     /// # Errors
     /// The disk fails or is full.
     pub(crate) fn accept_loss_in_wal(&self) -> io::Result<()> {
-        if !self.log.has_lost_frames_only_in_wal()? {
+        if !self.is_only_in_doubt {
             return Ok(());
         }
         tracing::error!(
@@ -93,6 +100,19 @@ impl CatchUp {
 
     pub(crate) fn may_vote(&self) -> bool {
         !(self.has_lost_entries && self.is_pending())
+    }
+
+    /// Whether this replica may vote for a candidate whose log ends with this entry.
+    pub(crate) fn may_vote_for(&self, last: Option<RaftLogId>) -> bool {
+        self.may_vote() || self.eligible_from.lock().is_some_and(|it| last >= Some(it))
+    }
+
+    pub(crate) fn allow_votes_from(&self, last: Option<RaftLogId>) {
+        *self.eligible_from.lock() = last;
+    }
+
+    pub(crate) fn is_only_in_doubt(&self) -> bool {
+        self.is_only_in_doubt
     }
 
     /// The leader of `term` has found its log and this one equal up to `next_index`, and reports its commit

@@ -26,6 +26,7 @@ use crate::heartbeat_requests::HeartbeatRequests;
 use crate::lease::LeaseTracker;
 use crate::log_conflict::ConflictingEntry;
 use crate::renewal_limit::RenewalLimits;
+use crate::room::FullMembers;
 use crate::throttle::PartitionThrottle;
 use crate::traffic::PartitionTraffic;
 use crate::types::{RaftNodeId, Term, Vote};
@@ -58,6 +59,7 @@ pub(crate) struct ReplicaState {
     /// Which replicas of the group are throttled while they are not in sync. Lock order: nothing else is
     /// locked while it is held.
     pub(crate) throttle: Arc<RwLock<PartitionThrottle>>,
+    pub(crate) full_members: Arc<FullMembers>,
     pub(crate) witness_gate: WitnessGate,
     pub(crate) traffic: Arc<PartitionTraffic>,
     /// Whether consumers see the partition as empty, because its topic is growing.
@@ -106,6 +108,7 @@ impl ReplicaState {
             heartbeats: HeartbeatRequests::default(),
             renewals,
             throttle: Arc::default(),
+            full_members: Arc::default(),
             witness_gate: WitnessGate::default(),
             traffic: Arc::default(),
             is_held: AtomicBool::new(false),

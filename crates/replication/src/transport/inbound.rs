@@ -35,6 +35,11 @@ pub type ResponseFuture = BoxFuture<'static, Result<Bytes, PeerError>>;
 /// before the next call; after that, responses may overtake each other.
 pub trait PeerRequestHandler: Send + Sync + 'static {
     fn handle(&self, from: &RemoteBroker, call: IncomingRequest) -> ResponseFuture;
+
+    /// A connection stops reading while requests of this many bytes are being handled.
+    fn active_bytes_max(&self) -> usize {
+        usize::MAX
+    }
 }
 
 /// A connection after its handshake.
@@ -70,7 +75,7 @@ impl InboundConnection {
         loop {
             let has_room = answering.is_empty()
                 || answering.len() < ACTIVE_REQUESTS_MAX
-                    && answering_bytes < ACTIVE_REQUEST_BYTES_MAX;
+                    && answering_bytes < self.active_bytes_max(&*service);
             tokio::select! {
                 frame = self.read.next(), if has_room => {
                     let Some(frame) = frame? else { return Ok(()) };
@@ -94,6 +99,13 @@ impl InboundConnection {
                     self.write(&parts).await?;
                 }
             }
+        }
+    }
+
+    fn active_bytes_max(&self, service: &dyn PeerRequestHandler) -> usize {
+        match self.channel {
+            Channel::Data => service.active_bytes_max().min(ACTIVE_REQUEST_BYTES_MAX),
+            Channel::Control | Channel::Client => ACTIVE_REQUEST_BYTES_MAX,
         }
     }
 

@@ -188,6 +188,7 @@ pub(super) fn open_directory(disk: &SimDisk) -> Result<LogDir, Box<dyn Error>> {
         open_files_max: 100,
         mapped_files_max: 0,
         reserve_bytes: 0,
+        memory: Default::default(),
         wal: WalOptions::default(),
         on_failure: Box::new(|_| ()),
     };

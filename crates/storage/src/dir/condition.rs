@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use super::{DirShared, LogDir};
+use super::{DirShared, DiskSpace, LogDir};
 
 /// A directory is stalled when a write or sync has been waiting for this long.
 const STALLED_AFTER: Duration = Duration::from_secs(5);
@@ -54,6 +54,21 @@ impl DiskProbe {
     /// `None` once the directory is gone. Never waits for the disk.
     pub fn condition(&self) -> Option<DiskCondition> {
         Some(self.shared.upgrade()?.condition())
+    }
+
+    /// Never waits for the disk.
+    pub fn space(&self) -> DiskSpace {
+        self.shared
+            .upgrade()
+            .map(|it| it.space())
+            .unwrap_or_default()
+    }
+
+    /// How often producers have been delayed or rejected, because too many of their records waited for the disk.
+    pub fn producer_waits(&self) -> u64 {
+        self.shared
+            .upgrade()
+            .map_or(0, |it| it.memory.unwritten.shortages())
     }
 
     pub fn is_of(&self, dir: &LogDir) -> bool {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ottla_platform::disk::{DirLock, Disk, OpenMode};
+use ottla_platform::memory::MemoryBudget;
 use ottla_platform::planted::PlantedBug;
 use ottla_platform::work::{Notifier, Worker, WorkerAction};
 use parking_lot::Mutex;
@@ -13,6 +14,7 @@ use parking_lot::Mutex;
 use super::folders::DirectoryKind;
 use super::journal::StateJournal;
 use super::shared::{DirShared, LogSlot};
+use super::space::make_room_to_start;
 use super::strays;
 use super::trash::Trash;
 use super::{DirectoryMeta, IoDriver, LogDirError, LogDirOptions, LogDirStats};
@@ -74,6 +76,7 @@ impl LogDir {
         };
         // open it before the first write, so that it reports every write that is lost later
         let whole = disk.file_system_sync(directory)?;
+        make_room_to_start(&*disk, directory, options.reserve_bytes)?;
         let was_clean = take_clean_mark(&*disk, directory)?;
         // data written by earlier processes may be only in the page cache
         let synced_at_start = match &whole {
@@ -107,6 +110,7 @@ impl LogDir {
         };
         replay::run(&shared)?;
         shared.check_space()?;
+        shared.create_spare_files()?;
         gather_trash(&shared)?;
         strays::forget_removed(&shared)?;
         let dir = LogDir::from_shared(shared, Some(lock));
@@ -216,6 +220,11 @@ impl LogDir {
         self.shared.failure.get().is_some()
     }
 
+    /// The memory that the directory's logs may use.
+    pub fn memory(&self) -> &MemoryBudget {
+        &self.shared.memory
+    }
+
     /// Whether proposals are rejected for lack of space.
     pub fn is_full(&self) -> bool {
         self.shared.full.load(Ordering::Relaxed) && !self.has_failed()
@@ -229,7 +238,7 @@ impl LogDir {
 
     /// Maintenance, to be called every few seconds: removes deleted files whose delay is over,
     /// closes files of idle logs and shrinks their memory, checks the free space, and saves the
-    /// logs' progress. Blocks.
+    /// logs' progress and recovery points. Blocks.
     ///
     /// # Errors
     /// The disk fails.
@@ -239,16 +248,29 @@ impl LogDir {
         let now_ms = shared.clock.now_ms();
         let due = shared.trash.lock().take_due(now_ms);
         due.remove(&*shared.disk)?;
-        shared.check_space()?;
+        shared.maintain_space()?;
         let volume = self.volume().ok();
         *shared.volume.lock() = volume;
         shared.sync_closed()?;
-        for log in shared.open_logs() {
+        let logs = shared.open_logs();
+        for log in &logs {
             if let Some(saved) = log.maintain() {
                 shared.journal.lock().update(saved);
             }
         }
-        shared.sync_journal_if_room()
+        shared.open_files.forget_closed();
+        shared.mappings.forget_dropped();
+        shared.sync_journal_if_room()?;
+        shared.save_recovery_points(&logs)
+    }
+
+    /// The part of [`LogDir::maintain`] that frees space if the directory is full. Blocks.
+    ///
+    /// # Errors
+    /// The disk fails.
+    pub fn free_space(&self) -> io::Result<()> {
+        self.shared.check()?;
+        self.shared.maintain_space()
     }
 
     /// Raises the directory's format durably, so that older programs do not open it. Blocks the first

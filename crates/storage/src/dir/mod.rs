@@ -2,7 +2,7 @@
 //! the threads that write and sync.
 //!
 //! In reading order: identity, options and counters, the directory, names of its directories, its
-//! shared state, the state journal, queues, writer, flusher, how several files are synced, syncs
+//! shared state, its free space, the state journal, queues, writer, flusher, how several files are synced, syncs
 //! shared by blocking calls, delayed deletion, stray partition directories; the directories of a
 //! broker, the list of them that it keeps, and the copies of logs that move between them; the
 //! condition of a disk, the record of a failure, opening the further directories, and offline ones.
@@ -24,6 +24,7 @@ mod options;
 mod roster;
 mod set;
 mod shared;
+mod space;
 mod strays;
 mod sync_strategy;
 mod trash;
@@ -40,6 +41,8 @@ pub use meta::DirectoryMeta;
 pub use options::{IoDriver, LogDirError, LogDirOptions, LogDirStats, OnFailure};
 pub use set::{LogDirSet, LogDirSetError};
 pub(crate) use shared::{DirShared, LogSlot};
+pub use space::DiskSpace;
+pub(crate) use space::SpaceUse;
 pub use strays::PartitionDirectory;
 pub(crate) use strays::partition_directories;
 pub(crate) use trash::{DELETED_FILE, remove_directory};

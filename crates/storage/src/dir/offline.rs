@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+use ottla_platform::memory::MemoryBudget;
+
 use super::journal::StateJournal;
 use super::{
     DirShared, DirectoryMeta, IoDriver, LogDir, LogDirOptions, PartitionDirectory, failure_record,
@@ -37,6 +39,7 @@ impl LogDir {
             open_files_max: 100,
             mapped_files_max: 0,
             reserve_bytes: 0,
+            memory: MemoryBudget::new(0),
             wal: crate::WalOptions::default(),
             on_failure: Box::new(|_| ()),
         };

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ottla_platform::clock::Clock;
+use ottla_platform::memory::MemoryBudget;
 
 use crate::wal::{WalOptions, WalStats};
 
@@ -34,8 +35,9 @@ pub struct LogDirOptions {
     /// Maximum number of mapped segments; beyond it the least recently used are unmapped. 0: never
     /// map.
     pub mapped_files_max: usize,
-    /// Reject proposals while the file system has less free space than this.
+    /// Records from clients are rejected while the file system has less free space than this.
     pub reserve_bytes: u64,
+    pub memory: MemoryBudget,
     pub wal: WalOptions,
     pub on_failure: OnFailure,
 }

@@ -7,12 +7,13 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use ottla_platform::clock::Clock;
 use ottla_platform::disk::{Disk, DiskFile, FileSystemSync, is_resource_exhausted};
+use ottla_platform::memory::MemoryBudget;
 use ottla_platform::process::address_space_bytes;
 use ottla_platform::work;
 use ottla_protocol::Offset;
@@ -58,6 +59,7 @@ pub(crate) struct DirShared {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) io_driver: IoDriver,
     pub(crate) reserve_bytes: u64,
+    pub(crate) memory: MemoryBudget,
     pub(crate) was_clean_shutdown: bool,
     /// Everything that existed at the start is durable.
     pub(crate) synced_at_start: bool,
@@ -88,7 +90,10 @@ pub(crate) struct DirShared {
     pub(crate) background_pace: Mutex<BackgroundPace>,
     /// As of the last maintenance.
     pub(crate) volume: Mutex<Option<super::VolumeSpace>>,
+    /// As of the last check, which follows each allocation.
+    pub(super) free_bytes: AtomicU64,
     pub(crate) full: AtomicBool,
+    pub(super) has_spare_files: AtomicBool,
     pub(crate) failure: OnceLock<String>,
     pub(crate) on_failure: OnFailure,
     pub(crate) slow_flushes: Mutex<SlowFlushes>,
@@ -113,6 +118,7 @@ impl DirShared {
             clock: options.clock,
             io_driver: options.io_driver,
             reserve_bytes: options.reserve_bytes,
+            memory: options.memory,
             was_clean_shutdown: false,
             synced_at_start: false,
             generation: journal.generation(),
@@ -136,7 +142,9 @@ impl DirShared {
             counters: LogDirCounters::default(),
             background_pace: Mutex::default(),
             volume: Mutex::default(),
+            free_bytes: AtomicU64::new(0),
             full: AtomicBool::new(false),
+            has_spare_files: AtomicBool::new(false),
             failure: OnceLock::new(),
             on_failure: options.on_failure,
             slow_flushes: Mutex::default(),
@@ -224,34 +232,6 @@ impl DirShared {
                 "the log directory failed: {text}"
             ))),
         }
-    }
-
-    /// Checks the free space. Returns whether proposals are accepted.
-    pub(crate) fn check_space(&self) -> io::Result<bool> {
-        let free = self.disk.free_bytes(&self.path)?;
-        let lacks_space = self.writer.lacks_space() || self.flusher.lacks_space();
-        let full = free < self.reserve_bytes || lacks_space;
-        if self.full.swap(full, Ordering::Relaxed) != full {
-            let directory = self.path.display();
-            if full {
-                tracing::warn!(
-                    %directory, free,
-                    "The log directory is full and is rejecting writes; delete data or lower retention"
-                );
-            } else {
-                tracing::info!(
-                    %directory, free,
-                    "The log directory has free space again and is accepting writes"
-                );
-            }
-        }
-        Ok(!full)
-    }
-
-    /// Whether more than half of the reserved space is left, and nothing waits for space.
-    pub(crate) fn has_reserve(&self) -> bool {
-        let free = self.disk.free_bytes(&self.path).unwrap_or(0);
-        free > self.reserve_bytes / 2 && !self.writer.lacks_space() && !self.flusher.lacks_space()
     }
 
     /// Syncs files and then the names in directories. The first failure is final for the directory.

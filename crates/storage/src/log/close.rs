@@ -40,43 +40,36 @@ const VERSION: u16 = 1;
 /// Most files of closed logs that are kept open until they are synced.
 const UNSYNCED_FILES_MAX: usize = 512;
 
-/// The end of a log that was closed cleanly.
+/// The end of a log when it was closed cleanly, or at a [recovery point](super::recovery_point).
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct CleanShutdownState {
+pub(super) struct LogEnd {
     pub(super) generation: u64,
     pub(super) snapshot: SegmentSnapshot,
     pub(super) first_index: LogIndex,
     pub(super) len: u32,
     times: SegmentTimestamps,
-    entries: [u32; 3],
-    since_offset: u64,
-    since_raft: u64,
-    last_time: i64,
+    pub(super) entries: [u32; 3],
+    pub(super) since_offset: u64,
+    pub(super) since_raft: u64,
+    pub(super) last_time: i64,
 }
 
-impl CleanShutdownState {
-    pub(super) fn read(
-        disk: &dyn Disk,
-        directory: &Path,
-    ) -> io::Result<Option<CleanShutdownState>> {
+impl LogEnd {
+    pub(super) fn read(disk: &dyn Disk, directory: &Path) -> io::Result<Option<LogEnd>> {
         let bytes = small_file::read(disk, &directory.join(FILE))?.unwrap_or_default();
-        Ok(CleanShutdownState::decode(&bytes).ok())
+        Ok(LogEnd::decode(&bytes).ok())
     }
 
-    fn of(generation: u64, boundary: SegmentSnapshot, active: &Segment) -> CleanShutdownState {
+    pub(super) fn of(generation: u64, boundary: SegmentSnapshot, active: &Segment) -> LogEnd {
         let sparse = &active.indexes;
-        CleanShutdownState {
+        LogEnd {
             generation,
             snapshot: boundary,
             first_index: active.header.first_index,
             len: active.len,
             times: active.timestamps.unwrap_or(SegmentTimestamps::EMPTY),
-            entries: [
-                sparse.offsets.in_file,
-                sparse.times.in_file,
-                sparse.raft.in_file,
-            ]
-            .map(Option::unwrap_or_default),
+            entries: [sparse.offsets.len(), sparse.times.len(), sparse.raft.len()]
+                .map(|it| it as u32),
             since_offset: sparse.bytes_since_offset_entry,
             since_raft: sparse.bytes_since_raft_entry,
             last_time: sparse.last_indexed_timestamp,
@@ -94,27 +87,35 @@ impl CleanShutdownState {
         sparse.offsets.in_file = offsets;
         sparse.times.in_file = times;
         sparse.raft.in_file = raft;
-        sparse.bytes_since_offset_entry = self.since_offset;
-        sparse.bytes_since_raft_entry = self.since_raft;
-        sparse.last_indexed_timestamp = self.last_time;
-        let aborted = Segment {
-            aborted: AbortedIndex::InFile,
-            ..Segment::new(head, Arc::clone(&files))
-        };
-        let all = aborted.aborted()?;
-        Ok(Segment {
-            len: self.len,
-            written: self.len,
-            next_index: self.snapshot.next_index(),
-            next_offset: self.snapshot.next_offset,
-            timestamps: Some(self.times),
+        let segment = Segment {
             indexes: sparse,
+            aborted: AbortedIndex::InFile,
+            ..Segment::new(head, files)
+        };
+        let all = segment.aborted()?;
+        Ok(Segment {
             aborted: AbortedIndex::InMemory {
                 in_file: all.len(),
                 all,
             },
-            ..aborted
+            ..self.describe(segment)
         })
+    }
+
+    /// Makes a segment end here. The caller sets the entries of its indexes.
+    pub(super) fn describe(&self, mut segment: Segment) -> Segment {
+        segment.indexes.bytes_since_offset_entry = self.since_offset;
+        segment.indexes.bytes_since_raft_entry = self.since_raft;
+        segment.indexes.last_indexed_timestamp = self.last_time;
+        Segment {
+            len: self.len,
+            written: self.len,
+            raft_only_end: segment.raft_only_end.min(self.len),
+            next_index: self.snapshot.next_index(),
+            next_offset: self.snapshot.next_offset,
+            timestamps: Some(self.times),
+            ..segment
+        }
     }
 
     pub(super) fn encode(&self) -> bytes::Bytes {
@@ -138,10 +139,10 @@ impl CleanShutdownState {
         encode_envelope(MAGIC, VERSION, &body)
     }
 
-    fn decode(bytes: &[u8]) -> Result<CleanShutdownState, MalformedData> {
+    pub(super) fn decode(bytes: &[u8]) -> Result<LogEnd, MalformedData> {
         let mut body = decode_envelope(MAGIC, VERSION, bytes)?;
         let from = &mut body;
-        let mut state = CleanShutdownState {
+        let mut state = LogEnd {
             generation: from.try_get_u64()?,
             snapshot: SegmentSnapshot::decode_from(from)?,
             first_index: LogIndex(from.try_get_u64()?),
@@ -199,7 +200,7 @@ impl Log {
                 dirty.extend(active.files.index_files(active.has_aborted())?);
             }
             let path = shared.directory.join(FILE);
-            let end = CleanShutdownState::of(shared.dir.generation, snapshot, active).encode();
+            let end = LogEnd::of(shared.dir.generation, snapshot, active).encode();
             let file = shared.dir.disk.open(&path, OpenMode::Truncate)?;
             file.write_all_at(&end, 0)?;
             dirty.push(file);

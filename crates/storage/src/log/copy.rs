@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use ottla_platform::disk::{DiskFile, OpenMode};
 
-use super::close::{self, CleanShutdownState};
+use super::close::{self, LogEnd};
 use super::handle::Log;
 use super::partition_file;
-use crate::dir::{FutureDirectory, LogDir};
+use crate::dir::{FutureDirectory, LogDir, SpaceUse};
 use crate::segment::{SegmentFileKind, SegmentFiles, file_name, parse_file_name};
 
 /// Bytes that are read and written at once.
@@ -72,7 +72,7 @@ impl LogCopy {
         else {
             return Ok(0);
         };
-        if !self.future.dir.shared.check_space()? {
+        if !self.future.dir.shared.has_room(SpaceUse::Produced) {
             return Err(io::ErrorKind::StorageFull.into());
         }
         let from = match files.open(SegmentFileKind::Log) {
@@ -172,7 +172,7 @@ impl LogCopy {
         }
         // so that it opens without a scan
         let mut written = Vec::new();
-        if let Some(mut end) = CleanShutdownState::read(&*source.dir.disk, &source.directory)? {
+        if let Some(mut end) = LogEnd::read(&*source.dir.disk, &source.directory)? {
             end.generation = target.generation;
             let file = target
                 .disk

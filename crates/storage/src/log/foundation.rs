@@ -15,9 +15,9 @@ use ottla_protocol::records::{Batch, EndTransactionMarker};
 use ottla_protocol::{LeaderEpoch, Offset};
 
 use super::handle::Log;
-use super::recovery::state_at_segment;
 use super::rewrite_segment::RewriteLock;
 use super::saved_copy::link_or_copy;
+use super::scan_start::state_at_segment;
 use super::truncate::cut_last;
 use super::{catch_up, compacted_file, partition_file, remote};
 use crate::derived_state::DerivedState;

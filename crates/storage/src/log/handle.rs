@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use ottla_platform::planted::PlantedBug;
@@ -15,7 +14,7 @@ use ottla_protocol::{LeaderEpoch, Offset};
 use super::shared::{LogInner, LogShared};
 use super::types::{CompletionCallback, LogState};
 use crate::append_outcome::{
-    AppendCondition, AppendInfo, AppendOutcome, DiskFull, FollowerAppendError, Rejection,
+    AppendCondition, AppendInfo, AppendOutcome, FollowerAppendError, Rejection,
 };
 use crate::config::LogConfig;
 use crate::dir::{JournalUpdate, LogDir};
@@ -24,10 +23,6 @@ use crate::frame::{CheckedFrame, Frame, RaftOnly};
 use crate::producer_states::{ProducerStateEntry, SequenceCheck};
 use crate::tail::UnwrittenFrame;
 use crate::{LogId, MirrorPhase, PartitionIdentity, VOTE_BYTES_MAX};
-
-/// Proposals up to this size are not compared with the free space, because reading that takes a
-/// system call.
-const ALWAYS_FITS: u64 = 1 << 20;
 
 /// One partition's log. Cheap to clone; all calls take `&self`. Unless a call is documented to
 /// block, it does not wait for the disk (reads may page-fault). Appends, truncation, purge and
@@ -40,27 +35,6 @@ pub struct Log {
 }
 
 impl Log {
-    /// Checks whether there is space for a proposal of this size. Has to be called before
-    /// proposing: afterwards the proposal cannot be rejected, it can only wait for space.
-    ///
-    /// # Errors
-    /// The directory is full.
-    pub fn check_room(&self, size_bytes: usize) -> Result<(), DiskFull> {
-        let dir = &self.shared.dir;
-        let size = size_bytes as u64;
-        // one that could use up the reserve alone is compared with the free space itself
-        let fits = size <= dir.reserve_bytes.max(ALWAYS_FITS)
-            || dir.disk.free_bytes(&dir.path).is_ok_and(|free| size < free);
-        // log maintenance checks too, but only every few seconds, and not before the node has
-        // started
-        let is_full = dir.full.load(Ordering::Relaxed) && !dir.check_space().unwrap_or(false);
-        let may_use_reserve = || self.shared.inner.lock().config.may_use_reserve;
-        if is_full && !(may_use_reserve() && dir.has_reserve()) || !fits {
-            return Err(DiskFull);
-        }
-        Ok(())
-    }
-
     /// The position of a batch that is already in the log, if it is one of its producer's last
     /// five.
     pub fn find_duplicate(&self, header: &BatchHeader) -> Option<AppendInfo> {
@@ -131,6 +105,9 @@ impl Log {
             header.max_timestamp = now_ms;
         }
         inner.add_to_key_heads(header, &batch);
+        inner
+            .tail
+            .charge_frames_to(&self.shared.dir.memory.unwritten);
         let frame = UnwrittenFrame {
             frame: Frame {
                 header,
@@ -209,6 +186,9 @@ impl Log {
     ) -> Result<(), FollowerAppendError> {
         inner.check_follows(id, &frame)?;
         inner.key_heads = None;
+        inner
+            .tail
+            .charge_frames_to(&self.shared.dir.memory.replication);
         let frame = UnwrittenFrame {
             frame,
             crc_pending: false,
@@ -560,8 +540,12 @@ impl LogShared {
         }
         let state = self.journal_update(&inner);
         let next_index = inner.derived.next_index();
-        // A checkpoint writes and syncs the logs that use the WAL.
-        if inner.writes.is_idle_since(next_index) && !inner.writes.depends_on_wal() {
+        let is_idle = inner.writes.is_idle_since(next_index);
+        if inner.maintain_points(is_idle, self.dir.clock.monotonic()) {
+            inner.writes.index_write_requested = true;
+            self.queue_write(&mut inner);
+        } else if is_idle && !inner.writes.depends_on_wal() {
+            // A checkpoint writes and syncs the logs that use the WAL.
             if inner.active().indexes.pending_count() > 0 {
                 inner.writes.index_write_requested = true;
                 self.queue_write(&mut inner);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ottla_platform::disk::is_resource_exhausted;
 
-use super::recovery::state_at_segment;
+use super::scan_start::state_at_segment;
 use super::shared::LogShared;
 use crate::EntryMeta;
 use crate::derived_state::{AppliedFrame, DerivedState};

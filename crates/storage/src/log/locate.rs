@@ -27,12 +27,24 @@ const EVICT_OVERLAP_BYTES: usize = 4 << 20;
 /// The kernel may be this far ahead of a reader that needs the disk: two windows of a large `read_ahead_kb`.
 const KERNEL_READAHEAD_BYTES_MAX: u32 = 24 << 20;
 
+/// A read returns this many ranges of a file as they are. Further ones are copied together if they are smaller than a
+/// page, because a slice would cost more memory than its bytes.
+const RANGES_UNCOPIED: usize = 8;
+const COPIED_RANGE_BYTES_MAX: usize = 4096;
+
+/// Whether the range at this position among those of a read is copied.
+pub(super) fn is_copied(number: usize, range: &Range<u32>) -> bool {
+    number >= RANGES_UNCOPIED && range.len() < COPIED_RANGE_BYTES_MAX
+}
+
 /// What a read may return, and do.
 pub(super) struct ReadLimits {
     pub(super) max_bytes: usize,
     pub(super) min_one: bool,
     pub(super) below: Offset,
     pub(super) may_block: bool,
+    /// The first batch of a read with `min_one` is copied whatever its size.
+    pub(super) copied_bytes_max: usize,
 }
 
 /// Positions of the batches of a read; adjacent batches form one range.
@@ -44,6 +56,10 @@ pub(super) struct BatchRanges {
     pub(super) first_offset: Option<Offset>,
     pub(super) next_offset: Offset,
     pub(super) size_bytes: usize,
+    /// How many of them have to be copied, at most.
+    copied_bytes: usize,
+    /// A batch was left out because it would have to be copied too.
+    pub(super) is_shortened: bool,
     /// Set if no batch was found: there is none before this offset.
     pub(super) gap_end: Offset,
 }
@@ -179,7 +195,13 @@ impl BatchRanges {
 
     /// Adds a written batch if the limits allow.
     fn take(&mut self, range: Range<u32>, offsets: Range<Offset>, limits: &ReadLimits) -> bool {
-        if !self.admit((range.end - range.start) as usize, offsets, limits) {
+        let copies = match self.ranges.last() {
+            Some(last) if last.end == range.start => {
+                is_copied(self.ranges.len() - 1, &(last.start..range.end))
+            }
+            _ => is_copied(self.ranges.len(), &range),
+        };
+        if !self.admit(range.len(), copies, offsets, limits) {
             return false;
         }
         match self.ranges.last_mut() {
@@ -200,7 +222,7 @@ impl BatchRanges {
             return self.skip(meta.next_offset);
         }
         let offsets = meta.base_offset..meta.next_offset;
-        let admitted = self.admit(meta.size_bytes as usize, offsets, limits);
+        let admitted = self.admit(meta.size_bytes as usize, true, offsets, limits);
         if admitted {
             self.in_memory.push(frame.clone());
         }
@@ -216,11 +238,24 @@ impl BatchRanges {
     }
 
     /// Counts a batch if the limits allow.
-    fn admit(&mut self, size: usize, offsets: Range<Offset>, limits: &ReadLimits) -> bool {
-        let fits = self.size_bytes + size <= limits.max_bytes
-            || limits.min_one && self.first_offset.is_none();
+    fn admit(
+        &mut self,
+        size: usize,
+        copies: bool,
+        offsets: Range<Offset>,
+        limits: &ReadLimits,
+    ) -> bool {
+        let is_required = limits.min_one && self.first_offset.is_none();
+        let fits = self.size_bytes + size <= limits.max_bytes || is_required;
         if !fits || offsets.end > limits.below {
             return false;
+        }
+        if copies {
+            self.copied_bytes += size;
+            self.is_shortened = self.copied_bytes > limits.copied_bytes_max && !is_required;
+            if self.is_shortened {
+                return false;
+            }
         }
         self.first_offset.get_or_insert(offsets.start);
         self.next_offset = offsets.end;
@@ -292,6 +327,9 @@ fn collect(
                 offsets.end..batch.header.base_offset,
                 limits,
             ) {
+                if found.is_shortened {
+                    return Ok(found);
+                }
                 return Err(corrupt(format!(
                     "the segment or its index is corrupt: the batch at position {} has wrong offsets",
                     batch.position

@@ -1,9 +1,9 @@
 //! One partition's log.
 //!
-//! In reading order: the types of its API; the handle, with appends; the state under the lock;
+//! In reading order: the types of its API; the handle, with appends; whether there is room for them; the state under the lock;
 //! entries for Raft; reads for clients, and how their batches are located; lookups by
 //! timestamp; segment snapshots and retention; truncation, purge and reset; compaction, and how a
-//! rewritten segment replaces the old ones; opening and crash recovery; how corrupt frames and
+//! rewritten segment replaces the old ones; opening, crash recovery and recovery points; how corrupt frames and
 //! indexes are detected and repaired; whether a learner has caught up; closing and deletion;
 //! moving to another directory; the remote list; the first files of a clone or a restored log; reading
 //! committed records inside the broker, deleting those that a job has delivered, and expected offsets.
@@ -27,13 +27,16 @@ mod open;
 pub(crate) mod partition_file;
 mod read;
 mod recovery;
+mod recovery_point;
 mod remote;
 mod repair_frames;
 mod reset;
 mod retention;
 mod rewrite_segment;
+mod room;
 mod saved_copy;
 mod scan;
+mod scan_start;
 mod segment_check;
 mod segment_rewriter;
 mod shared;

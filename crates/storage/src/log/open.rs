@@ -20,7 +20,7 @@ use super::swap::finish_swap;
 use super::types::{LogOpenError, OnCorruption, RecoveryReport};
 use crate::config::LogConfig;
 use crate::derived_state::DerivedState;
-use crate::dir::{DirShared, JournaledState, LogDir, LogSlot};
+use crate::dir::{DirShared, JournaledState, LogDir, LogSlot, SpaceUse};
 use crate::recent_writes::RecentWrites;
 use crate::segment::{Segment, SegmentHeader};
 use crate::tail::Tail;
@@ -104,6 +104,16 @@ impl Log {
             }
         };
         let recovered = recovered_log.recovered.clone();
+        let next_index = recovered_log.history.next_index();
+        if let Some(committed) = saved.committed.filter(|it| it.index >= next_index) {
+            tracing::warn!(
+                partition = name,
+                log_end_offset = recovered_log.history.next_offset.0,
+                missing_entries = committed.index.next() - next_index,
+                "The log ends before its last committed entry. The missing entries are copied from another replica. If \
+                 the partition has no other replica, they are lost; check the disk, unless ottla.flush is async"
+            );
+        }
         let remote = remote::read_file(&*shared.disk, &directory)?;
         let log = Arc::new(LogShared {
             dir: Arc::clone(shared),
@@ -115,6 +125,7 @@ impl Log {
                 remote,
                 config.clone(),
                 identity,
+                Tail::new(&shared.memory),
             )),
             progress: Condvar::new(),
             write_lock: Mutex::new(()),
@@ -141,6 +152,7 @@ impl LogInner {
         remote: SegmentSnapshot,
         config: LogConfig,
         identity: PartitionIdentity,
+        tail: Tail,
     ) -> LogInner {
         let RecoveredLog {
             segments,
@@ -165,7 +177,8 @@ impl LogInner {
         LogInner {
             config,
             segments,
-            tail: Tail::default(),
+            tail,
+            points: Default::default(),
             recent_writes: RecentWrites::default(),
             derived: history,
             remote: RemoteState::saved(remote.remote),
@@ -245,6 +258,9 @@ fn create(
             directory.display()
         );
         return Err(io::Error::new(io::ErrorKind::NotFound, text).into());
+    }
+    if !identity.is_metadata() && !dir.has_room(SpaceUse::Internal) {
+        return Err(io::Error::from(io::ErrorKind::StorageFull).into());
     }
     let disk = &dir.disk;
     disk.create_dir_all(directory)?;

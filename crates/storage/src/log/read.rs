@@ -1,20 +1,22 @@
 //! Reads for clients: whole batches by Kafka offset, as slices of the file.
 //!
 //! A batch that is not written yet is copied from memory. It is in the WAL, or a majority of other replicas has committed it.
+//! Many small batches between gaps are copied too. Copies count against the memory for responses, and a read ends early
+//! when that is short.
 
 use std::io;
 
-use bytes::Bytes;
 use ottla_platform::disk::is_out_of_descriptors;
 use ottla_protocol::Offset;
 use ottla_protocol::fetch::FetchAbortedTransaction;
 use ottla_protocol::frame_part::{FilePosition, FramePart};
 
 use super::handle::Log;
-use super::locate::{LARGE_READ_BYTES, ReadLimits};
+use super::locate::{BatchRanges, LARGE_READ_BYTES, ReadLimits, is_copied};
 use super::shared::LogShared;
 use super::types::{ReadError, ReadSlices};
 use crate::dir::DirShared;
+use crate::segment::{Segment, SegmentView};
 use crate::transactions::AbortedTxn;
 
 /// How often a read is retried if a file was deleted or replaced meanwhile, or cannot be opened.
@@ -43,6 +45,7 @@ impl Log {
                 min_one,
                 below,
                 may_block: true,
+                copied_bytes_max: self.shared.dir.memory.copy_allowance(min_one),
             },
         )
     }
@@ -65,6 +68,7 @@ impl Log {
                 min_one,
                 below,
                 may_block: false,
+                copied_bytes_max: self.shared.dir.memory.copy_allowance(min_one),
             },
         )
     }
@@ -90,31 +94,10 @@ impl Log {
                 None => return Ok(ReadSlices::nothing_at(offset)),
             }
         };
-        let mut slices = Vec::with_capacity(found.ranges.len() + 1);
-        if !found.ranges.is_empty() {
-            let bytes = view.bytes(&self.shared.dir.mappings)?;
-            for range in found.ranges {
-                let file = if range.len() >= LARGE_READ_BYTES {
-                    view.log_file()?.descriptor()
-                } else {
-                    None
-                };
-                let position = range.start.into();
-                slices.push(FramePart {
-                    bytes: bytes.view(range.start, range.len())?,
-                    source: file.map(|file| FilePosition { file, position }),
-                });
-            }
+        if found.is_shortened {
+            self.shared.dir.memory.note_shortened_response();
         }
-        if !found.in_memory.is_empty() {
-            let sizes = found.in_memory.iter().map(|it| it.frame.size_bytes());
-            let mut bytes = Vec::with_capacity(sizes.sum());
-            for unwritten in &found.in_memory {
-                bytes.extend_from_slice(&unwritten.header_with_crc().encode());
-                bytes.extend_from_slice(&unwritten.frame.payload);
-            }
-            slices.push(Bytes::from(bytes).into());
-        }
+        let slices = self.shared.dir.slices_of(&view, &found)?;
         Ok(ReadSlices {
             slices,
             first_offset,
@@ -145,21 +128,11 @@ impl LogShared {
     /// The entries of the transaction indexes for [`Log::aborted_transactions`].
     pub(super) fn aborted(&self, from: Offset, to: Offset) -> io::Result<Vec<AbortedTxn>> {
         self.dir.retry_reads(|| {
-            let segments: Vec<_> = {
-                let inner = self.inner.lock();
-                // purged since the batches were read, which clients may still read from the object store
-                if inner
-                    .segment_of_offset(from.max(inner.log_start_offset))
-                    .is_none()
-                {
-                    return Err(io::ErrorKind::NotFound.into());
-                }
-                let first = inner.segments.partition_point(|s| s.next_offset <= from);
-                inner.segments[first..].to_vec()
-            };
-            let mut aborted = Vec::new();
-            for segment in segments {
-                for entry in segment.aborted()? {
+            let (mut aborted, mut searched_to) = (Vec::new(), from);
+            while let Some(segment) = self.next_with_aborted(searched_to)? {
+                // Compaction may have merged it with a segment that was searched already.
+                let entries = segment.aborted()?.into_iter();
+                for entry in entries.filter(|it| it.transaction.marker_offset >= searched_to) {
                     if entry.overlaps(from, to) {
                         aborted.push(entry);
                     }
@@ -168,13 +141,64 @@ impl LogShared {
                         return Ok(aborted);
                     }
                 }
+                searched_to = segment.next_offset;
             }
             Ok(aborted)
         })
     }
+
+    /// The first segment that ends after an offset and may have aborted transactions.
+    fn next_with_aborted(&self, from: Offset) -> io::Result<Option<Segment>> {
+        let inner = self.inner.lock();
+        // purged since the batches were read, which clients may still read from the object store
+        if inner
+            .segment_of_offset(from.max(inner.log_start_offset))
+            .is_none()
+        {
+            return Err(io::ErrorKind::NotFound.into());
+        }
+        let first = inner.segments.partition_point(|s| s.next_offset <= from);
+        let mut later = inner.segments[first..].iter();
+        Ok(later.find(|it| it.may_have_aborted()).cloned())
+    }
 }
 
 impl DirShared {
+    /// The bytes of the batches that a read has found.
+    fn slices_of(&self, view: &SegmentView, found: &BatchRanges) -> io::Result<Vec<FramePart>> {
+        let (mut slices, mut copied) = (Vec::new(), Vec::new());
+        let end_copy = |copied: &mut Vec<u8>| {
+            let buffer = (!copied.is_empty()).then(|| std::mem::take(copied).into_boxed_slice());
+            buffer.map(|it| FramePart::from(self.memory.responses.attach(it)))
+        };
+        if !found.ranges.is_empty() {
+            let bytes = view.bytes(&self.mappings)?;
+            for (number, range) in found.ranges.iter().enumerate() {
+                let bytes = bytes.view(range.start, range.len())?;
+                if is_copied(number, range) {
+                    copied.extend_from_slice(&bytes);
+                    continue;
+                }
+                let file = if range.len() >= LARGE_READ_BYTES {
+                    view.log_file()?.descriptor()
+                } else {
+                    None
+                };
+                let position = range.start.into();
+                let source = file.map(|file| FilePosition { file, position });
+                slices.extend(end_copy(&mut copied));
+                slices.push(FramePart { bytes, source });
+            }
+        }
+        copied.reserve_exact(found.in_memory.iter().map(|it| it.frame.size_bytes()).sum());
+        for unwritten in &found.in_memory {
+            copied.extend_from_slice(&unwritten.header_with_crc().encode());
+            copied.extend_from_slice(&unwritten.frame.payload);
+        }
+        slices.extend(end_copy(&mut copied));
+        Ok(slices)
+    }
+
     /// Runs a read of files, and retries it a few times if a file was deleted after the log's state
     /// was read, or could not be opened because too many files are open.
     pub(crate) fn retry_reads<T>(&self, mut read: impl FnMut() -> io::Result<T>) -> io::Result<T> {

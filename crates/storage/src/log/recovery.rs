@@ -2,7 +2,7 @@
 //!
 //! After a clean shutdown, the state at the end of the log is read from a file. Otherwise frames
 //! are read and checked, beginning with the newest segment that is certain to be durable (by the
-//! durable index in the journal), up to the first invalid frame. Everything after it is truncated:
+//! durable index in the journal) or with its recovery point, up to the first invalid frame. Everything after it is truncated:
 //! it was never acknowledged, unless it is below the durable index, in which case the log is
 //! corrupt. Frames that a truncation replaced are detected by the header of the segment that
 //! replaced them. No file is changed before it is decided what is kept, and everything that is kept
@@ -19,15 +19,16 @@ use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 
 use super::catch_up::mark_lost_frames;
-use super::close::CleanShutdownState;
+use super::close::LogEnd;
 use super::scan::{position_of, scan};
+use super::scan_start::scan_start;
 use super::swap::REWRITTEN_SUFFIX;
 use super::types::{Corruption, LogOpenError, OnCorruption, RecoveryReport};
 use crate::derived_state::DerivedState;
 use crate::dir::{DELETED_FILE, DirShared, JournaledState};
 use crate::segment::{
-    SEGMENT_HEADER_LEN, Segment, SegmentFileKind, SegmentFiles, SegmentHeader, file_name,
-    parse_file_name,
+    AbortedIndex, SEGMENT_HEADER_LEN, Segment, SegmentFileKind, SegmentFiles, SegmentHeader,
+    file_name, parse_file_name,
 };
 use crate::small_file::TEMPORARY_SUFFIX;
 use crate::{LogIndex, PartitionIdentity, SegmentSnapshot};
@@ -55,6 +56,7 @@ struct SegmentCandidate {
     files: Arc<SegmentFiles>,
     len: u64,
     has_indexes: bool,
+    has_aborted: bool,
     /// The header in the file is corrupt and was rebuilt from the segment snapshot.
     is_header_rebuilt: bool,
 }
@@ -75,6 +77,13 @@ pub(super) struct LogRecovery<'a> {
 }
 
 impl SegmentCandidate {
+    fn closed(&self, head: SegmentHeader, next: &SegmentHeader) -> Segment {
+        Segment {
+            aborted: AbortedIndex::closed(self.has_aborted),
+            ..Segment::closed(head, Arc::clone(&self.files), next)
+        }
+    }
+
     /// Where the frames below `index` end. The file may be longer: a truncation leaves what it cut off. If
     /// corrupt frames hide the place, they are repaired up to the end of the file.
     fn len_below(&self, index: LogIndex) -> io::Result<u64> {
@@ -217,6 +226,7 @@ impl LogRecovery<'_> {
             len,
             has_indexes: kinds.contains(&SegmentFileKind::OffsetIndex)
                 && kinds.contains(&SegmentFileKind::TimeIndex),
+            has_aborted: kinds.contains(&SegmentFileKind::TransactionIndex),
             is_header_rebuilt: false,
             files: Arc::new(files),
         };
@@ -268,7 +278,7 @@ impl LogRecovery<'_> {
         if !self.trust_clean_shutdown || self.saved.truncating_to.is_some() {
             return Ok(None);
         }
-        let end = CleanShutdownState::read(&*self.dir.disk, &self.directory)?;
+        let end = LogEnd::read(&*self.dir.disk, &self.directory)?;
         let Some(end) = end.filter(|end| end.generation == self.dir.generation) else {
             return Ok(None);
         };
@@ -297,8 +307,7 @@ impl LogRecovery<'_> {
         }
         let mut segments = Vec::with_capacity(heads.len());
         for n in 0..last {
-            let files = Arc::clone(&candidates[n].files);
-            segments.push(Segment::closed(heads[n], files, &heads[n + 1]));
+            segments.push(candidates[n].closed(heads[n], &heads[n + 1]));
             trim(&candidates[n], heads[n].segment_len(&heads[n + 1]))?;
         }
         match end.active(heads[last], Arc::clone(&candidates[last].files)) {
@@ -390,9 +399,14 @@ impl LogRecovery<'_> {
         let heads: Vec<_> = heads
             .map(|(n, c)| (head(n), Arc::clone(&c.files)))
             .collect();
-        let (start, mut history) = state_before(&heads)?;
+        let whole_len = limit(from).min(candidates[from].len);
+        let whole = Segment::unread(head(from), Arc::clone(&candidates[from].files), whole_len);
+        let whole = candidates[from].has_indexes.then_some(whole);
+        let scope = (&*self.dir.disk, &*self.directory);
+        let (start, mut resumed, mut history) =
+            scan_start(scope, &heads, whole, None, self.stop_index())?;
         let mut segments: Vec<Segment> = (0..start)
-            .map(|n| Segment::closed(head(n), Arc::clone(&candidates[n].files), &head(n + 1)))
+            .map(|n| candidates[n].closed(head(n), &head(n + 1)))
             .collect();
         let (mut bytes, mut is_unreadable) = (0, false);
         for (n, candidate) in candidates.iter().enumerate().skip(start) {
@@ -401,17 +415,17 @@ impl LogRecovery<'_> {
             if n > start && !follows {
                 break;
             }
-            let files = &candidate.files;
-            let end = limit(n).min(candidate.len);
+            let empty = || Segment::new(head(n), Arc::clone(&candidate.files));
+            let segment = resumed.take().unwrap_or_else(empty);
+            let (skipped, end) = (segment.len, limit(n).min(candidate.len));
             let found = scan(
-                files,
-                head(n),
+                segment,
                 end,
                 self.stop_index(),
                 &mut history,
                 self.interval_bytes,
             )?;
-            bytes += u64::from(found.segment.len);
+            bytes += u64::from(found.segment.len - skipped);
             is_unreadable = found.is_unreadable;
             segments.push(found.segment);
             if !found.is_complete || end < limit(n) {
@@ -468,7 +482,9 @@ impl LogRecovery<'_> {
             directories.push(&self.directory);
         }
         let last = recovered_log.segments.len() - 1;
-        kept[last].files.open_to_change(SegmentFileKind::Log)?;
+        // This releases preallocated space, of which the log would otherwise not know.
+        let active = kept[last].files.open_to_change(SegmentFileKind::Log)?;
+        active.set_len(active.len()?)?;
         for (n, (segment, candidate)) in recovered_log.segments.iter_mut().zip(kept).enumerate() {
             let trimmed = trim(candidate, segment.len.into())?;
             // segments below the durable index were not scanned and are durable
@@ -547,46 +563,4 @@ fn trim(candidate: &SegmentCandidate, len: u64) -> io::Result<bool> {
     }
     candidate.files.allocated.store(len, Ordering::Relaxed);
     Ok(trimmed)
-}
-
-/// The state at the start of a segment, if there is a valid snapshot.
-pub(super) fn state_at_segment(
-    head: &SegmentHeader,
-    files: &SegmentFiles,
-) -> io::Result<Option<DerivedState>> {
-    if head.first_index == LogIndex::ZERO && head.base_offset == Offset::ZERO {
-        return Ok(Some(DerivedState::default()));
-    }
-    let fits = |snapshot: &SegmentSnapshot| {
-        snapshot.next_index() == head.first_index && snapshot.next_offset == head.base_offset
-    };
-    let snapshot = files.snapshot()?.filter(fits);
-    if snapshot.is_none() {
-        tracing::warn!(path = %files.path(SegmentFileKind::SegmentSnapshot).display(),
-            "A segment has no valid snapshot of its producer state and leader epochs; the broker will try \
-             to rebuild them from earlier segments");
-    }
-    Ok(snapshot.map(|snapshot| DerivedState::from_snapshot(&snapshot)))
-}
-
-/// The state at the start of the last of these segments, or of the newest one before it whose state
-/// is known: frames have to be scanned from there on.
-pub(super) fn state_before(
-    segments: &[(SegmentHeader, Arc<SegmentFiles>)],
-) -> io::Result<(usize, DerivedState)> {
-    for (n, (head, files)) in segments.iter().enumerate().rev() {
-        if let Some(history) = state_at_segment(head, files)? {
-            return Ok((n, history));
-        }
-    }
-    // producers and old epochs are lost; positions are not
-    let (head, _) = segments.first().expect("a log always has a segment");
-    let snapshot = SegmentSnapshot {
-        last: head.previous_id(),
-        next_offset: head.base_offset,
-        log_start_offset: head.base_offset,
-        terms: head.previous_id().into_iter().collect(),
-        ..SegmentSnapshot::default()
-    };
-    Ok((0, DerivedState::from_snapshot(&snapshot)))
 }

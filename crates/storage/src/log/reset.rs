@@ -13,7 +13,6 @@ use super::shared::{LogInner, LogShared};
 use crate::derived_state::DerivedState;
 use crate::dir::DirShared;
 use crate::segment::{Segment, SegmentHeader, parse_file_name};
-use crate::tail::Tail;
 use crate::write_path::create_segment;
 use crate::{LogIndex, SegmentSnapshot, small_file};
 
@@ -59,7 +58,8 @@ impl LogShared {
             .iter()
             .for_each(|segment| segment.files.retire());
         inner.segments = vec![install(&self.dir, &self.directory, &snapshot)?];
-        inner.tail = Tail::default();
+        inner.tail.clear();
+        inner.points.truncate(LogIndex::ZERO);
         inner.derived = DerivedState::from_snapshot(&snapshot);
         inner.log_start_offset = snapshot.log_start_offset;
         inner.remote = RemoteState::saved(Arc::clone(&snapshot.remote));

@@ -1,4 +1,4 @@
-//! Reads a segment from its start, frame by frame, and checks everything. Recovery uses it to find
+//! Reads a segment from its start or from a recovery point, frame by frame, and checks everything. Recovery uses it to find
 //! out what a segment contains, and truncation what is left of it.
 //!
 //! Unreadable data counts as an invalid frame.
@@ -21,7 +21,7 @@ use crate::segment::{Segment, SegmentFileKind, SegmentFiles, SegmentHeader};
 const CHUNK: usize = 256 << 10;
 
 pub(super) struct ScanResult {
-    /// The segment up to the last valid frame, with all index entries in memory.
+    /// The segment up to the last valid frame, with the index entries of the scanned frames in memory.
     pub(super) segment: Segment,
     /// Whether the scan reached its end without an invalid frame.
     pub(super) is_complete: bool,
@@ -29,18 +29,17 @@ pub(super) struct ScanResult {
     pub(super) is_unreadable: bool,
 }
 
-/// Scans the first `limit` bytes, but not beyond the frame before `stop_index`. `history` is the
-/// state at the segment's start, and is updated to that at the end of the scan.
+/// Continues `segment` with the frames of its file up to position `limit`, but not beyond the frame before `stop_index`.
+/// `history` is the state at the segment's end, before and after the scan.
 pub(super) fn scan(
-    files: &Arc<SegmentFiles>,
-    head: SegmentHeader,
+    mut segment: Segment,
     limit: u64,
     stop_index: LogIndex,
     history: &mut DerivedState,
     interval_bytes: u32,
 ) -> io::Result<ScanResult> {
-    let mut segment = Segment::new(head, Arc::clone(files));
-    let mut reader = FrameScanner::new(files.open(SegmentFileKind::Log)?, limit);
+    let mut reader = FrameScanner::new(segment.files.open(SegmentFileKind::Log)?, limit);
+    reader.position = segment.len.into();
     let mut whole = true;
     while history.next_index() < stop_index && reader.position < limit {
         let Some(frame) = reader.next(&ExpectedFrame::at_end_of(history))? else {

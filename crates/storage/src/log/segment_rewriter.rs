@@ -14,7 +14,7 @@ use ottla_protocol::Offset;
 use super::shared::LogShared;
 use super::swap::rewritten_path;
 use crate::derived_state::AppliedFrame;
-use crate::dir::DirShared;
+use crate::dir::{DirShared, SpaceUse};
 use crate::entry::EntryMeta;
 use crate::frame::Frame;
 use crate::segment::{SEGMENT_HEADER_LEN, Segment, SegmentFileKind, SegmentHeader};
@@ -181,7 +181,7 @@ impl SegmentRewriter {
     /// Writes the buffer, unless the disk is almost full: a rewrite that only saves space must not
     /// use up the reserve.
     fn write(&mut self) -> io::Result<()> {
-        if !self.dir.check_space()? {
+        if !self.dir.has_room(SpaceUse::Produced) {
             return Err(io::ErrorKind::StorageFull.into());
         }
         let at = u64::from(self.segment.len) - self.buffer.len() as u64;

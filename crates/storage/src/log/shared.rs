@@ -18,6 +18,7 @@ use parking_lot::{Condvar, Mutex};
 
 use super::delivered::DeliveredRecords;
 use super::job_aborts::JobAborts;
+use super::recovery_point::RecoveryPoints;
 use super::remote::RemoteState;
 use crate::config::LogConfig;
 use crate::derived_state::DerivedState;
@@ -62,6 +63,7 @@ pub(crate) struct LogInner {
     pub(crate) segments: Vec<Segment>,
     pub(crate) tail: Tail,
     pub(crate) derived: DerivedState,
+    pub(super) points: RecoveryPoints,
     pub(crate) log_start_offset: Offset,
     pub(super) remote: RemoteState,
     pub(crate) recent_writes: RecentWrites,
@@ -127,6 +129,7 @@ impl LogShared {
         let producers = inner.derived.producers.len();
         let producer_id = unwritten.frame.header.producer_id;
         let pushed = inner.push(unwritten);
+        inner.take_point_if_far(now);
         if is_job_producer(producer_id) && inner.active().has_aborted() {
             self.job_aborts.note();
         }
@@ -256,7 +259,8 @@ impl LogInner {
                 u64::try_from(unwritten.frame.header.record_count).unwrap_or_default();
         }
         self.writes.round_bytes += u64::from(applied.meta.size_bytes);
-        self.tail.push(recent, unwritten);
+        self.tail
+            .push(recent, unwritten, self.committed.map(|it| it.index));
         Ok(applied.meta)
     }
 

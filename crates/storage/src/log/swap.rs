@@ -24,7 +24,7 @@ use super::segment_rewriter::RewrittenSegment;
 use super::shared::{LogInner, LogShared};
 use crate::codec::{MalformedData, decode_envelope, encode_envelope, get_list, put_list};
 use crate::dir::DirShared;
-use crate::segment::{Segment, SegmentFileKind, file_name};
+use crate::segment::{AbortedIndex, Segment, SegmentFileKind, file_name};
 use crate::{DirectoryMeta, LogIndex, small_file};
 
 const FILE: &str = "swap";
@@ -116,7 +116,10 @@ impl LogShared {
         old.iter().for_each(|segment| segment.files.retire());
         swap.apply(&self.dir, &self.directory)?;
         let next = inner.segments[at + count].header;
-        let closed = Segment::closed(new.segment.header, new.segment.files, &next);
+        let closed = Segment {
+            aborted: AbortedIndex::closed(new.has_aborted),
+            ..Segment::closed(new.segment.header, new.segment.files, &next)
+        };
         inner.tail.discard_below(closed.next_index);
         inner.segments.splice(at..at + count, [closed]);
         Ok(())

@@ -10,19 +10,24 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 type FilesToSync = Vec<Arc<dyn DiskFile>>;
+/// What a truncation leaves of the last segment, and the log's state at its end.
+type CutSegment = (Segment, DerivedState);
 
 use ottla_platform::disk::{DiskFile, is_resource_exhausted};
 use ottla_platform::planted::PlantedBug;
 
 use super::handle::Log;
-use super::recovery::state_before;
+use super::recovery_point::RecoveryPoint;
 use super::scan::scan;
+use super::scan_start::{scan_start, state_before};
 use super::shared::{LogInner, LogShared};
+use super::types::is_corruption;
 use crate::derived_state::DerivedState;
 use crate::dir::DELETED_FILE;
-use crate::segment::{Segment, SegmentFileKind, SegmentHeader};
+use crate::segment::{Segment, SegmentFileKind, SegmentFiles, SegmentHeader};
 use crate::write_path::{create_segment, log_closed_error};
 use crate::{LogId, LogIndex, SegmentSnapshot};
 
@@ -32,7 +37,7 @@ impl Log {
     ///
     /// # Errors
     /// The disk fails or is full. If it is full, the truncation has to be retried before anything
-    /// is appended.
+    /// is appended. If frames that have to be read are corrupt, the log is closed, and its next opening reports them.
     ///
     /// # Panics
     /// `index` is below the purged frames.
@@ -43,13 +48,32 @@ impl Log {
         {
             self.shared.release_from_wal(LogIndex::MAX)?;
         }
+        let (end, kept) = {
+            let inner = self.shared.wait_until_idle()?;
+            let first_index = inner.first_index();
+            let end = index.map_or(first_index, LogIndex::next);
+            assert!(end >= first_index, "truncated below the purged frames");
+            let count = inner
+                .segments
+                .partition_point(|s| s.header.first_index <= end);
+            let kept = || {
+                (
+                    inner.segments[..count].to_vec(),
+                    inner.points.newest_before(end),
+                )
+            };
+            (
+                end,
+                (end < inner.derived.next_index() && !inner.closed).then(kept),
+            )
+        };
+        // Readers continue meanwhile. Nobody else appends, and a segment with uncommitted frames is not replaced.
+        let cut =
+            kept.map(|(segments, point)| self.shared.read_up_to(&segments, point.as_deref(), end));
         self.shared
             .with_exclusive_access("truncate", true, |log, inner| {
-                let first_index = inner.first_index();
-                let end = index.map_or(first_index, LogIndex::next);
-                assert!(end >= first_index, "truncated below the purged frames");
-                if end < inner.derived.next_index() {
-                    log.truncate(inner, end)?;
+                if let Some(cut) = cut {
+                    log.truncate(inner, end, cut)?;
                 }
                 log.complete_truncation(inner)
             })
@@ -136,7 +160,9 @@ impl LogShared {
             result
         };
         if let Err(error) = &result {
-            if !is_resource_exhausted(error) {
+            // Corrupt frames concern only this log, and are repaired when it is opened again.
+            let is_repairable = is_corruption(error) && self.inner.lock().truncating_to.is_some();
+            if !is_resource_exhausted(error) && !is_repairable {
                 self.dir.fail(doing, error);
             }
             self.fail_submissions();
@@ -144,12 +170,34 @@ impl LogShared {
         result
     }
 
+    /// The last of these segments, truncated at index `end`, and the state at its end.
+    fn read_up_to(
+        &self,
+        segments: &[Segment],
+        point: Option<&RecoveryPoint>,
+        end: LogIndex,
+    ) -> io::Result<CutSegment> {
+        let (scope, last) = (
+            (&*self.dir.disk, &*self.directory),
+            segments.last().cloned(),
+        );
+        let (start, part, history) = scan_start(scope, &headers_of(segments), last, point, end)?;
+        let interval_bytes = self.inner.lock().config.index_interval_bytes;
+        scan_to(&segments[start..], part, history, end, interval_bytes)
+    }
+
     /// Keeps the frames below index `end`, which is inside the log. Memory is updated only after
     /// all changes on the disk have succeeded; if there is no space, the truncation can be retried
     /// from the start.
-    fn truncate(&self, inner: &mut LogInner, end: LogIndex) -> io::Result<()> {
+    fn truncate(
+        &self,
+        inner: &mut LogInner,
+        end: LogIndex,
+        cut: io::Result<CutSegment>,
+    ) -> io::Result<()> {
         inner.lower_durable_index(end);
         inner.truncating_to = Some(end);
+        inner.points.truncate(end);
         self.sync_journaled_state(inner)?;
         let kept = inner
             .segments
@@ -162,11 +210,8 @@ impl LogShared {
         self.lower_compacted_to(inner, cut_from)?;
         // durable before new files have the same names
         self.sync_names()?;
-        let (mut cut, history) = cut_last(
-            &inner.segments[..kept],
-            end,
-            inner.config.index_interval_bytes,
-        )?;
+        // Only now, so that the next opening reads the same frames.
+        let (mut cut, history) = cut?;
         if cut.header.rewritten_len.take().is_some() {
             cut.files
                 .replace(SegmentFileKind::RaftIndex, &cut.header.encode())?;
@@ -238,6 +283,9 @@ impl LogShared {
         snapshot: &SegmentSnapshot,
     ) -> io::Result<(Vec<Segment>, FilesToSync)> {
         cut.finish_time_index();
+        // This releases only the preallocated space.
+        let file = cut.files.open(SegmentFileKind::Log)?;
+        file.set_len(file.len()?)?;
         let mut unsynced = cut.rewrite_indexes()?;
         let head = SegmentHeader::after(snapshot, cut.len.into(), self.dir.clock.now_ms());
         let files = self.segment_files(head.base_offset);
@@ -260,7 +308,7 @@ impl LogShared {
         let delay_ms = i64::try_from(inner.config.file_delete_delay_ms).unwrap_or(i64::MAX);
         let due_ms = self.dir.clock.now_ms().saturating_add(delay_ms);
         for segment in inner.segments.drain(..count) {
-            if delay_ms == 0 {
+            if delay_ms == 0 || self.dir.full.load(Ordering::Relaxed) {
                 segment.files.remove()?;
                 continue;
             }
@@ -290,20 +338,34 @@ pub(super) fn cut_last(
     segments: &[Segment],
     end: LogIndex,
     interval_bytes: u32,
-) -> io::Result<(Segment, DerivedState)> {
-    let heads: Vec<_> = segments
+) -> io::Result<CutSegment> {
+    let (start, history) = state_before(&headers_of(segments))?;
+    scan_to(&segments[start..], None, history, end, interval_bytes)
+}
+
+fn headers_of(segments: &[Segment]) -> Vec<(SegmentHeader, Arc<SegmentFiles>)> {
+    segments
         .iter()
-        .map(|s| (s.header, Arc::clone(&s.files)))
-        .collect();
-    let (start, mut history) = state_before(&heads)?;
+        .map(|it| (it.header, Arc::clone(&it.files)))
+        .collect()
+}
+
+/// Scans segments up to index `end`. `part` is what is known of the first one, and `history` is the state after that.
+fn scan_to(
+    segments: &[Segment],
+    mut part: Option<Segment>,
+    mut history: DerivedState,
+    end: LogIndex,
+    interval_bytes: u32,
+) -> io::Result<CutSegment> {
     let mut last = None;
-    for segment in &segments[start..] {
+    for segment in segments {
         // a copy may have replaced it already
         let file_len = segment.files.open(SegmentFileKind::Log)?.len()?;
         let limit = file_len.min(segment.len.into());
+        let empty = || Segment::new(segment.header, Arc::clone(&segment.files));
         let found = scan(
-            &segment.files,
-            segment.header,
+            part.take().unwrap_or_else(empty),
             limit,
             end,
             &mut history,

@@ -378,6 +378,11 @@ impl MappingCache {
         Some(reservation)
     }
 
+    /// Drops the entries of segments that no longer exist.
+    pub(crate) fn forget_dropped(&self) {
+        self.queue.lock().retain(|it| it.strong_count() > 0);
+    }
+
     fn admit(&self, files: &Arc<SegmentFiles>) {
         let mut queue = self.queue.lock();
         queue.push_back(Arc::downgrade(files));

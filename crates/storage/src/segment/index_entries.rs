@@ -133,12 +133,12 @@ impl<E: FixedSizeEntry> IndexEntries<E> {
         bytes
     }
 
-    /// Encodes all entries, which must all be in memory, and marks them as written.
-    pub(crate) fn take_all(&mut self) -> Vec<u8> {
+    /// Encodes the entries in memory, and marks them as written. Also returns their position among the file's entries.
+    pub(crate) fn take_pending(&mut self) -> (usize, Vec<u8>) {
         let bytes = self.pending_bytes(self.pending.len());
-        self.in_file = Some(0);
+        let position = *self.in_file.get_or_insert(0) as usize * E::LEN;
         self.mark_written(self.pending.len());
-        bytes
+        (position, bytes)
     }
 
     /// Marks the first `count` entries in memory as written to the file.

@@ -22,7 +22,7 @@ pub use files::SegmentFileKind;
 pub(crate) use files::{MappingCache, SegmentFiles};
 pub(crate) use header::{SEGMENT_HEADER_LEN, SegmentHeader};
 pub(crate) use index_entries::{
-    FixedSizeEntry, IndexFileReader, OffsetEntry, RaftEntry, TimeEntry,
+    FixedSizeEntry, IndexEntries, IndexFileReader, OffsetEntry, RaftEntry, TimeEntry,
 };
 pub(crate) use name::{file_name, parse_file_name};
 pub(crate) use open_files::OpenFileCache;

@@ -3,7 +3,7 @@
 //! A broker may have more partitions than file descriptors, and its connections need some too. So when another file is
 //! opened, the one that was opened first is closed. It is reopened when it is needed.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
@@ -59,7 +59,7 @@ impl FileHandles {
 #[derive(Debug)]
 pub(crate) struct OpenFileCache {
     files_max: usize,
-    /// In the order of opening, including files that have been closed since. Nothing else is locked while it is held.
+    /// In the order of opening, including files that have been closed since the last maintenance. Nothing else is locked while it is held.
     queue: Mutex<VecDeque<(Weak<FileHandles>, SegmentFileKind)>>,
     evicted: AtomicU64,
 }
@@ -92,6 +92,25 @@ impl OpenFileCache {
                 self.queue.lock().push_back((oldest, kind));
             }
         }
+    }
+
+    /// Drops the entries of files that have been closed, and all but one of a file that was reopened.
+    pub(crate) fn forget_closed(&self) {
+        let mut older = std::mem::take(&mut *self.queue.lock());
+        let mut seen = BTreeSet::new();
+        older.retain(|(handles, kind)| {
+            // A file that is being opened holds the lock while it waits for the disk.
+            let is_open = |it: Arc<FileHandles>| {
+                let files = it.files.try_lock();
+                files.is_none_or(|files| files[*kind as usize].is_some())
+            };
+            handles.upgrade().is_some_and(is_open)
+                && seen.insert((handles.as_ptr(), *kind as usize))
+        });
+        older.shrink_to_fit();
+        let mut queue = self.queue.lock();
+        older.append(&mut queue);
+        *queue = older;
     }
 
     fn take_surplus(&self) -> Option<(Weak<FileHandles>, SegmentFileKind)> {

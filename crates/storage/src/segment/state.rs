@@ -47,6 +47,19 @@ pub(crate) enum AbortedIndex {
     },
     /// Of a closed segment: all entries are in the file, if there is one.
     InFile,
+    /// Of a closed segment that is known to have no such file.
+    Empty,
+}
+
+impl AbortedIndex {
+    /// Of a closed segment.
+    pub(crate) fn closed(has_file: bool) -> AbortedIndex {
+        if has_file {
+            AbortedIndex::InFile
+        } else {
+            AbortedIndex::Empty
+        }
+    }
 }
 
 impl Segment {
@@ -77,13 +90,20 @@ impl Segment {
         files: Arc<SegmentFiles>,
         next: &SegmentHeader,
     ) -> Segment {
-        let len = u32::try_from(head.segment_len(next)).unwrap_or(u32::MAX);
+        Segment {
+            next_index: next.first_index,
+            next_offset: next.base_offset,
+            ..Segment::unread(head, files, head.segment_len(next))
+        }
+    }
+
+    /// A segment of which only the header and the length are known. Its indexes are in their files.
+    pub(crate) fn unread(head: SegmentHeader, files: Arc<SegmentFiles>, len: u64) -> Segment {
+        let len = u32::try_from(len).unwrap_or(u32::MAX);
         Segment {
             len,
             written: len,
             raft_only_end: len,
-            next_index: next.first_index,
-            next_offset: next.base_offset,
             timestamps: None,
             indexes: SparseIndexes::closed(),
             aborted: AbortedIndex::InFile,
@@ -99,6 +119,11 @@ impl Segment {
     /// Whether the part of the transaction index in memory has entries.
     pub(crate) fn has_aborted(&self) -> bool {
         matches!(&self.aborted, AbortedIndex::InMemory { all, .. } if !all.is_empty())
+    }
+
+    /// Returns false if the transaction index is known to be empty, without reading a file.
+    pub(crate) fn may_have_aborted(&self) -> bool {
+        matches!(self.aborted, AbortedIndex::InFile) || self.has_aborted()
     }
 
     /// Adds a frame at the end. Returns its position.
@@ -141,12 +166,12 @@ impl Segment {
         }
     }
 
-    /// Rewrites the index files with exactly the entries in memory. Returns the files to sync. The
-    /// transaction index is written only if it has entries or its file exists.
+    /// Makes the index files end with the entries in memory, after those that count as written. Returns the files to
+    /// sync. The transaction index is written only if it has entries or its file exists.
     pub(crate) fn rewrite_indexes(&mut self) -> io::Result<Vec<Arc<dyn DiskFile>>> {
         let mut unsynced = Vec::new();
         for (kind, start, bytes) in self.take_indexes() {
-            let is_needed = kind != SegmentFileKind::TransactionIndex || !bytes.is_empty();
+            let is_needed = kind != SegmentFileKind::TransactionIndex || start + bytes.len() > 0;
             let exists = || match self.files.read(kind) {
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(true),
                 read => Ok::<_, io::Error>(read?.is_some()),
@@ -162,22 +187,30 @@ impl Segment {
     }
 
     /// All entries in memory, which are marked as written. Returns for each index file its type,
-    /// the position of its first entry, and the encoded entries.
+    /// the position of the first of them, and the encoded entries.
     pub(crate) fn take_indexes(&mut self) -> Vec<(SegmentFileKind, usize, Vec<u8>)> {
         let sparse = &mut self.indexes;
+        let with_kind = |kind, header_len, (position, bytes): (usize, Vec<u8>)| {
+            (kind, header_len + position, bytes)
+        };
         let mut indexes = vec![
-            (SegmentFileKind::OffsetIndex, 0, sparse.offsets.take_all()),
-            (SegmentFileKind::TimeIndex, 0, sparse.times.take_all()),
-            (
+            with_kind(
+                SegmentFileKind::OffsetIndex,
+                0,
+                sparse.offsets.take_pending(),
+            ),
+            with_kind(SegmentFileKind::TimeIndex, 0, sparse.times.take_pending()),
+            with_kind(
                 SegmentFileKind::RaftIndex,
                 SEGMENT_HEADER_LEN,
-                sparse.raft.take_all(),
+                sparse.raft.take_pending(),
             ),
         ];
         if let AbortedIndex::InMemory { all, in_file } = &mut self.aborted {
-            *in_file = all.len();
-            let bytes = all.iter().flat_map(AbortedTxn::encode).collect();
-            indexes.push((SegmentFileKind::TransactionIndex, 0, bytes));
+            let written = std::mem::replace(in_file, all.len());
+            let bytes = all[written..].iter().flat_map(AbortedTxn::encode).collect();
+            let position = written * ABORTED_TXN_LEN;
+            indexes.push((SegmentFileKind::TransactionIndex, position, bytes));
         }
         indexes
     }
@@ -204,8 +237,15 @@ impl Segment {
 
     /// Transactions aborted by markers in this segment. May read a file.
     pub(crate) fn aborted(&self) -> io::Result<Vec<AbortedTxn>> {
-        if let AbortedIndex::InMemory { all, .. } = &self.aborted {
-            return Ok(all.clone());
+        self.first_aborted(usize::MAX)
+    }
+
+    /// The first `count` of those, or fewer. The rest of the file need not be valid.
+    pub(crate) fn first_aborted(&self, count: usize) -> io::Result<Vec<AbortedTxn>> {
+        match &self.aborted {
+            AbortedIndex::InMemory { all, .. } => return Ok(all[..count.min(all.len())].to_vec()),
+            AbortedIndex::Empty => return Ok(Vec::new()),
+            AbortedIndex::InFile => {}
         }
         let bytes = self
             .files
@@ -220,6 +260,7 @@ impl Segment {
         };
         let entries = entries
             .iter()
+            .take(count)
             .map(|e| AbortedTxn::decode(e).ok_or_else(bad));
         entries.collect()
     }

@@ -1,7 +1,8 @@
 //! The checkpoint thread: creates the WAL when it is first needed, and makes sealed files reusable.
 //!
 //! A checkpoint writes and syncs the segments of all logs that have records in a file, a few logs in each step. Then it
-//! gives the file a new header. No step waits for another thread: a log that the writer or the flusher is working on is
+//! erases what the file still holds of its previous generation, and gives the file a new header. So a record stays in the
+//! WAL for at most three turns, and under a steady load little has to be erased, because new rounds overwrite it. No step waits for another thread: a log that the writer or the flusher is working on is
 //! tried again later.
 //!
 //! The rounds of the WAL wait behind a checkpoint's writes. So a checkpoint that has time syncs one log in each step, and
@@ -50,6 +51,9 @@ pub(super) enum Checkpointer {
         /// On the monotonic clock.
         unhurried_until: Duration,
     },
+    Erasing {
+        erased_end: u64,
+    },
 }
 
 /// The result of a step.
@@ -89,7 +93,8 @@ fn step(dir: &DirShared) -> Step {
     let result = match checkpointer {
         Checkpointer::Unused | Checkpointer::Creating(_) => create(dir, checkpointer),
         Checkpointer::Idle => Ok(begin(dir, checkpointer)),
-        Checkpointer::Syncing { logs, .. } if logs.is_empty() => complete(dir, checkpointer),
+        Checkpointer::Syncing { logs, .. } if logs.is_empty() => complete(dir, checkpointer, 0),
+        &mut Checkpointer::Erasing { erased_end } => complete(dir, checkpointer, erased_end),
         Checkpointer::Syncing {
             logs,
             unhurried_until,
@@ -140,7 +145,7 @@ fn continue_creation(dir: &DirShared, checkpointer: Checkpointer) -> io::Result<
         return Ok(Checkpointer::Creating(new));
     }
     for (file, header) in new.finish(dir)? {
-        dir.wal.state.lock().add_empty(file, header);
+        dir.wal.state.lock().add_empty(file, header, 0);
     }
     dir.wal.set_active(true);
     tracing::info!(
@@ -154,6 +159,9 @@ fn continue_creation(dir: &DirShared, checkpointer: Checkpointer) -> io::Result<
 fn begin(dir: &DirShared, checkpointer: &mut Checkpointer) -> Step {
     let now = dir.clock.monotonic();
     let mut state = dir.wal.state.lock();
+    if dir.wal.is_active() && state.begin_with_empty_round(now) {
+        dir.flusher.notify();
+    }
     let Some(sealed) = state.sealed.front() else {
         return match state.seal_due_at() {
             Some(due) if due <= now && state.seal_soon() => Step::Progressed,
@@ -234,10 +242,21 @@ fn sync_some(
 }
 
 /// Makes the oldest sealed file reusable, after all its frames have become durable in their segments.
-fn complete(dir: &DirShared, checkpointer: &mut Checkpointer) -> io::Result<Step> {
-    let oldest = |it: &WalFile| (Arc::clone(&it.file), it.header);
+fn complete(dir: &DirShared, checkpointer: &mut Checkpointer, erased_end: u64) -> io::Result<Step> {
+    let oldest = |it: &WalFile| (Arc::clone(&it.file), it.header, it.position..it.stale_end);
     let oldest = dir.wal.state.lock().sealed.front().map(oldest);
-    if let Some((file, header)) = oldest {
+    if let Some((file, header, stale)) = oldest {
+        // A WAL that is not active is about to be removed.
+        if !stale.is_empty() && dir.wal.is_active() {
+            let erased_to =
+                files::write_some_zeros(&*file, stale.start.max(erased_end)..stale.end)?;
+            *checkpointer = Checkpointer::Erasing {
+                erased_end: erased_to,
+            };
+            if erased_to < stale.end {
+                return Ok(Step::Progressed);
+            }
+        }
         dir.sync_journal_if_room()?;
         // The two files take turns.
         let header = files::begin_generation(&*file, header.generation + 2, header.file_bytes)?;
@@ -268,7 +287,7 @@ impl DirShared {
         let checkpointer = self.wal.checkpointer.lock();
         let exists = matches!(
             *checkpointer,
-            Checkpointer::Idle | Checkpointer::Syncing { .. }
+            Checkpointer::Idle | Checkpointer::Syncing { .. } | Checkpointer::Erasing { .. }
         );
         if exists {
             self.wal.set_active(false);

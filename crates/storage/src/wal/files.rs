@@ -4,6 +4,7 @@
 //! complete, and is withdrawn before they are removed.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,11 +12,11 @@ use ottla_platform::disk::{Disk, DiskFile, OpenMode};
 use ottla_platform::seed::secret_bytes;
 
 use super::format::{FileContent, FileHeader, HEADER_POSITIONS, PAGE, WalContent};
+use super::window::FileWindow;
 use crate::dir::DirShared;
-use crate::small_file;
 
 const FILES: [&str; 2] = ["wal.0", "wal.1"];
-/// New files are synced in steps of this size, so that other syncs do not wait long.
+/// Zeros are synced in steps of this size, so that other syncs do not wait long.
 const FILL_STEP_BYTES: u64 = 1 << 20;
 
 /// Files that are being filled with zeros, after which a write changes none of their metadata.
@@ -39,13 +40,9 @@ impl NewFiles {
 
     /// Writes some more zeros. Returns whether the files are full.
     pub(super) fn fill(&mut self) -> io::Result<bool> {
-        let end = self.file_bytes.min(self.filled_bytes + FILL_STEP_BYTES);
+        let mut end = self.filled_bytes;
         for file in &self.files {
-            // After larger writes the kernel would cache groups of pages, and a round would make a whole group dirty.
-            for position in (self.filled_bytes..end).step_by(PAGE as usize) {
-                file.write_all_at(&[0; PAGE as usize], position)?;
-            }
-            file.sync_data()?;
+            end = write_some_zeros(&**file, self.filled_bytes..self.file_bytes)?;
         }
         self.filled_bytes = end;
         Ok(end == self.file_bytes)
@@ -63,6 +60,17 @@ impl NewFiles {
         dir.record_wal(true)?;
         Ok([(first, first_header), (second, second_header)])
     }
+}
+
+/// Overwrites the first pages of a range with zeros, durably. Returns where it has stopped.
+pub(super) fn write_some_zeros(file: &dyn DiskFile, range: Range<u64>) -> io::Result<u64> {
+    let end = range.end.min(range.start + FILL_STEP_BYTES);
+    // After larger writes the kernel would cache groups of pages, and a round would make a whole group dirty.
+    for position in (range.start..end).step_by(PAGE as usize) {
+        file.write_all_at(&[0; PAGE as usize], position)?;
+    }
+    file.sync_data()?;
+    Ok(end)
 }
 
 /// Gives a file a new header, which makes all its rounds invalid. Durable on return.
@@ -88,11 +96,9 @@ pub(super) fn begin_generation(
 
 /// Reads the WAL of a directory that has one. A missing file counts as damaged.
 pub(super) fn read(disk: &dyn Disk, directory: &Path) -> io::Result<WalContent> {
-    let read_file = |name: &str| {
-        let file = small_file::read_available(disk, &directory.join(name))?.unwrap_or_default();
-        let mut content = FileContent::parse(&file.bytes.into());
-        content.is_damaged |= file.lost_bytes > 0;
-        Ok::<_, io::Error>(content)
+    let read_file = |name: &str| match disk.open(&directory.join(name), OpenMode::Read) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(FileContent::damaged()),
+        file => FileContent::read(&mut FileWindow::new(file?)?),
     };
     Ok(WalContent::of([read_file(FILES[0])?, read_file(FILES[1])?]))
 }

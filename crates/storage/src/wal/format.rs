@@ -1,4 +1,4 @@
-//! The format of a WAL file. Pure. All integers are big-endian.
+//! The format of a WAL file. All integers are big-endian.
 //!
 //! The file begins with two copies of its header, at positions 0 and 4096. A header is an envelope (see [`crate::codec`])
 //! with magic `OTWL` and version 1:
@@ -9,7 +9,16 @@
 //! | 8 | salt: a random number that tells the rounds of this generation from older bytes, and from clients' data |
 //! | 8 | length of the file |
 //!
-//! Rounds follow from position 8192. Each begins at a multiple of 512, so that a torn write cannot damage an earlier one.
+//! Position 4608 may have an end mark, which shows that invalid rounds at the end were not interrupted but damaged:
+//!
+//! | bytes | field |
+//! |---|---|
+//! | 4 | CRC-32C of the rest of the mark |
+//! | 8 | salt |
+//! | 8 | the sequence number of a round in this file that has been synced |
+//!
+//! Rounds follow from position 8192, each at the next multiple of 512. This program fills the last page of a round with
+//! a record of zeros, which belongs to no log. So no page is written twice, and a torn write cannot damage an earlier round.
 //!
 //! | bytes | field |
 //! |---|---|
@@ -27,10 +36,13 @@
 //! | 8 | the Raft index after the last frame |
 //! | 4 + n | length and bytes of the frames |
 
+use std::io;
+
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ottla_protocol::Offset;
 use uuid::Uuid;
 
+use super::window::FileWindow;
 use crate::codec::{ENVELOPE_LEN, MalformedData, decode_envelope, encode_envelope};
 use crate::{LogIndex, PartitionIdentity};
 
@@ -41,6 +53,10 @@ const SECTOR: u64 = 512;
 /// Writes end at a multiple of this, so that the kernel need not read the rest of the page.
 pub(super) const PAGE: u64 = 4096;
 pub(super) const HEADER_POSITIONS: [u64; 2] = [0, PAGE];
+pub(super) const END_MARK_POSITION: u64 = PAGE + SECTOR;
+const END_MARK_LEN: usize = 20;
+/// A round takes at most this fraction of a file, and the rest of its last page.
+pub(super) const ROUNDS_PER_FILE_MIN: u64 = 8;
 pub(super) const FIRST_ROUND_POSITION: u64 = 2 * PAGE;
 pub(super) const ROUND_HEADER_LEN: usize = 24;
 pub(super) const RECORD_HEADER_LEN: usize = 52;
@@ -61,9 +77,8 @@ impl FileHeader {
         encode_envelope(MAGIC, VERSION, &body)
     }
 
-    fn decode(file: &[u8], position: u64) -> Result<FileHeader, MalformedData> {
-        let bytes = file.get(position as usize..position as usize + FILE_HEADER_LEN);
-        let mut body = decode_envelope(MAGIC, VERSION, bytes.ok_or(MalformedData)?)?;
+    fn decode(bytes: &[u8]) -> Result<FileHeader, MalformedData> {
+        let mut body = decode_envelope(MAGIC, VERSION, bytes)?;
         Ok(FileHeader {
             generation: body.try_get_u64()?,
             salt: body.try_get_u64()?,
@@ -101,7 +116,7 @@ pub(crate) struct Record {
 }
 
 impl Record {
-    fn decode(from: &mut Bytes) -> Result<Record, MalformedData> {
+    fn decode(from: &mut &[u8]) -> Result<Record, MalformedData> {
         let header = RecordHeader {
             identity: PartitionIdentity {
                 topic_id: Uuid::from_u128(from.try_get_u128()?),
@@ -116,18 +131,24 @@ impl Record {
         if header.len as usize > from.len() {
             return Err(MalformedData);
         }
-        let frames = from.split_to(header.len as usize);
+        let frames = from.copy_to_bytes(header.len as usize);
         Ok(Record { header, frames })
     }
 }
 
-/// Where the next round begins, after one of `len` bytes at `position`.
+/// Where the next round begins, after one of `len` bytes at `position` that has not been completed yet.
 pub(super) fn position_after(position: u64, len: usize) -> u64 {
-    (position + len as u64).next_multiple_of(SECTOR)
+    (position + len as u64).next_multiple_of(PAGE)
 }
 
 /// Completes a round that consists of space for its header and of records, and pads it to the end of its last page.
 pub(super) fn complete_round(round: &mut Vec<u8>, salt: u64, sequence: u64, position: u64) {
+    let padded_len = (position_after(position, round.len()) - position) as usize;
+    if let Some(zeros) = (padded_len - round.len()).checked_sub(RECORD_HEADER_LEN) {
+        round.put_bytes(0, RECORD_HEADER_LEN - 4);
+        round.put_u32(zeros as u32);
+        round.put_bytes(0, zeros);
+    }
     let records_len = (round.len() - ROUND_HEADER_LEN) as u32;
     let mut header = &mut round[4..ROUND_HEADER_LEN];
     header.put_u64(salt);
@@ -135,8 +156,18 @@ pub(super) fn complete_round(round: &mut Vec<u8>, salt: u64, sequence: u64, posi
     header.put_u32(records_len);
     let crc = crc32c::crc32c(&round[4..]);
     round[..4].copy_from_slice(&crc.to_be_bytes());
-    let end = (position + round.len() as u64).next_multiple_of(PAGE);
-    round.resize((end - position) as usize, 0);
+    round.resize(padded_len, 0);
+}
+
+pub(super) fn encode_end_mark(salt: u64, sequence: u64) -> Vec<u8> {
+    let fields = [salt.to_be_bytes(), sequence.to_be_bytes()].concat();
+    [&crc32c::crc32c(&fields).to_be_bytes()[..], &fields].concat()
+}
+
+/// The sequence number in an end mark, if the mark is valid and has this salt.
+fn decode_end_mark(bytes: &[u8], salt: u64) -> Option<u64> {
+    let sequence = u64::from_be_bytes(*bytes.last_chunk()?);
+    (bytes == encode_end_mark(salt, sequence)).then_some(sequence)
 }
 
 /// The valid part of a file.
@@ -152,59 +183,70 @@ pub(super) struct FileContent {
 
 impl FileContent {
     /// Finds all valid rounds, also behind invalid ones.
-    pub(super) fn parse(file: &Bytes) -> FileContent {
-        let headers = HEADER_POSITIONS.map(|position| FileHeader::decode(file, position).ok());
-        let Some(header) = headers.into_iter().flatten().max_by_key(|it| it.generation) else {
-            return FileContent {
-                is_damaged: true,
-                ..FileContent::default()
-            };
+    pub(super) fn read(file: &mut FileWindow) -> io::Result<FileContent> {
+        let mut headers = Vec::new();
+        for position in HEADER_POSITIONS {
+            headers.extend(FileHeader::decode(file.get(position, FILE_HEADER_LEN)?));
+        }
+        let Some(header) = headers.into_iter().max_by_key(|it| it.generation) else {
+            return Ok(FileContent::damaged());
         };
+        let marked = decode_end_mark(file.get(END_MARK_POSITION, END_MARK_LEN)?, header.salt);
         let mut content = FileContent {
             generation: header.generation,
-            is_damaged: (file.len() as u64) < header.file_bytes,
+            is_damaged: file.file_len < header.file_bytes,
             ..FileContent::default()
         };
         let (mut position, mut expected) = (FIRST_ROUND_POSITION, FIRST_ROUND_POSITION);
-        while position < file.len() as u64 {
-            let Ok((sequence, len)) = content.add_round(file, position as usize, header.salt)
-            else {
+        while position < file.file_len {
+            let len = round_len(file.get(position, ROUND_HEADER_LEN)?, header).unwrap_or(0);
+            let Ok(sequence) = content.add_round(file.get(position, len)?) else {
                 position += SECTOR;
                 continue;
             };
             // A round is written only after the one before it has been synced.
             content.is_damaged |= position != expected;
             content.sequences = Some((content.sequences.map_or(sequence, |it| it.0), sequence));
-            position = position_after(position, len);
+            position = (position + len as u64).next_multiple_of(SECTOR);
             expected = position;
         }
-        content
+        content.is_damaged |= file.has_lost_bytes || marked > content.sequences.map(|it| it.1);
+        Ok(content)
     }
 
-    /// Adds the records of the round at a position. Returns its sequence number and its length.
-    fn add_round(
-        &mut self,
-        file: &Bytes,
-        position: usize,
-        salt: u64,
-    ) -> Result<(u64, usize), MalformedData> {
-        let mut header = &file[position..];
-        let crc = header.try_get_u32()?;
-        if header.try_get_u64()? != salt {
-            return Err(MalformedData);
+    pub(super) fn damaged() -> FileContent {
+        FileContent {
+            is_damaged: true,
+            ..FileContent::default()
         }
-        let sequence = header.try_get_u64()?;
-        let len = ROUND_HEADER_LEN + header.try_get_u32()? as usize;
-        let checked = file.get(position + 4..position + len);
-        if crc32c::crc32c(checked.ok_or(MalformedData)?) != crc {
-            return Err(MalformedData);
-        }
-        let mut records = file.slice(position + ROUND_HEADER_LEN..position + len);
-        while !records.is_empty() {
-            self.records.push(Record::decode(&mut records)?);
-        }
-        Ok((sequence, len))
     }
+
+    /// Adds the records of a round, if it is valid. Returns its sequence number.
+    fn add_round(&mut self, round: &[u8]) -> Result<u64, MalformedData> {
+        let (mut header, records) = round
+            .split_at_checked(ROUND_HEADER_LEN)
+            .ok_or(MalformedData)?;
+        let (crc, _salt, sequence) = (header.get_u32(), header.get_u64(), header.get_u64());
+        if crc32c::crc32c(&round[4..]) != crc {
+            return Err(MalformedData);
+        }
+        let mut rest = records;
+        while !rest.is_empty() {
+            let record = Record::decode(&mut rest)?;
+            if !record.header.identity.topic_id.is_nil() {
+                self.records.push(record);
+            }
+        }
+        Ok(sequence)
+    }
+}
+
+/// The length of the round that begins with these bytes, if they can be the header of a round in this file.
+fn round_len(mut bytes: &[u8], file: FileHeader) -> Option<usize> {
+    let (_crc, salt) = (bytes.try_get_u32().ok()?, bytes.try_get_u64().ok()?);
+    let (_sequence, len) = (bytes.try_get_u64().ok()?, bytes.try_get_u32().ok()?);
+    let is_possible = u64::from(len) <= file.file_bytes / ROUNDS_PER_FILE_MIN + PAGE;
+    (salt == file.salt && is_possible).then_some(ROUND_HEADER_LEN + len as usize)
 }
 
 /// The valid records of both files.
@@ -235,11 +277,16 @@ impl WalContent {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
+    use ottla_platform::disk::{Disk, OpenMode};
+    use ottla_platform::sim::SimDisk;
+
     use super::*;
 
-    const FILE_BYTES: usize = 32 << 10;
+    const FILE_BYTES: usize = 64 << 10;
 
-    /// A file with one round for each sequence number. A round takes two sectors.
+    /// A file with one round for each sequence number. A round takes one page.
     fn file(generation: u64, sequences: std::ops::Range<u64>) -> Vec<u8> {
         let mut file = vec![0; FILE_BYTES];
         write(&mut file, generation, sequences);
@@ -284,14 +331,20 @@ mod tests {
 
     /// The sequence numbers of the valid rounds, and whether the WAL is damaged.
     fn read(files: [&[u8]; 2]) -> (Vec<u64>, bool) {
-        let files = files.map(|it| FileContent::parse(&Bytes::copy_from_slice(it)));
+        let files = files.map(|bytes| {
+            let file = SimDisk::new(1)
+                .open(Path::new("wal"), OpenMode::Create)
+                .unwrap();
+            file.write_all_at(bytes, 0).unwrap();
+            FileContent::read(&mut FileWindow::new(file).unwrap()).unwrap()
+        });
         let content = WalContent::of(files);
         let found = content.records.iter().map(|it| it.header.next_index.0);
         (found.collect(), content.is_damaged)
     }
 
     fn with_damaged_round(mut file: Vec<u8>, round: usize) -> Vec<u8> {
-        file[FIRST_ROUND_POSITION as usize + round * 1024 + 100] ^= 1;
+        file[FIRST_ROUND_POSITION as usize + round * PAGE as usize + 100] ^= 1;
         file
     }
 
@@ -318,6 +371,30 @@ mod tests {
     }
 
     #[test]
+    fn an_invalid_last_round_is_damage_if_the_end_mark_covers_it() {
+        let marked = |salt, sequence| {
+            let mut file = with_damaged_round(file(1, 0..3), 2);
+            let mark = encode_end_mark(salt, sequence);
+            file[END_MARK_POSITION as usize..][..END_MARK_LEN].copy_from_slice(&mark);
+            read([&file, &self::file(2, 0..0)])
+        };
+        assert_eq!(marked(1_001, 2), (vec![0, 1], true));
+        assert_eq!(marked(1_001, 1), (vec![0, 1], false));
+        assert_eq!(marked(999, 2), (vec![0, 1], false), "an earlier generation");
+    }
+
+    #[test]
+    fn a_round_of_any_length_ends_in_the_last_sector_of_a_page() {
+        for len in ROUND_HEADER_LEN..2 * PAGE as usize {
+            let mut round = vec![0; len];
+            complete_round(&mut round, 1, 1, FIRST_ROUND_POSITION);
+            let stated = ROUND_HEADER_LEN as u64 + u64::from((&round[20..]).get_u32());
+            assert_eq!(stated.next_multiple_of(SECTOR), round.len() as u64);
+            assert_eq!(round.len(), len.next_multiple_of(PAGE as usize));
+        }
+    }
+
+    #[test]
     fn an_invalid_round_before_a_valid_one_is_damage() {
         let empty = file(2, 0..0);
         let damaged = |round| with_damaged_round(file(1, 0..3), round);
@@ -340,7 +417,7 @@ mod tests {
     #[test]
     fn a_shortened_or_empty_file_is_damage() {
         let (first, empty) = (file(1, 0..2), file(2, 0..0));
-        assert_eq!(read([&first[..9_300], &empty]), (vec![0], true));
+        assert_eq!(read([&first[..12_400], &empty]), (vec![0], true));
         assert_eq!(read([&first, &[]]), (vec![0, 1], true));
     }
 }

@@ -19,6 +19,7 @@ mod files;
 mod format;
 mod queue;
 pub(crate) mod replay;
+mod window;
 
 pub(crate) use format::RecordHeader;
 pub(crate) use queue::Wal;

@@ -9,24 +9,24 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use ottla_platform::disk::DiskFile;
+use ottla_platform::disk::{DiskFile, is_resource_exhausted};
 use ottla_platform::work::Notifier;
 use parking_lot::{Condvar, Mutex};
 
 use super::checkpoint::Checkpointer;
 use super::format::{
-    FIRST_ROUND_POSITION, FileHeader, PAGE, RECORD_HEADER_LEN, ROUND_HEADER_LEN, RecordHeader,
-    complete_round, position_after,
+    END_MARK_POSITION, FIRST_ROUND_POSITION, FileHeader, PAGE, RECORD_HEADER_LEN, ROUND_HEADER_LEN,
+    ROUNDS_PER_FILE_MIN, RecordHeader, complete_round, encode_end_mark, position_after,
 };
 use crate::log::LogShared;
 use crate::tail::UnwrittenFrame;
 use crate::{LogIndex, PartitionIdentity};
 
-/// A round takes at most this fraction of a file.
-const ROUNDS_PER_FILE_MIN: u64 = 8;
 const FILE_BYTES_MIN: u64 = 4 * PAGE;
 /// A file is sealed this long after its first record, which limits how long frames stay in memory.
 const FILE_AGE_MAX: Duration = Duration::from_secs(10);
+/// The end mark covers a round this long after its sync.
+const END_MARK_DELAY: Duration = Duration::from_millis(500);
 /// A larger buffer is not kept for the next round.
 const BUFFER_BYTES_KEPT: usize = 256 << 10;
 
@@ -99,6 +99,8 @@ pub(super) struct WalState {
     /// A round for which a file system that copies on write had no space.
     unwritten: Option<Round>,
     next_sequence: u64,
+    /// Set if the end mark is behind the synced rounds.
+    unmarked: Option<UnmarkedRounds>,
     current: Option<WalFile>,
     spare: Option<WalFile>,
     /// Oldest first.
@@ -120,7 +122,9 @@ pub(super) struct WalFile {
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) header: FileHeader,
     /// Where the next round begins.
-    position: u64,
+    pub(super) position: u64,
+    /// Records of earlier generations may remain between `position` and this one.
+    pub(super) stale_end: u64,
     /// When the first record was queued, on the monotonic clock.
     begun_at: Option<Duration>,
     /// The logs that have records here, each with the index of its first frame. A log is kept alive, because it may have
@@ -133,6 +137,17 @@ struct Round {
     file: Arc<dyn DiskFile>,
     position: u64,
     bytes: Vec<u8>,
+    salt: u64,
+    sequence: u64,
+}
+
+#[derive(Clone, Copy)]
+struct UnmarkedRounds {
+    /// The salt and the sequence number of the last one.
+    salt: u64,
+    sequence: u64,
+    /// On the monotonic clock.
+    due_at: Duration,
 }
 
 impl Wal {
@@ -213,11 +228,46 @@ impl Wal {
     ///
     /// # Errors
     /// The disk fails or is full. In the latter case, the next call tries again.
-    pub(crate) fn flush(&self) -> io::Result<bool> {
+    pub(crate) fn flush(&self, now: Duration) -> io::Result<bool> {
         let unwritten = self.state.lock().unwritten.take();
-        let retried = unwritten.map(|round| self.write(round)).transpose()?;
-        let written = self.take_round().map(|round| self.write(round));
-        Ok(written.transpose()?.or(retried).is_some())
+        let retried = unwritten.map(|round| self.write(round, now)).transpose()?;
+        let marked = self.write_end_mark(now)?;
+        let written = self.take_round().map(|round| self.write(round, now));
+        let written = written.transpose()?;
+        if let Some(file) = marked.filter(|_| written.is_none()) {
+            file.sync_data()?;
+        }
+        Ok(written.or(retried).is_some())
+    }
+
+    /// When the flusher has to write the end mark, on the monotonic clock.
+    pub(crate) fn end_mark_due_at(&self) -> Option<Duration> {
+        Some(self.state.lock().unmarked?.due_at)
+    }
+
+    /// Writes the end mark if it is due, and returns its file. A sealed file needs none, because the first round of the
+    /// other file shows where it ends.
+    fn write_end_mark(&self, now: Duration) -> io::Result<Option<Arc<dyn DiskFile>>> {
+        let mut state = self.state.lock();
+        let Some(rounds) = state.unmarked.take_if(|it| it.due_at <= now) else {
+            return Ok(None);
+        };
+        let Some(current) = state
+            .current
+            .as_ref()
+            .filter(|it| it.header.salt == rounds.salt)
+        else {
+            return Ok(None);
+        };
+        let file = Arc::clone(&current.file);
+        drop(state);
+        match file.write_all_at(
+            &encode_end_mark(rounds.salt, rounds.sequence),
+            END_MARK_POSITION,
+        ) {
+            Err(error) if is_resource_exhausted(&error) => Ok(None),
+            result => result.map(|()| Some(file)),
+        }
     }
 
     fn take_round(&self) -> Option<Round> {
@@ -245,16 +295,23 @@ impl Wal {
             file,
             position,
             bytes,
+            salt,
+            sequence,
         })
     }
 
-    fn write(&self, mut round: Round) -> io::Result<()> {
+    fn write(&self, mut round: Round, now: Duration) -> io::Result<()> {
         if let Err(error) = round.file.write_all_at(&round.bytes, round.position) {
             self.state.lock().unwritten = Some(round);
             return Err(error);
         }
         round.file.sync_data()?;
         let mut state = self.state.lock();
+        state.unmarked = Some(UnmarkedRounds {
+            salt: round.salt,
+            sequence: round.sequence,
+            due_at: state.unmarked.map_or(now + END_MARK_DELAY, |it| it.due_at),
+        });
         state.stats.written_bytes += round.bytes.len() as u64;
         if round.bytes.capacity() <= BUFFER_BYTES_KEPT {
             round.bytes.clear();
@@ -306,7 +363,12 @@ impl WalState {
     }
 
     /// Takes a file without rounds into use.
-    pub(super) fn add_empty(&mut self, file: Arc<dyn DiskFile>, header: FileHeader) {
+    pub(super) fn add_empty(
+        &mut self,
+        file: Arc<dyn DiskFile>,
+        header: FileHeader,
+        stale_end: u64,
+    ) {
         let place = match self.current {
             Some(_) => &mut self.spare,
             None => &mut self.current,
@@ -315,6 +377,7 @@ impl WalState {
             file,
             header,
             position: FIRST_ROUND_POSITION,
+            stale_end,
             begun_at: None,
             logs: BTreeMap::new(),
         });
@@ -323,10 +386,32 @@ impl WalState {
     /// Reuses the oldest sealed file, which has a new header.
     pub(super) fn complete_checkpoint(&mut self, header: FileHeader) {
         if let Some(sealed) = self.sealed.pop_front() {
-            self.add_empty(sealed.file, header);
+            let stale_end = if sealed.logs.is_empty() {
+                0
+            } else {
+                sealed.position
+            };
+            self.add_empty(sealed.file, header, stale_end);
             self.stats.checkpoints += 1;
             self.is_checkpoint_awaited = false;
         }
+    }
+
+    /// Queues a round without records if the current file has none, while a file still holds records. So the files keep
+    /// taking turns until checkpoints have erased all records. Returns whether it did.
+    pub(super) fn begin_with_empty_round(&mut self, now: Duration) -> bool {
+        let holds_records = |it: &WalFile| it.stale_end > 0 || !it.logs.is_empty();
+        let is_needed = self.used_files().chain(&self.spare).any(holds_records);
+        let Some(current) = self
+            .current
+            .as_mut()
+            .filter(|it| is_needed && it.begun_at.is_none())
+        else {
+            return false;
+        };
+        current.begun_at = Some(now);
+        self.queued.resize(ROUND_HEADER_LEN, 0);
+        true
     }
 
     /// Whether somebody waits for the checkpoint, or its file will soon be needed.

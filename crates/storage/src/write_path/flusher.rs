@@ -23,6 +23,11 @@ use crate::dir::DirShared;
 pub(crate) fn run_worker(dir: &DirShared) -> WorkerAction {
     flush_pending(dir);
     let next = dir.timers.lock().iter().map(|(due, _)| *due).min();
+    let end_mark = dir
+        .wal
+        .end_mark_due_at()
+        .filter(|_| dir.check().is_ok() && !dir.flusher.lacks_space());
+    let next = next.into_iter().chain(end_mark).min();
     let now = dir.clock.monotonic();
     let timer = next.map(|due| due.saturating_sub(now));
     let retry = dir.flusher.lacks_space().then_some(RETRY);
@@ -43,7 +48,7 @@ pub(crate) fn flush_pending(dir: &DirShared) -> bool {
     let works = logs.into_iter().map(|log| log.begin_flush(started));
     let works: Vec<FlushWork> = works.collect();
     // After the submissions were taken, so that the round has the records of all of them.
-    let logged = dir.check().and_then(|()| dir.wal.flush());
+    let logged = dir.check().and_then(|()| dir.wal.flush(started));
     let wal_lacks_space = logged.as_ref().is_err_and(is_resource_exhausted);
     if let Some(error) = logged.as_ref().err().filter(|_| !wal_lacks_space) {
         dir.fail("cannot write the write-ahead log", error);

@@ -84,13 +84,14 @@ impl LogInner {
         let active = self.segments.last().expect("a log always has a segment");
         self.writes.awaiting_write.is_empty()
             && active.written > 0
+            && self.tail.may_keep_frames()
             && u64::from(active.len) <= active.files.allocated.load(Ordering::Relaxed)
     }
 
     /// Whether enough frames have gathered for a write.
     pub(super) fn is_deferred_write_due(&self) -> bool {
         let active = self.segments.last().expect("a log always has a segment");
-        active.len - active.written >= DEFERRED_BYTES_MAX
+        active.len - active.written >= DEFERRED_BYTES_MAX || self.tail.has_many_unwritten()
     }
 }
 

@@ -221,6 +221,7 @@ mod tests {
             open_files_max: 100,
             mapped_files_max: 0,
             reserve_bytes: 0,
+            memory: Default::default(),
             wal: WalOptions::default(),
             on_failure: Box::new(|text| panic!("{text}")),
         };

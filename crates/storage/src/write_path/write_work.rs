@@ -252,7 +252,7 @@ fn index_step(segment: &Segment, is_requested: bool) -> Option<WriteStep> {
         AbortedIndex::InMemory { all, in_file } => {
             all[*in_file..].iter().flat_map(|e| e.encode()).collect()
         }
-        AbortedIndex::InFile => Vec::new(),
+        AbortedIndex::InFile | AbortedIndex::Empty => Vec::new(),
     };
     let pending = sparse.pending_count();
     let due =
@@ -269,7 +269,7 @@ fn index_step(segment: &Segment, is_requested: bool) -> Option<WriteStep> {
     ];
     let aborted_at = match &segment.aborted {
         AbortedIndex::InMemory { in_file, .. } => (*in_file * ABORTED_TXN_LEN) as u64,
-        AbortedIndex::InFile => 0,
+        AbortedIndex::InFile | AbortedIndex::Empty => 0,
     };
     Some(WriteStep::Index(WriteIndex {
         files: Arc::clone(&segment.files),
@@ -317,6 +317,6 @@ fn mark_written(inner: &mut LogInner, step: &WriteStep) {
                 *in_file += index.counts[3];
             }
         }
-        WriteStep::Roll(_) => segment.aborted = AbortedIndex::InFile,
+        WriteStep::Roll(roll) => segment.aborted = AbortedIndex::closed(roll.has_aborted),
     }
 }

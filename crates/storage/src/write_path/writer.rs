@@ -26,9 +26,7 @@ use crate::log::LogShared;
 use crate::segment::{SegmentFileKind, SegmentFiles};
 use crate::tail::UnwrittenFrame;
 
-/// Space is allocated in steps as large as what was allocated so far, within these limits.
-const STEP_BYTES_MIN: u64 = 64 << 10;
-const STEP_BYTES_MAX: u64 = 16 << 20;
+const BLOCK_BYTES: u64 = 4096;
 /// The kernel is asked to write a segment to the disk in pieces of this size, so that a checkpoint has little left to sync.
 const WRITEBACK_BYTES: u64 = 256 << 10;
 /// Pause before a write is retried that failed for lack of space.
@@ -170,7 +168,7 @@ fn run_step(dir: &DirShared, step: &WriteStep, dirty: &mut WrittenFiles) -> io::
     match step {
         WriteStep::Frames(frames) => write_frames(dir, frames, dirty),
         WriteStep::Index(index) => write_index(index),
-        WriteStep::Roll(roll) => write_roll(roll, dirty),
+        WriteStep::Roll(roll) => write_roll(dir, roll, dirty),
     }
 }
 
@@ -210,8 +208,9 @@ fn reserve(
     if end <= from {
         return Ok(());
     }
-    let step = from.clamp(STEP_BYTES_MIN, STEP_BYTES_MAX);
-    let target = (from + step).min(segment_bytes).max(end);
+    // The last block is taken anyway.
+    let target = (from + dir.preallocation_step(from)).max(end.next_multiple_of(BLOCK_BYTES));
+    let target = target.min(segment_bytes).max(end);
     let reserved = match file.allocate(from, target - from) {
         Err(error) if is_resource_exhausted(&error) => {
             file.allocate(from, end - from)?;
@@ -237,7 +236,7 @@ fn write_index(index: &WriteIndex) -> io::Result<()> {
 }
 
 /// Truncates the closed segment to its length and creates the files of the new one.
-fn write_roll(roll: &SegmentRoll, dirty: &mut WrittenFiles) -> io::Result<()> {
+fn write_roll(dir: &DirShared, roll: &SegmentRoll, dirty: &mut WrittenFiles) -> io::Result<()> {
     let closed = roll.closed.open(SegmentFileKind::Log)?;
     closed.set_len(u64::from(roll.closed_len))?;
     dirty.push(closed);
@@ -247,10 +246,12 @@ fn write_roll(roll: &SegmentRoll, dirty: &mut WrittenFiles) -> io::Result<()> {
         &roll.header,
         Some(&roll.snapshot),
     )?);
-    if let Some(bytes) = roll.preallocate {
+    if let Some(bytes) = roll.preallocate.filter(|it| *it <= dir.preallocation_max()) {
         roll.new.open(SegmentFileKind::Log)?.allocate(0, bytes)?;
         roll.new.allocated.store(bytes, Ordering::Relaxed);
     }
+    // Many small segments can fill a disk with their other files.
+    let _ = dir.check_space();
     Ok(())
 }
 

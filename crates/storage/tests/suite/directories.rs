@@ -35,6 +35,7 @@ fn open_set_without(
             open_files_max: 3,
             mapped_files_max: 100,
             reserve_bytes: 0,
+            memory: Default::default(),
             wal: WalOptions::default(),
             on_failure: Box::new(|_| ()),
         };

@@ -6,7 +6,7 @@ use ottla_platform::seed::Random;
 use ottla_protocol::Offset;
 use ottla_protocol::records::BatchHeader;
 use ottla_storage::{
-    CheckedFrame, Corruption, DiskFull, FlushPolicy, Log, LogConfig, LogIndex, LogOpenError,
+    CheckedFrame, Corruption, FlushPolicy, Log, LogConfig, LogIndex, LogOpenError, NoRoom,
     OnCorruption, RaftOnly, RecoveryReport,
 };
 
@@ -259,7 +259,7 @@ fn a_full_disk_rejects_proposals_until_space_is_freed() {
         assert!(appended < 200, "never full");
     }
     assert!(appended > 50 && harness.dir.is_full());
-    // The metadata may use half of the reserve.
+    // An internal topic may use most of the reserve.
     log.set_config(LogConfig {
         may_use_reserve: true,
         ..config.clone()
@@ -306,7 +306,7 @@ fn accepted_proposals_wait_for_space_on_a_full_disk() {
         })
         .collect();
     assert!(answers.iter().all(|answer| answer.get().is_none()));
-    assert_eq!(log.check_room(1), Err(DiskFull));
+    assert_eq!(log.check_room(1), Err(NoRoom::DiskFull));
     assert_eq!(
         log.frames(LogIndex(1), LogIndex(4), usize::MAX)
             .unwrap()

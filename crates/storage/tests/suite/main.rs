@@ -10,12 +10,15 @@ mod directories;
 mod faults;
 mod flush;
 mod formats;
+mod memory;
 #[cfg(target_os = "linux")]
 mod page_cache;
 mod producers;
 mod reads;
+mod recovery_points;
 mod retention;
 mod small_files;
+mod space;
 mod support;
 mod threads;
 mod transactions;

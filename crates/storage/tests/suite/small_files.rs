@@ -246,6 +246,7 @@ fn an_unreadable_transaction_index_is_an_error_until_it_is_rebuilt() {
         .unwrap();
     file.write_all_at(&[1; 34], 0).unwrap();
     harness.disk.lose_sector(&first, 0).unwrap();
+    let log = harness.restart(vec![log]).log(&small_segments());
     log.aborted_transactions(Offset(0), Offset(3)).unwrap_err();
     check_all_segments(&log);
     assert!(

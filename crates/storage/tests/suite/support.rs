@@ -67,6 +67,7 @@ impl StorageHarness {
             open_files_max: 3,
             mapped_files_max: 100,
             reserve_bytes: 0,
+            memory: Default::default(),
             wal: WalOptions::default(),
             on_failure: Box::new(move |text| seen.lock().push(text.to_owned())),
         };

@@ -27,6 +27,7 @@ pub(crate) fn open_dir(path: &Path, mapped_files_max: usize) -> Result<LogDir, L
         open_files_max: 3,
         mapped_files_max,
         reserve_bytes: 0,
+        memory: Default::default(),
         wal: WalOptions::default(),
         on_failure: Box::new(|text| panic!("{text}")),
     };

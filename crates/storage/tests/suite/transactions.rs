@@ -168,3 +168,25 @@ fn markers_of_fenced_coordinators_are_rejected() {
     ));
     let _ = CheckedBatch::trusted(batch(1, 1, NOW));
 }
+
+#[test]
+fn a_search_for_aborted_transactions_reads_no_segment_without_any() {
+    let harness = StorageHarness::new(1);
+    let log = harness.log(&small_segments());
+    for _ in 0..20 {
+        accepted(append(&log, batch(1, 1_000, NOW)));
+    }
+    commit(&harness, &log);
+    let check = |harness: &StorageHarness, log: &Log| {
+        harness
+            .disk
+            .set_faults(|faults| faults.open_files_max = Some(0));
+        assert_eq!(aborted(log, 0, 1), []);
+        harness
+            .disk
+            .set_faults(|faults| faults.open_files_max = None);
+    };
+    check(&harness, &log);
+    let harness = harness.restart(vec![log]);
+    check(&harness, &harness.log(&small_segments()));
+}

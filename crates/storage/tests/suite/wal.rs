@@ -271,7 +271,7 @@ fn a_checkpoint_lets_a_start_recognize_corruption_in_the_segment() {
     let (harness, logs) = with_logs(1, WAL, 1);
     write_to_all(&harness, &logs, NOW);
     checkpoint(&harness);
-    assert_eq!(harness.dir.stats().wal.used_bytes, 0);
+    assert_eq!(harness.dir.stats().wal.checkpoints, 1);
     drop(logs);
     harness
         .disk
@@ -285,7 +285,7 @@ fn a_checkpoint_lets_a_start_recognize_corruption_in_the_segment() {
 fn damage_marks_all_logs_and_a_hole_counts_as_corruption() {
     let (harness, logs) = with_logs(1, WAL, 3);
     harness.dir.maintain().unwrap();
-    // One round for each batch, and one sector for each round.
+    // One round for each batch, and one page for each round.
     for n in [0, 1, 1] {
         write_to_all(&harness, &logs[n..=n], NOW);
     }
@@ -294,7 +294,7 @@ fn damage_marks_all_logs_and_a_hole_counts_as_corruption() {
     for round in [0, 1] {
         harness
             .disk
-            .flip_bit(&wal_path(0), 8192 + round * 512 + 100, 1)
+            .flip_bit(&wal_path(0), 8192 + round * 4096 + 100, 1)
             .unwrap();
     }
     let harness = harness.after_power_cut();
@@ -382,4 +382,55 @@ fn a_shutdown_that_cannot_write_the_segments_keeps_the_wal() {
     assert!(has_wal(&harness));
     drop(logs);
     assert_eq!(contents(&open_logs(&harness.after_kill(), 1)), expected);
+}
+
+#[test]
+fn records_leave_the_files_within_a_minute_with_or_without_further_writes() {
+    for has_further_writes in [false, true] {
+        let (harness, logs) = with_logs(1, WAL, 2);
+        let is_in_wal = || {
+            let files = [0, 1].map(|n| harness.disk.contents(&wal_path(n)).unwrap());
+            files.concat().windows(100).any(|it| it == [77; 100])
+        };
+        // The timestamp decides the bytes of the value.
+        for _ in 0..50 {
+            write_to_all(&harness, &logs[..1], 77);
+        }
+        assert!(is_in_wal());
+        for _ in 0..12 {
+            write_to_all(&harness, &logs[1..][..usize::from(has_further_writes)], 1);
+            harness.clock.advance(Duration::from_secs(5));
+            harness.run_until_idle();
+        }
+        assert!(!is_in_wal());
+        let before = harness.dir.stats().wal.checkpoints;
+        checkpoint(&harness);
+        assert!(
+            has_further_writes || harness.dir.stats().wal.checkpoints == before,
+            "an empty WAL rests"
+        );
+    }
+}
+
+#[test]
+fn a_damaged_last_round_is_noticed_once_it_is_half_a_second_old() {
+    let (harness, logs) = with_logs(1, WAL, 1);
+    for _ in 0..13 {
+        write_to_all(&harness, &logs, NOW);
+    }
+    harness.clock.advance(Duration::from_millis(500));
+    harness.run_until_idle();
+    let last_page = 4096 + harness.dir.stats().wal.used_bytes;
+    harness
+        .disk
+        .flip_bit(&wal_path(0), last_page + 100, 0)
+        .unwrap();
+    drop(logs);
+    let logs = open_logs(&harness.after_power_cut(), 1);
+    assert_eq!(
+        logs[0].state().next_index,
+        LogIndex(13),
+        "each round has its own page"
+    );
+    assert!(logs[0].has_lost_frames_only_in_wal().unwrap());
 }

@@ -11,6 +11,7 @@ use ottla_broker_state::partitions::{LogMove, OpenReplica};
 use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::disk_report::{DISK_REPORT_TAG, DiskReport};
+use ottla_protocol::extensions::memory_report::MEMORY_REPORT_TAG;
 use ottla_protocol::extensions::store_report::STORE_REPORT_TAG;
 use ottla_protocol::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -44,6 +45,13 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
         .0
         .unknown_tagged_fields
         .contains_key(&DISK_REPORT_TAG);
+    let shortages = call.broker.statuses.memory.lock().clone();
+    let is_reported = !shortages.is_empty()
+        && request
+            .0
+            .unknown_tagged_fields
+            .contains_key(&MEMORY_REPORT_TAG);
+    let memory_report = serde_json::to_vec(&shortages).ok().filter(|_| is_reported);
     access.later(async move {
         let described = blocking(move || {
             let results =
@@ -62,8 +70,14 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
                     });
             results.collect()
         });
+        let mut results: Vec<DescribeLogDirsResult> = described.await.unwrap_or_default();
+        if let Some((first, json)) = results.first_mut().zip(memory_report) {
+            first
+                .unknown_tagged_fields
+                .insert(MEMORY_REPORT_TAG, json.into());
+        }
         DescribeLogDirsResponse {
-            results: described.await.unwrap_or_default(),
+            results,
             unknown_tagged_fields,
             ..DescribeLogDirsResponse::default()
         }

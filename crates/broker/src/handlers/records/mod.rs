@@ -1,5 +1,6 @@
 //! Handlers of the APIs that read and write partitions.
 
+pub(crate) mod backlog;
 mod commands;
 pub mod delete_records;
 pub mod describe_producers;

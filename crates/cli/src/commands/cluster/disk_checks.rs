@@ -1,4 +1,4 @@
-//! Which disks of a cluster have failed, are stalled or are slow. Pure.
+//! Which disks of a cluster have failed, are stalled or are slow, and which brokers are short of memory. Pure.
 
 use ottla_client::admin::LogDirDescription;
 use ottla_protocol::NodeId;
@@ -6,13 +6,16 @@ use ottla_protocol::extensions::disk_report::DiskReport;
 
 use crate::findings::CheckFinding;
 use crate::findings::FindingSeverity::{Critical, Warning};
+use crate::quantities::format_bytes;
 use crate::survey::ClusterSurvey;
 
 pub(super) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     let of_broker = |&node: &NodeId| {
         let directories = survey.log_dirs_of(node).iter();
         let disks = directories.filter_map(move |directory| disk(survey, node, directory));
-        disks.chain(offline_replicas(survey, node))
+        disks
+            .chain(offline_replicas(survey, node))
+            .chain(memory(survey, node))
     };
     survey.log_dirs.keys().flat_map(of_broker).collect()
 }
@@ -52,6 +55,18 @@ fn disk(
             format!("{subject} has failed ({})", directory.error?.name()),
             "read the broker's log, and replace the disk",
         ),
+    })
+}
+
+fn memory(survey: &ClusterSurvey, node: NodeId) -> impl Iterator<Item = CheckFinding> {
+    let shortages = survey.log_dirs_of(node).iter().flat_map(|it| &it.memory);
+    shortages.map(move |it| {
+        let limit = format_bytes(it.limit_bytes as f64);
+        let reason = format!(
+            "broker {node} is short of memory in the part `{}` of its budget ({limit}), so {}",
+            it.part, it.effect
+        );
+        Warning.finding("memory-short", reason, &it.advice)
     })
 }
 

@@ -1,0 +1,150 @@
+//! The reserve of a log directory: who may use it, and how a directory starts and frees space without it.
+
+use std::path::Path;
+
+use ottla_platform::disk::{Disk, OpenMode};
+use ottla_platform::sim::SimDisk;
+use ottla_storage::{DiskSpace, Log, LogConfig, LogOpenError, NoRoom};
+
+use crate::support::*;
+
+const RESERVE: u64 = 1 << 20;
+const CAPACITY: u64 = 12 << 20;
+
+fn open(disk: SimDisk) -> StorageHarness {
+    disk.restart_process();
+    StorageHarness::open_with(disk, |options| options.reserve_bytes = RESERVE).unwrap()
+}
+
+fn small_disk() -> StorageHarness {
+    let disk = StorageHarness::new(1).disk;
+    disk.set_faults(|faults| faults.capacity_bytes = Some(CAPACITY));
+    open(disk)
+}
+
+fn free_bytes(harness: &StorageHarness) -> u64 {
+    harness.disk.free_bytes(Path::new(DATA)).unwrap()
+}
+
+/// Acts as another program that takes all but this much of the free space.
+fn leave_free(disk: &SimDisk, bytes: u64) {
+    let capacity = disk.used_bytes() + bytes;
+    disk.set_faults(|faults| faults.capacity_bytes = Some(capacity));
+}
+
+#[test]
+fn records_in_many_logs_fill_the_disk_up_to_the_reserve() {
+    let harness = small_disk();
+    let usable = free_bytes(&harness) - RESERVE;
+    let logs: Vec<Log> = (0..50)
+        .map(|n| harness.open_log(n, &LogConfig::default()).unwrap().0)
+        .collect();
+    let write_to_all = || {
+        // One request covers all logs before anything is written.
+        let has_room = |log: &&Log| log.check_room(5_000).is_ok();
+        let submit = |log: &Log| {
+            accepted(append(log, batch(1, 5_000, NOW)));
+            log.submit(Box::new(Result::unwrap));
+        };
+        let count = logs.iter().filter(has_room).map(submit).count();
+        harness.run_until_idle();
+        assert!(free_bytes(&harness) > RESERVE * 3 / 4);
+        count > 0
+    };
+    for _ in 0..2 {
+        while write_to_all() {}
+        harness.dir.maintain().unwrap();
+    }
+    let stored: u64 = logs.iter().map(Log::size_bytes).sum();
+    assert!(stored > usable * 97 / 100, "{stored} of {usable}");
+}
+
+#[test]
+fn each_kind_of_write_stops_at_its_own_part_of_the_reserve() {
+    let harness = small_disk();
+    let log = harness.log(&LogConfig::default());
+    let internal = LogConfig {
+        may_use_reserve: true,
+        ..LogConfig::default()
+    };
+    let internal = harness.open_log(1, &internal).unwrap().0;
+    let accepted_with = |free| {
+        leave_free(&harness.disk, free);
+        harness.dir.free_space().unwrap();
+        let checks = [
+            log.check_room(1),
+            log.check_room_to_follow(),
+            internal.check_room(1),
+        ];
+        (checks.map(|it| it.is_ok()), harness.dir.probe().space())
+    };
+    assert_eq!(accepted_with(RESERVE), ([true; 3], DiskSpace::Enough));
+    assert_eq!(
+        accepted_with(RESERVE - 1),
+        ([false, true, true], DiskSpace::Full)
+    );
+    assert_eq!(
+        accepted_with(RESERVE / 3),
+        ([false, false, true], DiskSpace::Exhausted)
+    );
+    assert_eq!(
+        accepted_with(RESERVE / 9),
+        ([false; 3], DiskSpace::Exhausted)
+    );
+    assert_eq!(log.check_room(1), Err(NoRoom::DiskFull));
+    let created = harness.open_log(2, &LogConfig::default());
+    assert!(
+        matches!(created, Err(LogOpenError::Io(error)) if error.kind() == std::io::ErrorKind::StorageFull)
+    );
+}
+
+#[test]
+fn a_full_directory_does_not_keep_deleted_files() {
+    let harness = small_disk();
+    let log = harness.log(&LogConfig::default());
+    accepted(append(&log, batch(1, 2 << 20, NOW)));
+    commit(&harness, &log);
+    log.delete().unwrap();
+    drop(log);
+    leave_free(&harness.disk, RESERVE / 2);
+    harness.dir.free_space().unwrap();
+    assert!(!harness.dir.is_full());
+}
+
+#[test]
+fn a_directory_starts_without_a_free_byte_after_it_has_used_its_running_spare() {
+    let harness = small_disk();
+    let log = harness.log(&LogConfig::default());
+    accepted(append(&log, batch(1, 100, NOW)));
+    commit(&harness, &log);
+    let expected = read_all(&log, 0, 1 << 20);
+    let disk = harness.disk.clone();
+    for _ in 0..2 {
+        leave_free(&disk, 0);
+        harness.dir.free_space().unwrap();
+        assert!(free_bytes(&harness) >= RESERVE / 32);
+    }
+    drop((log, harness));
+    // The journal has used up its preallocated space too.
+    let journal = disk
+        .open(&Path::new(DATA).join("state.journal"), OpenMode::Write)
+        .unwrap();
+    journal.set_len(journal.len().unwrap()).unwrap();
+    leave_free(&disk, 0);
+    let harness = open(disk);
+    assert_eq!(
+        read_all(&harness.log(&LogConfig::default()), 0, 1 << 20),
+        expected
+    );
+    let spare_files = || {
+        let names = harness.disk.read_dir(Path::new(DATA)).unwrap();
+        names
+            .iter()
+            .filter(|it| it.name.starts_with(".spare"))
+            .count()
+    };
+    assert_eq!(spare_files(), 0);
+    leave_free(&harness.disk, RESERVE);
+    harness.dir.maintain().unwrap();
+    assert_eq!(spare_files(), 2);
+}
