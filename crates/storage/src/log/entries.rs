@@ -100,9 +100,27 @@ impl Log {
         end: LogIndex,
         max_bytes: usize,
     ) -> io::Result<Vec<(EntryMeta, Frame)>> {
+        let mut frames = self.frames_with_whole_gaps(start, end, max_bytes, usize::MAX)?;
+        let last = frames.pop();
+        frames.extend(last.map(|it| clipped(it, &(start..end))));
+        Ok(frames)
+    }
+
+    /// Like [`Log::frames`], but a gap that continues after `end` is not clipped there. Returns at
+    /// most `max_count` frames, and may stop earlier at the end of a segment.
+    ///
+    /// # Errors
+    /// See [`Log::frames`].
+    pub fn frames_with_whole_gaps(
+        &self,
+        start: LogIndex,
+        end: LogIndex,
+        max_bytes: usize,
+        max_count: usize,
+    ) -> io::Result<Vec<(EntryMeta, Frame)>> {
         self.shared
             .dir
-            .retry_reads(|| self.try_frames(start, end, max_bytes))
+            .retry_reads(|| self.try_frames(start, end, max_bytes, max_count))
     }
 
     fn try_frames(
@@ -110,6 +128,7 @@ impl Log {
         start: LogIndex,
         end: LogIndex,
         max_bytes: usize,
+        max_count: usize,
     ) -> io::Result<Vec<(EntryMeta, Frame)>> {
         let (views, terms, is_recent, in_memory) = {
             let inner = self.shared.inner.lock();
@@ -120,7 +139,11 @@ impl Log {
                 );
                 return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
             }
-            let in_memory = inner.unwritten(start..end, max_bytes);
+            // A read far behind the end of the log must not make views of all later segments.
+            let counted_end = LogIndex(start.0.saturating_add(max_count as u64));
+            let segment_end = inner.segment_of_index(start).map(|it| it.next_index);
+            let end = end.min(segment_end.unwrap_or(end).max(counted_end));
+            let in_memory = inner.unwritten(start..end, max_bytes, max_count);
             let disk_end = inner
                 .tail
                 .first_unwritten()
@@ -131,10 +154,11 @@ impl Log {
             let is_recent = inner.is_recent(start, self.shared.dir.clock.monotonic());
             (views, terms, is_recent, in_memory)
         };
+        let from_start = start..LogIndex::MAX;
         let mut frames = Vec::new();
         let mut left = max_bytes;
         let mut fits = |frames: &[_], size: usize| {
-            let fits = frames.is_empty() || size <= left;
+            let fits = frames.is_empty() || size <= left && frames.len() < max_count;
             left = left.saturating_sub(size);
             fits
         };
@@ -153,7 +177,7 @@ impl Log {
                 }
                 if is_in_range {
                     match read_frame(&walk, &step, &terms, is_recent) {
-                        Ok(frame) => frames.push(clipped(frame, &(start..end))),
+                        Ok(frame) => frames.push(clipped(frame, &from_start)),
                         // return the valid frames before it
                         Err(_) if !frames.is_empty() => return Ok(frames),
                         Err(error) => return Err(error),
@@ -165,7 +189,7 @@ impl Log {
             if !fits(&frames, meta.size_bytes as usize) {
                 break;
             }
-            frames.push(clipped((meta, unwritten.with_crc()), &(start..end)));
+            frames.push(clipped((meta, unwritten.with_crc()), &from_start));
         }
         Ok(frames)
     }
@@ -268,15 +292,16 @@ impl LogInner {
         overlapping.map(view).collect()
     }
 
-    /// Unwritten frames of the range, up to `max_bytes` but at least one.
+    /// Unwritten frames of the range, up to `max_bytes` and `max_count` but at least one.
     fn unwritten(
         &self,
         range: Range<LogIndex>,
         max_bytes: usize,
+        max_count: usize,
     ) -> Vec<(EntryMeta, UnwrittenFrame)> {
         let mut left = max_bytes;
         let mut found = Vec::new();
-        for (recent, unwritten) in self.tail.unwritten_from(range.start) {
+        for (recent, unwritten) in self.tail.unwritten_from(range.start).take(max_count.max(1)) {
             let size = recent.meta.size_bytes as usize;
             if recent.meta.id.index >= range.end || !found.is_empty() && size > left {
                 break;

@@ -10,6 +10,7 @@ mod directories;
 mod faults;
 mod flush;
 mod formats;
+mod gaps;
 mod memory;
 #[cfg(target_os = "linux")]
 mod page_cache;
