@@ -5,17 +5,16 @@
 //! or complete for followers.
 
 use std::fmt;
-use std::ops::Range;
 
 use openraft::entry::{RaftEntry, RaftPayload};
-use ottla_protocol::Offset;
 use ottla_protocol::records::CheckedBatch;
 use ottla_storage::{AppendCondition, CheckedFrame, EntryMeta, Frame, LogId, LogIndex, RaftOnly};
 
 use crate::codec::decode_membership;
 use crate::direct::RaftTurn;
+use crate::gaps::GapEntry;
 use crate::ticket::{AppendError, AppendTicketSender};
-use crate::types::{CommittedLeaderId, Membership, RaftLogId, to_log_id, to_raft_log_id};
+use crate::types::{CommittedLeaderId, Membership, RaftLogId, to_log_id};
 
 /// A request to the leader to append something. Dropping it fails its ticket.
 #[derive(Debug)]
@@ -61,57 +60,14 @@ pub(crate) enum Payload {
     Proposed(Proposal),
     /// Received from the leader, not appended yet.
     Received(CheckedFrame),
-    /// One index of a gap, from the leader or for a follower.
+    /// A part of a gap, from the leader or for a follower.
     Gap(GapEntry),
     /// Appended: its header, for the state machine.
     Header(EntryMeta),
     /// Appended: the whole frame, for a follower.
     Frame(Frame),
-}
-
-/// One index of a gap that compaction has left. Raft needs an entry for each index.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct GapEntry {
-    /// The Kafka offsets of the whole gap, as recorded by the replica that sent it.
-    pub(crate) offsets: Range<Offset>,
-}
-
-/// Joins consecutive entries of the same gap, and counts them. Every other entry comes alone, with a count
-/// of 1.
-pub(crate) fn merge_gap_entries(
-    entries: impl IntoIterator<Item = LogEntry>,
-) -> impl Iterator<Item = (LogEntry, u32)> {
-    let mut entries = entries.into_iter().peekable();
-    std::iter::from_fn(move || {
-        let first = entries.next()?;
-        let mut count = 1;
-        if let Payload::Gap(part) = &first.payload {
-            let same = |next: &LogEntry| matches!(&next.payload, Payload::Gap(it) if it == part);
-            while entries
-                .next_if(|next| next.leader == first.leader && same(next))
-                .is_some()
-            {
-                count += 1;
-            }
-        }
-        Some((first, count))
-    })
-}
-
-/// The entries of a gap, one for each index.
-pub(crate) fn gap_entries(
-    id: LogId,
-    indexes: u32,
-    offsets: Range<Offset>,
-) -> impl Iterator<Item = LogEntry> {
-    (0..u64::from(indexes)).map(move |position| {
-        let index = id.index + position;
-        let offsets = offsets.clone();
-        LogEntry::new(
-            to_raft_log_id(LogId { index, ..id }),
-            Payload::Gap(GapEntry { offsets }),
-        )
-    })
+    /// Appended, but cannot be read for a follower now. It is never sent.
+    Unreadable,
 }
 
 #[derive(Debug)]
@@ -170,7 +126,11 @@ impl RaftPayload for Payload {
             Payload::Membership(membership) => Some(membership.clone()),
             Payload::Received(frame) => membership_in(frame.raft_only()?),
             Payload::Frame(frame) => membership_in(frame.as_raft_only()?.ok()?.1),
-            Payload::Blank | Payload::Proposed(_) | Payload::Gap(_) | Payload::Header(_) => None,
+            Payload::Blank
+            | Payload::Proposed(_)
+            | Payload::Gap(_)
+            | Payload::Header(_)
+            | Payload::Unreadable => None,
         }
     }
 }
@@ -211,6 +171,7 @@ impl fmt::Display for Payload {
             Payload::Gap(part) => write!(f, "gap of offsets {:?}", part.offsets),
             Payload::Header(meta) => write!(f, "header {meta:?}"),
             Payload::Frame(frame) => write!(f, "frame at offset {}", frame.header.base_offset),
+            Payload::Unreadable => f.write_str("unreadable"),
         }
     }
 }

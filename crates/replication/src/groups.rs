@@ -22,6 +22,7 @@ use tokio::sync::oneshot;
 use crate::cleaner::{Cleaner, CleanerConfig};
 use crate::cluster::{AssignmentValidity, Cluster, HostedReplica, NoFrames};
 use crate::codec::{encode_membership, encode_vote};
+use crate::committed_gaps::apply_through_gaps;
 use crate::corruption::CorruptLogs;
 use crate::log_conflict::resolve_conflict;
 use crate::log_store::LogStore;
@@ -398,6 +399,7 @@ impl RaftGroups {
     }
 
     async fn start(&self, log: Log) -> Result<Partition, OpenPartitionError> {
+        apply_through_gaps(&log).await?;
         let directory = self.dirs.first().meta().directory_id;
         let (clock, damaged) = (self.clock.clone(), Arc::clone(&self.corrupt_logs));
         let renewals = Arc::clone(&self.renewals);

@@ -8,8 +8,9 @@
 //!
 //! - `transport` carries requests between brokers.
 //! - `types`, `entry` and `type_config` define the types and log entries that openraft works with.
+//! - `gaps` lets a few entries stand for all that compaction has removed.
 //! - `replica` holds the state of one replica.
-//! - `log_store` and `state_machine` implement the two traits that openraft calls.
+//! - `log_store` and `state_machine` implement the two traits that openraft calls. `committed_gaps` prepares a log for them.
 //! - `partition` is the broker's handle to a replica. `leadership`, `lease_renewal` and `quorum` add methods to it.
 //! - `direct` appends to a partition's only replica without openraft.
 //! - `witness` implements voters that store no records.
@@ -25,10 +26,12 @@ mod active_groups;
 mod cleaner;
 pub mod cluster;
 mod codec;
+mod committed_gaps;
 mod corruption;
 mod direct;
 mod entry;
 mod forced;
+mod gaps;
 mod group_leaders;
 mod groups;
 mod heartbeat_requests;

@@ -7,6 +7,3 @@ use std::time::Duration;
 pub(crate) const LEASE: Duration = Duration::from_millis(LEASE_MS);
 /// The same in milliseconds, for openraft.
 pub(crate) const LEASE_MS: u64 = 450;
-
-/// Indexes that are read for a follower, and sent to it, at once: a gap is small, but covers many.
-pub(crate) const READ_INDEXES_MAX: u64 = 16 << 10;

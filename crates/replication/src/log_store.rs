@@ -20,8 +20,8 @@ use ottla_storage::{
 use tokio::sync::oneshot;
 
 use crate::codec::{decode_membership, decode_vote, encode_membership, encode_vote};
-use crate::entry::{GapEntry, LogEntry, Payload, Proposal, gap_entries, merge_gap_entries};
-use crate::limits::READ_INDEXES_MAX;
+use crate::entry::{LogEntry, Payload, Proposal};
+use crate::gaps::{GapEntry, gap_entries, merge_gap_entries};
 use crate::log_conflict::term_at;
 use crate::replica::{ReplicaState, is_retriable};
 use crate::type_config::TypeConfig;
@@ -29,14 +29,16 @@ use crate::types::{RaftLogId, Vote, to_log_id, to_raft_log_id};
 
 /// Bytes of entries read for a follower at once.
 const READ_BYTES_MAX: usize = 1 << 20;
+/// Frames read for a follower at once.
+const READ_FRAMES_MAX: usize = 300;
 
 /// The log of one group, for openraft. Clones refer to the same log.
 #[derive(Clone)]
 pub(crate) struct LogStore(pub(crate) Arc<ReplicaState>);
 
 impl LogStore {
-    /// Appends one entry, or `count` entries of one gap.
-    fn append_merged(&self, entry: LogEntry, count: u32) -> io::Result<()> {
+    /// Appends one entry, which may be a whole gap.
+    fn append_merged(&self, entry: LogEntry) -> io::Result<()> {
         let (state, log, id) = (&self.0, &self.0.log, entry.id());
         let is_in_place = match &entry.payload {
             Payload::Proposed(Proposal::Appended(appended)) => *appended == id,
@@ -71,12 +73,12 @@ impl LogStore {
                 let now_ms = state.clock.now_ms();
                 log.append_follower(frame, now_ms).map_err(conflict_error)?;
             }
-            Payload::Gap(GapEntry { offsets }) => {
+            Payload::Gap(GapEntry { indexes, offsets }) => {
                 let now_ms = state.clock.now_ms();
-                let appended = log.append_gap(id, count, offsets, now_ms);
+                let appended = log.append_gap(id, indexes, offsets, now_ms);
                 appended.map_err(conflict_error)?;
             }
-            Payload::Header(_) | Payload::Frame(_) => {
+            Payload::Header(_) | Payload::Frame(_) | Payload::Unreadable => {
                 unreachable!("entries that were read back are not appended")
             }
         }
@@ -89,19 +91,23 @@ impl LogStore {
         &self,
         read: io::Result<Vec<EntryMeta>>,
         range: Range<LogIndex>,
-    ) -> io::Result<Vec<LogEntry>> {
-        let entries = match read {
+    ) -> io::Result<Vec<EntryMeta>> {
+        match read {
             Err(error) if is_retriable(&error) => {
                 let again = move |log: &Log| log.entries(range.clone());
-                self.0.log_failures.retry_until_repaired(again).await?
+                self.0.log_failures.retry_until_repaired(again).await
             }
-            entries => entries?,
-        };
-        let mut all = Vec::with_capacity(entries.len());
-        for meta in entries {
-            header_entries(meta, &mut all)?;
+            entries => entries,
         }
-        Ok(all)
+    }
+
+    /// The placeholder for an entry that cannot be read now. openraft does not allow an empty result.
+    fn unreadable_entry(&self, index: LogIndex) -> io::Result<LogEntry> {
+        let term = term_at(&self.0.log.terms(), index);
+        let term =
+            term.ok_or_else(|| io::Error::other(format!("the entry {index} is not in the log")))?;
+        let id = to_raft_log_id(LogId { term, index });
+        Ok(LogEntry::new(id, Payload::Unreadable))
     }
 
     fn clamp(&self, range: &impl RangeBounds<u64>) -> Range<LogIndex> {
@@ -162,8 +168,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I: IntoIterator<Item = LogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        for (entry, count) in merge_gap_entries(entries) {
-            self.append_merged(entry, count)?;
+        for entry in merge_gap_entries(entries) {
+            self.append_merged(entry)?;
         }
         self.0
             .log
@@ -207,7 +213,10 @@ impl RaftLogReader<TypeConfig> for LogStore {
             self.0.log_failures.report_corruption_at_start(range);
             return Ok(entries);
         }
-        self.headers_once_readable(read, range).await
+        // openraft asks for at most 64 indexes here, and needs an entry for each.
+        let headers = self.headers_once_readable(read, range).await?;
+        let headers = headers.into_iter().flat_map(header_of_each_index);
+        headers.map(header_entry).collect()
     }
 
     async fn entries_stream<RB>(
@@ -223,35 +232,35 @@ impl RaftLogReader<TypeConfig> for LogStore {
             Ok(entries) => (entries, None),
             Err(error) => (Vec::new(), Some(error)),
         };
-        futures::stream::iter(entries.into_iter().map(Ok).chain(error.map(Err)))
+        futures::stream::iter(entries.into_iter().map(header_entry).chain(error.map(Err)))
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<LogEntry>> {
         if start >= end {
             return Ok(Vec::new());
         }
-        let end = LogIndex(end.min(start.saturating_add(READ_INDEXES_MAX)));
-        let read = move |log: &Log| log.frames(LogIndex(start), end, READ_BYTES_MAX);
+        let (start, end) = (LogIndex(start), LogIndex(end));
+        let read = move |log: &Log| {
+            log.frames_with_whole_gaps(start, end, READ_BYTES_MAX, READ_FRAMES_MAX)
+        };
         // For a follower that keeps up, waking another thread would cost more than the read.
-        let is_quick = self.0.log.is_recent(LogIndex(start)) && may_block_here();
+        let is_quick = self.0.log.is_recent(start) && may_block_here();
         let frames = match is_quick.then(|| read(&self.0.log)) {
             Some(Ok(frames)) => frames,
             // This must not wait for a repair. openraft never cancels the read, and once its stream is closed,
-            // the next purge and everything after it wait for the read. If there are no entries, openraft
-            // sends a heartbeat and reads again.
-            Some(Err(_)) | None => self
-                .0
-                .log_failures
-                .try_read(read)
-                .await?
-                .unwrap_or_default(),
+            // the next purge and everything after it wait for the read. The client sends a heartbeat in place
+            // of the placeholder, and openraft then reads again.
+            Some(Err(_)) | None => match self.0.log_failures.try_read(read).await? {
+                Some(frames) => frames,
+                None => return Ok(vec![self.unreadable_entry(start)?]),
+            },
         };
         let mut entries = Vec::new();
         for (meta, frame) in frames {
             match meta.kind {
                 EntryKind::RaftOnly(RaftOnly::Gap) => {
                     let offsets = meta.base_offset..meta.next_offset;
-                    entries.extend(gap_entries(meta.id, meta.index_count, offsets));
+                    entries.extend(gap_entries(meta.id, meta.index_count, offsets, end));
                 }
                 EntryKind::RaftOnly(_) | EntryKind::Batch | EntryKind::Marker => {
                     entries.push(LogEntry::new(
@@ -302,38 +311,39 @@ fn ids_and_memberships(log: &Log, range: Range<LogIndex>) -> Option<Vec<LogEntry
     indexes.map(entry).collect()
 }
 
-/// Entries for the state machine, one for each index of a gap. Their headers contain all that it needs.
-fn header_entries(meta: EntryMeta, all: &mut Vec<LogEntry>) -> io::Result<()> {
+/// The header once for each index that it covers.
+fn header_of_each_index(meta: EntryMeta) -> impl Iterator<Item = EntryMeta> {
+    (0..u64::from(meta.index_count)).map(move |position| EntryMeta {
+        id: LogId {
+            index: meta.id.index + position,
+            ..meta.id
+        },
+        index_count: 1,
+        ..meta.clone()
+    })
+}
+
+/// An entry for the state machine, which needs only its header. That of a gap has the gap's last index.
+fn header_entry(meta: EntryMeta) -> io::Result<LogEntry> {
+    let id = LogId {
+        index: meta.next_index() - 1,
+        ..meta.id
+    };
     let payload = match &meta.kind {
         EntryKind::RaftOnly(RaftOnly::Blank) => Payload::Blank,
         EntryKind::RaftOnly(RaftOnly::Membership(bytes)) => {
             Payload::Membership(decode_membership(bytes)?)
         }
-        EntryKind::RaftOnly(RaftOnly::Gap) => {
-            all.extend((0..u64::from(meta.index_count)).map(|position| {
-                let id = LogId {
-                    index: meta.id.index + position,
-                    ..meta.id
-                };
-                let part = EntryMeta {
-                    id,
-                    index_count: 1,
-                    ..meta.clone()
-                };
-                LogEntry::new(to_raft_log_id(id), Payload::Header(part))
-            }));
-            return Ok(());
-        }
         EntryKind::RaftOnly(
             RaftOnly::LogStart { .. }
             | RaftOnly::RejectedEntry
+            | RaftOnly::Gap
             | RaftOnly::Remote(_)
             | RaftOnly::Mirror(_)
             | RaftOnly::ForgetProducers,
         )
         | EntryKind::Batch
-        | EntryKind::Marker => Payload::Header(meta.clone()),
+        | EntryKind::Marker => Payload::Header(meta),
     };
-    all.push(LogEntry::new(to_raft_log_id(meta.id), payload));
-    Ok(())
+    Ok(LogEntry::new(to_raft_log_id(id), payload))
 }

@@ -19,6 +19,8 @@ pub(crate) fn raft_config() -> Config {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 0,
         purge_batch_size: 1,
+        // This counts indexes, of which a gap may have billions. The log store limits the frames of a request.
+        max_payload_entries: 1 << 48,
         heartbeat_interval: 100,
         // Without timers this only limits pre-votes and leadership transfers. A vote may take longer.
         election_timeout_min: LEASE_MS - 1,

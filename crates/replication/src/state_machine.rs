@@ -7,7 +7,7 @@ use futures::{Stream, TryStreamExt};
 use openraft::OptionalSend;
 use openraft::alias::SnapshotOf;
 use openraft::storage::{EntryResponder, RaftStateMachine};
-use ottla_storage::{EntryKind, Log, LogIndex, RaftOnly, SegmentSnapshot};
+use ottla_storage::{EntryKind, EntryMeta, Log, LogIndex, RaftOnly, SegmentSnapshot};
 use parking_lot::Mutex;
 
 use crate::codec::decode_membership;
@@ -89,20 +89,13 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
                 }
                 Payload::Header(meta) => {
                     high_watermark = high_watermark.max(meta.next_offset);
-                    match meta.kind {
-                        EntryKind::RaftOnly(RaftOnly::LogStart { offset }) => {
-                            self.state.log.advance_log_start(offset)
-                        }
-                        EntryKind::RaftOnly(RaftOnly::Remote(change)) => {
-                            self.state.log.change_remote_list(id.term, &change)
-                        }
-                        _ => {}
-                    }
+                    apply_to_log(&self.state.log, &meta);
                 }
                 Payload::Proposed(_)
                 | Payload::Received(_)
                 | Payload::Gap(_)
-                | Payload::Frame(_) => {
+                | Payload::Frame(_)
+                | Payload::Unreadable => {
                     unreachable!("the log hands headers to the state machine")
                 }
             }
@@ -169,5 +162,16 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
                 (remote, self.state.log.state().log_start_offset);
         }
         snapshot.map(to_raft_snapshot).transpose()
+    }
+}
+
+/// Carries out what a committed entry changes in the log: its start offset or its remote list.
+pub(crate) fn apply_to_log(log: &Log, entry: &EntryMeta) {
+    match &entry.kind {
+        EntryKind::RaftOnly(RaftOnly::LogStart { offset }) => log.advance_log_start(*offset),
+        EntryKind::RaftOnly(RaftOnly::Remote(change)) => {
+            log.change_remote_list(entry.id.term, change)
+        }
+        _ => {}
     }
 }

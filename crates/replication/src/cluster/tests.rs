@@ -30,6 +30,7 @@ mod corruption;
 mod full_disks;
 mod leadership_transfer;
 mod leases;
+mod long_gaps;
 mod lost_in_wal;
 mod lost_votes;
 mod membership_changes;

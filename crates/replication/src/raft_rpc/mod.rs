@@ -3,13 +3,18 @@
 //! - [`wire`]: the encoding of requests and responses;
 //! - [`network`]: the client that openraft calls;
 //! - [`commit_delay`]: when a request that only carries a commit index is sent;
+//! - [`shorten`]: append requests that cannot be sent whole;
 //! - [`service`]: the handling of requests from other brokers.
 
 mod commit_delay;
 mod network;
 mod retry;
 mod service;
+mod shorten;
 mod wire;
+
+#[cfg(test)]
+mod gap_tests;
 
 pub(crate) use network::RaftPeerClient;
 pub(crate) use retry::{RetryDelays, WaitingGroups};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{FutureExt, Stream, StreamExt, stream};
+use futures::{FutureExt, Stream, StreamExt, TryFutureExt, TryStreamExt, stream};
 use openraft::alias::SnapshotOf;
 use openraft::entry::RaftEntry;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -26,6 +26,7 @@ use uuid::Uuid;
 
 use super::commit_delay::delay_commits;
 use super::retry::RetryDelays;
+use super::shorten::{FollowerLimit, shorten_requests};
 use super::wire::{self, AppendResponse, PeerVoteRequest};
 use crate::heartbeat_requests::{HeartbeatPurpose, SeenRequests};
 use crate::lease::LeaseTracker;
@@ -68,6 +69,7 @@ pub(crate) struct RaftPeerClient {
     /// [`Channel::Control`] in a client for heartbeats.
     channel: Channel,
     seen_heartbeats: SeenRequests,
+    limit: FollowerLimit,
 }
 
 impl RaftPeerClient {
@@ -91,6 +93,7 @@ impl RaftPeerClient {
             directory: DirectoryId::default(),
             channel: Channel::Data,
             seen_heartbeats: SeenRequests::default(),
+            limit: FollowerLimit::default(),
         }
     }
 
@@ -250,6 +253,7 @@ impl RaftNetworkFactory<TypeConfig> for RaftPeerClient {
                 .filter(|_| !NodeId(target.0).is_witness()),
             target: NodeId(target.0),
             directory: *node,
+            limit: FollowerLimit::default(),
             ..self.clone()
         }
     }
@@ -283,7 +287,7 @@ impl InFlightAppend {
     /// Waits for the response.
     async fn wait_for_response(
         self,
-        response: PeerResponseFuture,
+        response: impl Future<Output = Result<Bytes, PeerConnectionError>>,
     ) -> Rpc<AppendResult<TypeConfig>> {
         let response = timeout(DATA_TIMEOUT, response)
             .await
@@ -383,6 +387,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         let state = self.state.upgrade();
         let yielding = state.filter(|it| !it.log.identity().is_metadata());
         let renewals = yielding.map(|it| Arc::clone(&it.renewals));
+        let input = shorten_requests(input, &network.limit);
         let sent = delay_commits(input, renewals).then(move |request| {
             let link = link.clone();
             async move { network.send_append(&*link?, request).await }
@@ -390,9 +395,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         let responses = sent
             .map(|sent| async {
                 let (sent, response) = sent?;
+                let response = response.inspect_ok(|it| network.limit.learn_from(it));
                 sent.wait_for_response(response).await
             })
             .buffered(IN_FLIGHT_MAX)
+            .inspect_err(|_| network.limit.forget())
             .boxed();
         std::future::ready(Ok(responses)).boxed()
     }

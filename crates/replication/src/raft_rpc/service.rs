@@ -2,6 +2,8 @@
 
 use bytes::Bytes;
 use futures::FutureExt;
+use futures::future::join;
+use openraft::entry::RaftEntry;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest};
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::types::NodeId;
@@ -9,9 +11,10 @@ use ottla_storage::{LogId, SegmentSnapshot};
 use tokio::task::coop::unconstrained;
 
 use super::wire::{self, AppendResponse, MalformedMessage, PeerVoteRequest};
+use crate::gaps::{skips_indexes, split_at_divergence};
 use crate::log_conflict::{find_conflict, find_conflict_in_snapshot, find_later_term, has_entry};
 use crate::partition::Partition;
-use crate::replica::record_caught_up;
+use crate::replica::{FirstInOrder, record_caught_up};
 use crate::snapshot::to_raft_snapshot;
 use crate::transport::{PeerError, PeerRequestKind, ResponseFuture};
 use crate::type_config::TypeConfig;
@@ -25,7 +28,7 @@ enum RaftRequest {
     Transfer(TransferLeaderRequest<TypeConfig>),
 }
 
-/// Passes a request to a replica's group. The first poll hands it over, so that requests keep their order;
+/// Passes a request to a replica's group. Requests keep their order if each result is polled before the next call;
 /// `None` if requests of this kind do not belong to Raft.
 pub(crate) fn handle_raft_request(
     partition: Partition,
@@ -43,7 +46,16 @@ pub(crate) fn handle_raft_request(
             return Some(std::future::ready(Err(PeerError::Malformed)).boxed());
         }
     };
-    Some(unconstrained(execute(partition, request)).boxed())
+    let is_slow = match &request {
+        RaftRequest::Append(request) => skips_indexes(&request.entries),
+        RaftRequest::Snapshot(..) => true,
+        RaftRequest::Vote(_) | RaftRequest::PreVote(_) | RaftRequest::Transfer(_) => {
+            return Some(unconstrained(execute(partition, request, None)).boxed());
+        }
+    };
+    let order = partition.state.append_order.clone();
+    let executing = move |place| execute(partition, request, Some(place));
+    Some(order.run(is_slow, executing))
 }
 
 fn decode_request(
@@ -95,7 +107,12 @@ fn takes_part(partition: &Partition, request: &RaftRequest) -> bool {
     (is_allowed && !log.vote_may_be_stale()) || asks_for_term(request)
 }
 
-async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, PeerError> {
+/// `place` keeps later requests from changing the log until openraft has this one.
+async fn execute(
+    partition: Partition,
+    request: RaftRequest,
+    place: Option<FirstInOrder>,
+) -> Result<Bytes, PeerError> {
     let (raft, _turn) = (&partition.raft, partition.take_raft_turn());
     let lacks_room =
         matches!(&request, RaftRequest::Append(it) if !partition.has_room_for(&it.entries));
@@ -110,33 +127,7 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
         return Err(PeerError::LeaderAlive);
     }
     match request {
-        RaftRequest::Append(mut request) => {
-            let (term, committed) = (request.vote.leader_id().term, request.leader_commit);
-            let first = next_index_after(request.prev_log_id.as_ref());
-            let next_index = first + request.entries.len() as u64;
-            if term.0 >= partition.leader_epoch()
-                && let Some(theirs) = find_conflict(partition.log(), &request)
-            {
-                partition.stop_for_conflict(theirs, term.0);
-                return Err(PeerError::Stopped);
-            }
-            // Applying would wait for a repair. If the others have purged those entries, their snapshot would wait behind it.
-            if request.entries.is_empty()
-                && partition.log().state().last == partition.state.last_at_open
-                && partition.state.log_failures.is_corrupt_since_start().await
-            {
-                request.leader_commit = None;
-            }
-            let result = raft.append_entries(request).await.map_err(stopped)?;
-            let response = AppendResponse::from(result);
-            let catch_up = &partition.state.catch_up;
-            if response == AppendResponse::Success
-                && catch_up.log_matched(term, next_index, committed)
-            {
-                tokio::spawn(record_caught_up(partition.log().clone(), next_index));
-            }
-            Ok(wire::encode_append_response(&response))
-        }
+        RaftRequest::Append(request) => append(&partition, request, place).await,
         RaftRequest::Vote(request) => {
             let candidate = request.vote;
             let request = partition.to_raft_vote_request(request);
@@ -202,6 +193,69 @@ async fn execute(partition: Partition, request: RaftRequest) -> Result<Bytes, Pe
             Ok(wire::encode_transfer_response(&response.map_err(stopped)?))
         }
     }
+}
+
+async fn append(
+    partition: &Partition,
+    mut request: AppendEntriesRequest<TypeConfig>,
+    place: Option<FirstInOrder>,
+) -> Result<Bytes, PeerError> {
+    let (term, committed) = (request.vote.leader_id().term, request.leader_commit);
+    let last = request.entries.last().map(RaftEntry::log_id);
+    let next_index = next_index_after(last.or(request.prev_log_id).as_ref());
+    if skips_indexes(&request.entries) {
+        Box::pin(fit_gaps_to_log(partition, &mut request)).await?;
+    }
+    if term.0 >= partition.leader_epoch()
+        && let Some(theirs) = find_conflict(partition.log(), &request)
+    {
+        partition.stop_for_conflict(theirs, term.0);
+        return Err(PeerError::Stopped);
+    }
+    // Applying would wait for a repair. If the others have purged those entries, their snapshot would wait behind it.
+    if request.entries.is_empty()
+        && partition.log().state().last == partition.state.last_at_open
+        && partition.state.log_failures.is_corrupt_since_start().await
+    {
+        request.leader_commit = None;
+    }
+    // The first poll hands the request over.
+    let appending = partition.raft.append_entries(request);
+    let (result, ()) = join(appending, async move { drop(place) }).await;
+    let response = AppendResponse::from(result.map_err(stopped)?);
+    let catch_up = &partition.state.catch_up;
+    if response == AppendResponse::Success && catch_up.log_matched(term, next_index, committed) {
+        tokio::spawn(record_caught_up(partition.log().clone(), next_index));
+    }
+    Ok(wire::encode_append_response(&response))
+}
+
+/// Gives the request an entry at the index from which openraft has to truncate and append. See [`crate::gaps`].
+async fn fit_gaps_to_log(
+    partition: &Partition,
+    request: &mut AppendEntriesRequest<TypeConfig>,
+) -> Result<(), PeerError> {
+    // Once this replica follows the sender, it appends nothing of its own without a higher vote, with which it
+    // rejects the request.
+    let follow = AppendEntriesRequest {
+        vote: request.vote,
+        prev_log_id: None,
+        entries: Vec::new(),
+        leader_commit: None,
+    };
+    let _ = partition
+        .raft
+        .append_entries(follow)
+        .await
+        .map_err(stopped)?;
+    // The log itself may lack changes that openraft has already accepted.
+    let ids = partition.raft.with_raft_state(|it| it.log_ids.clone());
+    let ids = ids.await.map_err(stopped)?;
+    let is_purged = |id: LogId| ids.purged().is_some_and(|it| id.index.0 < it.index);
+    split_at_divergence(&mut request.entries, |id| {
+        is_purged(id) || ids.get(id.index.0) == Some(to_raft_log_id(id))
+    });
+    Ok(())
 }
 
 fn stopped<E>(_: E) -> PeerError {

@@ -6,7 +6,7 @@
 //! | vote | 4 term, 4 node voted for, 1 whether it is known to lead |
 //! | id | 4 term, 8 index |
 //! | append request | vote, ? id before the first entry, ? id committed, then the entries' frames as in the log, one after the other |
-//! | append response | 0 success; or 2: the logs conflict; or 3, a higher vote |
+//! | append response | 0 success; or 2: the logs conflict; or 3, a higher vote. Then 1 whether a request may cover any number of indexes, which releases up to 0.2.0 neither send nor read |
 //! | vote or pre-vote request | vote, ? id of the candidate's last entry, 1 whether it is a leadership transfer |
 //! | vote response | vote, 1 whether granted, ? id of the voter's last entry |
 //! | snapshot request | vote, the segment boundary as stored in the log directory |
@@ -28,8 +28,8 @@ use ottla_protocol::records::Batch;
 use ottla_storage::{CheckedFrame, Frame, LogIndex, RaftOnly, SegmentSnapshot};
 
 use crate::codec::decode_membership;
-use crate::entry::{LogEntry, Payload, gap_entries, merge_gap_entries};
-use crate::limits::READ_INDEXES_MAX;
+use crate::entry::{LogEntry, Payload};
+use crate::gaps::{gap_entries, merge_gap_entries};
 use crate::type_config::TypeConfig;
 use crate::types::{LeaderId, RaftLogId, RaftNodeId, Term, Vote, next_index_after, to_raft_log_id};
 
@@ -39,6 +39,9 @@ const COPIED_BYTES_MAX: usize = 512;
 /// No group has so many elections. After accepting such a term from a peer, a broker would soon run out of
 /// terms.
 const TERMS_MAX: i32 = i32::MAX / 2;
+
+/// No log has so many entries.
+const INDEXES_MAX: u64 = u64::MAX / 2;
 
 /// A malformed or corrupt message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -100,11 +103,11 @@ pub(super) fn encode_append_request(request: AppendEntriesRequest<TypeConfig>) -
     put_vote(&mut head, &request.vote);
     put_id(&mut head, request.prev_log_id.as_ref());
     put_id(&mut head, request.leader_commit.as_ref());
-    for (entry, count) in merge_gap_entries(request.entries) {
+    for entry in merge_gap_entries(request.entries) {
         let id = entry.id();
         let Frame { header, payload } = match entry.payload {
             Payload::Frame(frame) => frame,
-            Payload::Gap(part) => Frame::gap(id, count, part.offsets),
+            Payload::Gap(part) => Frame::gap(id, part.indexes, part.offsets),
             _ => unreachable!("entries for followers are read whole"),
         };
         head.put_slice(&header.encode());
@@ -139,11 +142,8 @@ pub(super) fn decode_append_request(
             continue;
         }
         let (id, offsets) = (frame.id(), frame.offsets());
-        let indexes = frame.next_index() - id.index;
-        if entries.len() as u64 + indexes > READ_INDEXES_MAX {
-            return Err(MalformedMessage);
-        }
-        entries.extend(gap_entries(id, indexes as u32, offsets));
+        let indexes = (frame.next_index() - id.index) as u32;
+        entries.extend(gap_entries(id, indexes, offsets, frame.next_index()));
     }
     Ok(AppendEntriesRequest {
         vote,
@@ -189,14 +189,24 @@ pub(super) fn encode_append_response(response: &AppendResponse) -> Bytes {
             put_vote(&mut to, vote);
         }
     }
+    to.put_u8(u8::from(true));
     to.freeze()
 }
 
 pub(super) fn decode_append_response(mut from: Bytes) -> DecodeResult<AppendResponse> {
+    get_append_response(&mut from)
+}
+
+/// Whether the sender of this append response accepts requests that cover any number of indexes.
+pub(super) fn accepts_long_requests(mut response: Bytes) -> bool {
+    get_append_response(&mut response).is_ok() && get_bool(&mut response) == Ok(true)
+}
+
+fn get_append_response(from: &mut Bytes) -> DecodeResult<AppendResponse> {
     Ok(match from.try_get_u8()? {
         0 => AppendResponse::Success,
         2 => AppendResponse::Conflict,
-        3 => AppendResponse::HigherVote(get_vote(&mut from)?),
+        3 => AppendResponse::HigherVote(get_vote(from)?),
         _ => return Err(MalformedMessage),
     })
 }
@@ -343,8 +353,8 @@ fn get_id(from: &mut Bytes) -> DecodeResult<Option<RaftLogId>> {
         return Ok(None);
     }
     let (term, index) = (from.try_get_i32()?, LogIndex(from.try_get_u64()?));
-    // The following index must exist.
-    if index == LogIndex::MAX {
+    // The frames that follow must not overflow the index, even if they are long gaps.
+    if index.0 > INDEXES_MAX {
         return Err(MalformedMessage);
     }
     Ok(Some(to_raft_log_id(ottla_storage::LogId {

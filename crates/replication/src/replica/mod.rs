@@ -7,6 +7,7 @@
 //! - [`election_progress`]: whether an election is still under way;
 //! - [`group_membership`]: the group's members, and the role of this replica among them;
 //! - [`catch_up`]: whether a replica that started empty has all that was committed before;
+//! - [`append_order`]: the order in which the requests of leaders reach openraft;
 //! - [`commit_tracker`]: the high watermark, and the appends that wait for it;
 //! - [`lease_queue`]: proposals that wait until the leader's lease is renewed;
 //! - [`compacted_offset`]: up to where all replicas are compacted;
@@ -14,6 +15,7 @@
 //!
 //! Lock order: the lease queue's lock comes first. No other part holds its lock while it calls another one.
 
+mod append_order;
 mod catch_up;
 mod commit_tracker;
 mod compacted_offset;
@@ -25,6 +27,7 @@ mod log_failures;
 mod observers;
 mod state;
 
+pub(crate) use append_order::FirstInOrder;
 pub(crate) use catch_up::record_caught_up;
 pub(crate) use log_failures::is_retriable;
 pub(crate) use state::ReplicaState;

@@ -9,6 +9,7 @@ use ottla_storage::{Log, LogId};
 use parking_lot::RwLock;
 use uuid::Uuid;
 
+use super::append_order::AppendOrder;
 use super::catch_up::CatchUp;
 use super::commit_tracker::CommitTracker;
 use super::compacted_offset::CompactedOffset;
@@ -46,6 +47,7 @@ pub(crate) struct ReplicaState {
     pub(crate) observers: Arc<ReplicaObservers>,
     pub(crate) commits: CommitTracker,
     pub(crate) direct: DirectAppends,
+    pub(crate) append_order: AppendOrder,
     pub(crate) compacted_by_all: CompactedOffset,
     pub(crate) membership: GroupMembership,
     pub(crate) catch_up: CatchUp,
@@ -93,6 +95,7 @@ impl ReplicaState {
             forced_term: ForcedTerm::default(),
             commits: CommitTracker::new(log.clone(), Arc::clone(&observers)),
             direct: DirectAppends::default(),
+            append_order: AppendOrder::default(),
             compacted_by_all: CompactedOffset::default(),
             membership: GroupMembership::new(me, directory, Arc::clone(&observers)),
             catch_up: CatchUp::new(log.clone())?,

@@ -124,6 +124,25 @@ async fn new_replicas_get_the_compacted_log_and_can_lead() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_returns_continues_in_the_middle_of_a_gap() {
+    let (mut harness, leader, partition) = three().await;
+    write(&partition, 10, 2).await;
+    harness.frames(1).await;
+    let late = ALL.into_iter().find(|id| *id != leader).unwrap();
+    harness.stop(late).await;
+    write(&partition, 10, 40).await;
+    let cleaning = clean(&harness, leader);
+    let is_compacted = || (records(&partition).len() < 60).then_some(());
+    until("most is gone", is_compacted).await;
+    cleaning.abort();
+    harness.restart(late).await;
+    let returned = &harness.nodes[&late].partitions[&1];
+    let has_all = || (values(returned) == values(&partition)).then_some(());
+    until("it has the same", has_all).await;
+    assert!(records(returned).len() < 20 + 60);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tombstones_are_removed_once_all_replicas_have_compacted_the_deleted_records() {
     let (harness, leader, partition) = three().await;
     write(&partition, 10, 5).await;

@@ -7,6 +7,7 @@ use ottla_platform::disk::{Disk, OpenMode};
 use ottla_protocol::Offset;
 
 use super::*;
+use crate::entry::Payload;
 use crate::log_store::LogStore;
 use crate::scrubber::ScrubConfig;
 
@@ -109,10 +110,12 @@ async fn a_read_for_a_follower_does_not_wait_for_a_repair() {
     let mut store = LogStore(Arc::clone(&harness.nodes[&replica].partitions[&1].state));
     let byte_of_fourth = frames[..4].iter().map(Frame::size_bytes).sum::<usize>() as u64 - 2;
     // The second flip repairs the first.
-    for expected in [0, 2] {
+    for expected in [&[(3, true)][..], &[(3, false), (4, false)]] {
         disk.flip_bit(&log, byte_of_fourth, 3).unwrap();
         let read = tokio::time::timeout(DEADLINE, store.limited_get_log_entries(3, 5)).await;
-        assert_eq!(read.expect("the read ends").unwrap().len(), expected);
+        let read = read.expect("the read ends").unwrap().into_iter();
+        let read = read.map(|it| (it.id().index.0, matches!(it.payload, Payload::Unreadable)));
+        assert_eq!(Vec::from_iter(read), expected);
     }
 }
 
