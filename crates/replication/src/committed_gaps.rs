@@ -12,10 +12,10 @@ use ottla_storage::{EntryKind, EntryMeta, Log, LogId, LogIndex, RaftOnly};
 
 use crate::state_machine::apply_to_log;
 
-/// So many indexes that are not applied are left to openraft.
-const UNAPPLIED_MAX: u64 = 64 << 10;
+/// So many indexes that are not applied are left to openraft. The simulator's logs are short.
+const UNAPPLIED_MAX: u64 = if cfg!(ottla_sim) { 8 } else { 64 << 10 };
 /// Indexes whose headers are read at once.
-const READ_INDEXES: u64 = 4 << 10;
+const READ_INDEXES: u64 = if cfg!(ottla_sim) { 16 } else { 4 << 10 };
 
 /// Does nothing unless many indexes are not applied.
 ///
