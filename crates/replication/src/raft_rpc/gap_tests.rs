@@ -201,3 +201,20 @@ async fn a_gap_from_a_former_leader_is_rejected() {
     assert_eq!(partition.log().state().last, Some(newer.last()));
     groups.close(partition).await.unwrap();
 }
+
+#[test]
+fn a_gap_that_would_overflow_the_index_is_rejected() {
+    let id = |before_end| LogId {
+        term: LeaderEpoch(1),
+        index: LogIndex::MAX - before_end,
+    };
+    let gap = Frame::gap(id(8), LONG, Offset(0)..Offset(1));
+    let request = AppendEntriesRequest {
+        vote: Vote::new_committed(Term(LeaderEpoch(1)), RaftNodeId(1)),
+        prev_log_id: Some(to_raft_log_id(id(9))),
+        entries: vec![LogEntry::new(to_raft_log_id(id(8)), Payload::Frame(gap))],
+        leader_commit: None,
+    };
+    let body = wire::encode_append_request(request).concat();
+    assert!(wire::decode_append_request(body.into()).is_err());
+}
