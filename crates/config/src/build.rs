@@ -105,6 +105,7 @@ impl Config {
             lost_dirs: settings.items("ottla.lost.log.dirs"),
             places_witnesses: settings.boolean("ottla.witness.enable"),
             balance: super::balance::balance(&settings),
+            metadata_snapshots: super::metadata_log::snapshots(&settings),
             capacity: super::tenants::capacity(&settings),
             jobs,
             observability,

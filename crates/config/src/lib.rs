@@ -46,6 +46,7 @@ mod listeners;
 mod log_dirs;
 mod memory;
 mod merge;
+mod metadata_log;
 pub mod nearest;
 mod node;
 mod node_setup;

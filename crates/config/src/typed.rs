@@ -47,6 +47,7 @@ pub struct Config {
     /// `ottla.witness.enable`.
     pub places_witnesses: bool,
     pub balance: BalanceSettings,
+    pub metadata_snapshots: ottla_metadata::snapshot::SnapshotSettings,
     pub capacity: super::tenants::BrokerCapacity,
     pub jobs: super::jobs::JobLimits,
     /// `None` without an object store.

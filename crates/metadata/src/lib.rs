@@ -5,6 +5,7 @@
 //!
 //! - [`machine`] decides which records to append to the metadata log.
 //! - [`image`] holds the state that results from applying the records.
+//! - [`snapshot`] stores an image in the log, so that the records before it can be deleted.
 //! - [`reconcile`] plans what a broker must do to match an image.
 //!
 //! Invariants:
@@ -27,6 +28,7 @@ pub mod quota;
 pub mod reconcile;
 pub mod record;
 pub mod registry;
+pub mod snapshot;
 pub mod tenant;
 #[cfg(test)]
 mod testing;

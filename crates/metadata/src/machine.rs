@@ -16,10 +16,10 @@ use crate::operations::{
     CompleteReassignment, CreateAcls, CreateClusterSecret, CreateDelegationToken, CreatePartitions,
     CreatePartitionsOutcome, CreateTopicOutcome, CreateTopics, CreationDefaults, DeleteAcls,
     DeleteExpiredTokens, DeleteTopicOutcome, DeleteTopics, DescribeObjectUse,
-    ExpireDelegationToken, FenceBroker, ForceLeaders, MetadataError, MutationBuckets,
-    MutationGrant, ObjectUse, ProducerIdBlock, QuotaOutcome, RegisterBroker, RegistryOutcome,
-    ReplaceLogDirectory, ReportLostReplicas, RevokeDirectories, ScramUserOutcome, SetRaftVoter,
-    SetWitnesses, TakeMutations, UnregisterBroker, UpdateFeatures,
+    ExpireDelegationToken, FenceBroker, ForceLeaders, ImageAtOffset, MetadataError,
+    MutationBuckets, MutationGrant, ObjectUse, ProducerIdBlock, QuotaOutcome, RegisterBroker,
+    RegistryOutcome, ReplaceLogDirectory, ReportLostReplicas, RevokeDirectories, ScramUserOutcome,
+    SetRaftVoter, SetWitnesses, SnapshotStep, TakeMutations, UnregisterBroker, UpdateFeatures,
 };
 use crate::record::MetadataRecord;
 use crate::registry::RegistryError;
@@ -77,6 +77,9 @@ pub enum MetadataInput {
     AlterStore(AlterStore),
     DescribeObjectUse(DescribeObjectUse),
     AlterGrowth(AlterGrowth),
+    /// It never travels between brokers.
+    #[serde(skip)]
+    Snapshot(SnapshotStep),
 }
 
 impl MetadataInput {
@@ -154,6 +157,8 @@ pub enum MetadataReply {
     DescribeObjectUse(ObjectUse),
     /// Whether the step had an effect.
     AlterGrowth(Result<bool, MetadataError>),
+    #[serde(skip)]
+    Snapshot(Result<ImageAtOffset, MetadataError>),
 }
 
 /// The state machine has no timers.
@@ -329,6 +334,14 @@ impl StateMachine for MetadataStateMachine {
                 MetadataReply::AlterRegistry(decided.map(|(records, outcome)| {
                     out.extend(records);
                     outcome
+                }))
+            }
+            MetadataInput::Snapshot(step) => {
+                let decided = step.decide(image, |records| out.fits(records));
+                MetadataReply::Snapshot(decided.map(|records| {
+                    let (offset, image) = (out.next_offset(), Arc::new(image.clone()));
+                    out.extend(records);
+                    ImageAtOffset { offset, image }
                 }))
             }
         };

@@ -51,8 +51,8 @@ pub use key_heads::{Expectation, ExpectedOffsets, KeyHash};
 pub use log::{
     CheckProgress, CleaningOptions, CleaningPass, CleaningStats, CompletionCallback, Corruption,
     DeliveredRecords, Log, LogCopy, LogFoundation, LogOpenError, LogState, OnCorruption, ReadError,
-    ReadSlices, RecoveryReport, RetentionHold, SegmentCheck, SegmentRepair, TimestampOffset,
-    is_corruption,
+    ReadSlices, RecoveryReport, RetentionHold, SegmentCheck, SegmentExtent, SegmentRepair,
+    TimestampOffset, is_corruption,
 };
 pub use mirror::{MirrorChange, MirrorLog, MirrorMark, MirrorPhase};
 pub use producer_states::{BATCHES_KEPT, BatchMetadata, ProducerStateEntry};

@@ -32,6 +32,7 @@ impl LoggedStateMachine for GroupStateMachine {
     fn record_in_batch(record: Option<GroupRecord>, envelope: BatchKind) -> Option<GroupRecord> {
         match envelope {
             BatchKind::Plain => record,
+            BatchKind::Snapshot => None,
             BatchKind::Transaction {
                 producer_id: id,
                 producer_epoch: epoch,

@@ -40,7 +40,7 @@ const LOGGER: &str = "ottla_broker::metadata_runner::handle";
 #[derive(Clone)]
 pub struct MetadataHandle {
     pub(super) node_id: NodeId,
-    route: Arc<ControllerRoute>,
+    pub(super) route: Arc<ControllerRoute>,
     /// Epoch of this broker's registration; −1 before the first.
     pub(super) broker_epoch: Arc<AtomicI64>,
 }

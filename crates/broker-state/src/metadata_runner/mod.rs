@@ -9,6 +9,7 @@
 //! - [`reassignment_tracker`]: completion of reassignments, as the partitions' leaders see it;
 //! - [`record_level`]: completion of this broker's registration after an upgrade;
 //! - [`records`]: encoding of the metadata's records;
+//! - [`snapshotter`]: taking snapshots and shortening the log; [`stored_snapshots`]: reading them;
 //! - [`known_brokers`]: which brokers to connect to, and where; [`peer_discovery`]: keeps the connections so;
 //! - [`publisher`]: what happens with each new image.
 
@@ -26,6 +27,10 @@ mod reassignment_tracker;
 mod record_level;
 mod records;
 mod recovery_requests;
+#[cfg(test)]
+mod snapshot_tests;
+mod snapshotter;
+mod stored_snapshots;
 
 pub use balancer::Balancer;
 pub use controller::Controller;
@@ -39,6 +44,7 @@ pub use publisher::{MetadataPublisher, ReplicaPlanner};
 pub use quorum::{QuorumReplicaState, QuorumState, QuorumTracker};
 pub use reassignment_tracker::ReassignmentTracker;
 pub use record_level::RecordLevelUpdate;
+pub use snapshotter::Snapshotter;
 
 /// The metadata's Raft group; those of partitions have higher ids.
 pub const METADATA_GROUP_ID: u64 = 0;

@@ -9,7 +9,9 @@ use ottla_metadata::image::{MetadataDelta, MetadataImage, TopicChange};
 use ottla_metadata::machine::MetadataStateMachine;
 use ottla_metadata::policy::TopicPolicies;
 use ottla_metadata::reconcile::{LocalNode, changes_defaults, reconcile};
-use ottla_metadata::record::{JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, TIERING_LEVEL};
+use ottla_metadata::record::{
+    JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, SHORTENING_LEVEL, TIERING_LEVEL,
+};
 use ottla_platform::seed::HashSet;
 use ottla_platform::work::blocking;
 use ottla_protocol::NodeId;
@@ -134,7 +136,8 @@ impl MetadataPublisher {
     async fn raise_directory_format(&self, record_level: i16) {
         let directories = self.directories.clone();
         let raising = move || match record_level {
-            LINKS_LEVEL.. => directories.raise_format(DirectoryMeta::WITH_LINKS),
+            SHORTENING_LEVEL.. => directories.raise_format(DirectoryMeta::WITH_SHORTENED_METADATA),
+            LINKS_LEVEL..SHORTENING_LEVEL => directories.raise_format(DirectoryMeta::WITH_LINKS),
             JOBS_LEVEL => directories.raise_format(DirectoryMeta::WITH_JOBS),
             RECOVERY_LEVEL => directories.raise_format(DirectoryMeta::WITH_RECOVERY),
             TIERING_LEVEL => directories.raise_format(DirectoryMeta::WITH_TIERING),

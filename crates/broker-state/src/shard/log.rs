@@ -14,9 +14,9 @@ use ottla_storage::{Log, ReadError, ReadSlices};
 use super::machine::{BatchKind, LoggedStateMachine, UndecodableRecord};
 
 /// Bytes of the log that are read at a time.
-const READ_BYTES: usize = 1 << 20;
+pub(crate) const READ_BYTES: usize = 1 << 20;
 /// Limit for a decompressed batch; what this broker writes is not compressed.
-const UNPACKED_BYTES_MAX: usize = 64 << 20;
+pub(crate) const UNPACKED_BYTES_MAX: usize = 64 << 20;
 
 /// Why a log cannot be replayed. The state machine cannot run without it.
 #[derive(Debug, thiserror::Error)]
@@ -41,24 +41,48 @@ pub enum ShardLogError {
         offset: Offset,
         source: UndecodableRecord,
     },
+    /// The replica has not finished copying the log from its leader, or the log is damaged.
+    #[error(
+        "the log begins at offset {start}, but has no complete snapshot of the state before it"
+    )]
+    NoSnapshot { start: Offset },
 }
 
 impl ShardLogError {
     /// Whether the data on disk is corrupt. Another replica may repair it.
-    pub(super) fn is_corruption(&self) -> bool {
+    pub(crate) fn is_corruption(&self) -> bool {
         matches!(self, ShardLogError::Read(error) if error.is_corruption())
     }
 }
 
-/// Replays all committed records that can be read. Blocks.
+/// Replays all committed records that can be read. A replay that has not begun, or whose next records were deleted,
+/// continues from the newest snapshot, or stays as it is until there is one. Blocks.
 pub(super) fn replay_committed<M: LoggedStateMachine>(
     partition: &Partition,
     replay: &mut Replay<M>,
 ) -> Result<(), ShardLogError> {
+    if M::HAS_SNAPSHOTS && replay.next_offset() == Offset::ZERO
+        || lacks_snapshot(partition.log(), replay)
+    {
+        let snapshot = M::read_snapshot(partition.log(), partition.watermarks().high_watermark);
+        if snapshot.as_ref().is_err_and(ShardLogError::is_corruption) {
+            partition.report_corruption();
+        }
+        match snapshot? {
+            Some(snapshot) => *replay = snapshot,
+            None if lacks_snapshot(partition.log(), replay) => return Ok(()),
+            None => {}
+        }
+    }
     replay_log(replay, |from| {
         let read = partition.read(from, READ_BYTES, true, FetchIsolation::ReadUncommitted);
         read.map(|read| read.records)
     })
+}
+
+/// Whether the next records of a replay were deleted, so that it can only continue from a snapshot.
+pub(super) fn lacks_snapshot<M: LoggedStateMachine>(log: &Log, replay: &Replay<M>) -> bool {
+    M::HAS_SNAPSHOTS && replay.next_offset() < log.state().log_start_offset
 }
 
 /// The state by all records of a local log, committed or not. Blocks.
@@ -70,7 +94,12 @@ pub fn read_local_state<M: LoggedStateMachine>(
     empty: M::State,
 ) -> Result<Replay<M>, ShardLogError> {
     let end = log.state().log_end_offset;
-    let mut replay = Replay::new(empty, Offset::ZERO);
+    let snapshot = M::read_snapshot(log, end)?;
+    let mut replay = snapshot.unwrap_or_else(|| Replay::new(empty, Offset::ZERO));
+    if lacks_snapshot(log, &replay) {
+        let start = log.state().log_start_offset;
+        return Err(ShardLogError::NoSnapshot { start });
+    }
     replay_log(&mut replay, |from| log.read(from, READ_BYTES, true, end))?;
     Ok(replay)
 }
@@ -147,6 +176,7 @@ pub(crate) fn batch_of_step<M: LoggedStateMachine>(
     let mut builder = BatchBuilder::new(Compression::None);
     match envelope {
         BatchKind::Plain => {}
+        BatchKind::Snapshot => builder = builder.with_control(),
         BatchKind::Transaction {
             producer_id,
             producer_epoch,

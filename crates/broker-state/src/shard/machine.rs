@@ -4,8 +4,11 @@ use std::future::Future;
 use std::sync::Arc;
 
 use ottla_protocol::ProducerEpoch;
-use ottla_protocol::records::{Batch, EndTransactionMarker, RecordBytes};
-use ottla_statemachine::{Offset, StateMachine};
+use ottla_protocol::records::{Batch, EndTransactionMarker, RecordBytes, SnapshotControl};
+use ottla_statemachine::{Offset, Replay, StateMachine};
+use ottla_storage::Log;
+
+use super::log::ShardLogError;
 
 /// What kind of batch the records of a step are written as. It is the same for all records of a step.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -24,6 +27,8 @@ pub enum BatchKind {
         producer_epoch: ProducerEpoch,
         marker: EndTransactionMarker,
     },
+    /// A control batch with one record of a snapshot.
+    Snapshot,
 }
 
 impl BatchKind {
@@ -31,6 +36,9 @@ impl BatchKind {
     pub(super) fn of(batch: &Batch) -> Option<BatchKind> {
         let header = &batch.header;
         let (producer_id, producer_epoch) = (header.producer_id, header.producer_epoch);
+        if SnapshotControl::of(batch).is_some() {
+            return Some(BatchKind::Snapshot);
+        }
         if header.attributes.is_control() {
             let marker = EndTransactionMarker::read(batch)?;
             return Some(BatchKind::EndTransaction {
@@ -68,6 +76,17 @@ pub trait LoggedStateMachine:
 {
     /// Whether the beginning of its log is deleted, once the rest alone results in the same state.
     const IS_PRUNED: bool = false;
+
+    /// Whether its log contains snapshots, and may begin with one.
+    const HAS_SNAPSHOTS: bool = false;
+
+    /// The state in the newest snapshot that is complete below `end`, from which a replay can continue. Blocks.
+    ///
+    /// # Errors
+    /// The log cannot be read.
+    fn read_snapshot(_log: &Log, _end: Offset) -> Result<Option<Replay<Self>>, ShardLogError> {
+        Ok(None)
+    }
 
     /// The kind of batch that a record belongs in.
     fn batch_kind(_record: &Self::Record) -> BatchKind {

@@ -15,10 +15,10 @@ mod manager;
 mod placement;
 mod task;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub use handle::{ShardHandle, ShardRequestQueue, ShardUnavailable, request_queue};
-pub(crate) use log::batch_of_step;
+pub(crate) use log::{READ_BYTES, UNPACKED_BYTES_MAX, batch_of_step};
 pub use log::{ShardLogError, read_local_state};
 pub use machine::{BatchKind, LoggedStateMachine, MetadataFeed, StateObserver, UndecodableRecord};
 pub use manager::{LoadedShard, ShardManager, ShardManagerOptions, ShardManagerTask};

@@ -110,6 +110,9 @@ where
                 })) if M::IS_PRUNED && log_start_offset > replay.next_offset() => {
                     replay = Replay::new(self.options.initial_state.clone(), log_start_offset);
                 }
+                // The log was shortened while it was read.
+                Err(ShardLogError::Read(ReadError::OffsetOutOfRange { .. }))
+                    if log::lacks_snapshot(self.options.partition.log(), &replay) => {}
                 Err(error) => return Err(error),
                 Ok(()) => return Ok(replay),
             }
@@ -178,14 +181,21 @@ where
             let epoch = self.options.partition.leading_epoch();
             replay = self.load_from(replay).await?;
             let end = replay.next_offset();
-            if notified.replace(end) != Some(end) {
+            // Such a state may be older than the one that the follower has.
+            let is_outdated = log::lacks_snapshot(self.options.partition.log(), &replay);
+            if !is_outdated && notified.replace(end) != Some(end) {
                 let follower = &self.options.observer;
                 follower
                     .on_commit(follower.snapshot(replay.state()), end)
                     .await;
             }
-            if let Some(epoch) = epoch {
-                return Ok(Some((epoch, replay)));
+            match epoch {
+                Some(epoch) if !is_outdated => return Ok(Some((epoch, replay))),
+                Some(_) if self.options.partition.leading_epoch() == epoch => {
+                    let start = self.options.partition.watermarks().log_start_offset;
+                    return Err(ShardLogError::NoSnapshot { start });
+                }
+                Some(_) | None => {}
             }
             tokio::select! {
                 biased;

@@ -65,7 +65,7 @@ fn directory(node: i32) -> Uuid {
     Uuid::from_u128(1000 + u128::from(node.unsigned_abs()))
 }
 
-fn log_dir(node: i32) -> LogDir {
+pub(crate) fn log_dir(node: i32) -> LogDir {
     let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(1));
     let path = Path::new("/data");
     let meta = DirectoryMeta {
@@ -91,7 +91,7 @@ fn log_dir(node: i32) -> LogDir {
 }
 
 /// A partition that these brokers bootstrap.
-fn spec(brokers: &[i32]) -> PartitionSpec {
+pub(crate) fn spec(brokers: &[i32]) -> PartitionSpec {
     let replicas = brokers.iter().map(|id| (NodeId(*id), directory(*id)));
     let replicas = replica_keys(replicas);
     PartitionSpec {
@@ -173,7 +173,7 @@ impl ShardNode {
     }
 }
 
-fn registration(broker: i32) -> MetadataInput {
+pub(crate) fn registration(broker: i32) -> MetadataInput {
     MetadataInput::RegisterBroker(RegisterBroker {
         start_count: 1,
         record_level: 0,

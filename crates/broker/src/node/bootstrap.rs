@@ -199,9 +199,10 @@ fn metadata_partition(beginning: ReplicaBeginning) -> PartitionSpec {
         // The controller sets them: a broker's log directory may have changed since the cluster was founded.
         replicas: Vec::new(),
         start: beginning,
-        // It has no retention: every record is needed.
+        // The controller shortens it, and only up to a snapshot. What it deletes may contain secrets.
         config: LogConfig {
             retention_ms: None,
+            file_delete_delay_ms: 0,
             ..LogConfig::default()
         },
     }

@@ -8,7 +8,7 @@ use ottla_broker_state::limits::STARTUP_PARTITIONS_TIMEOUT;
 use ottla_broker_state::metadata_cache::MetadataCache;
 use ottla_broker_state::metadata_runner::{
     Balancer, Controller, ControllerRoute, MetadataHandle, MetadataPublisher, ReassignmentTracker,
-    RecordLevelUpdate, ReplicaPlanner,
+    RecordLevelUpdate, ReplicaPlanner, Snapshotter,
 };
 use ottla_broker_state::partitions::{LogMover, ReplicaManager, ResolveSettings};
 use ottla_broker_state::preferred_leader::LeaderBalancer;
@@ -23,7 +23,7 @@ use ottla_metadata::operations::AUTO_REPLICATION_FACTOR_MAX;
 use ottla_metadata::reconcile::LocalNode;
 use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use ottla_platform::work::blocking;
-use ottla_protocol::{NodeId, TopicId};
+use ottla_protocol::{NodeId, Offset, TopicId};
 use ottla_replication::Partition;
 use ottla_replication::cluster::Cluster;
 use ottla_statemachine::{Replay, RunnerLimits};
@@ -209,7 +209,7 @@ fn witness_manager(context: &StartupContext, storage: &NodeStorage) -> Arc<Repli
     ))
 }
 
-/// Starts the controller, the reassignment tracker and the balancers.
+/// Starts the controller, the snapshotter, the reassignment tracker and the balancers.
 fn start_controller_tasks(
     context: &StartupContext,
     storage: &NodeStorage,
@@ -220,6 +220,16 @@ fn start_controller_tasks(
     let controller = controller(context, storage, &metadata_cache, metadata);
     let mut tasks = JoinSet::new();
     tasks.spawn(controller.run());
+    let discovery = Arc::clone(&storage.peer_discovery);
+    let snapshotter = Snapshotter {
+        partition: storage.metadata.clone(),
+        shard: context.metadata_shard.0.clone(),
+        metadata_cache: Arc::clone(&metadata_cache),
+        clock: Arc::clone(&context.clock),
+        settings: context.config.metadata_snapshots,
+        is_bootstrapped: Box::new(move || discovery.is_bootstrapped()),
+    };
+    tasks.spawn(snapshotter.run());
     let reassignment_tracker = ReassignmentTracker {
         metadata_cache: Arc::clone(&metadata_cache),
         partitions: Arc::clone(partitions),
@@ -264,6 +274,11 @@ async fn register(
         founding_user.clone(),
     )
     .await?;
+    // Until a snapshot has arrived whole, the image may be empty, and all logs would count as strays.
+    let has_snapshot = |end: &Offset| *end >= storage.metadata.log().state().log_start_offset;
+    let mut published = metadata_cache.subscribe();
+    // The cache has the sender, so this cannot fail.
+    drop(published.wait_for(has_snapshot).await);
     if let Some(user) = founding_user {
         let joined = read_bootstrap_state(&storage.meta)?.is_some_and(|it| !it.is_founder);
         let is_founder = storage.meta.starts == 1 && !joined;

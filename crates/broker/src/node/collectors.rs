@@ -34,6 +34,7 @@ pub(super) fn register(
             collect_broker(&broker, page);
             collect_in_sync(&broker, page);
             collect_controller(&broker, page);
+            broker.write_metadata_log_metrics(page);
             topics.lock().write(&broker, page);
             collect_groups(&broker, page);
             broker.write_growth_metrics(page);

@@ -68,6 +68,8 @@ mod failing_disk_tests;
 #[cfg(test)]
 mod quorum_tests;
 #[cfg(test)]
+mod snapshot_tests;
+#[cfg(test)]
 pub(crate) mod test_cluster;
 #[cfg(test)]
 pub(crate) mod testing;

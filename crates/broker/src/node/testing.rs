@@ -162,6 +162,19 @@ impl TestNode {
         }
     }
 
+    /// Shuts the broker down cleanly, and starts it again when `meanwhile` has finished.
+    pub(crate) async fn restart_when(self, meanwhile: impl AsyncFnOnce()) -> TestNode {
+        let setup = self.setup.clone();
+        let (options, directory) = self.stop().await;
+        meanwhile().await;
+        let node = timeout(TEST_TIMEOUT, Node::start(options)).await;
+        TestNode {
+            directory,
+            setup,
+            node: node.expect("a start in time").unwrap(),
+        }
+    }
+
     /// Shuts the broker down cleanly; returns the options to start it again, and its log directory.
     pub(crate) async fn stop(self) -> (NodeOptions, Arc<TempDir>) {
         let options = self.setup.options(&self.directory, Authorizer::default());

@@ -3,6 +3,7 @@
 mod groups;
 mod jobs;
 mod log;
+mod metadata_log;
 mod network;
 mod node;
 mod security;

@@ -1,7 +1,8 @@
 //! All supported settings in one table.
 
 use super::{
-    groups, jobs, log, network, node, security, share, tenants, tiering, topics, transactions,
+    groups, jobs, log, metadata_log, network, node, security, share, tenants, tiering, topics,
+    transactions,
 };
 use crate::key::SettingDefinition;
 
@@ -16,6 +17,7 @@ pub fn all() -> impl Iterator<Item = &'static SettingDefinition> {
         share::KEYS,
         transactions::KEYS,
         log::KEYS,
+        metadata_log::KEYS,
         tiering::KEYS,
         jobs::KEYS,
         tenants::KEYS,

@@ -14,7 +14,7 @@ use crate::config::{MIRROR_HISTORY, needs_jobs_level, uses_growth};
 use crate::record::{
     BrokerRegistrationChangeRecord, ClusterRecord, ConfigRecord, FeatureLevelRecord,
     MetadataRecord, PartitionRecord, RegisterBrokerRecord, RemoveTopicRecord,
-    RemoveUserScramCredentialRecord, TopicRecord, UnregisterBrokerRecord,
+    RemoveUserScramCredentialRecord, SnapshotRecord, TopicRecord, UnregisterBrokerRecord,
     UserScramCredentialRecord,
 };
 use crate::topic_name::collision_form;
@@ -76,6 +76,9 @@ impl MetadataImage {
             | MetadataRecord::SubjectVersion(_)
             | MetadataRecord::RegistrySetting(_)
             | MetadataRecord::SchemaContext(_) => self.registry.apply(record),
+            MetadataRecord::Snapshot(SnapshotRecord::End(end)) => self.last_snapshot = Some(*end),
+            MetadataRecord::Snapshot(SnapshotRecord::Begin { .. } | SnapshotRecord::Part(_)) => {}
+            MetadataRecord::LogShortening(_) => self.allows_shortening = true,
         }
     }
 

@@ -24,7 +24,8 @@ use crate::acl::AclEntry;
 use crate::quota::QuotaTable;
 use crate::record::{
     ClusterSecret, FUNCTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, RECOVERY_LEVEL, REGISTRY_LEVEL,
-    RecoveryRecord, SECURITY_LEVEL, StoreOwnershipRecord, StoreState, TENANTS_LEVEL, TIERING_LEVEL,
+    RecoveryRecord, SECURITY_LEVEL, SHORTENING_LEVEL, SnapshotSummary, StoreOwnershipRecord,
+    StoreState, TENANTS_LEVEL, TIERING_LEVEL,
 };
 use crate::registry::RegistryState;
 use crate::tenant::Tenants;
@@ -86,6 +87,10 @@ pub struct MetadataImage {
     pub(super) store_ownership: Option<StoreOwnershipRecord>,
     /// The deleted topics that may have objects in the object store, oldest first.
     pub(super) deleted_topics: Arc<VecDeque<TopicId>>,
+    /// The newest complete snapshot in the log.
+    pub(super) last_snapshot: Option<SnapshotSummary>,
+    /// Whether the records before a snapshot may be deleted.
+    pub(super) allows_shortening: bool,
 }
 
 /// The resource of a configuration. Configurations of topics are kept with the topic instead.
@@ -168,6 +173,8 @@ impl Default for MetadataImage {
             store_state: None,
             store_ownership: None,
             deleted_topics: Arc::default(),
+            last_snapshot: None,
+            allows_shortening: false,
         }
     }
 }
@@ -354,6 +361,7 @@ impl MetadataImage {
     /// The newest level of the records in the metadata log.
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
+            _ if self.allows_shortening => SHORTENING_LEVEL,
             _ if !self.tenants.is_empty() => TENANTS_LEVEL,
             _ if !self.growing_topics.is_empty() => TENANTS_LEVEL,
             _ if self.defined_jobs().next().is_some() => FUNCTIONS_LEVEL,

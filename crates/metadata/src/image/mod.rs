@@ -16,6 +16,8 @@ mod links;
 mod recovery;
 mod scram;
 mod snapshot;
+#[cfg(test)]
+mod snapshot_tests;
 mod topic;
 
 pub use broker::{BrokerRegistration, HTTP_LISTENER};

@@ -1,4 +1,6 @@
 //! An image as a snapshot: the records that recreate it.
+//!
+//! The patterns here name every field, so that a new field does not compile until it is part of a snapshot.
 
 use std::sync::Arc;
 
@@ -9,14 +11,67 @@ use super::{BrokerRegistration, Configs, DelegationToken, MetadataImage, TopicIm
 use crate::image::ResourceType;
 use crate::record::{
     AccessControlEntryRecord, ClientQuotaRecord, ClusterRecord, ClusterSecretRecord, ConfigRecord,
-    DelegationTokenRecord, FeatureLevelRecord, MetadataRecord, PartitionRecord, ProducerIdsRecord,
-    RegisterBrokerRecord, RemoveTopicRecord, StoreStateRecord, TopicOriginRecord, TopicRecord,
-    UnregisterBrokerRecord, UserScramCredentialRecord,
+    DelegationTokenRecord, FeatureLevelRecord, LogShorteningRecord, MetadataRecord,
+    PartitionRecord, ProducerIdsRecord, RegisterBrokerRecord, RemoveTopicRecord, SnapshotRecord,
+    SnapshotSummary, StoreStateRecord, TopicOriginRecord, TopicRecord, UnregisterBrokerRecord,
+    UserScramCredentialRecord,
 };
 
 impl MetadataImage {
-    /// Records that recreate this image when they are applied. Only history is lost: which broker
-    /// got the last block of producer ids.
+    /// The newest complete snapshot in the log.
+    pub fn last_snapshot(&self) -> Option<SnapshotSummary> {
+        self.last_snapshot
+    }
+
+    /// Whether the records before a snapshot may be deleted from the log.
+    pub fn allows_shortening(&self) -> bool {
+        self.allows_shortening
+    }
+
+    /// Records that recreate exactly this image when they are applied.
+    pub(crate) fn to_snapshot(&self) -> impl Iterator<Item = MetadataRecord> {
+        let MetadataImage {
+            // `to_records` has these.
+            cluster_id: _,
+            features: _,
+            brokers: _,
+            unregistered_brokers: _,
+            topics: _,
+            configs: _,
+            next_group_id: _,
+            next_producer_id: _,
+            cluster_secret: _,
+            scram_users: _,
+            delegation_tokens: _,
+            acls: _,
+            client_quotas: _,
+            recovery: _,
+            registry: _,
+            store_state: _,
+            store_ownership: _,
+            deleted_topics: _,
+            // `apply` derives these.
+            names: _,
+            collisions: _,
+            partition_count: _,
+            changing_replicas: _,
+            job_topics: _,
+            linked_topics: _,
+            restoring_topics: _,
+            growing_topics: _,
+            acl_ids: _,
+            tenants: _,
+            // These describe the log.
+            last_snapshot,
+            allows_shortening,
+        } = self;
+        let end = last_snapshot.map(|it| MetadataRecord::Snapshot(SnapshotRecord::End(it)));
+        let shortening =
+            allows_shortening.then_some(MetadataRecord::LogShortening(LogShorteningRecord));
+        self.to_records().chain(end).chain(shortening)
+    }
+
+    /// Records that recreate the state of the cluster when they are applied, also in another log.
     pub fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
         let cluster = MetadataRecord::Cluster(ClusterRecord {
             cluster_id: self.cluster_id().map(str::to_owned),
@@ -108,41 +163,65 @@ impl MetadataImage {
 }
 
 fn broker_record(broker: &BrokerRegistration) -> MetadataRecord {
+    let BrokerRegistration {
+        id,
+        epoch,
+        incarnation_id,
+        endpoints,
+        features,
+        rack,
+        directories,
+        fenced,
+        in_controlled_shutdown,
+        voter_policy,
+        start_count,
+        record_level,
+        is_statically_cordoned,
+        other_log_dirs,
+        generation,
+    } = broker.clone();
     MetadataRecord::RegisterBroker(RegisterBrokerRecord {
-        broker_id: broker.id,
-        incarnation_id: broker.incarnation_id,
-        start_count: broker.start_count,
-        broker_epoch: broker.epoch,
-        endpoints: broker.endpoints.clone(),
-        features: broker.features.clone(),
-        rack: broker.rack.clone(),
-        fenced: broker.fenced,
-        in_controlled_shutdown: broker.in_controlled_shutdown,
-        log_dirs: broker.directories.clone(),
-        voter_policy: broker.voter_policy,
-        record_level: broker.record_level,
-        is_statically_cordoned: broker.is_statically_cordoned,
-        other_log_dirs: broker.other_log_dirs,
-        generation: broker.generation,
+        broker_id: id,
+        incarnation_id,
+        start_count,
+        broker_epoch: epoch,
+        endpoints,
+        features,
+        rack,
+        fenced,
+        in_controlled_shutdown,
+        log_dirs: directories,
+        voter_policy,
+        record_level,
+        is_statically_cordoned,
+        other_log_dirs,
+        generation,
     })
 }
 
 fn topic_records(topic: &Arc<TopicImage>) -> impl Iterator<Item = MetadataRecord> {
+    let TopicImage {
+        id,
+        name,
+        partitions,
+        configs,
+        origin,
+    } = &**topic;
     let created = MetadataRecord::Topic(TopicRecord {
-        name: topic.name.to_string(),
-        topic_id: topic.id,
+        name: name.to_string(),
+        topic_id: *id,
     });
-    let configs = config_records(ResourceType::Topic, topic.name.clone(), &topic.configs);
-    let partitions = topic.partitions.iter().zip(0..).map(|(partition, number)| {
+    let configs = config_records(ResourceType::Topic, name.clone(), configs);
+    let partitions = partitions.iter().zip(0..).map(|(partition, number)| {
         MetadataRecord::Partition(PartitionRecord {
             partition: number,
-            topic_id: topic.id,
+            topic_id: *id,
             state: partition.clone(),
         })
     });
-    let origin = topic.origin.as_deref().cloned().map(|origin| {
+    let origin = origin.as_deref().cloned().map(|origin| {
         MetadataRecord::TopicOrigin(TopicOriginRecord {
-            topic_id: topic.id,
+            topic_id: *id,
             origin,
         })
     });

@@ -27,6 +27,7 @@ mod recovery;
 mod registry;
 mod replicas;
 mod scram_users;
+mod snapshots;
 mod tenants;
 mod tiering;
 mod topic_plan;
@@ -68,6 +69,7 @@ pub use replicas::{
     ReportLostReplicas, TargetReplicas, replicas_in_lost_directories,
 };
 pub use scram_users::{AlterScramUsers, ScramDeletion, ScramUpsertion, ScramUserOutcome};
+pub use snapshots::{ImageAtOffset, SnapshotStep, check_brokers_read_snapshots};
 pub use tenants::check_brokers_know_tenants;
 pub use tiering::{
     AlterStore, DescribeObjectUse, ObjectUse, check_brokers_read_ownership,

@@ -107,6 +107,34 @@ pub(crate) fn record() -> impl Strategy<Value = MetadataRecord> {
         }),
         client_quota().prop_map(MetadataRecord::ClientQuota),
         of_registry(),
+        of_snapshots(),
+    ]
+}
+
+fn of_snapshots() -> impl Strategy<Value = MetadataRecord> {
+    let offset = || any::<i64>().prop_map(ottla_protocol::Offset);
+    let part = (offset(), vec(vec(any::<u8>(), 0..200), 0..4));
+    let part = part.prop_map(|(begin_offset, records)| SnapshotPart {
+        begin_offset,
+        records,
+    });
+    let end = (offset(), any::<(i64, u32, u64)>());
+    let end = end.prop_map(
+        |(begin_offset, (time_ms, parts, size_bytes))| SnapshotSummary {
+            begin_offset,
+            time_ms,
+            parts,
+            size_bytes,
+        },
+    );
+    let snapshot = prop_oneof![
+        any::<i64>().prop_map(|time_ms| SnapshotRecord::Begin { time_ms }),
+        part.prop_map(SnapshotRecord::Part),
+        end.prop_map(SnapshotRecord::End),
+    ];
+    prop_oneof![
+        3 => snapshot.prop_map(MetadataRecord::Snapshot),
+        1 => Just(MetadataRecord::LogShortening(LogShorteningRecord)),
     ]
 }
 

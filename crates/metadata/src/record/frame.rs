@@ -14,12 +14,12 @@ use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter};
 
 use super::{
     AccessControlEntryRecord, BrokerRegistrationChangeRecord, ClientQuotaRecord, ClusterRecord,
-    ClusterSecretRecord, ConfigRecord, DelegationTokenRecord, FeatureLevelRecord, PartitionRecord,
-    ProducerIdsRecord, RecoveryRecord, RegisterBrokerRecord, RegistrySettingRecord,
-    RemoveAccessControlEntryRecord, RemoveDelegationTokenRecord, RemoveTopicRecord,
-    RemoveUserScramCredentialRecord, SchemaContextRecord, SchemaRecord, StoreOwnershipRecord,
-    StoreStateRecord, SubjectVersionRecord, TopicOriginRecord, TopicRecord, UnregisterBrokerRecord,
-    UserScramCredentialRecord,
+    ClusterSecretRecord, ConfigRecord, DelegationTokenRecord, FeatureLevelRecord,
+    LogShorteningRecord, PartitionRecord, ProducerIdsRecord, RecoveryRecord, RegisterBrokerRecord,
+    RegistrySettingRecord, RemoveAccessControlEntryRecord, RemoveDelegationTokenRecord,
+    RemoveTopicRecord, RemoveUserScramCredentialRecord, SchemaContextRecord, SchemaRecord,
+    SnapshotRecord, StoreOwnershipRecord, StoreStateRecord, SubjectVersionRecord,
+    TopicOriginRecord, TopicRecord, UnregisterBrokerRecord, UserScramCredentialRecord,
 };
 
 /// The first tag of Ottla's own fields; Kafka numbers its fields from 0.
@@ -122,6 +122,8 @@ pub enum MetadataRecord {
     StoreState(StoreStateRecord),
     StoreOwnership(StoreOwnershipRecord),
     TopicOrigin(TopicOriginRecord),
+    Snapshot(SnapshotRecord),
+    LogShortening(LogShorteningRecord),
 }
 
 /// Evaluates `$body` with the inner record, for any variant.
@@ -154,6 +156,8 @@ macro_rules! with_record {
             MetadataRecord::StoreState($inner) => $body,
             MetadataRecord::StoreOwnership($inner) => $body,
             MetadataRecord::TopicOrigin($inner) => $body,
+            MetadataRecord::Snapshot($inner) => $body,
+            MetadataRecord::LogShortening($inner) => $body,
         }
     };
 }
@@ -235,6 +239,8 @@ fn read(
         StoreState: StoreStateRecord,
         StoreOwnership: StoreOwnershipRecord,
         TopicOrigin: TopicOriginRecord,
+        Snapshot: SnapshotRecord,
+        LogShortening: LogShorteningRecord,
     }
 }
 

@@ -23,6 +23,7 @@ mod remove_access_control_entry;
 mod remove_delegation_token;
 mod remove_topic;
 mod remove_user_scram_credential;
+mod snapshot;
 mod tiering;
 mod topic;
 mod unregister_broker;
@@ -42,7 +43,7 @@ pub use feature_level::FeatureLevelRecord;
 pub use frame::{MetadataDecodeError, MetadataRecord, OWN_TAG_MIN, decode, encode};
 pub use level::{
     FUNCTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, PLACEMENT_LEVEL, RECORD_LEVEL, RECOVERY_LEVEL,
-    REGISTRY_LEVEL, SECURITY_LEVEL, TENANTS_LEVEL, TIERING_LEVEL,
+    REGISTRY_LEVEL, SECURITY_LEVEL, SHORTENING_LEVEL, TENANTS_LEVEL, TIERING_LEVEL,
 };
 pub use partition::PartitionRecord;
 pub use producer_ids::ProducerIdsRecord;
@@ -55,6 +56,7 @@ pub use remove_access_control_entry::RemoveAccessControlEntryRecord;
 pub use remove_delegation_token::RemoveDelegationTokenRecord;
 pub use remove_topic::RemoveTopicRecord;
 pub use remove_user_scram_credential::RemoveUserScramCredentialRecord;
+pub use snapshot::{LogShorteningRecord, SnapshotPart, SnapshotRecord, SnapshotSummary};
 pub use tiering::{
     StoreOwnershipRecord, StoreProof, StoreState, StoreStateRecord, TopicOriginRecord,
 };

@@ -29,21 +29,32 @@ impl RegistryState {
     }
 
     pub(crate) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
-        let schemas = self.schemas.iter().map(|(key, used)| {
+        // A new field does not compile until it is listed here.
+        let RegistryState {
+            contexts,
+            subjects,
+            schemas,
+            settings,
+            // `apply` derives these.
+            guids: _,
+            referrers: _,
+            size_bytes: _,
+        } = self;
+        let schemas = schemas.iter().map(|(key, used)| {
             MetadataRecord::Schema(SchemaRecord {
                 key: key.clone(),
                 schema: Arc::clone(&used.schema),
             })
         });
-        let versions = self.subjects.iter().flat_map(|(subject, versions)| {
+        let versions = subjects.iter().flat_map(|(subject, versions)| {
             let versions = versions.values();
             versions.map(move |version| SubjectVersionRecord::set(subject, *version))
         });
-        let settings = self.settings.iter().flat_map(|(scope, settings)| {
+        let settings = settings.iter().flat_map(|(scope, settings)| {
             let settings = settings.iter();
             settings.map(move |(name, value)| RegistrySettingRecord::set(scope, name, Some(value)))
         });
-        let contexts = self.contexts.iter().map(|(context, state)| {
+        let contexts = contexts.iter().map(|(context, state)| {
             MetadataRecord::SchemaContext(SchemaContextRecord {
                 context: context.to_string(),
                 last_id: state.last_id,

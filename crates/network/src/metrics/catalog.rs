@@ -7,6 +7,7 @@ mod growth;
 mod jobs;
 mod links;
 mod memory;
+mod metadata_log;
 mod tenants;
 
 use super::page::MetricType;
@@ -34,6 +35,7 @@ pub const SECTIONS: [(&str, &[MetricDefinition]); 18] = [
     ("Fetches", FETCHES),
     ("Cluster and partitions", PARTITIONS),
     ("Controller", CONTROLLER),
+    ("Metadata log", metadata_log::METADATA_LOG),
     ("Topics", TOPICS),
     ("Topics that grow", growth::GROWTH),
     ("Groups and transactions", COORDINATORS),

@@ -28,6 +28,7 @@
 //! | 7 | a [write-ahead log](crate::wal). It lasts only while that exists: `ottla.format.without.wal` has the format to return to |
 //! | 8 | topics with a job or with expected offsets, whose configs older programs would ignore. Like 5, it comes with a roster |
 //! | 9 | links and mirrors ([`crate::mirror`]), restored offsets, functions, push subscriptions, captures, tenants and topics that grow. Like 5, it comes with a roster |
+//! | 10 | a metadata log that begins with a snapshot instead of the first record. Like 5, it comes with a roster |
 
 use std::io;
 use std::path::Path;
@@ -43,7 +44,7 @@ const CRC_KEY: &str = "ottla.crc32c=";
 const STARTS_KEY: &str = "ottla.starts";
 const BOOTSTRAP_KEY: &str = "ottla.founding";
 /// Newest format that this program supports.
-const FORMAT: u32 = 9;
+const FORMAT: u32 = 10;
 /// Format of a directory while it has a write-ahead log.
 const WITH_WAL: u32 = 7;
 const FORMAT_WITHOUT_WAL_KEY: &str = "ottla.format.without.wal";
@@ -81,6 +82,8 @@ impl DirectoryMeta {
     pub const WITH_JOBS: u32 = 8;
     /// Format of the first directory of a broker whose cluster has used links, or any of the later features in the table above.
     pub const WITH_LINKS: u32 = 9;
+    /// Format of the first directory of a broker whose cluster has shortened its metadata log.
+    pub const WITH_SHORTENED_METADATA: u32 = 10;
 
     /// Reads the directory's identity; `None` if it has none yet.
     ///

@@ -6,7 +6,8 @@
 //! rewritten segment replaces the old ones; opening, crash recovery and recovery points; how corrupt frames and
 //! indexes are detected and repaired; whether a learner has caught up; closing and deletion;
 //! moving to another directory; the remote list; the first files of a clone or a restored log; reading
-//! committed records inside the broker, deleting those that a job has delivered, and expected offsets.
+//! committed records inside the broker, deleting those that a job has delivered, and expected offsets;
+//! the segments of the metadata log.
 
 mod catch_up;
 mod cleaning;
@@ -23,6 +24,7 @@ mod handle;
 mod index_check;
 mod job_aborts;
 mod locate;
+mod metadata_segments;
 mod open;
 pub(crate) mod partition_file;
 mod read;
@@ -52,6 +54,7 @@ pub use copy::LogCopy;
 pub use delivered::DeliveredRecords;
 pub use foundation::LogFoundation;
 pub use handle::Log;
+pub use metadata_segments::SegmentExtent;
 pub use retention::RetentionHold;
 pub use rewrite_segment::SegmentRepair;
 pub use segment_check::SegmentCheck;

@@ -118,7 +118,9 @@ impl LogShared {
         unwritten: UnwrittenFrame,
         now_ms: i64,
     ) -> Result<EntryMeta, RaftOnlyError> {
-        if inner.roll_is_due(&unwritten.frame.header, self.identity.group_id, now_ms) {
+        if inner.roll_is_due(&unwritten.frame.header, self.identity.group_id, now_ms)
+            || self.rolls_for_snapshot(inner, &unwritten.frame)
+        {
             self.roll(inner, now_ms);
         }
         if inner.active().has_no_records() {

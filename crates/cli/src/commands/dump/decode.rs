@@ -59,6 +59,34 @@ impl RecordDecoder {
     }
 }
 
+fn snapshot_json(record: &metadata::SnapshotRecord) -> Value {
+    let contained = |encoded: &Vec<u8>| match metadata::decode(encoded) {
+        // Parts are never nested, and following them could exhaust the stack.
+        Ok(metadata::MetadataRecord::Snapshot(metadata::SnapshotRecord::Part(_))) => {
+            json!({"type": "snapshot_part"})
+        }
+        Ok(record) => metadata_json(&record),
+        Err(error) => json!({"error": error.to_string()}),
+    };
+    match record {
+        metadata::SnapshotRecord::Begin { time_ms } => {
+            json!({"type": "snapshot_begin", "time_ms": time_ms})
+        }
+        metadata::SnapshotRecord::Part(part) => json!({
+            "type": "snapshot_part",
+            "begin_offset": part.begin_offset,
+            "records": part.records.iter().map(contained).collect::<Vec<_>>(),
+        }),
+        metadata::SnapshotRecord::End(end) => json!({
+            "type": "snapshot_end",
+            "begin_offset": end.begin_offset,
+            "time_ms": end.time_ms,
+            "parts": end.parts,
+            "bytes": end.size_bytes,
+        }),
+    }
+}
+
 #[expect(clippy::too_many_lines, reason = "one arm for each record")]
 fn metadata_json(record: &metadata::MetadataRecord) -> Value {
     match record {
@@ -96,6 +124,8 @@ fn metadata_json(record: &metadata::MetadataRecord) -> Value {
             "revoked_directories": record.revoked_directories,
             "copied_at": record.copied_at,
         }),
+        metadata::MetadataRecord::Snapshot(record) => snapshot_json(record),
+        metadata::MetadataRecord::LogShortening(_) => json!({"type": "log_shortening"}),
         metadata::MetadataRecord::UnregisterBroker(record) => json!({
             "type": "unregister_broker",
             "broker": record.broker_id.0,

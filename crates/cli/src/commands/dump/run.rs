@@ -194,7 +194,9 @@ impl DumpSession<'_> {
         } else if self.dump.records {
             let decoder = self.dump.decode.of(directory);
             // Transaction markers are not records of the topic.
-            let decoder = decoder.filter(|_| !found.frame.header.attributes.is_control());
+            let header = &found.frame.header;
+            let decoder =
+                decoder.filter(|_| !(header.attributes.is_control() && header.has_producer()));
             let records = match frames::records(&found.frame, DECOMPRESSED_BYTES_MAX) {
                 Ok(records) => records,
                 Err(error) => {
