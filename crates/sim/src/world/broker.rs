@@ -132,6 +132,7 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
         flush.to_owned(),
         format!("ottla.wal.bytes={}", swarm.wal_bytes),
     ];
+    set.extend(swarm.metadata_settings.iter().map(|it| (*it).to_owned()));
     if swarm.faults.contains(&InjectedFault::BitRot) {
         set.push("ottla.scrub.interval.ms=2000".to_owned());
         set.push("ottla.scrub.bytes.per.second=100000000".to_owned());

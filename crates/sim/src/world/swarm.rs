@@ -107,6 +107,8 @@ pub(super) struct RunConfig {
     pub(super) has_whole_sync: bool,
     /// The size of the write-ahead log; 0 if there is none.
     pub(super) wal_bytes: u64,
+    /// The brokers' settings for the metadata log.
+    pub(super) metadata_settings: &'static [&'static str],
 }
 
 impl RunConfig {
@@ -179,6 +181,7 @@ impl RunConfig {
             has_everything: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
+            metadata_settings: metadata_settings(seed),
             bankers: match random.below(3) {
                 0 => 0,
                 _ if may_lose => 0,
@@ -251,6 +254,7 @@ impl RunConfig {
             has_everything: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
+            metadata_settings: metadata_settings(seed),
         }
     }
 
@@ -352,6 +356,22 @@ impl RunConfig {
 /// A small write-ahead log is often full, and the files of a large one are checkpointed because of their age.
 fn wal_bytes(seed: u64) -> u64 {
     [0, 32 << 10, 128 << 10, 1 << 20][Random::new(mix(seed ^ 17)).below(4) as usize]
+}
+
+/// Half of the runs take snapshots of the metadata often. They shorten its log at once, so that brokers fall behind its
+/// start, or after a few seconds, so that it has several snapshots.
+pub(super) fn metadata_settings(seed: u64) -> &'static [&'static str] {
+    match Random::new(mix(seed ^ 41)).below(4) {
+        0 => &[
+            "metadata.log.max.record.bytes.between.snapshots=1",
+            "metadata.max.retention.bytes=0",
+        ],
+        1 => &[
+            "metadata.log.max.snapshot.interval.ms=1000",
+            "metadata.max.retention.ms=3000",
+        ],
+        _ => &[],
+    }
 }
 
 fn loses_acknowledged(flush: FlushMode, faults: &[InjectedFault]) -> bool {

@@ -22,7 +22,7 @@ use crate::recovery_history::{CompletedStart, DirectoryKind};
 use crate::world::broker::{DATA_DIR, config_of, node_options};
 use crate::world::nemesis::BrokerHandle;
 use crate::world::store::SharedStore;
-use crate::world::trace;
+use crate::world::{swarm, trace};
 
 pub(super) type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
@@ -36,6 +36,7 @@ pub(super) struct Installation {
     pub(super) handle: BrokerHandle,
     pub(super) seeds: Vec<String>,
     pub(super) directory: DirectoryKind,
+    pub(super) metadata_settings: &'static [&'static str],
 }
 
 impl Installation {
@@ -44,12 +45,9 @@ impl Installation {
             "offsets.topic.num.partitions=1",
             "broker.session.timeout.ms=3000",
         ];
-        config_of(
-            self.broker,
-            host,
-            &self.seeds,
-            set.map(str::to_owned).to_vec(),
-        )
+        let set = set.iter().chain(self.metadata_settings);
+        let set = set.map(|it| (*it).to_owned()).collect();
+        config_of(self.broker, host, &self.seeds, set)
     }
 
     /// The same on a copy of the disk.
@@ -79,12 +77,14 @@ impl Site {
     pub(super) fn new(mut sim: Sim<'static>, seed: u64, brokers: i32) -> Site {
         let hosts: Vec<String> = (1..=brokers).map(|it| format!("b{it}")).collect();
         let installation = |(broker, host): (i32, &String)| {
+            let metadata_settings = swarm::metadata_settings(seed);
             let seed = mix(seed ^ (u64::from(broker.unsigned_abs()) << 8));
             let installation = Installation {
                 broker,
                 handle: BrokerHandle::new(seed, true, SharedStore::default()),
                 seeds: hosts.clone(),
                 directory: DirectoryKind::Current,
+                metadata_settings,
             };
             (host.clone(), installation)
         };
