@@ -29,6 +29,9 @@ pub(crate) struct RecipeOptions {
     /// Use a small write-ahead log from the start, which the killed broker leaves behind
     #[arg(long)]
     write_ahead_log: bool,
+    /// Shorten the metadata log after every change, so that all metadata is in a snapshot
+    #[arg(long)]
+    shorten_metadata: bool,
 }
 
 /// After this time, background work such as compaction is done.
@@ -79,6 +82,12 @@ fn filled_broker(directory: &Path, options: &RecipeOptions) -> BrokerProcess {
     if options.write_ahead_log {
         broker.set_config("ottla.wal.start.after.syncs", "1");
         broker.set_config("ottla.wal.bytes", "1048576");
+    }
+    if options.shorten_metadata {
+        broker.set_config("metadata.log.max.snapshot.interval.ms", "1");
+        broker.set_config("metadata.max.retention.ms", "0");
+    }
+    if options.write_ahead_log || options.shorten_metadata {
         broker.restart().expect("the broker starts again");
     }
     broker::fill(&broker, directory);
