@@ -140,10 +140,7 @@ impl Config {
                 ..internal_topic("transaction.state.log", &settings)
             },
             lags: lags(&settings),
-            telemetry: TelemetryLimits {
-                bytes_max: size(settings.number("telemetry.max.bytes")),
-                series_max: size(settings.number("ottla.telemetry.series.max")),
-            },
+            telemetry: telemetry(&settings),
             settings,
         };
         Ok(BuiltConfig {
@@ -380,5 +377,12 @@ fn lags(settings: &MergedSettings) -> LagLimits {
     LagLimits {
         listed_max: size(settings.number("ottla.group.lag.listed.max")),
         interval: time(settings.number("ottla.group.lag.interval.ms")),
+    }
+}
+
+fn telemetry(settings: &MergedSettings) -> TelemetryLimits {
+    TelemetryLimits {
+        bytes_max: size(settings.number("telemetry.max.bytes")),
+        series_max: size(settings.number("ottla.telemetry.series.max")),
     }
 }
