@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ottla_replication::TimeoutBounds;
 use ottla_security::principal::Principal;
 use ottla_security::protocol::SecurityProtocol;
 use ottla_security::secret::Secret;
@@ -34,6 +35,8 @@ pub struct PeerSettings {
     pub security: PeerSecuritySettings,
     /// `broker.session.timeout.ms`.
     pub session_timeout: Duration,
+    /// `ottla.peer.timeout.min.ms` and `ottla.peer.timeout.max.ms`.
+    pub timeout: TimeoutBounds,
     /// `leader.imbalance.check.interval.seconds`, if `auto.leader.rebalance.enable`.
     pub leader_balance_interval: Option<Duration>,
 }
@@ -122,6 +125,10 @@ pub(super) fn peers(
         seeds: seeds.collect::<Option<_>>()?,
         security,
         session_timeout: time(settings.number("broker.session.timeout.ms")),
+        timeout: TimeoutBounds {
+            min: time(settings.number("ottla.peer.timeout.min.ms")),
+            max: time(settings.number("ottla.peer.timeout.max.ms")),
+        },
         leader_balance_interval: settings.boolean("auto.leader.rebalance.enable").then(|| {
             let seconds = settings.number("leader.imbalance.check.interval.seconds");
             time(seconds.saturating_mul(1000))

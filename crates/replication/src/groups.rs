@@ -403,7 +403,9 @@ impl RaftGroups {
         let directory = self.dirs.first().meta().directory_id;
         let (clock, damaged) = (self.clock.clone(), Arc::clone(&self.corrupt_logs));
         let renewals = Arc::clone(&self.renewals);
-        let state = ReplicaState::new(self.node_id, directory, log, clock, damaged, renewals)?;
+        let delays = self.cluster.as_ref().map(|it| Arc::clone(it.delays()));
+        let (me, delays) = (self.node_id, delays.unwrap_or_default());
+        let state = ReplicaState::new(me, directory, log, clock, damaged, renewals, delays)?;
         let machine = PartitionStateMachine::new(state.clone())?;
         let store = LogStore(state.clone());
         let throttle = self.cluster.as_ref().map(|cluster| ReplicationThrottle {

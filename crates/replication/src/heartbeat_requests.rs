@@ -5,7 +5,7 @@
 //! before each write. So a heartbeat whose only purpose is to admit proposals is answered locally, for a follower that has
 //! the whole log and whose broker is alive. That renews openraft's lease, but not the one that reads rely on
 //! ([`LeaseTracker`](crate::lease::LeaseTracker)). If the followers do not take the entries, they no longer have the whole
-//! log, and the next heartbeat is sent.
+//! log, and the next heartbeat is sent. To a slow follower it is sent and also answered locally (`raft_rpc/detached.rs`).
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

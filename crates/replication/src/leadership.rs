@@ -24,6 +24,9 @@ use crate::types::{
     to_raft_log_id, to_raft_nodes,
 };
 
+/// The round trips after which a leader has had the vote request of its successor, even if that lacked the last entries.
+const TRANSFER_ROUND_TRIPS: u32 = 3;
+
 impl Partition {
     /// The leader epoch in which this broker leads, once it has applied everything that was committed
     /// before.
@@ -136,7 +139,8 @@ impl Partition {
     /// take.
     pub(crate) fn is_transfer_stuck(&self) -> bool {
         let handing_over_for = self.state.leadership.transfer_duration();
-        handing_over_for.is_some_and(|time| time > LEASE)
+        handing_over_for
+            .is_some_and(|time| time > LEASE + self.state.delays.excess() * TRANSFER_ROUND_TRIPS)
     }
 
     /// Whether this replica must not vote, because of a lease that it granted to a leader before it was
@@ -229,7 +233,7 @@ impl Partition {
     pub(crate) async fn change_members(&self, step: MembershipStep) {
         let _turn = self.take_raft_turn();
         // openraft rejects a change when the leader's lease has expired.
-        if !self.confirm_leadership().await {
+        if !self.confirm_leadership().await || !self.admit_proposals().await {
             return;
         }
         let members =

@@ -14,6 +14,7 @@ use std::time::Duration;
 use ottla_protocol::{LeaderEpoch, NodeId};
 use ottla_storage::LogIndex;
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use crate::types::RaftNodeId;
 
@@ -22,6 +23,8 @@ use crate::types::RaftNodeId;
 pub(crate) struct LeaseTracker {
     acks: Mutex<TermAcks>,
     is_given_up: AtomicBool,
+    /// Notified of the acknowledgements that openraft does not see.
+    pub(crate) detached_acks: Notify,
 }
 
 #[derive(Debug, Default)]

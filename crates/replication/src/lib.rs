@@ -6,6 +6,7 @@
 //!
 //! The modules are listed in reading order, and each builds on the previous ones:
 //!
+//! - `peer_delays` derives time limits from the measured delay of the other brokers.
 //! - `transport` carries requests between brokers.
 //! - `types`, `entry` and `type_config` define the types and log entries that openraft works with.
 //! - `gaps` lets a few entries stand for all that compaction has removed.
@@ -45,6 +46,7 @@ mod lost_in_wal;
 mod lost_vote;
 mod members;
 mod partition;
+mod peer_delays;
 mod quorum;
 mod raft_config;
 mod raft_rpc;
@@ -78,10 +80,12 @@ mod tests;
 pub use cleaner::{Cleaner, CleanerConfig, CleanerStats};
 pub use cluster::AssignmentValidity;
 pub use groups::{OpenPartitionError, PartitionSpec, RaftGroups, ReplicaStart, encode_members};
+pub use lease_renewal::Moment;
 pub use members::ReplicaKey;
 pub use partition::{
     DeleteRecordsError, FetchIsolation, Partition, ReadData, RetentionError, Watermarks,
 };
+pub use peer_delays::{MeasuredDelays, PeerDelays, TimeoutBounds};
 pub use quorum::{Quorum, ReplicaProgress};
 pub use scrubber::{ScrubConfig, Scrubber};
 pub use survey::ReplicaSummary;

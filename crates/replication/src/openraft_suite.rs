@@ -101,6 +101,7 @@ impl StoreBuilder<TypeConfig, AnyStartLogStore, PartitionStateMachine> for Build
             manual_clock(),
             Arc::default(),
             Arc::default(),
+            Arc::default(),
         )
         .unwrap();
         let machine = PartitionStateMachine::new(shared.clone()).unwrap();

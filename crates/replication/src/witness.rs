@@ -155,7 +155,8 @@ pub(crate) async fn hold_back(
             .copied()
             .filter(|it| !it.is_witness() && it.0 != state.me.0);
         let (others, now): (Vec<NodeId>, _) = (others.collect(), state.clock.monotonic());
-        let is_overdue = now > began + PATIENCE || others.iter().any(|it| is_dead(*it));
+        let patience = state.delays.at_least(PATIENCE);
+        let is_overdue = now > began + patience || others.iter().any(|it| is_dead(*it));
         {
             let mut gate = state.witness_gate.0.lock();
             gate.enter(term);

@@ -164,13 +164,12 @@ impl BrokerContext {
         let wall_ms = if node == self.node_id {
             self.clock.now_ms()
         } else {
-            ask_peer(
-                &self.peers,
-                node,
-                &ControllerRequest::ReadClock,
-                READING_WAIT_MAX,
-            )
-            .await?
+            let request = ControllerRequest::ReadClock;
+            let reading = ask_peer(&self.peers, node, &request, READING_WAIT_MAX);
+            // This limit must not grow on a slow network.
+            tokio::time::timeout(READING_WAIT_MAX, reading)
+                .await
+                .ok()??
         };
         Some(ClockReading {
             wall_ms,

@@ -171,7 +171,7 @@ impl BrokerContext {
     }
 }
 
-/// Returns `None` if the other broker fails or does not respond in time.
+/// Returns `None` if the other broker fails or does not respond in time. A slow broker gets more than `wait_max`.
 pub(crate) async fn ask_peer<T: DeserializeOwned>(
     peers: &Cluster,
     node: NodeId,
@@ -184,6 +184,7 @@ pub(crate) async fn ask_peer<T: DeserializeOwned>(
         METADATA_GROUP_ID,
         encode_request(request),
     );
+    let wait_max = peers.delays().at_least(wait_max);
     serde_json::from_slice(&timeout(wait_max, asked).await.ok()?.ok()?).ok()
 }
 

@@ -501,7 +501,7 @@ impl ControllerRoute {
         &self,
         request: &ControllerRequest,
     ) -> Result<LeaderLocation, ShardUnavailable> {
-        let deadline = Instant::now() + METADATA_LEADER_TIMEOUT;
+        let deadline = Instant::now() + self.peers.delays().at_least(METADATA_LEADER_TIMEOUT);
         let mut leader_changes = self.peers.leaders().watch();
         loop {
             leader_changes.mark_unchanged();
@@ -550,7 +550,8 @@ impl ControllerRoute {
         let mut published = self.metadata_cache.subscribe();
         let caught_up = published.wait_for(|end| *end >= told.end_offset);
         // The change is committed all the same; the image will show it later.
-        let _ = timeout(METADATA_CATCH_UP_TIMEOUT, caught_up).await;
+        let wait_max = self.peers.delays().at_least(METADATA_CATCH_UP_TIMEOUT);
+        let _ = timeout(wait_max, caught_up).await;
         Ok(told.reply)
     }
 }

@@ -87,7 +87,7 @@ impl Recovery {
     /// Why this broker can serve no client, if that is because of the other brokers.
     pub fn why_not_ready(&self) -> Option<String> {
         let since = self.observations.lock().leaderless_since?;
-        let lasts = since.elapsed() >= LEADERLESS_MAX;
+        let lasts = since.elapsed() >= self.parts.peers.delays().at_least(LEADERLESS_MAX);
         let rejection = self.parts.peers.admission().notices().own_rejection;
         rejection.or_else(|| {
             let reason = "this broker cannot reach a majority of the cluster: start the other brokers, or check \

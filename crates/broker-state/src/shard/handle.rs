@@ -5,7 +5,7 @@ use std::future::Future;
 use std::sync::{Arc, OnceLock};
 
 use ottla_protocol::LeaderEpoch;
-use ottla_replication::Partition;
+use ottla_replication::{Moment, Partition};
 use tokio::sync::{mpsc, oneshot};
 
 use super::machine::LoggedStateMachine;
@@ -16,9 +16,9 @@ pub(super) type ReplySender<M> = oneshot::Sender<<M as ottla_statemachine::State
 /// A request, and where its reply goes.
 pub(super) struct ShardRequest<M: LoggedStateMachine> {
     pub(super) input: M::Input,
-    /// The epoch in which this broker led when the request was made. It must not be processed in another one: the
-    /// requester may have turned to another leader in between, and sent more requests after that.
-    pub(super) leader_epoch: Option<LeaderEpoch>,
+    /// The epoch in which this broker led when the request was made, and when that was. It must not be processed in another
+    /// epoch: the requester may have turned to another leader in between, and sent more requests after that.
+    pub(super) made: Option<(LeaderEpoch, Moment)>,
     pub(super) reply_to: ReplySender<M>,
 }
 
@@ -63,9 +63,10 @@ impl<M: LoggedStateMachine> ShardHandle<M> {
         input: M::Input,
     ) -> impl Future<Output = Result<M::Reply, ShardUnavailable>> + Send + use<M> {
         let (requester, reply) = oneshot::channel();
+        let partition = self.partition.get();
         let queued = self.queue.try_send(ShardRequest {
             input,
-            leader_epoch: self.partition.get().and_then(Partition::leading_epoch),
+            made: partition.and_then(|it| Some((it.leading_epoch()?, it.now()))),
             reply_to: requester,
         });
         let queued = queued.map_err(|_full_or_ended| ShardUnavailable);

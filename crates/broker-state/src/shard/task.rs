@@ -342,8 +342,10 @@ impl<'a, M: LoggedStateMachine, F: StateObserver<M>> LeadingMachine<'a, M, F> {
     /// since the request was made, so that the request may be outdated. Dropping it reports to the requester that it
     /// has to try elsewhere.
     async fn process_if_leading(&mut self, request: ShardRequest<M>) {
-        let is_current = request.leader_epoch == Some(self.term);
-        if is_current && self.options.partition.confirm_leadership().await {
+        if let Some((epoch, moment)) = request.made
+            && epoch == self.term
+            && self.options.partition.confirm_leadership_at(moment).await
+        {
             self.process(request);
         }
     }

@@ -11,7 +11,7 @@ use ottla_protocol::fetch::RecordSlices;
 use ottla_protocol::frame_part::FramePart;
 use ottla_protocol::records::{Batch, Batches};
 use ottla_protocol::{ErrorCode, Offset};
-use ottla_replication::{FetchIsolation, Partition, PartitionWaiter, ReadData};
+use ottla_replication::{FetchIsolation, Moment, Partition, PartitionWaiter, ReadData};
 use ottla_share::partition::{
     AcquireMode, AcquiredRange, Acquisition, KeyHash, LockHolder, LogBatch,
 };
@@ -45,6 +45,8 @@ pub struct FetchedRecords {
     slices: Vec<FramePart>,
     hosted: Option<Arc<HostedSharePartition>>,
     registration: Option<ShareWaiterRegistration>,
+    /// When the pass that is to be continued found that it needs a lease.
+    interrupted_at: Option<Moment>,
 }
 
 pub enum ReadInterruption {
@@ -86,6 +88,7 @@ impl FetchedRecords {
             slices: Vec::new(),
             hosted: None,
             registration: None,
+            interrupted_at: None,
         }
     }
 
@@ -116,6 +119,7 @@ impl FetchedRecords {
         let Some((hosted, isolation)) = self.find(broker, group_id, waiter)? else {
             return Ok(());
         };
+        let confirmed_at = self.interrupted_at.take();
         self.acquisition.begin_pass(budget.records);
         let mut least_bytes = 1;
         for _ in 0..if may_block {
@@ -161,7 +165,10 @@ impl FetchedRecords {
                 .div_ceil(offsets.unwrap_or(0).max(1));
             hosted.record_bytes.store(record_bytes, Ordering::Relaxed);
             // After the read, which may have taken long: a new leader may have had these records accepted.
-            if !hosted.log.is_leader_with_lease() {
+            // On a slow network no lease lasts until now, so the fetch takes effect when it asked for the confirmation.
+            let moment = confirmed_at.unwrap_or_else(|| hosted.log.now());
+            if !hosted.log.was_leader_at(moment) {
+                self.interrupted_at = Some(moment);
                 return Err(ReadInterruption::NeedsLease(hosted.log.clone()));
             }
             if hosted.log.leading_epoch() != Some(hosted.leader_epoch) || batches.is_empty() {
@@ -174,6 +181,7 @@ impl FetchedRecords {
         if may_block {
             Ok(())
         } else {
+            self.interrupted_at = confirmed_at;
             Err(ReadInterruption::WouldBlock)
         }
     }

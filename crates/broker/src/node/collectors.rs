@@ -118,6 +118,14 @@ fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
     for (name, value) in gauges {
         page.sample(name, value as u64);
     }
+    let delays = broker.peers.delays().report();
+    let response_time = delays.slowest_peer.map(|it| it.1).unwrap_or_default();
+    page.sample("ottla_peer_delay_seconds", response_time.as_secs_f64());
+    page.sample(
+        "ottla_scheduling_delay_seconds",
+        delays.own_stall.as_secs_f64(),
+    );
+    page.sample("ottla_peer_timeout_seconds", delays.timeout.as_secs_f64());
     let (sessions, partitions, evictions) = {
         let cache = broker.fetches.sessions.lock();
         (cache.sessions(), cache.partitions(), cache.evictions())

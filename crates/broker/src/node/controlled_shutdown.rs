@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 pub(super) const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(4);
 /// How often the remaining partitions are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
-/// How long to wait for a successor before another one is tried.
+/// How long to wait for a successor before another one is tried. A slow network adds two round trips.
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Transfers leadership of all partitions that have another replica in sync, and waits until the transfers are done.
@@ -27,7 +27,8 @@ pub(super) async fn transfer_leadership(broker: &BrokerContext) {
         if left.is_empty() {
             break;
         }
-        if requested_at.is_none_or(|at| at.elapsed() > SUCCESSOR_TIMEOUT) {
+        let patience = SUCCESSOR_TIMEOUT + broker.peers.delays().excess() * 2;
+        if requested_at.is_none_or(|at| at.elapsed() > patience) {
             handed = handed.max(left.len());
             for (partition, successors) in &left {
                 let successor = successors[round % successors.len()];

@@ -332,7 +332,10 @@ fn start_peers(
             incarnation,
         },
         security: Arc::clone(&context.peer_security),
-        timing: ClusterTiming::default(),
+        timing: ClusterTiming {
+            peer_timeout: context.config.peers.timeout,
+            ..ClusterTiming::default()
+        },
         clock: Arc::clone(&context.clock),
         frame_bytes_max: PEER_FRAME_BYTES_MAX.max(request_bytes_max),
         control_runtime: control.handle(),

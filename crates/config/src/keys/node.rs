@@ -351,6 +351,23 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          new one together.",
     ),
     SettingDefinition::new(
+        "ottla.peer.timeout.min.ms",
+        SettingType::Int,
+        Some("400"),
+        SettingValidator::AtLeast(400),
+        "The shortest time for which another broker must be silent before it counts as dead and its partitions \
+         get new leaders. The actual timeout is four times the longest recent delay, if that is more.",
+    ),
+    SettingDefinition::new(
+        "ottla.peer.timeout.max.ms",
+        SettingType::Int,
+        Some("10000"),
+        SettingValidator::AtLeast(400),
+        "The longest time for which another broker can be silent before it counts as dead, however slow the network \
+         is. It should be at least four times the round-trip time between brokers. If ottla.peer.timeout.min.ms \
+         is higher, that setting applies.",
+    ),
+    SettingDefinition::new(
         "ottla.peer.security",
         SettingType::String,
         Some("auto"),

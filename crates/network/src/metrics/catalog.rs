@@ -186,6 +186,18 @@ const PARTITIONS: &[MetricDefinition] = &[
         "Partitions that wait for their turn to renew a leader lease, which an idle partition does before a write or a lookup of its offsets. It stays above 0 while the broker is short of CPU time.",
     ),
     gauge(
+        "ottla_peer_delay_seconds",
+        "The longest time that another broker took to respond to a heartbeat in the last 30 to 60 seconds. Outages do not count.",
+    ),
+    gauge(
+        "ottla_scheduling_delay_seconds",
+        "The longest time for which this broker's heartbeats waited for a processor in the last 30 to 60 seconds.",
+    ),
+    gauge(
+        "ottla_peer_timeout_seconds",
+        "How long the slowest other broker can be silent before it counts as dead. It grows with the two delays.",
+    ),
+    gauge(
         "ottla_leader_partitions",
         "Partitions that this broker leads.",
     ),

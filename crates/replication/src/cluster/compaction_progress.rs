@@ -55,7 +55,7 @@ impl Cluster {
             async move {
                 let link = self.endpoint().connection(node, Channel::Data)?;
                 let response = timeout(
-                    RESPONSE_TIMEOUT,
+                    self.delays.at_least(RESPONSE_TIMEOUT),
                     link.request(PeerRequestKind::CompactedOffset, group, vec![body]),
                 );
                 let mut answer = response.await.ok()?.ok()?;

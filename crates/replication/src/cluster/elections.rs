@@ -5,6 +5,8 @@
 //! repeatedly until there is a leader. Raft decides who wins; the delays only keep the replicas of a group
 //! from competing. An election that begins voids the one before, so a replica starts none while one is pending,
 //! and the delays double with each term that ends without a leader.
+//!
+//! On a slow network a replica learns late of what the others do, so it also waits some round trips for that.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -31,6 +33,11 @@ const PRE_VOTE_TIME: Duration = Duration::from_millis(100);
 /// topics are created or a broker dies, elections take longer, and starting them again too early only
 /// delays them.
 const LEADERLESS_PER_DELAY: usize = 50;
+/// The round trips that a replica waits for each more preferred one, whose vote request follows its pre-vote.
+const ROUND_TRIPS_PER_RANK: u32 = 2;
+/// The round trips from one sign of an election to the next: from a vote to the new leader's first entry, and from that to
+/// its announcement.
+const ROUND_TRIPS_PER_STEP: u32 = 4;
 
 /// A group that has a replica here.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,6 +71,8 @@ pub(super) enum CampaignState {
 #[derive(Debug, Default)]
 pub(super) struct ElectionPlanner {
     leaderless: BTreeMap<u64, LeaderlessGroup>,
+    /// What a round trip may take beyond that which the fixed delays allow for.
+    excess_delay: Duration,
 }
 
 #[derive(Debug, Clone)]
@@ -74,9 +83,15 @@ struct LeaderlessGroup {
     last_campaign: Option<Duration>,
     /// How often the term has changed since.
     terms_begun: i32,
+    /// When a term last began, or a leader appeared that has yet to announce itself.
+    progressed_at: Option<Duration>,
 }
 
 impl ElectionPlanner {
+    pub(super) fn set_excess_delay(&mut self, excess: Duration) {
+        self.excess_delay = excess;
+    }
+
     pub(super) fn leaderless_count(&self) -> usize {
         self.leaderless.len()
     }
@@ -105,6 +120,7 @@ impl ElectionPlanner {
         let crowd = self.leaderless.len() / LEADERLESS_PER_DELAY;
         let crowd = u32::try_from(crowd + 1).unwrap_or(u32::MAX);
         let (step, again) = (RANK_DELAY * crowd, RETRY_DELAY * crowd);
+        let excess = self.excess_delay;
         let pending = self.leaderless.values().filter(|it| it.is_pending(now));
         let room = PENDING_ELECTIONS_MAX.saturating_sub(pending.count());
         let is_due = |group: &&mut LeaderlessGroup| {
@@ -115,10 +131,14 @@ impl ElectionPlanner {
             let rank = preferred.filter(|it| is_alive(**it)).count();
             let rank = u32::try_from(rank).expect("groups are small");
             let patience = 1 << (group.terms_begun - 1).clamp(0, DOUBLINGS_MAX);
-            now >= match group.last_campaign {
+            let due = match group.last_campaign {
                 None => group.since + delay + step * rank,
-                Some(stood) => stood + (again + step / 3 * rank) * patience,
-            }
+                Some(stood) => stood + (again + step / 3 * rank) * patience + excess,
+            };
+            let overdue = group
+                .progressed_at
+                .map(|at| at + excess * ROUND_TRIPS_PER_STEP);
+            now >= due.max(overdue.unwrap_or(group.since) + excess * ROUND_TRIPS_PER_RANK * rank)
         };
         let due = self.leaderless.values_mut().filter(is_due);
         let begin = |group: &mut LeaderlessGroup| {
@@ -134,16 +154,21 @@ impl ElectionPlanner {
         if view.state.has_leader() {
             return self.forget(view.group);
         }
+        let is_unannounced = view.state == CampaignState::Unannounced;
         let Some(known) = self.leaderless.get_mut(&view.group) else {
             let new = LeaderlessGroup {
                 view,
                 since: now,
                 last_campaign: None,
                 terms_begun: 0,
+                progressed_at: is_unannounced.then_some(now),
             };
             self.leaderless.insert(new.view.group, new);
             return;
         };
+        if known.view.term != view.term || is_unannounced && known.view.state != view.state {
+            known.progressed_at = Some(now);
+        }
         if known.view.term != view.term {
             known.terms_begun = known.terms_begun.saturating_add(1);
             if known.terms_begun > 1 {
@@ -296,6 +321,34 @@ mod tests {
         assert_eq!(plan(0, CampaignState::Unannounced), NOBODY);
         assert_eq!(plan(550, CampaignState::Unannounced), NOBODY);
         assert_eq!(plan(600, CampaignState::Unannounced), [9]);
+    }
+
+    #[test]
+    fn on_a_slow_network_replicas_wait_for_the_round_trips_of_the_others() {
+        let first_campaigns = |me, state, term_begins_at| {
+            let mut elections = ElectionPlanner::default();
+            elections.set_excess_delay(ms(1_000));
+            let campaigns = (0..20_000).step_by(50).filter(|at| {
+                let term = LeaderEpoch(1 + i32::from(*at >= term_begins_at));
+                let views = [GroupElectionState {
+                    term,
+                    ..view(9, state)
+                }];
+                !elections
+                    .plan(ms(*at), NodeId(me), views, |_| true)
+                    .is_empty()
+            });
+            Vec::from_iter(campaigns.take(2))
+        };
+        let (leaderless, never) = (CampaignState::Leaderless, u64::MAX);
+        assert_eq!(first_campaigns(1, leaderless, never), [0, 1_100]);
+        assert_eq!(first_campaigns(2, leaderless, never), [2_000, 3_150]);
+        assert_eq!(first_campaigns(1, leaderless, 1_000), [0, 5_000]);
+        assert_eq!(first_campaigns(2, leaderless, 1_500)[0], 7_500);
+        assert_eq!(
+            first_campaigns(1, CampaignState::Unannounced, never)[0],
+            4_000
+        );
     }
 
     #[test]

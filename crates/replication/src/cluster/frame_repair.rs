@@ -52,7 +52,7 @@ impl Cluster {
             };
             let body = vec![Bytes::copy_from_slice(&index.0.to_be_bytes())];
             let answer = timeout(
-                RESPONSE_TIMEOUT,
+                self.delays.at_least(RESPONSE_TIMEOUT),
                 link.request(PeerRequestKind::FetchFrames, replica_group(group), body),
             )
             .await;

@@ -10,6 +10,7 @@ use tokio::task::yield_now;
 use tokio::time::{sleep, sleep_until, timeout};
 
 use super::commit_announcer::CommitAnnouncer;
+use super::delay_log::DelayLog;
 use super::disk_monitor::DiskMonitor;
 use super::elections::{CampaignState, ElectionPlanner, GroupElectionState};
 use super::handle::Cluster;
@@ -32,6 +33,7 @@ struct GroupMonitor {
     /// The groups that are not idle.
     active: BTreeSet<u64>,
     alive: BTreeSet<NodeId>,
+    delay_log: DelayLog,
     disks: DiskMonitor,
     elections: ElectionPlanner,
     in_sync: InSyncTracker,
@@ -125,6 +127,7 @@ impl GroupMonitor {
         }
         cluster.start_elections(&mut self.elections, views);
         if duties.checks {
+            self.delay_log.check(&cluster.delays);
             self.leadership_log.end_check();
             self.commit_announcer.end_check();
             self.schedule.checked(groups.len());
@@ -271,7 +274,8 @@ async fn run_membership_change(
     step: MembershipStep,
 ) {
     // A change that cannot be committed for lack of a live majority is tried again.
-    let _ = timeout(CHANGE_TIMEOUT, partition.change_members(step)).await;
+    let time_limit = cluster.delays.at_least(CHANGE_TIMEOUT);
+    let _ = timeout(time_limit, partition.change_members(step)).await;
     let was_changing = cluster.changing_members.lock().remove(&group);
     assert!(was_changing, "a group has one change of members at a time");
 }
@@ -423,6 +427,7 @@ impl Cluster {
     fn start_elections(&self, elections: &mut ElectionPlanner, views: Vec<GroupElectionState>) {
         let now = self.clock.boottime();
         let alive = self.liveness.lock().alive(now);
+        elections.set_excess_delay(self.delays.excess());
         for group in elections.plan(now, self.me(), views, |node| alive.contains(&node)) {
             // The planner may not have seen the group in this pass.
             let is_due = |replica: &Arc<HostedReplica>| {

@@ -26,6 +26,7 @@ use crate::active_groups::{ActiveGroups, GroupNotifier};
 use crate::group_leaders::GroupLeaders;
 use crate::members::ReplicaKey;
 use crate::partition::Partition;
+use crate::peer_delays::{PeerDelays, TimeoutBounds};
 use crate::throttle::{ReplicationQuotas, ThrottleRates};
 use crate::transport::{
     Admission, BrokerIdentity, Channel, DiscoveryResponse, Endpoint, EndpointOptions,
@@ -38,8 +39,8 @@ use crate::witness::replica_group;
 pub struct ClusterTiming {
     /// Interval between two heartbeats to a peer.
     pub heartbeat_interval: Duration,
-    /// How long a peer that does not respond counts as alive.
-    pub peer_timeout: Duration,
+    /// How long a peer that does not respond counts as alive. Within these bounds, that follows its delay.
+    pub peer_timeout: TimeoutBounds,
     /// Interval between two passes over the groups; doubled while all of them are idle.
     pub pass_interval: Duration,
     /// How long a replica that has not caught up counts as in sync. No setting changes it.
@@ -50,7 +51,7 @@ impl Default for ClusterTiming {
     fn default() -> ClusterTiming {
         ClusterTiming {
             heartbeat_interval: Duration::from_millis(100),
-            peer_timeout: Duration::from_millis(400),
+            peer_timeout: TimeoutBounds::default(),
             pass_interval: Duration::from_millis(50),
             replica_lag_max: Duration::from_secs(30),
         }
@@ -75,6 +76,7 @@ pub struct ClusterOptions {
 pub struct Cluster {
     pub(super) endpoint: Arc<Endpoint>,
     pub(super) timing: ClusterTiming,
+    pub(super) delays: Arc<PeerDelays>,
     pub(super) clock: Arc<dyn Clock>,
     started: Instant,
     pub(super) control_runtime: Handle,
@@ -117,9 +119,11 @@ pub(super) struct ClusterTasks {
 impl Cluster {
     /// Without peers, and without tasks.
     pub(super) fn new(options: ClusterOptions) -> Cluster {
+        let delays = Arc::new(PeerDelays::new(options.timing.peer_timeout));
         let endpoint = Endpoint::new(EndpointOptions {
             me: options.me,
             security: options.security,
+            delays: Arc::clone(&delays),
             frame_bytes_max: options.frame_bytes_max,
             control_runtime: options.control_runtime.clone(),
         });
@@ -129,7 +133,8 @@ impl Cluster {
         let throttles = ReplicationQuotas::new(Arc::clone(&options.clock), Arc::clone(&leaders));
         Cluster {
             endpoint,
-            liveness: Mutex::new(Liveness::new(options.timing.peer_timeout, now)),
+            liveness: Mutex::new(Liveness::new(Arc::clone(&delays), now)),
+            delays,
             timing: options.timing,
             clock: options.clock,
             started: Instant::now(),
@@ -187,6 +192,11 @@ impl Cluster {
             link.is_some_and(|link| link.remote().is_some())
         };
         peers.filter(stands).collect()
+    }
+
+    /// The measured delays, and the time limits for requests to peers.
+    pub fn delays(&self) -> &Arc<PeerDelays> {
+        &self.delays
     }
 
     /// Whether a peer has responded recently.

@@ -1,37 +1,43 @@
 //! Which brokers are alive. Pure. A peer is alive while it has responded to a heartbeat that was sent
-//! within `silence_max`, so both directions work. If this broker was itself delayed, it declares nobody
+//! within its timeout, so both directions work. If this broker was itself delayed, it declares nobody
 //! dead until the others have had time to respond.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_protocol::types::NodeId;
 
+use crate::peer_delays::PeerDelays;
+
+/// A longer time between two checks means that this broker was not scheduled.
+const CHECK_INTERVAL_MAX: Duration = Duration::from_millis(100);
+
 /// Tracks the responses of peers. Times are of the clock that goes on while this machine is suspended.
 #[derive(Debug)]
 pub(super) struct Liveness {
-    silence_max: Duration,
+    delays: Arc<PeerDelays>,
     last_responses: BTreeMap<NodeId, Duration>,
     /// The peers that have responded after a silence, until they are taken.
     returned: BTreeSet<NodeId>,
     /// Those that respond from a new process.
     restarted: BTreeSet<NodeId>,
     last_check: Option<Duration>,
-    /// No peer is declared dead before this.
-    grace_until: Duration,
+    /// No peer is declared dead within its timeout after this.
+    running_since: Duration,
 }
 
 impl Liveness {
-    /// Starts now: every peer has `silence_max` to respond first.
-    pub(super) fn new(silence_max: Duration, now: Duration) -> Liveness {
+    /// Starts now: every peer has its timeout to respond first.
+    pub(super) fn new(delays: Arc<PeerDelays>, now: Duration) -> Liveness {
         Liveness {
-            silence_max,
+            delays,
             last_responses: BTreeMap::new(),
             returned: BTreeSet::new(),
             restarted: BTreeSet::new(),
             last_check: None,
-            grace_until: now + silence_max,
+            running_since: now,
         }
     }
 
@@ -61,21 +67,20 @@ impl Liveness {
         self.last_responses.remove(&node).is_some()
     }
 
-    /// To be called at least twice in each `silence_max`: it notices when this broker was delayed.
+    /// To be called at least once in each [`CHECK_INTERVAL_MAX`]: it notices when this broker was delayed.
     pub(super) fn check_delay(&mut self, now: Duration) {
-        let held_up = self
-            .last_check
-            .is_some_and(|looked| now > looked + self.silence_max / 2);
-        if held_up {
-            self.grace_until = now + self.silence_max;
+        let interval = now.saturating_sub(self.last_check.replace(now).unwrap_or(now));
+        let stall = interval.saturating_sub(CHECK_INTERVAL_MAX);
+        if interval > self.delays.own_timeout() / 2 {
+            self.running_since = now;
         }
-        self.last_check = Some(now);
+        self.delays.record_own_stall(stall, now);
     }
 
     /// Whether a peer has responded recently, so that it can be relied on.
     pub(super) fn is_alive(&self, node: NodeId, now: Duration) -> bool {
         let heard = self.last_responses.get(&node);
-        heard.is_some_and(|heard| now <= *heard + self.silence_max)
+        heard.is_some_and(|heard| now <= *heard + self.delays.timeout_of(node))
     }
 
     /// The peers that have responded recently.
@@ -86,7 +91,7 @@ impl Liveness {
 
     /// Whether a peer counts as dead: it did not respond although this broker was running.
     pub(super) fn is_dead(&self, node: NodeId, now: Duration) -> bool {
-        now >= self.grace_until && !self.is_alive(node, now)
+        !self.is_alive(node, now) && now >= self.running_since + self.delays.timeout_of(node)
     }
 }
 
@@ -102,7 +107,7 @@ mod tests {
 
     #[test]
     fn a_peer_is_alive_as_long_as_it_responds() {
-        let mut liveness = Liveness::new(ms(400), ms(0));
+        let mut liveness = Liveness::new(Arc::default(), ms(0));
         assert!(!liveness.is_alive(PEER, ms(10)) && !liveness.is_dead(PEER, ms(10)));
         liveness.heartbeat_answered(PEER, ms(100), ms(100));
         assert!(liveness.is_alive(PEER, ms(500)));
@@ -114,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_peer_whose_connection_breaks_is_dead_at_once() {
-        let mut liveness = Liveness::new(ms(400), ms(0));
+        let mut liveness = Liveness::new(Arc::default(), ms(0));
         liveness.heartbeat_answered(PEER, ms(500), ms(500));
         assert!(liveness.connection_lost(PEER));
         assert!(!liveness.connection_lost(PEER));
@@ -123,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_return_is_reported_once_even_after_a_short_absence() {
-        let mut liveness = Liveness::new(ms(400), ms(0));
+        let mut liveness = Liveness::new(Arc::default(), ms(0));
         liveness.heartbeat_answered(PEER, ms(100), ms(101));
         assert_eq!(liveness.take_returned(), ([PEER].into(), [].into()));
         liveness.heartbeat_answered(PEER, ms(200), ms(201));
@@ -138,8 +143,28 @@ mod tests {
     }
 
     #[test]
+    fn a_slow_peer_stays_alive_for_longer_unless_its_connection_breaks() {
+        let delays = Arc::<PeerDelays>::default();
+        let mut liveness = Liveness::new(Arc::clone(&delays), ms(0));
+        delays.record_round_trips(PEER, ms(1_000));
+        liveness.heartbeat_answered(PEER, ms(5_000), ms(6_000));
+        assert!(liveness.is_alive(PEER, ms(9_000)) && liveness.is_dead(PEER, ms(9_001)));
+        liveness.connection_lost(PEER);
+        assert!(liveness.is_dead(PEER, ms(6_001)));
+    }
+
+    #[test]
+    fn a_stall_of_this_broker_gives_its_peers_more_time() {
+        let mut liveness = Liveness::new(Arc::default(), ms(0));
+        liveness.heartbeat_answered(PEER, ms(1_000), ms(1_000));
+        liveness.check_delay(ms(1_000));
+        liveness.check_delay(ms(1_600));
+        assert!(liveness.is_alive(PEER, ms(1_800)));
+    }
+
+    #[test]
     fn a_delayed_broker_declares_nobody_dead() {
-        let mut liveness = Liveness::new(ms(400), ms(0));
+        let mut liveness = Liveness::new(Arc::default(), ms(0));
         liveness.heartbeat_answered(PEER, ms(1000), ms(1000));
         liveness.check_delay(ms(1000));
         liveness.check_delay(ms(3000));

@@ -16,6 +16,7 @@
 //! - [`frame_repair`]: repairing a log from other replicas;
 //! - [`commit_announcer`]: announcing the last commit index to followers;
 //! - [`leadership_log`]: log lines about the partitions that this broker has begun to lead;
+//! - [`delay_log`]: log lines about the timeout for other brokers;
 //! - [`service`]: handling the requests of other brokers;
 //! - [`group_monitor`]: the task that monitors the groups;
 //! - [`pass_schedule`]: how much that task does in each pass (pure);
@@ -24,6 +25,7 @@
 mod announcements;
 mod commit_announcer;
 mod compaction_progress;
+mod delay_log;
 mod disk_monitor;
 mod elections;
 mod frame_repair;

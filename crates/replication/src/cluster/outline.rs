@@ -75,7 +75,10 @@ impl Cluster {
             group,
             vec![Bytes::from(vec![request])],
         );
-        timeout(RESPONSE_TIMEOUT, asked).await.ok()?.ok()
+        timeout(self.delays.at_least(RESPONSE_TIMEOUT), asked)
+            .await
+            .ok()?
+            .ok()
     }
 }
 

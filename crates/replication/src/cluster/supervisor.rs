@@ -3,10 +3,11 @@
 
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_platform::net::Listener;
 use ottla_protocol::types::NodeId;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout_at};
 use uuid::Uuid;
 
 use super::group_monitor::monitor_groups;
@@ -75,6 +76,8 @@ struct HeartbeatState {
     reported_version: u64,
     /// When it last responded, or when the heartbeats began.
     acked_at: Instant,
+    /// When the first heartbeat since then was sent to this incarnation.
+    waiting_since: Option<Duration>,
 }
 
 /// Sends heartbeats to a peer as long as it is one.
@@ -84,6 +87,7 @@ async fn send_heartbeats(cluster: Arc<Cluster>, node: NodeId) {
         acked_version: 0,
         reported_version: 0,
         acked_at: Instant::now(),
+        waiting_since: None,
     };
     let mut news = cluster.announcement_changes.subscribe();
     while let Some(link) = cluster.endpoint.connection(node, Channel::Control) {
@@ -105,7 +109,7 @@ impl Cluster {
         if self.liveness.lock().connection_lost(node) {
             self.active_groups.request_pass();
         }
-        if heartbeats.acked_at.elapsed() > self.timing.peer_timeout {
+        if heartbeats.acked_at.elapsed() > self.delays.timeout_of(node) {
             self.endpoint.reset(node);
         }
     }
@@ -122,10 +126,11 @@ impl Cluster {
         };
         if heartbeats.incarnation != remote.incarnation {
             (heartbeats.incarnation, heartbeats.acked_version) = (remote.incarnation, 0);
-            heartbeats.reported_version = 0;
+            (heartbeats.reported_version, heartbeats.waiting_since) = (0, None);
             self.liveness.lock().peer_restarted(node);
         }
         let sent = self.clock.boottime();
+        let waiting_since = *heartbeats.waiting_since.get_or_insert(sent);
         let body = heartbeat::encode(
             &self
                 .announcements
@@ -133,25 +138,33 @@ impl Cluster {
                 .updates_since(heartbeats.acked_version),
         );
         let asked = link.request(PeerRequestKind::Heartbeat, 0, vec![body]);
-        match timeout(self.timing.peer_timeout, asked).await {
-            Ok(Ok(echo)) => {
+        match self.wait_for_peer(node, asked).await {
+            Some(Ok(echo)) => {
                 self.endpoint
                     .reset_older_incarnations(node, remote.incarnation);
                 let now = self.clock.boottime();
+                heartbeats.waiting_since = None;
+                self.delays
+                    .record_response(node, now.saturating_sub(waiting_since));
                 self.liveness.lock().heartbeat_answered(node, sent, now);
                 heartbeats.acked_version = heartbeat::decode_response(echo).unwrap_or(0);
                 heartbeats.acked_at = Instant::now();
-                self.send_report(link, heartbeats).await;
+                self.send_report(link, node, heartbeats).await;
             }
-            Ok(Err(PeerConnectionError::Disconnected)) => self.connection_lost(node, heartbeats),
-            Ok(Err(PeerConnectionError::Rejected(_))) => {}
+            Some(Err(PeerConnectionError::Disconnected)) => self.connection_lost(node, heartbeats),
+            Some(Err(PeerConnectionError::Rejected(_))) => heartbeats.waiting_since = None,
             // Requests on these connections fail now instead of running into their own timeouts.
-            Err(_late) => self.endpoint.reset(node),
+            None => self.endpoint.reset(node),
         }
     }
 
     /// Sends the conditions of this broker's replicas, if they have changed.
-    async fn send_report(&self, link: &PeerConnection, heartbeats: &mut HeartbeatState) {
+    async fn send_report(
+        &self,
+        link: &PeerConnection,
+        node: NodeId,
+        heartbeats: &mut HeartbeatState,
+    ) {
         let report = self
             .conditions
             .read()
@@ -161,10 +174,23 @@ impl Cluster {
         };
         let asked = link.request(PeerRequestKind::Heartbeat, REPORT_GROUP, vec![body]);
         // An older broker rejects the report, and would do so again.
-        if let Ok(Ok(_) | Err(PeerConnectionError::Rejected(_))) =
-            timeout(self.timing.peer_timeout, asked).await
+        if let Some(Ok(_) | Err(PeerConnectionError::Rejected(_))) =
+            self.wait_for_peer(node, asked).await
         {
             heartbeats.reported_version = version;
+        }
+    }
+
+    /// Waits for a response until the peer's timeout, which may grow meanwhile.
+    async fn wait_for_peer<T>(&self, node: NodeId, response: impl Future<Output = T>) -> Option<T> {
+        let (began, mut response) = (Instant::now(), std::pin::pin!(response));
+        loop {
+            let deadline = began + self.delays.timeout_of(node);
+            match timeout_at(deadline, &mut response).await {
+                Ok(response) => return Some(response),
+                Err(_late) if began + self.delays.timeout_of(node) <= deadline => return None,
+                Err(_late) => {}
+            }
         }
     }
 }

@@ -35,6 +35,7 @@ mod lost_in_wal;
 mod lost_votes;
 mod membership_changes;
 mod new_replicas;
+mod slow_network;
 mod transactions;
 mod waiting;
 

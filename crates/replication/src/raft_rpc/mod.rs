@@ -4,9 +4,11 @@
 //! - [`network`]: the client that openraft calls;
 //! - [`commit_delay`]: when a request that only carries a commit index is sent;
 //! - [`shorten`]: append requests that cannot be sent whole;
+//! - [`detached`]: heartbeats to a slow follower;
 //! - [`service`]: the handling of requests from other brokers.
 
 mod commit_delay;
+mod detached;
 mod network;
 mod retry;
 mod service;

@@ -25,11 +25,13 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::commit_delay::delay_commits;
+use super::detached::DetachedHeartbeats;
 use super::retry::RetryDelays;
 use super::shorten::{FollowerLimit, shorten_requests};
 use super::wire::{self, AppendResponse, PeerVoteRequest};
 use crate::heartbeat_requests::{HeartbeatPurpose, SeenRequests};
 use crate::lease::LeaseTracker;
+use crate::peer_delays::PeerDelays;
 use crate::replica::ReplicaState;
 use crate::room::FullMembers;
 use crate::throttle::ReplicationThrottle;
@@ -62,6 +64,7 @@ pub(crate) struct RaftPeerClient {
     state: Weak<ReplicaState>,
     full_members: Arc<FullMembers>,
     retries: RetryDelays,
+    delays: Arc<PeerDelays>,
     target: NodeId,
     /// The log directory of the target's replica, according to the group. A replica in another directory is
     /// a different one that has lost its log: nothing is sent to it.
@@ -70,6 +73,8 @@ pub(crate) struct RaftPeerClient {
     channel: Channel,
     seen_heartbeats: SeenRequests,
     limit: FollowerLimit,
+    /// Only a client for heartbeats has this.
+    detached: Option<Arc<DetachedHeartbeats>>,
 }
 
 impl RaftPeerClient {
@@ -89,11 +94,13 @@ impl RaftPeerClient {
             state: Arc::downgrade(state),
             full_members: Arc::clone(&state.full_members),
             retries,
+            delays: Arc::clone(&state.delays),
             target: NodeId::NONE,
             directory: DirectoryId::default(),
             channel: Channel::Data,
             seen_heartbeats: SeenRequests::default(),
             limit: FollowerLimit::default(),
+            detached: None,
         }
     }
 
@@ -113,6 +120,7 @@ impl RaftPeerClient {
         within: Duration,
     ) -> Rpc<Bytes> {
         let link = self.link(channel)?;
+        let within = self.delays.at_least(within);
         let asked = timeout(within, link.request(kind, self.group, body)).await;
         let response = asked.map_err(|_late| unreachable(&PeerConnectionError::Disconnected))?;
         response.map_err(|error| unreachable(&error))
@@ -142,6 +150,40 @@ impl RaftPeerClient {
                 && heartbeat.prev_log_id.as_ref().map(to_log_id) == state.log.state().last
                 && !(self.retries.is_dead)(self.target.host())
         })
+    }
+
+    /// Sends a heartbeat, and waits for the response unless that would come too late. See [`super::detached`].
+    async fn send_heartbeat(
+        &self,
+        link: &PeerConnection,
+        detached: Arc<DetachedHeartbeats>,
+        heartbeat: AppendEntriesRequest<TypeConfig>,
+    ) -> Rpc<AppendResult<TypeConfig>> {
+        let remote = link.remote().map(|it| it.incarnation);
+        let incarnation = remote.ok_or_else(|| unreachable(&PeerConnectionError::Disconnected))?;
+        let (broker, matching) = (self.target.host(), heartbeat.prev_log_id);
+        let detaches = self.delays.is_slow(broker)
+            && detached.are_allowed(incarnation)
+            && !(self.retries.is_dead)(broker);
+        let permit = detaches.then(|| detached.begin());
+        if matches!(permit, Some(None)) {
+            return Ok(Ok(matching));
+        }
+        let (sent, response) = self.send_append(link, heartbeat).await?;
+        let outcome = async move {
+            let result = sent.wait_for_response(response).await;
+            detached.record(incarnation, matches!(result, Ok(Ok(_))));
+            result
+        };
+        if !detaches {
+            return outcome.await;
+        }
+        let lease_tracker = Arc::clone(&self.lease_tracker);
+        tokio::spawn(async move {
+            let (_permit, _recorded) = (permit, outcome.await);
+            lease_tracker.detached_acks.notify_waiters();
+        });
+        Ok(Ok(matching))
     }
 
     /// If the target is a witness: waits until it may get these entries, and removes their records. Fails if
@@ -198,7 +240,7 @@ impl RaftPeerClient {
         let link = link.ok_or(PeerConnectionError::Disconnected)?;
         let body = vec![wire::encode_vote_request(request)];
         let asked = timeout(
-            within,
+            self.delays.at_least(within),
             link.request(PeerRequestKind::Vote, group_of(voter, self.group), body),
         )
         .await;
@@ -265,6 +307,7 @@ impl RaftNetworkFactory<TypeConfig> for RaftPeerClient {
     ) -> RaftPeerClient {
         RaftPeerClient {
             channel: Channel::Control,
+            detached: Some(Arc::new(DetachedHeartbeats::new())),
             ..self.new_client(target, node).await
         }
     }
@@ -353,8 +396,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         _option: RPCOption,
     ) -> Rpc<AppendResult<TypeConfig>> {
         let link = self.link(self.channel)?;
-        if self.channel == Channel::Control && self.may_answer_locally(&request) {
-            return Ok(Ok(request.prev_log_id));
+        if let Some(detached) = self.detached.clone() {
+            if self.may_answer_locally(&request) {
+                return Ok(Ok(request.prev_log_id));
+            }
+            return self.send_heartbeat(&link, detached, request).await;
         }
         let (sent, response) = self.send_append(&link, request).await?;
         sent.wait_for_response(response).await

@@ -26,6 +26,7 @@ use crate::forced::ForcedTerm;
 use crate::heartbeat_requests::HeartbeatRequests;
 use crate::lease::LeaseTracker;
 use crate::log_conflict::ConflictingEntry;
+use crate::peer_delays::PeerDelays;
 use crate::renewal_limit::RenewalLimits;
 use crate::room::FullMembers;
 use crate::throttle::PartitionThrottle;
@@ -58,6 +59,7 @@ pub(crate) struct ReplicaState {
     pub(crate) lease_queue: LeaseQueue,
     pub(crate) heartbeats: HeartbeatRequests,
     pub(crate) renewals: Arc<RenewalLimits>,
+    pub(crate) delays: Arc<PeerDelays>,
     /// Which replicas of the group are throttled while they are not in sync. Lock order: nothing else is
     /// locked while it is held.
     pub(crate) throttle: Arc<RwLock<PartitionThrottle>>,
@@ -80,6 +82,7 @@ impl ReplicaState {
         clock: Arc<dyn Clock>,
         corrupt_logs: Arc<CorruptLogs>,
         renewals: Arc<RenewalLimits>,
+        delays: Arc<PeerDelays>,
     ) -> io::Result<Arc<ReplicaState>> {
         let vote = log.read_vote();
         let vote = vote.map(|bytes| decode_vote(&bytes)).transpose()?;
@@ -110,6 +113,7 @@ impl ReplicaState {
             lease_queue: LeaseQueue::default(),
             heartbeats: HeartbeatRequests::default(),
             renewals,
+            delays,
             throttle: Arc::default(),
             full_members: Arc::default(),
             witness_gate: WitnessGate::default(),

@@ -19,7 +19,7 @@ use super::handshake::{
     Channel, HandshakeDetails, HandshakeRequest, HandshakeResponse, HandshakeStatus, send,
 };
 use super::inbound::{InboundConnection, PeerRequestHandler};
-use super::limits::{HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT};
+use super::limits::{ACCEPT_TIMEOUT, HANDSHAKE_BYTES_MAX};
 use super::security::PeerStream;
 use super::{discovery, operator};
 
@@ -141,7 +141,8 @@ async fn accept_handshake(
     endpoint: &Endpoint,
     frame_bytes_max: usize,
 ) -> Option<InboundConnection> {
-    let securing = timeout(HANDSHAKE_TIMEOUT, endpoint.options.security.accept(socket));
+    let step_timeout = endpoint.options.delays.at_least(ACCEPT_TIMEOUT);
+    let securing = timeout(step_timeout, endpoint.options.security.accept(socket));
     let stream = match securing.await {
         Ok(Ok(stream)) => stream,
         Ok(Err(error)) => {
@@ -166,7 +167,7 @@ async fn accept_handshake(
     };
     let (read, mut write) = tokio::io::split(stream);
     let mut read = PeerFrameReader::new(read, HANDSHAKE_BYTES_MAX);
-    let greeting = timeout(HANDSHAKE_TIMEOUT, read.next()).await;
+    let greeting = timeout(step_timeout, read.next()).await;
     let hello = match greeting {
         Ok(Ok(Some(frame))) if discovery::is_discovery_request(&frame) => {
             let presence = endpoint.presence()?;
@@ -190,7 +191,7 @@ async fn accept_handshake(
         return None;
     };
     let responding = respond_to_hello(endpoint, &hello, &mut read, &mut write);
-    let (status, details) = timeout(HANDSHAKE_TIMEOUT, responding).await.ok()??;
+    let (status, details) = timeout(step_timeout, responding).await.ok()??;
     if status != HandshakeStatus::Accepted {
         drop((read, write));
         report_rejection(endpoint, peer, &hello, status).await;

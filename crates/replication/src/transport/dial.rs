@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ottla_protocol::types::NodeId;
 use tokio::io::{ReadHalf, WriteHalf};
-use tokio::time::timeout;
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::admission::Admission;
@@ -18,6 +18,7 @@ use super::handshake::{
 };
 use super::limits::{HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT};
 use super::security::{PeerConnector, PeerSecurity, PeerStream};
+use crate::peer_delays::PeerDelays;
 
 /// The broker to connect to.
 #[derive(Debug, Clone)]
@@ -31,6 +32,7 @@ pub(super) struct ConnectionTarget {
     /// The only log directory that is accepted, if it is known.
     pub(super) directory: Option<Uuid>,
     pub(super) admission: Arc<Admission>,
+    pub(super) delays: Arc<PeerDelays>,
     pub(super) channel: Channel,
     pub(super) frame_bytes_max: usize,
 }
@@ -49,11 +51,11 @@ impl ConnectionTarget {
         if self.host.is_empty() {
             return Err(PeerConnectError::AddressUnknown);
         }
+        let step_timeout = self.delays.at_least(HANDSHAKE_TIMEOUT);
         let opening = self
             .security
-            .connect_with(|connector| self.do_handshake(connector));
-        let opening = timeout(HANDSHAKE_TIMEOUT, opening).await;
-        let (opened, tls_failure) = opening.unwrap_or(Err(PeerConnectError::TimedOut))?;
+            .connect_with(step_timeout, |connector| self.do_handshake(connector));
+        let (opened, tls_failure) = opening.await?;
         if let Some(reason) = tls_failure {
             let (peer, channel) = (self.to, self.channel);
             tracing::warn!(%peer, ?channel, %reason, "Connected to a broker without TLS, which ottla.peer.security=both allows");
@@ -72,10 +74,13 @@ impl ConnectionTarget {
             to: self.to,
             from: self.me.clone(),
         };
+        let began = Instant::now();
         send(&mut write, &hello.encode()).await?;
         let mut read = PeerFrameReader::new(read, HANDSHAKE_BYTES_MAX);
-        let HandshakeResponse { mut status, from } =
-            receive(&mut read, HandshakeResponse::decode).await?;
+        let HandshakeResponse { mut status, from } = connector
+            .step(receive(&mut read, HandshakeResponse::decode))
+            .await??;
+        let (first_round_trip, halfway) = (began.elapsed(), Instant::now());
         let goes_on = matches!(
             status,
             HandshakeStatus::Accepted | HandshakeStatus::NoCluster
@@ -84,12 +89,21 @@ impl ConnectionTarget {
         if goes_on && self.me.sends_details() && from.sends_details() {
             send(&mut write, &self.admission.own_details().encode()).await?;
             if status == HandshakeStatus::Accepted {
-                let theirs = receive(&mut read, HandshakeDetails::decode).await?;
+                let theirs = connector
+                    .step(receive(&mut read, HandshakeDetails::decode))
+                    .await??;
                 status = theirs.status;
                 details = Some(theirs);
             }
         }
         self.check(status, &from, details.as_ref())?;
+        // Heartbeats cannot measure a delay that is far longer than their timeout.
+        if self.channel == Channel::Control && details.is_some() {
+            let each = first_round_trip.min(halfway.elapsed());
+            self.delays.record_round_trips(self.to, each);
+        } else if self.channel == Channel::Control {
+            self.delays.record_response(self.to, first_round_trip);
+        }
         read.set_frame_bytes_max(self.frame_bytes_max.saturating_add(HEAD_BYTES_MAX));
         Ok(OpenConnection {
             identity: from,

@@ -25,7 +25,8 @@ use super::handshake::{
     sized,
 };
 use super::limits::{
-    DISCOVERY_BYTES_MAX, DISCOVERY_REQUESTS_MAX, HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT,
+    ACCEPT_TIMEOUT, DISCOVERY_BYTES_MAX, DISCOVERY_REQUESTS_MAX, HANDSHAKE_BYTES_MAX,
+    HANDSHAKE_TIMEOUT,
 };
 use super::security::{PeerConnector, PeerSecurity};
 
@@ -116,10 +117,11 @@ pub async fn discover(
     host: &str,
     port: u16,
 ) -> Result<DiscoveryResponse, String> {
-    let asking = security.connect_with(|connector| exchange(connector, host, port));
-    let asked = timeout(HANDSHAKE_TIMEOUT, asking).await;
-    let response = asked.unwrap_or(Err(PeerConnectError::TimedOut));
-    response
+    security
+        .connect_with(HANDSHAKE_TIMEOUT, |connector| {
+            exchange(connector, host, port)
+        })
+        .await
         .map(|(found, _tls_failure)| found)
         .map_err(|error| error.to_string())
 }
@@ -133,7 +135,11 @@ async fn exchange(
     let (read, mut write) = tokio::io::split(stream);
     send(&mut write, &sized(&MAGIC)).await?;
     let mut read = PeerFrameReader::new(read, DISCOVERY_BYTES_MAX);
-    let frame = match read.next().await.map_err(PeerConnectError::from) {
+    let frame = match connector
+        .step(read.next())
+        .await?
+        .map_err(PeerConnectError::from)
+    {
         Err(rejection @ PeerConnectError::Tls(_)) => return Err(rejection),
         frame => frame.ok().flatten(),
     };
@@ -222,7 +228,7 @@ async fn answer_once(
         }));
         Ok(())
     };
-    let answered = timeout(HANDSHAKE_TIMEOUT, answering).await;
+    let answered = timeout(ACCEPT_TIMEOUT, answering).await;
     let answered = answered.unwrap_or(Err(io::ErrorKind::TimedOut.into()));
     answered.map_err(|error| PeerConnectError::from(error).to_string())
 }

@@ -19,6 +19,7 @@ use super::operator::OperatorHandler;
 use super::peer_connection::PeerConnection;
 use super::replaced_directories::ReplacedDirectories;
 use super::security::{PeerSecurity, PeerStream};
+use crate::peer_delays::PeerDelays;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerBroker {
@@ -35,6 +36,7 @@ pub struct PeerBroker {
 pub struct EndpointOptions {
     pub me: BrokerIdentity,
     pub security: Arc<PeerSecurity>,
+    pub delays: Arc<PeerDelays>,
     /// Largest body of a request or response.
     pub frame_bytes_max: usize,
     /// Runs the connections of [`Channel::Control`], so that work on data does not delay them.
@@ -165,6 +167,7 @@ impl Endpoint {
             port: peer.port,
             directory: peer.directory,
             admission: Arc::clone(&self.admission),
+            delays: Arc::clone(&self.options.delays),
             channel,
             frame_bytes_max: self.options.frame_bytes_max,
         }

@@ -4,8 +4,11 @@ use std::time::Duration;
 
 /// A handshake is small; anything larger does not come from a broker.
 pub(super) const HANDSHAKE_BYTES_MAX: usize = 4096;
-/// How long connecting and the handshake may take together.
-pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long each round trip of connecting and of the handshake may take, unless longer delays have been measured. This is
+/// the longest round trip at which brokers find each other. Behind a proxy, the first exchange takes two.
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same for the broker that accepts the connection, whose steps take up to two round trips.
+pub(super) const ACCEPT_TIMEOUT: Duration = HANDSHAKE_TIMEOUT.saturating_mul(2);
 /// How long to wait before reconnecting: at first, and at most.
 pub(super) const RECONNECT_BACKOFF: Duration = Duration::from_millis(50);
 pub(super) const RECONNECT_BACKOFF_MAX: Duration = Duration::from_millis(500);

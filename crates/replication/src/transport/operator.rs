@@ -10,7 +10,6 @@ use std::io;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::io::AsyncWrite;
-use tokio::time::timeout;
 
 use super::connect_error::PeerConnectError;
 use super::endpoint::Endpoint;
@@ -36,15 +35,14 @@ pub async fn send_operator_request(
     request: &[u8],
 ) -> Result<Bytes, String> {
     let exchange = async |connector: PeerConnector| {
-        let connecting = timeout(HANDSHAKE_TIMEOUT, connector.connect(host, port)).await;
-        let mut stream = connecting.unwrap_or(Err(PeerConnectError::TimedOut))?;
+        let mut stream = connector.connect(host, port).await?;
         send(&mut stream, &sized(&[&MAGIC, request].concat())).await?;
         let mut read = PeerFrameReader::new(stream, OPERATOR_RESPONSE_BYTES_MAX);
         let frame = read.next().await?.filter(|it| is_operator_request(it));
         let body = frame.map(|frame| frame.slice(MAGIC.len()..));
         body.ok_or(PeerConnectError::UnknownProtocol)
     };
-    let response = security.connect_with(exchange).await;
+    let response = security.connect_with(HANDSHAKE_TIMEOUT, exchange).await;
     response
         .map(|(body, _tls_failure)| body)
         .map_err(|error| error.to_string())

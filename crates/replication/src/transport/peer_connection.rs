@@ -25,6 +25,7 @@ use super::limits::{
     PEER_RESPONSE_TIMEOUT, QUEUED_REQUESTS_MAX, RECONNECT_BACKOFF, RECONNECT_BACKOFF_MAX,
     UNANSWERED_BYTES_MAX, WRITE_BATCH,
 };
+use crate::peer_delays::PeerDelays;
 
 /// Why a request has no response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -234,7 +235,7 @@ impl ConnectionTask {
         let broken = self.reset_requested.notified();
         tokio::select! {
             ended = writing => ended.err(),
-            ended = read_replies(&mut read, &unanswered) => Some(ended),
+            ended = read_replies(&mut read, &unanswered, &self.dial.delays) => Some(ended),
             () = self.dial.admission.until_rejected(&identity, details.as_ref()) => {
                 Some(io::Error::other("the other broker's log directory is out of date or revoked"))
             }
@@ -275,15 +276,16 @@ async fn write_requests(
 async fn read_replies(
     read: &mut PeerFrameReader<impl AsyncRead + Unpin>,
     unanswered: &Unanswered,
+    delays: &PeerDelays,
 ) -> io::Error {
     loop {
-        let frame = match timeout(PEER_RESPONSE_TIMEOUT, read.next()).await {
+        let silence_max = delays.at_least(PEER_RESPONSE_TIMEOUT);
+        let frame = match timeout(silence_max, read.next()).await {
             Ok(Ok(Some(frame))) => frame,
             Ok(Ok(None)) => return io::ErrorKind::ConnectionAborted.into(),
             Ok(Err(error)) => return error,
             Err(_silence) => {
-                let is_late =
-                    |waiting: &PendingRequest| waiting.since.elapsed() >= PEER_RESPONSE_TIMEOUT;
+                let is_late = |waiting: &PendingRequest| waiting.since.elapsed() >= silence_max;
                 if unanswered.lock().values().any(is_late) {
                     return io::Error::other("a request to the other broker timed out");
                 }
@@ -333,7 +335,8 @@ mod tests {
         let (near, _far) = tokio::io::duplex(100);
         let unanswered = Unanswered::default();
         let mut read = PeerFrameReader::new(near, 100);
-        let mut reading = std::pin::pin!(read_replies(&mut read, &unanswered));
+        let delays = PeerDelays::default();
+        let mut reading = std::pin::pin!(read_replies(&mut read, &unanswered, &delays));
         // No response is due: the connection may be silent forever.
         assert!(
             timeout(PEER_RESPONSE_TIMEOUT * 10, &mut reading)

@@ -5,11 +5,13 @@
 use std::fmt;
 use std::future::Future;
 use std::io;
+use std::time::Duration;
 
 use ottla_platform::net::{Socket, connect, peek};
 use ottla_security::tls::MaybeTlsStream;
 use ottla_security::tls::peer::PeerTls;
 use parking_lot::RwLock;
+use tokio::time::timeout;
 
 use super::connect_error::PeerConnectError;
 
@@ -59,18 +61,22 @@ impl PeerSecurity {
     }
 
     /// Does something on a new connection: with TLS, or else without it if that is accepted. Also returns why TLS failed.
+    /// Each round trip may take `step_timeout`.
     pub(super) async fn connect_with<T, F>(
         &self,
+        step_timeout: Duration,
         exchange: impl Fn(PeerConnector) -> F,
     ) -> Result<(T, Option<PeerConnectError>), PeerConnectError>
     where
         F: Future<Output = Result<T, PeerConnectError>>,
     {
-        let tls = PeerConnector(self.tls());
-        let is_encrypted = tls.0.is_some();
-        match exchange(tls).await {
+        let connector = |tls| PeerConnector { tls, step_timeout };
+        let tls = self.tls();
+        let is_encrypted = tls.is_some();
+        match exchange(connector(tls)).await {
+            Err(PeerConnectError::TimedOut) => Err(PeerConnectError::TimedOut),
             Err(failure) if is_encrypted && self.accepts_plaintext => {
-                match exchange(PeerConnector(None)).await {
+                match exchange(connector(None)).await {
                     Ok(done) => Ok((done, Some(failure))),
                     Err(_) if failure.is_answer() => Err(failure),
                     Err(second) => Err(second),
@@ -82,7 +88,10 @@ impl PeerSecurity {
 }
 
 /// Opens a connection, with TLS if there is a key for it.
-pub(super) struct PeerConnector(Option<PeerTls>);
+pub(super) struct PeerConnector {
+    tls: Option<PeerTls>,
+    step_timeout: Duration,
+}
 
 impl PeerConnector {
     pub(super) async fn connect(
@@ -90,17 +99,26 @@ impl PeerConnector {
         host: &str,
         port: u16,
     ) -> Result<PeerStream, PeerConnectError> {
-        let socket = connect(host, port).await?;
-        let Some(tls) = &self.0 else {
+        let socket = self.step(connect(host, port)).await??;
+        let Some(tls) = &self.tls else {
             return Ok(MaybeTlsStream::Plain(socket));
         };
-        tls.connect(socket)
-            .await
+        self.step(tls.connect(socket))
+            .await?
             .map_err(|error| match error.into() {
                 // Brokers without TLS do that.
                 PeerConnectError::Io(_) => PeerConnectError::HandshakeLost,
                 other => other,
             })
+    }
+
+    /// Waits for something that takes one round trip.
+    pub(super) async fn step<T>(
+        &self,
+        step: impl Future<Output = T>,
+    ) -> Result<T, PeerConnectError> {
+        let done = timeout(self.step_timeout, step).await;
+        done.map_err(|_late| PeerConnectError::TimedOut)
     }
 }
 

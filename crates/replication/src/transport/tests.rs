@@ -55,6 +55,7 @@ fn endpoint(me: BrokerIdentity) -> Arc<Endpoint> {
     Endpoint::new(EndpointOptions {
         me,
         security: Arc::default(),
+        delays: Arc::default(),
         frame_bytes_max: 1 << 20,
         control_runtime: Handle::current(),
     })
