@@ -89,7 +89,10 @@ pub const MAPPED_FILES_MAX: usize = 16 * 1024;
 /// Free disk space below which produce requests are rejected, so that retention and deletion still work.
 pub const DISK_RESERVE_BYTES: u64 = 64 << 20;
 
-/// How long a request to the metadata waits for the metadata partition to have a leader.
+/// How long an admin request that has no timeout of its own waits for a controller. Kafka's brokers wait as long.
+pub const ADMIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long any other request to the metadata waits for the metadata partition to have a leader.
 pub const METADATA_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often the leader is looked up again, besides whenever a leader announces itself.

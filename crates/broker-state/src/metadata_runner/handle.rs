@@ -43,6 +43,8 @@ pub struct MetadataHandle {
     pub(super) route: Arc<ControllerRoute>,
     /// Epoch of this broker's registration; −1 before the first.
     pub(super) broker_epoch: Arc<AtomicI64>,
+    /// Until when a change is tried again if no controller decides on it.
+    pub(super) deadline: Option<Instant>,
 }
 
 /// How to reach the leader of the metadata partition.
@@ -76,6 +78,7 @@ impl MetadataHandle {
             node_id,
             route: Arc::new(route),
             broker_epoch: Arc::new(AtomicI64::new(-1)),
+            deadline: None,
         }
     }
 
@@ -470,7 +473,7 @@ impl MetadataHandle {
         input: MetadataInput,
         of: fn(MetadataReply) -> Option<T>,
     ) -> impl Future<Output = MetadataResult<T>> + use<T> {
-        let route = Arc::clone(&self.route);
+        let (route, deadline) = (Arc::clone(&self.route), self.deadline);
         let here = route
             .partition
             .is_leader()
@@ -478,9 +481,13 @@ impl MetadataHandle {
         async move {
             let reply = match here {
                 Some(answer) => answer.await,
-                None => route.change(input).await,
+                None => route.change(&input).await,
             };
-            let reply = reply.map_err(|ShardUnavailable| UNAVAILABLE)?;
+            let reply = match (reply, deadline) {
+                (Ok(reply), _) => reply,
+                (Err(ShardUnavailable), None) => return Err(UNAVAILABLE),
+                (Err(ShardUnavailable), Some(deadline)) => route.retry(input, deadline).await?,
+            };
             Ok(of(reply).expect("an input is answered by the reply of its name"))
         }
     }
@@ -488,10 +495,13 @@ impl MetadataHandle {
 
 impl ControllerRoute {
     /// Has the leader of the metadata partition decide.
-    async fn change(&self, input: MetadataInput) -> Result<MetadataReply, ShardUnavailable> {
+    pub(super) async fn change(
+        &self,
+        input: &MetadataInput,
+    ) -> Result<MetadataReply, ShardUnavailable> {
         let request = ControllerRequest::Change(input.clone());
         match self.ask_leader(&request).await? {
-            LeaderLocation::Local => self.shard.submit(input).await,
+            LeaderLocation::Local => self.shard.submit(input.clone()).await,
             LeaderLocation::Remote(answer) => self.await_image(&answer).await,
         }
     }

@@ -1,6 +1,7 @@
 //! The cluster's metadata on this node: the replicated state machine that decides on changes.
 //!
 //! - [`handle`], [`recovery_requests`]: how the rest of the node changes the metadata;
+//! - [`admin_wait`]: how admin requests wait for a controller;
 //! - [`controller_service`]: how other brokers do;
 //! - [`controller`]: the controller: fencing of brokers, and members of the metadata quorum;
 //! - [`balancer`], [`load_report`]: moves of replicas and leaders by the load of brokers;
@@ -13,6 +14,7 @@
 //! - [`known_brokers`]: which brokers to connect to, and where; [`peer_discovery`]: keeps the connections so;
 //! - [`publisher`]: what happens with each new image.
 
+mod admin_wait;
 mod balancer;
 mod controller;
 mod controller_service;

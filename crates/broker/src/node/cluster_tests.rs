@@ -14,9 +14,9 @@ use ottla_protocol::messages::offset_commit_request::{
 };
 use ottla_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use ottla_protocol::messages::{
-    AlterPartitionReassignmentsRequest, BrokerId, ElectLeadersRequest, FindCoordinatorRequest,
-    ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest, list_offsets_request,
-    offset_commit_request, offset_fetch_request,
+    AlterPartitionReassignmentsRequest, BrokerId, CreateTopicsRequest, ElectLeadersRequest,
+    FindCoordinatorRequest, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
+    list_offsets_request, offset_commit_request, offset_fetch_request,
 };
 use ottla_protocol::{ErrorCode, Offset};
 use tokio::time::timeout;
@@ -193,10 +193,34 @@ async fn a_minority_acknowledges_no_records_and_commits_no_metadata() {
     let request = create_request(vec![new_topic("u", 1, 1, &[])]).with_timeout_ms(3_000);
     let response = nodes[0].client().await.request(7, &request).await;
     let code = ErrorCode::from_code(response.topics[0].error_code);
-    assert!(
-        matches!(code, ErrorCode::NotController | ErrorCode::RequestTimedOut),
-        "{response:?}"
+    assert_eq!(code, ErrorCode::RequestTimedOut, "{response:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_admin_request_waits_until_there_is_a_controller_again() {
+    let mut nodes = start_three().await;
+    let mut stopped = Vec::new();
+    for node in nodes.drain(1..) {
+        stopped.push(node.stop().await);
+    }
+    let mut client = nodes[0].client().await;
+    let request = create_request(vec![new_topic("t", 1, 1, &[])]).with_timeout_ms(60_000);
+    client.send(7, &request).await;
+    // This request is made later, and has ended before the majority returns.
+    let hasty = create_request(vec![new_topic("u", 1, 1, &[])]).with_timeout_ms(3_000);
+    let response = nodes[0].client().await.request(7, &hasty).await;
+    assert_eq!(
+        error_name(response.topics[0].error_code),
+        "REQUEST_TIMED_OUT"
     );
+    let _restarted = join_all(
+        stopped
+            .into_iter()
+            .map(async |(options, directory)| (Node::start(options).await.unwrap(), directory)),
+    )
+    .await;
+    let response = client.receive::<CreateTopicsRequest>(7).await;
+    assert_eq!(error_name(response.topics[0].error_code), "NONE");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -18,7 +18,11 @@ pub(crate) fn handle(call: RequestContext<'_>, request: UnregisterBrokerRequest)
         )));
     }
     let broker = NodeId(request.broker_id.0);
-    let unregistered = call.broker.metadata.unregister(UnregisterBroker { broker });
+    let unregistered = call
+        .broker
+        .metadata
+        .for_request()
+        .unregister(UnregisterBroker { broker });
     access.later(async move {
         match timeout(QUORUM_CHANGE_TIMEOUT, unregistered).await {
             Ok(Ok(Ok(()))) => {

@@ -33,11 +33,12 @@ pub(crate) fn handle(call: RequestContext<'_>, request: UpdateFeaturesRequest) -
         .collect();
     let features = request.feature_updates.iter();
     let features = features.map(|one| (one.feature.to_string(), update(one)));
-    let changed = call.broker.metadata.update_features(UpdateFeatures {
+    let time_limit = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    let metadata = call.broker.metadata.for_request_within(time_limit);
+    let changed = metadata.update_features(UpdateFeatures {
         features: features.collect(),
         validate_only: request.validate_only,
     });
-    let time_limit = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     access.later(async move {
         match timeout(time_limit, changed).await {
             Ok(Ok(Ok(()))) if version < FIRST_WITHOUT_RESULTS => {

@@ -122,7 +122,8 @@ impl VoterChange {
     ) -> Result<(), MetadataError> {
         allowed?;
         let deadline = Instant::now() + self.wait_max;
-        let recorded = broker.metadata.set_raft_voter(SetRaftVoter {
+        let metadata = broker.metadata.for_request_within(self.wait_max);
+        let recorded = metadata.set_raft_voter(SetRaftVoter {
             broker: self.node,
             directory: self.directory,
             is_voter: self.votes,

@@ -219,7 +219,7 @@ fn store(
 ) -> impl Future<Output = Vec<AlterationResult>> + use<> {
     let changes = changes.into_iter().map(|it| (it.position, it.change));
     let (positions, resources): (Vec<_>, Vec<_>) = changes.unzip();
-    let altered = broker.metadata.alter_configs(AlterConfigs {
+    let altered = broker.metadata.for_request().alter_configs(AlterConfigs {
         resources,
         validate_only,
         broker: broker.node_id,

@@ -40,11 +40,15 @@ pub(crate) fn handle(call: RequestContext<'_>, request: AlterClientQuotasRequest
             is_allowed
         });
     }
-    let altered = call.broker.metadata.alter_client_quotas(AlterClientQuotas {
-        alterations,
-        validate_only: request.validate_only,
-        secret: ClusterSecret(secret_bytes()),
-    });
+    let altered = call
+        .broker
+        .metadata
+        .for_request()
+        .alter_client_quotas(AlterClientQuotas {
+            alterations,
+            validate_only: request.validate_only,
+            secret: ClusterSecret(secret_bytes()),
+        });
     access.later(async move {
         match altered.await {
             Ok(outcomes) => response([outcomes, denied].concat()),

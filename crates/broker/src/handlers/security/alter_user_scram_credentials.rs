@@ -72,11 +72,15 @@ pub(crate) fn handle(
         mechanism: deletion.mechanism,
     });
     let upsertions = request.upsertions.into_iter().map(upsertion);
-    let altered = call.broker.metadata.alter_scram_users(AlterScramUsers {
-        deletions: deletions.collect(),
-        upsertions: upsertions.collect(),
-        secret: ClusterSecret(secret_bytes()),
-    });
+    let altered = call
+        .broker
+        .metadata
+        .for_request()
+        .alter_scram_users(AlterScramUsers {
+            deletions: deletions.collect(),
+            upsertions: upsertions.collect(),
+            secret: ClusterSecret(secret_bytes()),
+        });
     access.later(async move {
         match altered.await {
             Ok(outcomes) => AlterUserScramCredentialsResponse::default()

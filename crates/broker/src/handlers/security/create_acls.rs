@@ -36,7 +36,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateAclsRequest) -> Re
         .map(|it| read(it).and_then(check))
         .collect();
     let valid = read.iter().filter_map(|acl| acl.as_ref().ok());
-    let created = call.broker.metadata.create_acls(CreateAcls {
+    let created = call.broker.metadata.for_request().create_acls(CreateAcls {
         acls: valid.map(|acl| (new_id(), acl.clone())).collect(),
         secret: ClusterSecret(secret_bytes()),
     });

@@ -69,14 +69,15 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateDelegationTokenReq
         .with_max_timestamp_ms(token.max_ms)
         .with_token_id(StrBytes::from_string(id.clone()))
         .with_hmac(delegation_token_hmac(&settings.secret, &id).into());
-    let creating = call
-        .broker
-        .metadata
-        .create_delegation_token(CreateDelegationToken {
-            id,
-            token,
-            secret: ClusterSecret(secret_bytes()),
-        });
+    let creating =
+        call.broker
+            .metadata
+            .for_request()
+            .create_delegation_token(CreateDelegationToken {
+                id,
+                token,
+                secret: ClusterSecret(secret_bytes()),
+            });
     access.later(async move {
         let rejected = match creating.await {
             Ok(Ok(())) => return created,

@@ -25,7 +25,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DeleteAclsRequest) -> Re
     let read: Vec<_> = request.filters.into_iter().map(read).collect();
     let valid = read.iter().filter_map(|filter| filter.as_ref().ok());
     let filters = valid.cloned().collect();
-    let deleted = call.broker.metadata.delete_acls(DeleteAcls {
+    let deleted = call.broker.metadata.for_request().delete_acls(DeleteAcls {
         filters,
         scope: reach.scope().cloned(),
     });

@@ -15,7 +15,11 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ExpireDelegationTokenReq
         Ok(change) => change,
         Err(code) => return access.now(response(Err(code))),
     };
-    let changing = call.broker.metadata.expire_delegation_token(change);
+    let changing = call
+        .broker
+        .metadata
+        .for_request()
+        .expire_delegation_token(change);
     access.later(async move {
         response(match changing.await {
             // Like Kafka, what the client has sent.

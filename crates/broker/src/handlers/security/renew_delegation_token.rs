@@ -19,7 +19,11 @@ pub(crate) fn handle(call: RequestContext<'_>, request: RenewDelegationTokenRequ
         Ok(renewal) => renewal,
         Err(code) => return access.now(response(Err(code))),
     };
-    let renewing = call.broker.metadata.expire_delegation_token(renewal);
+    let renewing = call
+        .broker
+        .metadata
+        .for_request()
+        .expire_delegation_token(renewal);
     access.later(async move {
         response(match renewing.await {
             Ok(Ok(expires_ms)) => Ok(expires_ms.unwrap_or(NO_TIME)),

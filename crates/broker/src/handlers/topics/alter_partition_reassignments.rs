@@ -54,15 +54,13 @@ pub(crate) fn handle(
         Ok(wait_max) => wait_max,
         Err(code) => return access.now(rejected(response, partitions, code)),
     };
-    let alteration = call
-        .broker
-        .metadata
-        .alter_reassignments(AlterReassignments {
-            partitions: partitions.clone(),
-            allow_replication_factor_change: may_change_factor,
-            is_growth: false,
-            balance_move: None,
-        });
+    let metadata = call.broker.metadata.for_request_within(wait_max);
+    let alteration = metadata.alter_reassignments(AlterReassignments {
+        partitions: partitions.clone(),
+        allow_replication_factor_change: may_change_factor,
+        is_growth: false,
+        balance_move: None,
+    });
     let broker = Arc::clone(call.broker);
     access.later(async move {
         let outcomes = match timeout(wait_max, alteration).await {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use ottla_broker_state::context::BrokerContext;
-use ottla_broker_state::metadata_runner::MetadataResult;
+use ottla_broker_state::metadata_runner::{MetadataHandle, MetadataResult};
 use ottla_metadata::operations::{CloneSource, CreateTopicOutcome, CreateTopics, MetadataError};
 use ottla_protocol::Offset;
 use tokio::time::{Instant, sleep};
@@ -23,10 +23,11 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// keeps its place among the client's requests.
 pub(super) fn check_and_create(
     broker: Arc<BrokerContext>,
+    metadata: MetadataHandle,
     mut request: CreateTopics,
 ) -> BoxFuture<'static, MetadataResult<Vec<CreateTopicOutcome>>> {
     if request.topics.iter().all(|it| it.clone_of.is_none()) {
-        return broker.metadata.create_topics(request).boxed();
+        return metadata.create_topics(request).boxed();
     }
     let creation = async move {
         // The source may just have been created through another broker. This catches up with all metadata. It fails
@@ -45,7 +46,7 @@ pub(super) fn check_and_create(
         let mut outcomes = if request.topics.is_empty() {
             Vec::new()
         } else {
-            broker.metadata.create_topics(request).await?
+            metadata.create_topics(request).await?
         };
         for (name, error) in errors {
             outcomes.push(CreateTopicOutcome {

@@ -47,7 +47,9 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreatePartitionsRequest)
         Ok(wait_max) => wait_max,
         Err(code) => return access.now(respond(all(code))),
     };
-    let quota = mutation_quota::ask(call, call.version() >= FIRST_WITH_STRICT_QUOTA, &|| {
+    let metadata = call.broker.metadata.for_request_within(wait_max);
+    let is_strict = call.version() >= FIRST_WITH_STRICT_QUOTA;
+    let quota = mutation_quota::ask(call, &metadata, is_strict, &|| {
         let image = call.metadata_image();
         let counts = topics
             .iter()
@@ -56,15 +58,12 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreatePartitionsRequest)
     });
     let broker = Arc::clone(call.broker);
     let defaults = broker.dynamic_config.topic_defaults();
-    let growth = change_within_quota(quota, topics, {
-        let metadata = broker.metadata.clone();
-        move |topics| {
-            metadata.create_partitions(CreatePartitions {
-                topics,
-                validate_only,
-                defaults,
-            })
-        }
+    let growth = change_within_quota(quota, topics, move |topics| {
+        metadata.create_partitions(CreatePartitions {
+            topics,
+            validate_only,
+            defaults,
+        })
     });
     access.later(async move {
         let LimitedChange {

@@ -70,7 +70,8 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateTopicsRequest) -> 
     let broker = Arc::clone(call.broker);
     let defaults = broker.dynamic_config.topic_defaults();
     let is_strict = call.version() >= FIRST_WITH_STRICT_QUOTA;
-    let quota = mutation_quota::ask(call, is_strict, &|| {
+    let metadata = call.broker.metadata.for_request_within(wait_max);
+    let quota = mutation_quota::ask(call, &metadata, is_strict, &|| {
         let image = call.metadata_image();
         let counts = topics.iter().map(|topic| {
             let is_new = image.topic(&topic.name).is_none();
@@ -91,7 +92,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateTopicsRequest) -> 
                 validate_only,
                 defaults,
             };
-            check_and_create(broker, request)
+            check_and_create(broker, metadata, request)
         }
     });
     access.later(async move {

@@ -57,7 +57,7 @@ pub(crate) fn create_for_client(
 ) -> impl Future<Output = Vec<CreateTopicOutcome>> + use<> {
     let broker = call.broker;
     let defaults = broker.dynamic_config.topic_defaults();
-    let quota = mutation_quota::ask(call, true, &|| {
+    let quota = mutation_quota::ask(call, &broker.metadata, true, &|| {
         let counts = topics.iter().map(|topic| {
             if is_internal(&topic.name) {
                 // Groups and transactions need them.

@@ -48,11 +48,12 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DeleteTopicsRequest) -> 
         Err(code) => return access.now(respond(all(code))),
     };
     let enabled = call.broker.config.topics.allow_deletion;
-    let quota = mutation_quota::ask(call, version >= FIRST_WITH_STRICT_QUOTA, &|| {
+    let metadata = call.broker.metadata.for_request_within(wait_max);
+    let is_strict = version >= FIRST_WITH_STRICT_QUOTA;
+    let quota = mutation_quota::ask(call, &metadata, is_strict, &|| {
         let counts = topics.iter().map(|topic| partition_count(&image, topic));
         counts.collect()
     });
-    let metadata = call.broker.metadata.clone();
     let deletion = change_within_quota(quota, topics, move |topics| {
         metadata.delete_topics(DeleteTopics { topics, enabled })
     });

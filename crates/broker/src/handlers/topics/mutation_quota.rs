@@ -6,7 +6,7 @@ use std::future::Future;
 use futures::future::Either;
 use ottla_broker_state::client_quotas::QuotaClient;
 use ottla_broker_state::context::RequestContext;
-use ottla_broker_state::metadata_runner::MetadataResult;
+use ottla_broker_state::metadata_runner::{MetadataHandle, MetadataResult};
 use ottla_metadata::operations::{MetadataError, MutationGrant, TakeMutations, TopicLimits};
 use ottla_metadata::quota::QuotaKey;
 use ottla_protocol::ErrorCode;
@@ -15,6 +15,7 @@ use ottla_protocol::ErrorCode;
 /// has no such quota.
 pub(super) fn ask(
     call: RequestContext<'_>,
+    metadata: &MetadataHandle,
     is_strict: bool,
     partitions: &dyn Fn() -> Vec<u32>,
 ) -> Option<impl Future<Output = MutationGrant> + use<>> {
@@ -33,7 +34,7 @@ pub(super) fn ask(
         allowed: vec![true; partitions.len()],
         throttle_ms: 0,
     };
-    let asked = call.broker.metadata.take_mutations(TakeMutations {
+    let asked = metadata.take_mutations(TakeMutations {
         user: client.user.to_owned(),
         client_id: client.client_id.to_owned(),
         partitions,
