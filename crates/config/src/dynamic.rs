@@ -4,7 +4,7 @@
 use ottla_metadata::config::{BrokerSettingStatus, DynamicBrokerConfigs, LEAVING_BROKERS};
 
 use super::dynamic_key_stores::key_store_setting;
-use super::kafka::is_known_setting;
+use super::kafka::{is_known_setting, unneeded_tuning_setting};
 use super::key::SettingDefinition;
 use super::keys;
 use super::report::ConfigReport;
@@ -52,7 +52,11 @@ pub fn is_dynamic(name: &str) -> bool {
 
 /// Classifies a setting that is not a default for topics, and validates a value for it.
 pub fn classify_setting(name: &str, text: &str) -> BrokerSettingStatus {
-    match keys::find(name).filter(|_| is_dynamic(name)) {
+    let unneeded = unneeded_tuning_setting(name);
+    match keys::find(name)
+        .filter(|_| is_dynamic(name))
+        .or(unneeded.as_ref())
+    {
         Some(key) => BrokerSettingStatus::Dynamic(check(key, text)),
         // The broker that such a config is for validates it, because only that broker can read the files.
         None if key_store_setting(name).is_some() => BrokerSettingStatus::Dynamic(Ok(())),
@@ -166,6 +170,11 @@ mod tests {
             ("log.cleaner.threads", "many", false),
             ("max.connections.per.ip.overrides", "10.0.0.1:5", true),
             ("max.connections.per.ip.overrides", "10.0.0.1", false),
+            ("num.replica.fetchers", "4", true),
+            ("background.threads", "20", true),
+            ("background.threads", "0", false),
+            ("sasl.kerberos.min.time.before.relogin", "58000", true),
+            ("sasl.kerberos.min.time.before.relogin", "soon", false),
         ] {
             assert_eq!(
                 classify_setting(name, value) == valid,
@@ -177,10 +186,10 @@ mod tests {
             classify_setting("listeners", "x:1"),
             BrokerSettingStatus::ReadOnly
         );
-        assert_eq!(
-            classify_setting("num.io.threads", "8"),
-            BrokerSettingStatus::ReadOnly
-        );
+        // Kafka cannot change the first one either, and the second one is not a matter of tuning.
+        for name in ["queued.max.requests", "ssl.provider"] {
+            assert_eq!(classify_setting(name, "8"), BrokerSettingStatus::ReadOnly);
+        }
         assert_eq!(
             classify_setting("a.plugins.own", "8"),
             BrokerSettingStatus::Unknown

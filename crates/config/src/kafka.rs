@@ -9,7 +9,7 @@
 //!
 //! Ignored settings are not validated.
 
-use super::key::SettingDefinition;
+use super::key::{SettingDefinition, SettingType, SettingValidator};
 use super::keys;
 use super::listener_setting_names::LISTENER_PREFIX;
 use super::nearest::most_similar;
@@ -49,6 +49,33 @@ pub fn is_known_setting(name: &str) -> bool {
     keys::find(name).is_some()
         || kafka_setting_names().any(|known| known == name)
         || name.starts_with(LISTENER_PREFIX)
+}
+
+/// The definition of a number that Kafka can change at runtime, and that has no effect here because none is needed.
+pub fn unneeded_tuning_setting(name: &str) -> Option<SettingDefinition> {
+    if !matches!(setting_support(name), SettingSupport::NotNeeded) {
+        return None;
+    }
+    let line = FACTS
+        .lines()
+        .find(|line| line.split('\t').next() == Some(name))?;
+    let [name, kind, _, valid, _, _, "cluster-wide" | "per-broker"] =
+        Vec::from_iter(line.split('\t'))[..]
+    else {
+        return None;
+    };
+    let kind = match kind {
+        "INT" => SettingType::Int,
+        "LONG" => SettingType::Long,
+        "DOUBLE" => SettingType::Double,
+        _ => return None,
+    };
+    let check = match valid {
+        "[1,...]" => SettingValidator::AtLeast(1),
+        _ => SettingValidator::Any,
+    };
+    let doc = "This setting tunes Apache Kafka, and has no effect in Ottla.";
+    Some(SettingDefinition::new(name, kind, None, check, doc))
 }
 
 /// Whether the setting belongs to a vendor, an old release or a client.

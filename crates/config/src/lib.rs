@@ -90,7 +90,7 @@ pub use http::{HTTP_LISTENER, HttpAccessSetting, HttpAddress, HttpSettings};
 pub use initial::{InitialResources, InitialTopic};
 pub use internal_topics::InternalTopicSettings;
 pub use jobs::JobLimits;
-pub use kafka::is_known_setting;
+pub use kafka::{is_known_setting, unneeded_tuning_setting};
 pub use key::{
     SettingDefinition, SettingScope, SettingType, SettingValidator, SettingValue, SettingValueError,
 };

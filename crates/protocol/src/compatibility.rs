@@ -45,8 +45,9 @@ operators, see [Moving from Kafka](moving-from-kafka.md).
   with `ottla.job.`. Even with `read_uncommitted`, consumers see only the committed records of jobs.
 - **Admin clients cannot connect to controllers,** because the controller listener serves no clients. Use `bootstrap.servers`
   instead of `bootstrap.controllers`.
-- **Dynamic changes to settings that Ottla does not have are rejected.** Examples are the broker setting
-  `num.io.threads` and the group setting `streams.num.warmup.replicas`. A few other
+- **Dynamic changes to settings that Ottla does not have are rejected.** An example is the group setting
+  `streams.num.warmup.replicas`. Numbers that only tune Kafka's brokers, such as `num.io.threads`, are stored and have no
+  effect. A few other
   [settings behave differently](settings.md#differences-from-kafka).
 
 ## Supported APIs

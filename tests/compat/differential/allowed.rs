@@ -110,7 +110,7 @@ pub(crate) static ALLOWED: &[AllowedDifference] = &[
     in_api(ApiKey::IncrementalAlterConfigs, "Responses[].ErrorCode", AllowedRule::Exactly("-1", "42"),
         "The request has an unknown operation code. Kafka fails internally."),
     only_in("settings_that_only_kafka_has", in_api(ApiKey::IncrementalAlterConfigs, "Responses[].ErrorCode", AllowedRule::Exactly("0", "42"),
-        "The request changes a thread or listener setting that Ottla does not have. Ottla rejects the change instead of ignoring it.")),
+        "The request changes a listener setting that Ottla does not have. Ottla rejects the change instead of ignoring it.")),
     of(&["71", "72"], in_api(ApiKey::ApiVersions, "ApiKeys[]", AllowedRule::OnlyOttla, "Kafka advertises the client telemetry APIs only if a plug-in receives the metrics.")),
     in_api(ApiKey::GetTelemetrySubscriptions, "SubscriptionId", AllowedRule::Exists, "The id is a checksum of the subscription."),
     in_api(ApiKey::GetTelemetrySubscriptions, "DeltaTemporality", AllowedRule::Exactly("true", "false"), "Ottla requests cumulative values, which Prometheus expects."),

@@ -113,6 +113,7 @@ fn describe(
                 (ConfigValueSource::DynamicDefaultBroker, &all),
             ];
             let mut entries = entries::of_broker(keys, &defaults.configs, &dynamic, shown);
+            entries.extend(entries::unneeded_settings(&dynamic, shown));
             let brokers = call.metadata_image().surviving_brokers().count();
             for (name, wanted) in [
                 (

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_broker_state::loggers::LogLevel;
 use ottla_config::{
     DescribedSetting, SettingDefinition, SettingSource, SettingType, is_dynamic, is_known_setting,
-    key_store_setting, keys,
+    key_store_setting, keys, unneeded_tuning_setting,
 };
 use ottla_metadata::config::{
     ConfigType, ConfigValueSource, DescribedConfig, DescribedSynonym, TopicConfigDefaults,
@@ -180,7 +180,7 @@ fn broker_value(
 }
 
 fn dynamic_values(
-    key: &'static SettingDefinition,
+    key: &SettingDefinition,
     dynamic: &[(ConfigValueSource, &Configs)],
 ) -> impl Iterator<Item = DescribedSynonym> {
     dynamic.iter().filter_map(|(source, configs)| {
@@ -247,6 +247,28 @@ pub(super) fn unknown_settings(
     entries.collect()
 }
 
+/// Dynamic configurations of a broker that tune Kafka and have no effect here. `values` has their sources, highest
+/// precedence first.
+pub(super) fn unneeded_settings(
+    values: &[(ConfigValueSource, &Configs)],
+    shown: EntryOptions,
+) -> ConfigEntries {
+    let names = BTreeSet::from_iter(values.iter().flat_map(|(_, configs)| configs.keys()));
+    let entries = names.into_iter().filter_map(|name| {
+        let key = unneeded_tuning_setting(name)?;
+        let values = Vec::from_iter(dynamic_values(&key, values));
+        let first = values.first()?;
+        let entry = DescribeConfigsResourceResult::default()
+            .with_name(StrBytes::from_static_str(key.name))
+            .with_value(Some(StrBytes::from_string(first.value.clone())))
+            .with_config_source(first.source.code())
+            .with_config_type(key.kind.code())
+            .with_documentation(documentation(key.doc, shown));
+        Some(entry.with_synonyms(synonyms(values, shown)))
+    });
+    entries.collect()
+}
+
 /// The dynamic default configuration of all brokers, as it was written.
 pub(super) fn of_all_brokers(configs: &Configs, shown: EntryOptions) -> ConfigEntries {
     let entries = configs.iter().filter_map(|(name, value)| {
@@ -267,6 +289,7 @@ pub(super) fn of_all_brokers(configs: &Configs, shown: EntryOptions) -> ConfigEn
         Some(entry)
     });
     let all = (ConfigValueSource::DynamicDefaultBroker, configs);
+    let entries = entries.chain(unneeded_settings(&[all], shown));
     entries.chain(unknown_settings(&[all], shown)).collect()
 }
 

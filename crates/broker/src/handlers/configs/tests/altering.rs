@@ -405,6 +405,28 @@ async fn changes_without_access_are_rejected() {
 }
 
 #[tokio::test]
+async fn settings_that_only_tune_kafka_are_stored_and_described() {
+    let node = TestNode::start(&[]).await;
+    let (mut client, name) = (node.client().await, "background.threads");
+    for (broker, value, expected) in [
+        ("", "12", "NONE"),
+        ("1", "20", "NONE"),
+        ("1", "0", "INVALID_REQUEST"),
+    ] {
+        let change: Ops<'_> = &[(name, SET, Some(value))];
+        assert_eq!(alter(&mut client, BROKER, broker, change).await, expected);
+    }
+    assert_eq!(
+        described(&mut client, BROKER, "1", name).await,
+        "20 2 background.threads=20@2 background.threads=12@3"
+    );
+    assert_eq!(
+        described(&mut client, BROKER, "", name).await,
+        "12 3 background.threads=12@3"
+    );
+}
+
+#[tokio::test]
 async fn broker_settings_can_change_at_runtime() {
     let node = TestNode::start(&["max.connections=50"]).await;
     let mut client = node.client().await;
