@@ -154,10 +154,30 @@ fn response(mut coordinators: Vec<Coordinator>, version: i16) -> FindCoordinator
     let Some(only) = coordinators.pop() else {
         return FindCoordinatorResponse::default();
     };
+    // In these versions, Kafka's message after a success is `NONE`, and KafkaJS's tests expect that.
+    let message = StrBytes::from_static_str(ErrorCode::from_code(only.error_code).name());
     FindCoordinatorResponse::default()
         .with_error_code(only.error_code)
-        .with_error_message(only.error_message)
+        .with_error_message(Some(message))
         .with_node_id(only.node_id)
         .with_host(only.host)
         .with_port(only.port)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_message_of_a_success_is_that_of_kafka_in_each_version() {
+        let found = || {
+            vec![coordinator(
+                StrBytes::new(),
+                Ok((BrokerId(1), StrBytes::new(), 9092)),
+            )]
+        };
+        assert_eq!(response(found(), 2).error_message.as_deref(), Some("NONE"));
+        let batched = response(found(), FIRST_WITH_KEYS);
+        assert_eq!(batched.coordinators[0].error_message.as_deref(), Some(""));
+    }
 }

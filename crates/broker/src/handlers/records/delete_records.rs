@@ -8,6 +8,7 @@ use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::errors::delete_records_error;
+use ottla_broker_state::limits::ADMIN_REQUEST_TIMEOUT;
 use ottla_broker_state::partitions::OpenReplica;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::topic_name::is_internal;
@@ -108,10 +109,13 @@ async fn finish(
     deadline: Instant,
 ) -> DeleteRecordsResponse {
     let results = join_all(deletions.iter().map(|deletion| {
-        timeout_at(
-            deadline,
-            deletion.replica.partition.delete_records(deletion.offset),
-        )
+        let partition = &deletion.replica.partition;
+        // As in Kafka, the request's timeout only limits the wait for other replicas.
+        let deadline = match partition.voters().len() {
+            1 => deadline.max(Instant::now() + ADMIN_REQUEST_TIMEOUT),
+            _ => deadline,
+        };
+        timeout_at(deadline, partition.delete_records(deletion.offset))
     }));
     for (deletion, deleted) in deletions.iter().zip(results.await) {
         let result = &mut topics[deletion.topic].partitions[deletion.partition];

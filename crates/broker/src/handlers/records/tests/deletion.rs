@@ -20,8 +20,9 @@ async fn delete(
     let topic = DeleteRecordsTopic::default()
         .with_name(topic_name(topic))
         .with_partitions(vec![partition]);
+    // An only replica waits for nobody, so it needs no time.
     let request = DeleteRecordsRequest::default()
-        .with_timeout_ms(20_000)
+        .with_timeout_ms(0)
         .with_topics(vec![topic]);
     let response = client.request(2, &request).await;
     let result = &response.topics[0].partitions[0];
