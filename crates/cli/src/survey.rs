@@ -15,6 +15,7 @@ use ottla_client::admin::{
 };
 use ottla_client::cluster::{PartitionMetadata, TopicMetadata};
 use ottla_client::{Client, ClientError, TopicPartition};
+use ottla_protocol::extensions::delay_report::DelayReport;
 use ottla_protocol::extensions::placement::PlacementReport;
 use ottla_protocol::extensions::recovery::RecoveryReport;
 use ottla_protocol::extensions::store_report::StoreReport;
@@ -58,6 +59,8 @@ pub(crate) struct ClusterSurvey {
     pub(crate) placement: PlacementReport,
     /// The reports of the brokers that have an object store.
     pub(crate) stores: BTreeMap<NodeId, StoreReport>,
+    /// The delays that the brokers have measured.
+    pub(crate) delays: BTreeMap<NodeId, DelayReport>,
     /// What the brokers know about copies, lost records and recoveries.
     pub(crate) recoveries: BTreeMap<NodeId, RecoveryReport>,
 }
@@ -101,6 +104,10 @@ impl SurveyArgs {
             Some((node, self.ask(admin.describe_store(node)).await.ok()??))
         }));
         let stores = stores.await.into_iter().flatten().collect();
+        let delays = join_all(responding.clone().map(|(&node, _)| async move {
+            Some((node, self.ask(admin.describe_delays(node)).await.ok()??))
+        }));
+        let delays = delays.await.into_iter().flatten().collect();
         let recoveries = join_all(responding.map(|(&node, _)| async move {
             Some((node, self.ask(admin.describe_recovery(node)).await.ok()??))
         }));
@@ -118,6 +125,7 @@ impl SurveyArgs {
             quorum,
             log_dirs,
             stores,
+            delays,
             recoveries,
             placement: placement.ok().flatten().unwrap_or_default(),
             reassigning: reassigning
@@ -355,6 +363,7 @@ pub(crate) mod testing {
         ClusterSurvey {
             placement: PlacementReport::default(),
             stores: BTreeMap::new(),
+            delays: BTreeMap::new(),
             recoveries: BTreeMap::new(),
             cluster: ClusterDescription {
                 cluster_id: "c".to_owned(),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use ottla_protocol::extensions::delay_report::{DELAY_REPORT_TAG, DelayReport};
 use ottla_protocol::extensions::disk_report::{DISK_REPORT_TAG, DiskReport};
 use ottla_protocol::extensions::memory_report::{MEMORY_REPORT_TAG, MemoryShortage};
 use ottla_protocol::extensions::store_report::{STORE_REPORT_TAG, StoreReport};
@@ -70,18 +71,33 @@ impl Admin<'_> {
     /// Asks a broker about its object store. Returns `None` if it has none or does not report it, like Kafka, or if the
     /// user may not describe the cluster.
     pub async fn describe_store(&self, node: NodeId) -> Result<Option<StoreReport>, ClientError> {
+        let json = self.broker_report(node, STORE_REPORT_TAG).await?;
+        Ok(json.and_then(|json| serde_json::from_slice(&json).ok()))
+    }
+
+    /// Asks a broker how slow the others and its own machine are. Returns `None` if it does not report that.
+    pub async fn describe_delays(&self, node: NodeId) -> Result<Option<DelayReport>, ClientError> {
+        let json = self.broker_report(node, DELAY_REPORT_TAG).await?;
+        Ok(json.and_then(|json| serde_json::from_slice(&json).ok()))
+    }
+
+    /// The contents of a tagged field at the top level of the response.
+    async fn broker_report(
+        &self,
+        node: NodeId,
+        tag: i32,
+    ) -> Result<Option<bytes::Bytes>, ClientError> {
         let build = |_| {
             let mut request = DescribeLogDirsRequest::default();
             request.0.topics = Some(Vec::new());
             request
                 .0
                 .unknown_tagged_fields
-                .insert(STORE_REPORT_TAG, bytes::Bytes::new());
+                .insert(tag, bytes::Bytes::new());
             request
         };
         let response = self.client.send_to_node(node, build).await?;
-        let report = response.unknown_tagged_fields.get(&STORE_REPORT_TAG);
-        Ok(report.and_then(|json| serde_json::from_slice(json).ok()))
+        Ok(response.unknown_tagged_fields.get(&tag).cloned())
     }
 
     /// Starts to move a broker's replica to another of its log directories.

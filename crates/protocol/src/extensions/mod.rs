@@ -1,13 +1,14 @@
 //! Ottla's own administration protocol. It adds no API to Kafka's protocol, but uses tagged fields and configs.
 //!
 //! - [`table`] lists every extension with its carrier and permission, and has the rule for adding one.
-//! - [`connection_report`], [`disk_report`], [`placement`], [`recovery`], [`store_report`] and [`store_command`]
-//!   define the JSON in tagged fields.
+//! - [`connection_report`], [`delay_report`], [`disk_report`], [`placement`], [`recovery`], [`store_report`] and
+//!   [`store_command`] define the JSON in tagged fields.
 //! - [`links`] and [`tenants`] define two more types of config resources.
 //! - [`jobs`], [`job_kind`], [`job_definition`] and [`growth`] define configs of groups and topics, and the status
 //!   that they return.
 
 pub mod connection_report;
+pub mod delay_report;
 pub mod disk_report;
 pub mod growth;
 pub mod job_definition;

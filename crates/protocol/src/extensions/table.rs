@@ -7,6 +7,7 @@
 //! `docs/protocol-extensions.md`.
 
 use super::connection_report::CONNECTION_REPORT_TAG;
+use super::delay_report::DELAY_REPORT_TAG;
 use super::disk_report::DISK_REPORT_TAG;
 use super::growth::GROWTH_STATUS;
 use super::job_definition::WORKER_LOG;
@@ -87,6 +88,11 @@ pub const EXTENSIONS: &[Extension] = &[
         carrier: Carrier::Tag(STORE_COMMAND_TAG),
         permission: "ALTER on the cluster, even for a command that only reads",
     },
+    report(
+        "The delays between brokers",
+        &[ApiKey::DescribeLogDirs],
+        DELAY_REPORT_TAG,
+    ),
     report(
         "Witnesses, and the moves of the balancer",
         &[ApiKey::ListPartitionReassignments],

@@ -10,6 +10,7 @@ use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::partitions::{LogMove, OpenReplica};
 use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::delay_report::{DELAY_REPORT_TAG, DelayReport};
 use ottla_protocol::extensions::disk_report::{DISK_REPORT_TAG, DiskReport};
 use ottla_protocol::extensions::memory_report::MEMORY_REPORT_TAG;
 use ottla_protocol::extensions::store_report::STORE_REPORT_TAG;
@@ -40,6 +41,14 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
         && let Ok(json) = serde_json::to_vec(&report)
     {
         unknown_tagged_fields.insert(STORE_REPORT_TAG, json.into());
+    }
+    if request
+        .0
+        .unknown_tagged_fields
+        .contains_key(&DELAY_REPORT_TAG)
+        && let Some(json) = delay_report(call)
+    {
+        unknown_tagged_fields.insert(DELAY_REPORT_TAG, json.into());
     }
     let wants_reports = request
         .0
@@ -84,9 +93,24 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) 
     })
 }
 
+/// The delays that this broker has measured, as JSON.
+fn delay_report(call: RequestContext<'_>) -> Option<Vec<u8>> {
+    let measured = call.broker.peers.delays().report();
+    let (peer, response_time) = measured.slowest_peer?;
+    let report = DelayReport {
+        slowest_peer: peer.0,
+        response_ms: millis(response_time),
+        stall_ms: millis(measured.own_stall),
+    };
+    serde_json::to_vec(&report).ok()
+}
+
+fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
 /// What is wrong with a directory's disk, if anything is, as JSON.
 fn disk_report(directory: &LogDir, first: &LogDir) -> Option<Vec<u8>> {
-    let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let report = match directory.condition() {
         DiskCondition::Healthy => return None,
         DiskCondition::Slow { flush_time } => DiskReport::Slow {

@@ -45,6 +45,7 @@ pub(in crate::commands) fn check(survey: &ClusterSurvey) -> Vec<CheckFinding> {
         placement(survey),
         super::disk_checks::check(survey),
         disks(survey),
+        super::delay_checks::check(survey),
         super::store_checks::check(survey),
         super::recovery_checks::check(survey),
         unchecked(survey),

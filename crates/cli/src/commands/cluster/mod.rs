@@ -5,6 +5,7 @@ mod balance;
 pub(super) mod checks;
 mod connections;
 mod decommission;
+mod delay_checks;
 mod describe;
 mod disk_checks;
 mod features;
