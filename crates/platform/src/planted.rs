@@ -14,6 +14,8 @@ pub enum PlantedBug {
     TruncationSkipsDirectorySync,
     /// A former leader reports its high watermark as current.
     WatermarkOfStaleLeader,
+    /// A leader relies on a longer lease than its followers have promised.
+    LeaseNotPromised,
     /// A replica votes for every candidate of a term.
     DoubleVote,
     /// A duplicate is acknowledged before the original is committed.
@@ -110,11 +112,12 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 41] = [
+        pub const ALL: [PlantedBug; 42] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
             PlantedBug::WatermarkOfStaleLeader,
+            PlantedBug::LeaseNotPromised,
             PlantedBug::DoubleVote,
             PlantedBug::DuplicateBeforeCommit,
             PlantedBug::RecoveryWithoutFsync,
@@ -171,6 +174,7 @@ mod sim {
                 PlantedBug::VoteNotSynced => "vote-not-synced",
                 PlantedBug::TruncationSkipsDirectorySync => "truncation-skips-directory-sync",
                 PlantedBug::WatermarkOfStaleLeader => "watermark-of-stale-leader",
+                PlantedBug::LeaseNotPromised => "lease-not-promised",
                 PlantedBug::DoubleVote => "double-vote",
                 PlantedBug::DuplicateBeforeCommit => "duplicate-before-commit",
                 PlantedBug::RecoveryWithoutFsync => "recovery-without-fsync",

@@ -86,8 +86,13 @@ impl Partition {
                 .lease_tracker
                 .majority_acked_since(term, me, voters)
         };
+        let relied_on = if PlantedBug::LeaseNotPromised.is_active() {
+            self.state.delays.bounds().max
+        } else {
+            LEASE / 2
+        };
         !self.state.lease_tracker.is_given_up()
-            && heard.is_some_and(|it| moment.0.saturating_sub(it) < LEASE / 2)
+            && heard.is_some_and(|it| moment.0.saturating_sub(it) < relied_on)
     }
 
     /// The present moment.

@@ -11,7 +11,7 @@ use super::broker::{BROKERS, host_name, run_host};
 use super::group_counts::GroupCounts;
 use super::nemesis::{BrokerHandle, FaultScheduler, InjectedFault, LATENCY_MAX, kill_process};
 use super::queue_counts::QueueCounts;
-use super::shared::{RunPhase, RunState, partition_name};
+use super::shared::{PARTITIONS, RunPhase, RunState, partition_name};
 use super::store::SharedStore;
 use super::swarm::RunConfig;
 use super::trace::{self, RunTrace, TraceScope};
@@ -28,6 +28,12 @@ const GROUP_FAULTY_PHASE: Duration = Duration::from_secs(9);
 const QUEUE_FAULTY_PHASE: Duration = Duration::from_secs(7);
 /// The same with a topic that grows: two doublings.
 const GROWTH_FAULTY_PHASE: Duration = Duration::from_secs(16);
+/// With slow links: the time for which a cluster may still live on what it had before, ...
+const SLOW_LINKS_SETTLING: Duration = Duration::from_secs(5);
+/// ... the time within which each partition then has to acknowledge a record, ...
+const SLOW_LINKS_PROGRESS_MAX: Duration = Duration::from_secs(60);
+/// ... and how long other faults are injected after that.
+const SLOW_LINKS_FAULTY_PHASE: Duration = Duration::from_secs(15);
 /// The time that one step simulates. Messages arrive between steps; timers are exact with any.
 const STEP: Duration = Duration::from_millis(1);
 /// The same in a run with few clients, where most steps would find nothing to do.
@@ -142,6 +148,7 @@ struct SimulationRun {
     shared: RunState,
     brokers: BTreeMap<i32, BrokerHandle>,
     nemesis: FaultScheduler,
+    has_slow_links: bool,
 }
 
 impl SimulationRun {
@@ -199,6 +206,7 @@ impl SimulationRun {
             shared.clone(),
         );
         SimulationRun {
+            has_slow_links: swarm.has_slow_links(seed),
             swarm,
             sim,
             shared,
@@ -273,6 +281,9 @@ impl SimulationRun {
             self.nemesis.tick(&mut self.sim, faulty_for);
             self.step()?;
         }
+        if self.has_slow_links {
+            self.run_with_slow_links()?;
+        }
         tracing::info!("All faults are healed from now on");
         self.nemesis.heal(&mut self.sim);
         self.shared.enter(RunPhase::Healed);
@@ -287,6 +298,34 @@ impl SimulationRun {
                 self.step()?;
             }
         }
+        Ok(())
+    }
+
+    /// Checks that the cluster recovers from the faults and takes records while its links are slow, and then injects more faults.
+    fn run_with_slow_links(&mut self) -> turmoil::Result {
+        self.nemesis.heal(&mut self.sim);
+        self.nemesis.slow_down_links(&self.sim);
+        let settled = self.sim.elapsed() + SLOW_LINKS_SETTLING;
+        while self.sim.elapsed() < settled {
+            self.step()?;
+        }
+        let before = self.shared.acknowledged_counts();
+        let is_stuck = |now: [u64; PARTITIONS as usize]| {
+            now.iter().zip(&before).any(|(now, before)| now == before)
+        };
+        while is_stuck(self.shared.acknowledged_counts()) {
+            self.step()?;
+            if self.sim.elapsed() > settled + SLOW_LINKS_PROGRESS_MAX {
+                return Err("a partition accepts no records while the links are slow".into());
+            }
+        }
+        let end = self.sim.elapsed() + SLOW_LINKS_FAULTY_PHASE;
+        while self.sim.elapsed() < end {
+            // It is too late for a disk to be lost.
+            self.nemesis.tick(&mut self.sim, Duration::ZERO);
+            self.step()?;
+        }
+        FaultScheduler::restore_links(&self.sim);
         Ok(())
     }
 

@@ -53,6 +53,8 @@ struct RunStateInner {
     /// finished.
     goals: BTreeMap<ClientNumber, BTreeMap<i32, i64>>,
     writers: usize,
+    /// The number of records that each partition has acknowledged with acks=all.
+    acknowledged_counts: [u64; PARTITIONS as usize],
     questions: u64,
     /// Partitions for which a group member has committed an offset after all faults were healed.
     owned: BTreeSet<i32>,
@@ -81,6 +83,7 @@ impl RunState {
             in_flight: BTreeSet::new(),
             goals: BTreeMap::new(),
             writers: swarm.writers.len(),
+            acknowledged_counts: [0; PARTITIONS as usize],
             questions: 0,
             owned: BTreeSet::new(),
             bankers: swarm.bankers,
@@ -179,6 +182,14 @@ impl RunState {
         value: RecordValue,
         sent: LossEpoch,
     ) {
+        if let Some(count) = self
+            .0
+            .lock()
+            .acknowledged_counts
+            .get_mut(partition as usize)
+        {
+            *count += 1;
+        }
         let binds = self.0.lock().evidence.acknowledged(partition, sent);
         if binds {
             self.0.lock().numbers.acknowledged(partition, value);
@@ -191,6 +202,10 @@ impl RunState {
                 self.raise_committed(partition, offset + 1, Some(sent));
             }
         }
+    }
+
+    pub(super) fn acknowledged_counts(&self) -> [u64; PARTITIONS as usize] {
+        self.0.lock().acknowledged_counts
     }
 
     /// The loss epoch of a request that is sent now; `None` if its response will prove nothing.

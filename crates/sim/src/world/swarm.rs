@@ -11,6 +11,9 @@ use super::nemesis::InjectedFault;
 /// choices, and those of tests/seeds.tsv would no longer do what they are there for.
 const MODERN_GROUP_SEED_MIN: u64 = 100_000;
 
+/// Seeds with this last digit have a phase with slow links. No pinned seed from before that phase existed has it.
+const SLOW_LINKS_DIGIT: u64 = 3;
+
 /// The protocols of a group's members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum GroupKind {
@@ -344,6 +347,11 @@ impl RunConfig {
     /// that it depends on.
     pub(super) fn is_focused(&self) -> bool {
         self.writers.is_empty()
+    }
+
+    /// Whether the links between brokers become slow after the other faults.
+    pub(super) fn has_slow_links(&self, seed: u64) -> bool {
+        !self.is_focused() && seed % 10 == SLOW_LINKS_DIGIT
     }
 
     /// Whether acknowledged records may be lost, because machines lose power before they have

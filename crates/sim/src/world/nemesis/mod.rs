@@ -4,13 +4,15 @@
 //! - [`schedule`]: which fault occurs when, and for how long;
 //! - [`hosts`]: faults of processes, disks and clocks;
 //! - [`rot`]: flipped bits and unreadable sectors;
-//! - [`links`]: messages that are lost or late.
+//! - [`links`]: messages that are lost or late;
+//! - [`slow_links`]: long round trips between brokers.
 
 mod fault;
 mod hosts;
 mod links;
 mod rot;
 mod schedule;
+mod slow_links;
 
 pub(super) use fault::InjectedFault;
 pub(super) use hosts::{BrokerHandle, kill_process};
