@@ -480,13 +480,17 @@ impl MetadataHandle {
             .then(|| route.shard.submit(input.clone()));
         async move {
             let reply = match here {
-                Some(answer) => answer.await,
-                None => route.change(&input).await,
+                Some(answer) => answer.await.ok(),
+                None if deadline.is_none() => route.change(&input).await.ok(),
+                None => None,
             };
-            let reply = match (reply, deadline) {
-                (Ok(reply), _) => reply,
-                (Err(ShardUnavailable), None) => return Err(UNAVAILABLE),
-                (Err(ShardUnavailable), Some(deadline)) => route.retry(input, deadline).await?,
+            let reply = match reply {
+                Some(reply) => reply,
+                None => {
+                    route
+                        .change_until(input, deadline.ok_or(UNAVAILABLE)?)
+                        .await?
+                }
             };
             Ok(of(reply).expect("an input is answered by the reply of its name"))
         }

@@ -1,9 +1,11 @@
 //! Tests of clusters of several brokers.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
 use ottla_broker_state::limits::METADATA_CATCH_UP_TIMEOUT;
+use ottla_metadata::operations::{CreateTopics, TopicSpec};
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
@@ -18,7 +20,7 @@ use ottla_protocol::messages::{
     FindCoordinatorRequest, ListOffsetsRequest, OffsetCommitRequest, OffsetFetchRequest,
     list_offsets_request, offset_commit_request, offset_fetch_request,
 };
-use ottla_protocol::{ErrorCode, Offset};
+use ottla_protocol::{ErrorCode, Offset, TopicId};
 use tokio::time::timeout;
 use uuid::Uuid;
 
@@ -194,6 +196,41 @@ async fn a_minority_acknowledges_no_records_and_commits_no_metadata() {
     let response = nodes[0].client().await.request(7, &request).await;
     let code = ErrorCode::from_code(response.topics[0].error_code);
     assert_eq!(code, ErrorCode::RequestTimedOut, "{response:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_creation_that_is_sent_again_recognizes_its_own_topic() {
+    let ports = ports(2).await;
+    let _controller = TestNode::start_in_cluster(1, ports[0], &[]).await;
+    let other = TestNode::start_in_cluster(2, ports[1], &ports[..1]).await;
+    let create = async |id| {
+        let topic = TopicSpec {
+            name: "t".to_owned(),
+            id: TopicId(Uuid::from_u128(id)),
+            num_partitions: 2,
+            replication_factor: 1,
+            assignments: Vec::new(),
+            auto_replication_factor: false,
+            configs: vec![("retention.ms".to_owned(), Some("1000".to_owned()))],
+            clone_of: None,
+        };
+        let creation = other
+            .broker()
+            .metadata
+            .for_request()
+            .create_topics(CreateTopics {
+                topics: vec![topic],
+                validate_only: false,
+                defaults: Arc::default(),
+            });
+        creation.await.unwrap().remove(0).result
+    };
+    let created = create(77).await.unwrap();
+    assert_eq!(create(77).await, Ok(created));
+    assert_eq!(
+        create(78).await.unwrap_err().code,
+        ErrorCode::TopicAlreadyExists
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
