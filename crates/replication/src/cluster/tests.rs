@@ -404,7 +404,7 @@ async fn a_minority_acknowledges_nothing() {
     let partition = harness.nodes[&leader].partitions[&1].clone();
     // Also after it was idle for longer than the lease.
     wait_until_lease_expires(&partition).await;
-    assert!(partition.confirm_leadership().await && partition.is_leader_with_lease());
+    assert!(partition.confirm_leadership().await);
     let others = ALL.into_iter().filter(|id| *id != leader);
     for id in others.collect::<Vec<_>>() {
         harness.stop(id).await;

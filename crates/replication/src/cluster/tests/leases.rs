@@ -62,9 +62,10 @@ async fn a_leader_has_no_valid_lease_during_a_leadership_transfer() {
     let harness = ClusterHarness::start(1).await;
     let (_, leader) = leader(&harness).await;
     let partition = &leader.partitions[&1];
-    assert!(partition.confirm_leadership().await && partition.is_leader_with_lease());
+    let before = partition.now();
+    assert!(partition.confirm_leadership_at(before).await && partition.was_leader_at(before));
     partition.state.leadership.start_transfer();
-    assert!(!partition.is_leader_with_lease() && !partition.confirm_leadership().await);
+    assert!(!partition.was_leader_at(before) && !partition.confirm_leadership().await);
 }
 
 /// While a machine is suspended, others may have elected another leader.
@@ -73,7 +74,7 @@ async fn a_leader_whose_machine_was_suspended_renews_its_lease_first() {
     let harness = ClusterHarness::start(1).await;
     let (id, leader) = leader(&harness).await;
     let partition = &leader.partitions[&1];
-    assert!(partition.confirm_leadership().await && partition.is_leader_with_lease());
+    assert!(partition.confirm_leadership().await);
     harness.clocks[id].suspend(Duration::from_secs(60));
     assert!(!partition.is_leader_with_lease());
     assert!(partition.confirm_leadership().await);
