@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-pub const MEMORY_REPORT_TAG: i32 = 10_003;
+pub const MEMORY_REPORT_TAG: i32 = 10_004;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemoryShortage {
