@@ -16,6 +16,10 @@ pub enum PlantedBug {
     WatermarkOfStaleLeader,
     /// A leader relies on a longer lease than its followers have promised.
     LeaseNotPromised,
+    /// A broker does not free the space that it has kept for its start.
+    StartNeedsSpace,
+    /// A log releases less of the memory budget than it has charged.
+    MemoryNotReleased,
     /// A replica votes for every candidate of a term.
     DoubleVote,
     /// A duplicate is acknowledged before the original is committed.
@@ -112,12 +116,14 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 42] = [
+        pub const ALL: [PlantedBug; 44] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
             PlantedBug::WatermarkOfStaleLeader,
             PlantedBug::LeaseNotPromised,
+            PlantedBug::StartNeedsSpace,
+            PlantedBug::MemoryNotReleased,
             PlantedBug::DoubleVote,
             PlantedBug::DuplicateBeforeCommit,
             PlantedBug::RecoveryWithoutFsync,
@@ -175,6 +181,8 @@ mod sim {
                 PlantedBug::TruncationSkipsDirectorySync => "truncation-skips-directory-sync",
                 PlantedBug::WatermarkOfStaleLeader => "watermark-of-stale-leader",
                 PlantedBug::LeaseNotPromised => "lease-not-promised",
+                PlantedBug::StartNeedsSpace => "start-needs-space",
+                PlantedBug::MemoryNotReleased => "memory-not-released",
                 PlantedBug::DoubleVote => "double-vote",
                 PlantedBug::DuplicateBeforeCommit => "duplicate-before-commit",
                 PlantedBug::RecoveryWithoutFsync => "recovery-without-fsync",

@@ -241,7 +241,7 @@ mod tests {
             (ApiKey::Produce, 2),
             (ApiKey::Metadata, 99),
         ] {
-            assert_eq!(unsupported_version_response(&header(api, version)), None);
+            assert!(unsupported_version_response(&header(api, version)).is_none());
         }
     }
 
@@ -275,8 +275,8 @@ mod tests {
             MetadataResponse::default().into(),
         );
         assert_eq!(
-            written,
-            Err(EncodeError::WrongApi {
+            written.err(),
+            Some(EncodeError::WrongApi {
                 asked: ApiKey::Fetch,
                 answered: ApiKey::Metadata
             })

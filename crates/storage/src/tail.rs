@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use ottla_platform::memory::{MemoryAccount, MemoryBudget, MemoryCharge};
+use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 use ottla_protocol::records::BatchHeader;
 
@@ -214,7 +215,9 @@ impl Tail {
             .drain(..count)
             .map(|it| it.memory_bytes())
             .sum();
-        self.frames_memory.set(self.frames_memory.bytes() - freed);
+        let leaked = usize::from(freed > 0 && PlantedBug::MemoryNotReleased.is_active());
+        self.frames_memory
+            .set(self.frames_memory.bytes() - freed + leaked);
         if self.unwritten.is_empty() {
             self.unwritten.shrink_to(64);
         }

@@ -19,6 +19,7 @@ use ottla_network::http_port::Health;
 use ottla_platform::allocator;
 use ottla_platform::clock::{self, Clock};
 use ottla_platform::disk::{self, Disk};
+use ottla_platform::memory::MemoryBudget;
 use ottla_platform::process;
 use ottla_platform::seed::Random;
 use ottla_service::{Relay, Service, ServiceContext};
@@ -238,6 +239,12 @@ impl Node {
     /// The number of fetches in the purgatory.
     pub fn fetches_waiting(&self) -> usize {
         self.broker.fetches.purgatory.waiting_count()
+    }
+
+    /// The memory budget of each log directory.
+    pub fn memory_budgets(&self) -> Vec<MemoryBudget> {
+        let directories = self.broker.storage.directories.iter();
+        directories.map(|it| it.memory().clone()).collect()
     }
 
     pub fn cluster_id(&self) -> Option<String> {

@@ -2,6 +2,7 @@
 //! the metadata partition.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use ottla_broker_state::limits::{DISK_RESERVE_BYTES, MAPPED_FILES_MAX, PEER_FRAME_BYTES_MAX};
@@ -78,14 +79,7 @@ impl NodeStorage {
         let (mut meta, is_new) =
             read_or_create_identity(context, &disk, (&listener, advertised)).await?;
         let (state_disk, config) = (Arc::clone(&disk), Arc::clone(&context.config));
-        let mut budgets =
-            MemoryBudget::divide(config.log.memory_budget_bytes, config.log_dirs().count());
-        let options = directory_options(context, budgets.remove(0));
-        let others = config.other_dirs.iter().zip(budgets).map(|(path, memory)| {
-            let id = bootstrap::random_uuid(&mut context.random);
-            (path.clone(), id, directory_options(context, memory))
-        });
-        let others = others.collect();
+        let (options, others) = options_of_directories(context);
         let opening = blocking(move || {
             let directory = LogDir::open(Arc::clone(&disk), &config.data_dir, options)?;
             let directories = LogDirSet::open(directory, others, &config.lost_dirs)?;
@@ -181,6 +175,21 @@ impl NodeStorage {
         };
         Ok((storage, scrubbing))
     }
+}
+
+/// The options of the first log directory, and the others with an ID for each in case it is new.
+fn options_of_directories(
+    context: &mut StartupContext,
+) -> (LogDirOptions, Vec<(PathBuf, Uuid, LogDirOptions)>) {
+    let config = Arc::clone(&context.config);
+    let mut budgets =
+        MemoryBudget::divide(config.log.memory_budget_bytes, config.log_dirs().count());
+    let first = directory_options(context, budgets.remove(0));
+    let others = config.other_dirs.iter().zip(budgets).map(|(path, memory)| {
+        let id = bootstrap::random_uuid(&mut context.random);
+        (path.clone(), id, directory_options(context, memory))
+    });
+    (first, others.collect())
 }
 
 fn directory_options(context: &StartupContext, memory: MemoryBudget) -> LogDirOptions {

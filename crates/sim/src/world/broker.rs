@@ -97,6 +97,7 @@ async fn run(
         Err(error) => return ended(format!("does not start: {error}")),
     };
     tracing::info!(broker, "Broker started");
+    *handle.memory.lock() = node.memory_budgets().pop();
     let ending = tokio::select! {
         reason = node.failed() => if reason.contains(DISK_FULL_ERROR) {
             NodeEnd::DiskFull
@@ -192,7 +193,10 @@ fn options(broker: i32, swarm: &RunConfig, handle: &BrokerHandle) -> NodeOptions
                 .map(|id| format!("ottla.remote.restore.cluster.id={id}")),
         );
     }
-    let config = config_of(broker, &host_name(broker), &seeds(broker, swarm), set);
+    let mut config = config_of(broker, &host_name(broker), &seeds(broker, swarm), set);
+    if let Some(bytes) = swarm.memory_budget_bytes {
+        config.log.memory_budget_bytes = bytes;
+    }
     let mut services: Vec<Box<dyn Service>> = Vec::new();
     if swarm.has_jobs || swarm.has_functions || swarm.has_captures {
         services.push(Box::new(JobService(Arc::new(SimulatedHost(store_for(

@@ -1,5 +1,7 @@
 //! A run, from its seed to its result.
 
+mod shortages;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -11,9 +13,9 @@ use super::broker::{BROKERS, host_name, run_host};
 use super::group_counts::GroupCounts;
 use super::nemesis::{BrokerHandle, FaultScheduler, InjectedFault, LATENCY_MAX, kill_process};
 use super::queue_counts::QueueCounts;
-use super::shared::{PARTITIONS, RunPhase, RunState, partition_name};
+use super::shared::{RunPhase, RunState, partition_name};
 use super::store::SharedStore;
-use super::swarm::RunConfig;
+use super::swarm::{RunConfig, Shortage};
 use super::trace::{self, RunTrace, TraceScope};
 use super::{links, recovery, replicas, workload};
 use crate::history::{HistoryEvent, RunHistory};
@@ -28,12 +30,6 @@ const GROUP_FAULTY_PHASE: Duration = Duration::from_secs(9);
 const QUEUE_FAULTY_PHASE: Duration = Duration::from_secs(7);
 /// The same with a topic that grows: two doublings.
 const GROWTH_FAULTY_PHASE: Duration = Duration::from_secs(16);
-/// With slow links: the time for which a cluster may still live on what it had before, ...
-const SLOW_LINKS_SETTLING: Duration = Duration::from_secs(5);
-/// ... the time within which each partition then has to acknowledge a record, ...
-const SLOW_LINKS_PROGRESS_MAX: Duration = Duration::from_secs(60);
-/// ... and how long other faults are injected after that.
-const SLOW_LINKS_FAULTY_PHASE: Duration = Duration::from_secs(15);
 /// The time that one step simulates. Messages arrive between steps; timers are exact with any.
 const STEP: Duration = Duration::from_millis(1);
 /// The same in a run with few clients, where most steps would find nothing to do.
@@ -148,7 +144,7 @@ struct SimulationRun {
     shared: RunState,
     brokers: BTreeMap<i32, BrokerHandle>,
     nemesis: FaultScheduler,
-    has_slow_links: bool,
+    shortage: Option<Shortage>,
 }
 
 impl SimulationRun {
@@ -206,7 +202,7 @@ impl SimulationRun {
             shared.clone(),
         );
         SimulationRun {
-            has_slow_links: swarm.has_slow_links(seed),
+            shortage: swarm.shortage(seed),
             swarm,
             sim,
             shared,
@@ -281,8 +277,10 @@ impl SimulationRun {
             self.nemesis.tick(&mut self.sim, faulty_for);
             self.step()?;
         }
-        if self.has_slow_links {
-            self.run_with_slow_links()?;
+        match self.shortage {
+            Some(Shortage::SlowLinks) => self.run_with_slow_links()?,
+            Some(Shortage::FullDisks) => self.run_with_full_disks()?,
+            None => {}
         }
         tracing::info!("All faults are healed from now on");
         self.nemesis.heal(&mut self.sim);
@@ -298,34 +296,9 @@ impl SimulationRun {
                 self.step()?;
             }
         }
-        Ok(())
-    }
-
-    /// Checks that the cluster recovers from the faults and takes records while its links are slow, and then injects more faults.
-    fn run_with_slow_links(&mut self) -> turmoil::Result {
-        self.nemesis.heal(&mut self.sim);
-        self.nemesis.slow_down_links(&self.sim);
-        let settled = self.sim.elapsed() + SLOW_LINKS_SETTLING;
-        while self.sim.elapsed() < settled {
-            self.step()?;
+        if self.swarm.memory_budget_bytes.is_some() {
+            self.expect_memory_released()?;
         }
-        let before = self.shared.acknowledged_counts();
-        let is_stuck = |now: [u64; PARTITIONS as usize]| {
-            now.iter().zip(&before).any(|(now, before)| now == before)
-        };
-        while is_stuck(self.shared.acknowledged_counts()) {
-            self.step()?;
-            if self.sim.elapsed() > settled + SLOW_LINKS_PROGRESS_MAX {
-                return Err("a partition accepts no records while the links are slow".into());
-            }
-        }
-        let end = self.sim.elapsed() + SLOW_LINKS_FAULTY_PHASE;
-        while self.sim.elapsed() < end {
-            // It is too late for a disk to be lost.
-            self.nemesis.tick(&mut self.sim, Duration::ZERO);
-            self.step()?;
-        }
-        FaultScheduler::restore_links(&self.sim);
         Ok(())
     }
 

@@ -13,6 +13,15 @@ const MODERN_GROUP_SEED_MIN: u64 = 100_000;
 
 /// Seeds with this last digit have a phase with slow links. No pinned seed from before that phase existed has it.
 const SLOW_LINKS_DIGIT: u64 = 3;
+/// The same for a phase with full disks.
+const FULL_DISKS_DIGIT: u64 = 9;
+
+/// What is short for a long time, after the other faults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Shortage {
+    SlowLinks,
+    FullDisks,
+}
 
 /// The protocols of a group's members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,6 +119,8 @@ pub(super) struct RunConfig {
     pub(super) has_whole_sync: bool,
     /// The size of the write-ahead log; 0 if there is none.
     pub(super) wal_bytes: u64,
+    /// A memory budget that is far below what the setting allows, so that the few clients of a run use it up.
+    pub(super) memory_budget_bytes: Option<usize>,
     /// The brokers' settings for the metadata log.
     pub(super) metadata_settings: &'static [&'static str],
 }
@@ -184,6 +195,7 @@ impl RunConfig {
             has_everything: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
+            memory_budget_bytes: memory_budget_bytes(seed),
             metadata_settings: metadata_settings(seed),
             bankers: match random.below(3) {
                 0 => 0,
@@ -257,6 +269,7 @@ impl RunConfig {
             has_everything: false,
             has_whole_sync: random.chance(1, 2),
             wal_bytes: wal_bytes(seed),
+            memory_budget_bytes: None,
             metadata_settings: metadata_settings(seed),
         }
     }
@@ -349,9 +362,18 @@ impl RunConfig {
         self.writers.is_empty()
     }
 
-    /// Whether the links between brokers become slow after the other faults.
-    pub(super) fn has_slow_links(&self, seed: u64) -> bool {
-        !self.is_focused() && seed % 10 == SLOW_LINKS_DIGIT
+    pub(super) fn shortage(&self, seed: u64) -> Option<Shortage> {
+        match seed % 10 {
+            _ if self.is_focused() => None,
+            SLOW_LINKS_DIGIT => Some(Shortage::SlowLinks),
+            FULL_DISKS_DIGIT => Some(Shortage::FullDisks),
+            _ => None,
+        }
+    }
+
+    /// Whether every broker has the records of every partition of the writers' topic, once it has caught up.
+    pub(super) fn has_three_copies(&self) -> bool {
+        self.initial_brokers == BROKERS && !self.reassigns_replicas && !self.has_witnesses
     }
 
     /// Whether acknowledged records may be lost, because machines lose power before they have
@@ -364,6 +386,15 @@ impl RunConfig {
 /// A small write-ahead log is often full, and the files of a large one are checkpointed because of their age.
 fn wal_bytes(seed: u64) -> u64 {
     [0, 32 << 10, 128 << 10, 1 << 20][Random::new(mix(seed ^ 17)).below(4) as usize]
+}
+
+/// In a quarter of the runs, each part of the budget holds one batch or a few.
+fn memory_budget_bytes(seed: u64) -> Option<usize> {
+    match Random::new(mix(seed ^ 43)).below(8) {
+        0 => Some(8 << 10),
+        1 => Some(64 << 10),
+        _ => None,
+    }
 }
 
 /// Half of the runs take snapshots of the metadata often. They shorten its log at once, so that brokers fall behind its

@@ -18,6 +18,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use ottla_platform::disk::{Disk, OpenMode, is_resource_exhausted};
+use ottla_platform::planted::PlantedBug;
 
 use super::folders::DirectoryKind;
 use super::journal::StateJournal;
@@ -182,7 +183,7 @@ pub(super) fn make_room_to_start(
     directory: &Path,
     reserve_bytes: u64,
 ) -> io::Result<()> {
-    if disk.free_bytes(directory)? >= reserve_bytes {
+    if disk.free_bytes(directory)? >= reserve_bytes || PlantedBug::StartNeedsSpace.is_active() {
         return Ok(());
     }
     for entry in disk.read_dir(directory)? {

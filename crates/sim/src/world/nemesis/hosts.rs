@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::FutureExt;
+use ottla_platform::memory::MemoryBudget;
 use ottla_platform::sim::{HostConditions, SimDisk};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use turmoil::Sim;
 
@@ -43,6 +45,8 @@ pub(in crate::world) struct BrokerHandle {
     pub(in crate::world) is_failure_expected: Arc<AtomicBool>,
     /// Whether the node may fail to start, because its disk is full.
     pub(in crate::world) is_start_failure_expected: Arc<AtomicBool>,
+    /// The memory budget of the node that has started last.
+    pub(in crate::world) memory: Arc<Mutex<Option<MemoryBudget>>>,
 }
 
 impl BrokerHandle {
@@ -55,6 +59,7 @@ impl BrokerHandle {
             has_joined: Arc::new(AtomicBool::new(is_there)),
             is_failure_expected: Arc::default(),
             is_start_failure_expected: Arc::default(),
+            memory: Arc::default(),
         }
     }
 }

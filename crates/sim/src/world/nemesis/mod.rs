@@ -5,9 +5,11 @@
 //! - [`hosts`]: faults of processes, disks and clocks;
 //! - [`rot`]: flipped bits and unreadable sectors;
 //! - [`links`]: messages that are lost or late;
+//! - [`full_disks`]: disks that stay full;
 //! - [`slow_links`]: long round trips between brokers.
 
 mod fault;
+mod full_disks;
 mod hosts;
 mod links;
 mod rot;
