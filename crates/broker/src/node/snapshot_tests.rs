@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use futures::future::join_all;
+use ottla_platform::disk::{self, DirEntry, OpenMode};
 use ottla_protocol::{NodeId, Offset};
 use ottla_storage::DirectoryMeta;
 
@@ -25,15 +26,23 @@ fn data(node: &TestNode) -> &Path {
 }
 
 fn format(node: &TestNode) -> u32 {
-    let meta = DirectoryMeta::read(&*ottla_platform::disk::system(), data(node));
+    let meta = DirectoryMeta::read(&*disk::system(), data(node));
     meta.unwrap().unwrap().format
 }
 
 /// Whether any file of the metadata log contains this text.
 fn has_on_disk(node: &TestNode, text: &str) -> bool {
-    let files = std::fs::read_dir(data(node).join("__cluster_metadata-0")).unwrap();
+    let (disk, directory) = (disk::system(), data(node).join("__cluster_metadata-0"));
     // A file can be deleted before it is read.
-    let mut contents = files.filter_map(|file| std::fs::read(file.ok()?.path()).ok());
+    let read = |entry: &DirEntry| {
+        let file = disk
+            .open(&directory.join(&entry.name), OpenMode::Read)
+            .ok()?;
+        let mut bytes = vec![0; usize::try_from(file.len().ok()?).unwrap()];
+        file.read_exact_at(&mut bytes, 0).ok().map(|()| bytes)
+    };
+    let entries = disk.read_dir(&directory).unwrap();
+    let mut contents = entries.iter().filter_map(read);
     contents.any(|bytes| String::from_utf8_lossy(&bytes).contains(text))
 }
 
