@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::super::connect::RETRY_DELAY;
+use super::super::jobs::now_ms;
 
 /// How long a request is retried.
 const RETRY_MAX: Duration = Duration::from_secs(15);
@@ -202,7 +203,7 @@ impl SimTransactionalProducer {
             base_sequence: sequence,
             transactional: true,
         });
-        builder.push(0, None, Some(value.as_bytes()), &[]);
+        builder.push(now_ms(), None, Some(value.as_bytes()), &[]);
         let batch = builder.build().expect("nothing is compressed");
         let partition = PartitionProduceData::default()
             .with_index(partition)
