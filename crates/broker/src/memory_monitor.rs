@@ -31,7 +31,7 @@ struct PartUsage {
     advice: &'static str,
 }
 
-fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; 5] {
+fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; 6] {
     let budgets = Vec::from_iter(broker.storage.directories.iter().map(|it| it.memory()));
     let sum = |name,
                budgets: &[&MemoryBudget],
@@ -45,7 +45,7 @@ fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; 5] {
         effect,
         advice,
     };
-    let requests = network.memory();
+    let (requests, offsets) = (network.memory(), broker.groups.coordinators.memory());
     [
         PartUsage {
             name: "requests",
@@ -78,6 +78,14 @@ fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; 5] {
         ),
         // A log that keeps fewer entries is not short of anything.
         sum("tails", &budgets, |it| &it.tails, "", ""),
+        PartUsage {
+            name: "offsets",
+            used_bytes: offsets.used_bytes(),
+            limit_bytes: offsets.limit_bytes(),
+            shortages: offsets.shortages(),
+            effect: "groups cannot commit offsets for new partitions",
+            advice: "delete unused groups, or raise ottla.offsets.memory.bytes",
+        },
     ]
 }
 
@@ -128,7 +136,7 @@ impl ShortageHistory {
 }
 
 pub(crate) async fn run(broker: Weak<BrokerContext>, network: Arc<SocketServer>) {
-    let (mut histories, mut trimmer) = ([ShortageHistory::default(); 5], HeapTrimmer::default());
+    let (mut histories, mut trimmer) = ([ShortageHistory::default(); 6], HeapTrimmer::default());
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     for check in (0..CHECKS_PER_TRIM).cycle() {

@@ -18,7 +18,7 @@ use super::groups::groups;
 use super::internal_topics::{InternalTopicSettings, internal_topic};
 use super::listeners::{self, ControllerListener};
 use super::log_dirs;
-use super::memory::BUDGET;
+use super::memory::{BUDGET, CLEANER_BATCH, OFFSETS, REPLICAS};
 use super::node;
 use super::node_setup::NodeSetup;
 use super::numbers::{int, size, time};
@@ -120,6 +120,8 @@ impl Config {
             founding_user,
             initial,
             memory: setup.memory,
+            replicas_max: int(settings.number(REPLICAS)).unsigned_abs(),
+            offsets_memory_bytes: size(settings.number(OFFSETS)),
             audit: match settings.text("ottla.audit").as_deref() {
                 Some("log") => true,
                 Some("off") => false,
@@ -344,6 +346,7 @@ fn cleaner(settings: &MergedSettings) -> CleanerConfig {
             .max(1.0),
         memory_bytes: size(settings.number("log.cleaner.dedupe.buffer.size")),
         load_factor: settings.double("log.cleaner.io.buffer.load.factor"),
+        batch_bytes_max: size(settings.number(CLEANER_BATCH)),
     }
 }
 

@@ -22,6 +22,12 @@ const BUDGETS: [&str; 5] = [
     "ottla.remote.cache.bytes",
     "ottla.wal.bytes",
 ];
+pub(super) const REPLICAS: &str = "ottla.replicas.max";
+pub(super) const OFFSETS: &str = "ottla.offsets.memory.bytes";
+pub(super) const CLEANER_BATCH: &str = "ottla.cleaner.batch.bytes.max";
+/// Each of these defaults is at most the memory limit divided by this, however high the limit is. A replica takes about
+/// half of its divisor, and the rest is left for the budget.
+const CAPS: [(&str, u64); 3] = [(REPLICAS, 200 << 10), (OFFSETS, 4), (CLEANER_BATCH, 4)];
 
 /// The limit to which budgets are fitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,9 +53,16 @@ pub(super) fn fit_budgets(
     report: &mut ConfigReport,
 ) -> MemoryLimit {
     let read = |path: &_| String::from_utf8((files.read)(path).ok()?).ok();
-    let Some(bytes) = cgroup::memory_limit("self", read).filter(|it| *it < FULL_BYTES) else {
+    let bytes = cgroup::memory_limit("self", read).unwrap_or(u64::MAX);
+    for (name, divisor) in CAPS {
+        let cap = bytes.max(SMALLEST_BYTES) / divisor;
+        if !settings.is_explicit(name) && cap < settings.number(name).unsigned_abs() {
+            settings.derive(name, &cap.to_string(), &SettingSource::MemoryLimit);
+        }
+    }
+    if bytes >= FULL_BYTES {
         return MemoryLimit::default();
-    };
+    }
     let (limit, mib) = (MemoryLimit(bytes.max(SMALLEST_BYTES)), bytes / MIB);
     let size = |name| usize::try_from(settings.number(name)).unwrap_or_default();
     let fitted = BUDGETS.map(|name| (name, limit.fit(size(name).min(FULL_BYTES as usize))));

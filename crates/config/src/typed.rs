@@ -66,6 +66,10 @@ pub struct Config {
     pub founding_user: Option<FoundingUserSettings>,
     pub initial: super::initial::InitialResources,
     pub memory: super::memory::MemoryLimit,
+    /// `ottla.replicas.max`.
+    pub replicas_max: u32,
+    /// `ottla.offsets.memory.bytes`.
+    pub offsets_memory_bytes: usize,
     /// `authorizer.class.name`; without an authorizer everybody may do everything.
     pub authorizer: Option<AuthorizerSettings>,
     /// `ottla.audit`: whether there is an audit log.

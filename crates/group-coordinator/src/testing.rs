@@ -374,6 +374,7 @@ pub(crate) fn commit(offset: i64) -> OffsetCommit {
         instance_id: None,
         transaction: None,
         retention_time_ms: -1,
+        is_memory_full: false,
         topics: vec![OffsetCommitTopic {
             name: "t".into(),
             topic_id: TopicId::ZERO,

@@ -50,6 +50,7 @@ pub(crate) fn registration(id: i32) -> RegisterBroker {
         record_level: record::RECORD_LEVEL,
         is_statically_cordoned: false,
         other_log_dirs: 0,
+        replicas_max: 0,
         generations: None,
         cluster_id: CLUSTER.into(),
         broker: NodeId(id),

@@ -263,6 +263,7 @@ fn any_registration(random: &mut TestRandom, image: &MetadataImage) -> RegisterB
         },
         is_statically_cordoned: false,
         other_log_dirs: 0,
+        replicas_max: 0,
         cluster_id: image.cluster_id().unwrap_or("one").to_owned(),
         broker,
         incarnation_id: Uuid::from_u128(0xbeef + random.below(2) as u128),

@@ -4,11 +4,16 @@ use ottla_group_coordinator::machine::GroupStateMachine;
 use ottla_group_coordinator::record::{
     self, GroupRecord, TransactionalProducer, into_transactional,
 };
+use ottla_group_coordinator::state::GroupCoordinatorState;
 use ottla_protocol::records::RecordBytes;
 
 use crate::shard::{BatchKind, LoggedStateMachine, UndecodableRecord};
 
 impl LoggedStateMachine for GroupStateMachine {
+    fn charged_bytes(state: &GroupCoordinatorState) -> usize {
+        state.offsets_bytes()
+    }
+
     fn batch_kind(record: &GroupRecord) -> BatchKind {
         match record {
             GroupRecord::OffsetCommit { .. }

@@ -10,6 +10,7 @@ use ottla_group_coordinator::state::GroupCoordinatorState;
 use ottla_metadata::image::{MetadataDelta, MetadataImage, TopicChange};
 use ottla_metadata::topic_name::CONSUMER_OFFSETS;
 use ottla_platform::clock::Clock;
+use ottla_platform::memory::MemoryAccount;
 
 use super::facts::facts_feed;
 use crate::dynamic_config::DynamicConfig;
@@ -27,6 +28,7 @@ pub fn start(
     partitions: Arc<ReplicaManager>,
     clock: Arc<dyn Clock>,
     config: GroupConfig,
+    offsets_memory_bytes: usize,
     dynamic_config: Arc<DynamicConfig>,
 ) -> (Arc<GroupShards>, ShardManagerTask) {
     let options = ShardManagerOptions {
@@ -36,6 +38,7 @@ pub fn start(
         partitions,
         clock,
         initial_state: GroupCoordinatorState::new(Arc::new(config)),
+        memory: MemoryAccount::new(offsets_memory_bytes),
     };
     GroupShards::start(options, delete_offsets)
 }

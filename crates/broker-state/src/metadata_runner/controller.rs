@@ -342,6 +342,7 @@ mod tests {
                 record_level: 0,
                 is_statically_cordoned: false,
                 other_log_dirs: 0,
+                replicas_max: 0,
                 broker_id: NodeId(id.abs()),
                 incarnation_id: Uuid::nil(),
                 broker_epoch: BrokerEpoch(7),

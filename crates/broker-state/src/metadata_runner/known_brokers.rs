@@ -257,6 +257,7 @@ mod tests {
             record_level: 5,
             is_statically_cordoned: false,
             other_log_dirs: 0,
+            replicas_max: 0,
             generation: Some(Generation {
                 number: start,
                 id: 7,

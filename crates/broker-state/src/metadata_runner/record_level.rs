@@ -82,6 +82,7 @@ mod tests {
                 record_level: *record_level,
                 is_statically_cordoned: false,
                 other_log_dirs: 0,
+                replicas_max: 0,
                 generation: None,
             }));
         }
@@ -102,6 +103,7 @@ mod tests {
             record_level: 1,
             is_statically_cordoned: false,
             other_log_dirs: 0,
+            replicas_max: 0,
             generations: None,
         };
         assert!(!is_complete(&image(&[]), &own));

@@ -3,10 +3,12 @@
 use std::future::Future;
 use std::sync::Arc;
 
+use ottla_platform::memory::MemoryCharge;
 use ottla_protocol::ProducerEpoch;
 use ottla_protocol::records::{Batch, EndTransactionMarker, RecordBytes, SnapshotControl};
 use ottla_statemachine::{Offset, Replay, StateMachine};
 use ottla_storage::Log;
+use parking_lot::Mutex;
 
 use super::log::ShardLogError;
 
@@ -88,6 +90,11 @@ pub trait LoggedStateMachine:
         Ok(None)
     }
 
+    /// How much of the state counts against a limit on memory.
+    fn charged_bytes(_state: &Self::State) -> usize {
+        0
+    }
+
     /// The kind of batch that a record belongs in.
     fn batch_kind(_record: &Self::Record) -> BatchKind {
         BatchKind::Plain
@@ -129,10 +136,13 @@ pub trait StateObserver<M: LoggedStateMachine>: Send + Sync + 'static {
     fn on_commit(&self, mark: Self::Snapshot, end: Offset) -> impl Future<Output = ()> + Send;
 }
 
-impl<M: LoggedStateMachine> StateObserver<M> for () {
+/// Charges the memory of a state to an account, for as long as its shard runs.
+impl<M: LoggedStateMachine> StateObserver<M> for Mutex<MemoryCharge> {
     type Snapshot = ();
 
-    fn snapshot(&self, _: &M::State) {}
+    fn snapshot(&self, state: &M::State) {
+        self.lock().set(M::charged_bytes(state));
+    }
 
     async fn on_commit(&self, (): (), _: Offset) {}
 }

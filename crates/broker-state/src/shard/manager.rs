@@ -11,10 +11,11 @@ use std::time::Duration;
 
 use ottla_metadata::image::MetadataImage;
 use ottla_platform::clock::Clock;
+use ottla_platform::memory::MemoryAccount;
 use ottla_protocol::ErrorCode;
 use ottla_replication::Partition;
 use ottla_statemachine::RunnerLimits;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 
@@ -39,6 +40,8 @@ pub struct ShardManagerOptions<M: LoggedStateMachine> {
     /// The state of an empty log.
     pub initial_state: M::State,
     pub feed: Option<MetadataFeed<M>>,
+    /// Counts [`LoggedStateMachine::charged_bytes`] of all machines.
+    pub memory: MemoryAccount,
 }
 
 /// The state machines, and the way to send them requests.
@@ -197,6 +200,19 @@ impl<M: LoggedStateMachine<State: Clone>> ShardManager<M> {
         open.all(|(id, _)| is_ready(&id))
     }
 
+    pub fn memory(&self) -> &MemoryAccount {
+        &self.options.memory
+    }
+
+    /// Whether the states have used up their memory. A request that finds them so counts as a shortage.
+    pub fn is_memory_full(&self) -> bool {
+        let is_full = self.memory().is_used_up();
+        if is_full {
+            self.memory().note_shortage();
+        }
+        is_full
+    }
+
     pub fn count(&self) -> usize {
         self.hosted.read().len()
     }
@@ -286,12 +302,12 @@ impl<M: LoggedStateMachine<State: Clone>> ShardManager<M> {
         let options = ShardOptions {
             partition: partition.clone(),
             initial_state: self.options.initial_state.clone(),
-            observer: (),
+            observer: Mutex::new(self.options.memory.charge(0)),
             feed: self.options.feed.clone(),
             clock: Arc::clone(&self.options.clock),
             limits: RunnerLimits::default(),
         };
-        let shard: Shard<M, ()> = Shard::new(options, requests);
+        let shard = Shard::new(options, requests);
         let outcome = match shard.load().await {
             Ok(loaded) => {
                 let hosts = LoadedShard {

@@ -179,6 +179,7 @@ pub(crate) fn registration(broker: i32) -> MetadataInput {
         record_level: 0,
         is_statically_cordoned: false,
         other_log_dirs: 0,
+        replicas_max: 0,
         cluster_id: "test".to_owned(),
         broker: NodeId(broker),
         incarnation_id: Uuid::from_u128(broker.unsigned_abs().into()),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use ottla_metadata::image::{MetadataDelta, MetadataImage, TopicChange};
 use ottla_metadata::topic_name::SHARE_GROUP_STATE;
 use ottla_platform::clock::Clock;
+use ottla_platform::memory::MemoryAccount;
 use ottla_protocol::TopicId;
 use ottla_protocol::records::RecordBytes;
 use ottla_share::key::SharePartitionKey;
@@ -56,6 +57,7 @@ pub fn start(
         clock,
         initial_state: ShareCoordinatorState::new(config),
         feed: None,
+        memory: MemoryAccount::new(usize::MAX),
     };
     ShareShards::start(options, forget_deleted_topics)
 }

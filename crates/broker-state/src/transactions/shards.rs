@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use ottla_metadata::topic_name::TRANSACTION_STATE;
 use ottla_platform::clock::Clock;
+use ottla_platform::memory::MemoryAccount;
 use ottla_transactions::config::TransactionConfig;
 use ottla_transactions::machine::TransactionStateMachine;
 use ottla_transactions::state::TransactionCoordinatorState;
@@ -29,6 +30,7 @@ pub fn start(
         clock,
         initial_state: TransactionCoordinatorState::new(config),
         feed: None,
+        memory: MemoryAccount::new(usize::MAX),
     };
     TransactionShards::start(options, |_, _, _| {})
 }

@@ -32,6 +32,7 @@ impl Coordinators {
             Arc::clone(&cluster.partitions),
             Arc::clone(&context.clock),
             context.config.groups.clone(),
+            context.config.offsets_memory_bytes,
             Arc::clone(&context.dynamic_config),
         );
         let (transactions, following_transactions) = transactions::start(

@@ -86,6 +86,7 @@ impl NodeStorage {
             for directory in directories.iter() {
                 directory.set_background_rate(config.log.background_bytes_per_second);
             }
+            warn_about_replicas(&directories, config.replicas_max);
             // The start is only counted once the directory is locked against other processes.
             meta.starts += 1;
             meta.write(&*disk, &config.data_dir)?;
@@ -387,5 +388,19 @@ fn serve_peers(peers: &Arc<Cluster>, listener: Listener) -> PeerServer {
     PeerServer {
         stop,
         task: tokio::spawn(serving),
+    }
+}
+
+/// Warns before the logs are opened, because the kernel may kill the broker while it opens them.
+fn warn_about_replicas(directories: &LogDirSet, replicas_max: u32) {
+    let names = directories.iter().filter_map(|it| it.log_names().ok());
+    let replicas: usize = names.map(|it| it.len()).sum();
+    if replicas > replicas_max as usize {
+        tracing::warn!(
+            replicas,
+            replicas_max,
+            "The broker has more replicas than ottla.replicas.max, and may run out of memory; raise its memory limit, \
+             or delete or move partitions"
+        );
     }
 }

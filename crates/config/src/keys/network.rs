@@ -77,6 +77,30 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          memory limit below 2 GiB, the default is half of the limit.",
     ),
     SettingDefinition::new(
+        "ottla.replicas.max",
+        SettingType::Int,
+        Some("200000"),
+        SettingValidator::AtLeast(1),
+        "The number of replicas on this broker above which new topics and partitions are rejected. Under a memory \
+         limit, the default is one replica for each 200 KiB of the limit.",
+    ),
+    SettingDefinition::new(
+        "ottla.offsets.memory.bytes",
+        SettingType::Long,
+        Some("2147483648"),
+        SettingValidator::AtLeast(1),
+        "The memory for committed offsets. When it is used up, groups can update their offsets, but cannot add any. \
+         Under a memory limit, the default is at most a quarter of the limit.",
+    ),
+    SettingDefinition::new(
+        "ottla.cleaner.batch.bytes.max",
+        SettingType::Long,
+        Some("1073741824"),
+        SettingValidator::AtLeast(1 << 20),
+        "The largest size to which compaction decompresses a batch. A log with a larger batch is not compacted. \
+         Under a memory limit, the default is at most a quarter of the limit.",
+    ),
+    SettingDefinition::new(
         "ottla.worker.threads",
         SettingType::Int,
         Some("0"),

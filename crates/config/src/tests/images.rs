@@ -238,6 +238,16 @@ fn budgets_without_a_setting_shrink_with_the_memory_limit() {
         [4, 1]
     );
     assert!(under(1024, "OTTLA_FUNCTIONS_WORKERS_MAX=5").warnings[0].contains("more than half"));
+    let caps = |mib| {
+        let config = under(mib, "").config;
+        let (offsets, batch) = (
+            config.offsets_memory_bytes,
+            config.log.cleaner.batch_bytes_max,
+        );
+        (config.replicas_max, offsets >> 20, batch >> 20)
+    };
+    assert_eq!(caps(256), (1_310, 64, 64));
+    assert_eq!(caps(16_384), (83_886, 2_048, 1_024));
     let small = under(64, "");
     assert_eq!(mib(&small), [32, 16, 8]);
     assert!(small.warnings[0].contains("64 MiB is too low"));

@@ -74,6 +74,7 @@ fn the_default_configuration_is_a_broker_for_this_machine() {
                 bytes_per_second: f64::MAX,
                 memory_bytes: 128 << 20,
                 load_factor: 0.9,
+                batch_bytes_max: 1 << 30,
             },
             retention_check_interval: Duration::from_secs(300),
         }

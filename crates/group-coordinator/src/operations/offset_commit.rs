@@ -13,7 +13,7 @@ use crate::machine::{GroupReply, GroupStateMachine};
 use crate::record::{
     GroupRecord, OffsetCommitKey, OffsetCommitValue, TransactionalProducer, into_transactional,
 };
-use crate::state::{GroupCoordinatorState, LoggedGroup, ModernGroupView};
+use crate::state::{GroupCoordinatorState, LoggedGroup, ModernGroupView, offset_bytes};
 use crate::volatile::{ClassicGroup, GroupPhase, GroupVolatileState};
 
 /// A job keeps its position in the metadata, whatever `offset.metadata.max.bytes` is.
@@ -41,6 +41,8 @@ pub struct OffsetCommit {
     /// How long to keep the offsets; −1 (always, from version 5 on) for the broker's setting.
     pub retention_time_ms: i64,
     pub topics: Vec<OffsetCommitTopic>,
+    /// Whether the broker's memory for offsets is used up, so that they may only be updated.
+    pub is_memory_full: bool,
 }
 
 /// The offsets of one topic, which exists.
@@ -106,6 +108,9 @@ impl OffsetCommit {
             if let Some(producer) = self.transaction {
                 state.producers().check_epoch(producer)?;
             }
+            if self.is_memory_full && self.needs_memory(state) {
+                return Err(ErrorCode::CoordinatorNotAvailable);
+            }
             let (records, topics) = self.commit(state, now)?;
             if !out.fits(&records) {
                 return Err(ErrorCode::UnknownServerError);
@@ -114,6 +119,19 @@ impl OffsetCommit {
             Ok(topics)
         });
         out.reply(GroupReply::OffsetCommit(reply));
+    }
+
+    /// Whether an offset is new, or has longer metadata than before. Jobs are few, and their metadata varies.
+    fn needs_memory(&self, state: &GroupCoordinatorState) -> bool {
+        let group = state.group(&self.group_id);
+        let grows = |topic: &OffsetCommitTopic, new: &OffsetCommitPartition| {
+            let old = group.and_then(|it| it.offset(&topic.name, new.partition));
+            let bytes = offset_bytes(new.metadata.as_deref().unwrap_or_default());
+            old.is_none_or(|old| offset_bytes(&old.metadata) < bytes)
+        };
+        let mut topics = self.topics.iter();
+        !self.group_id.starts_with(ID_PREFIX)
+            && topics.any(|topic| topic.partitions.iter().any(|it| grows(topic, it)))
     }
 
     fn knows_member_epochs(&self) -> bool {
@@ -284,6 +302,24 @@ mod tests {
     use crate::machine::GroupInput;
     use crate::operations::JoinGroup;
     use crate::testing::*;
+
+    #[test]
+    fn offsets_can_only_be_updated_while_their_memory_is_full() {
+        let mut harness = GroupCoordinatorHarness::new();
+        harness.commit(commit(5)).unwrap();
+        let mut longer = commit(6);
+        longer.topics[0].partitions[0].metadata = Some("m".repeat(100));
+        let mut when_full = |commit| {
+            harness.commit(OffsetCommit {
+                is_memory_full: true,
+                ..commit
+            })
+        };
+        assert_eq!(when_full(commit(6)), Ok(vec![ErrorCode::None]));
+        for commit in [commit_many(2), longer] {
+            assert_eq!(when_full(commit), Err(ErrorCode::CoordinatorNotAvailable));
+        }
+    }
 
     #[test]
     fn a_commit_without_a_generation_creates_the_group() {

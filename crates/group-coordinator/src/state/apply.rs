@@ -7,7 +7,7 @@
 use ottla_statemachine::Offset;
 
 use super::{GroupCoordinatorState, LoggedGroup, ModernGroup, PendingOffset};
-use crate::record::{GroupRecord, ModernRecord, ModernSchema, OffsetCommitKey};
+use crate::record::{GroupRecord, ModernRecord, ModernSchema};
 
 impl GroupCoordinatorState {
     /// Applies one record, which is at offset `at` of the log.
@@ -17,10 +17,14 @@ impl GroupCoordinatorState {
                 key,
                 value: Some(value),
             } => {
-                let group = self.groups.entry(key.group_id.clone()).or_default();
-                group.commit(&key.topic, key.partition, at, value.clone());
+                self.groups.entry(key.group_id.clone()).or_default();
+                self.change_offsets(&key.group_id, |group| {
+                    group.commit(&key.topic, key.partition, at, value.clone());
+                });
             }
-            GroupRecord::OffsetCommit { key, value: None } => self.forget(key),
+            GroupRecord::OffsetCommit { key, value: None } => {
+                self.change_offsets(&key.group_id, |it| it.forget(&key.topic, key.partition));
+            }
             GroupRecord::TransactionalOffset {
                 producer,
                 key,
@@ -31,8 +35,10 @@ impl GroupCoordinatorState {
                     value: value.clone(),
                     is_superseded: false,
                 };
-                let group = self.groups.entry(key.group_id.clone()).or_default();
-                group.add_pending(&key.topic, key.partition, producer.id, pending);
+                self.groups.entry(key.group_id.clone()).or_default();
+                self.change_offsets(&key.group_id, |group| {
+                    group.add_pending(&key.topic, key.partition, producer.id, pending);
+                });
                 self.producers.add_group(*producer, &key.group_id);
             }
             GroupRecord::TransactionMarker { producer, marker } => {
@@ -85,27 +91,21 @@ impl GroupCoordinatorState {
     /// Commits or discards the offsets that the transaction has for a group. An offset is not
     /// committed if a later record has already been.
     fn end_transaction(&mut self, group_id: &str, producer_id: i64, commits: bool) {
-        let Some(group) = self.groups.get_mut(group_id) else {
-            return;
-        };
-        for (topic, partition, pending) in group.take_pending(producer_id) {
-            if commits && !pending.is_superseded {
-                group.commit(&topic, partition, pending.record_offset, pending.value);
+        self.change_offsets(group_id, |group| {
+            for (topic, partition, pending) in group.take_pending(producer_id) {
+                if commits && !pending.is_superseded {
+                    group.commit(&topic, partition, pending.record_offset, pending.value);
+                }
             }
-        }
+        });
     }
 
-    fn forget(&mut self, key: &OffsetCommitKey) {
-        let Some(group) = self.groups.get_mut(&key.group_id) else {
-            return;
-        };
-        group.drop_pending(&key.topic, key.partition);
-        let Some(partitions) = group.offsets.get_mut(&key.topic) else {
-            return;
-        };
-        partitions.remove(&key.partition);
-        if partitions.is_empty() {
-            group.offsets.remove(&key.topic);
+    /// Changes the offsets of a group, if it exists, and keeps count of their memory.
+    fn change_offsets(&mut self, group_id: &str, change: impl FnOnce(&mut LoggedGroup)) {
+        if let Some(group) = self.groups.get_mut(group_id) {
+            self.offsets_bytes -= group.offsets_bytes(group_id);
+            change(group);
+            self.offsets_bytes += group.offsets_bytes(group_id);
         }
     }
 
@@ -128,7 +128,9 @@ mod tests {
     use ottla_protocol::types::TopicId;
 
     use super::*;
-    use crate::record::{GroupMetadataValue, OffsetCommitValue, TransactionalProducer};
+    use crate::record::{
+        GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, TransactionalProducer,
+    };
 
     fn key(partition: i32) -> OffsetCommitKey {
         OffsetCommitKey {
@@ -183,6 +185,16 @@ mod tests {
         assert_eq!(group.offset("t", 1).unwrap().offset, Offset(5));
         assert_eq!(group.offset("t", 2), None);
         assert_eq!(group.metadata(), None);
+    }
+
+    #[test]
+    fn the_memory_of_offsets_grows_with_their_number_and_not_with_commits() {
+        let bytes = |records: &[GroupRecord]| replay(records).offsets_bytes();
+        let one = bytes(&[commit(0, 1)]);
+        assert_eq!(bytes(&[commit(0, 1), commit(0, 2)]), one);
+        assert!(bytes(&[commit(0, 1), commit(1, 1)]) > one);
+        assert_eq!(bytes(&[commit(0, 1), commit(1, 1), forget(1)]), one);
+        assert_eq!(bytes(&[commit(0, 1), forget(0)]), 0);
     }
 
     #[test]

@@ -23,6 +23,17 @@ pub struct LoggedGroup {
     pub(super) offsets: BTreeMap<String, BTreeMap<i32, OffsetCommitValue>>,
     /// By topic, partition and producer id.
     pub(super) pending: BTreeMap<String, BTreeMap<i32, BTreeMap<i64, PendingOffset>>>,
+    /// The sum of [`offset_bytes`] over both kinds of offsets.
+    value_bytes: usize,
+}
+
+/// The memory of a group that has offsets, and of each topic in it, which is mostly the first node of each map.
+const GROUP_BYTES: usize = 2048;
+const TOPIC_BYTES: usize = 1280;
+
+/// The estimated memory of an offset with this metadata. Small differences in the metadata do not change it.
+pub(crate) fn offset_bytes(metadata: &str) -> usize {
+    192 + metadata.len() / 64 * 64
 }
 
 /// An offset of an open transaction.
@@ -138,6 +149,14 @@ impl LoggedGroup {
         keys.collect()
     }
 
+    /// The estimated memory of its offsets.
+    pub(super) fn offsets_bytes(&self, group_id: &str) -> usize {
+        match self.offsets.len() + self.pending.len() {
+            0 => 0,
+            topics => GROUP_BYTES + group_id.len() + topics * TOPIC_BYTES + self.value_bytes,
+        }
+    }
+
     /// Whether it has neither membership nor offsets.
     pub(super) fn is_empty(&self) -> bool {
         let has_membership = self.metadata.is_some()
@@ -160,12 +179,34 @@ impl LoggedGroup {
         for pending in pending.into_iter().flat_map(BTreeMap::values_mut) {
             pending.is_superseded |= pending.record_offset < at;
         }
-        match self.offsets.get_mut(topic) {
-            Some(partitions) => _ = partitions.insert(partition, value),
+        self.value_bytes += offset_bytes(&value.metadata);
+        let replaced = match self.offsets.get_mut(topic) {
+            Some(partitions) => partitions.insert(partition, value),
             None => {
                 let partitions = [(partition, value)].into();
                 self.offsets.insert(topic.to_owned(), partitions);
+                None
             }
+        };
+        self.release(replaced.as_ref());
+    }
+
+    /// Removes an offset, and those that open transactions have for its partition.
+    pub(super) fn forget(&mut self, topic: &str, partition: i32) {
+        self.drop_pending(topic, partition);
+        let Some(partitions) = self.offsets.get_mut(topic) else {
+            return;
+        };
+        let removed = partitions.remove(&partition);
+        if partitions.is_empty() {
+            self.offsets.remove(topic);
+        }
+        self.release(removed.as_ref());
+    }
+
+    fn release<'a>(&mut self, values: impl IntoIterator<Item = &'a OffsetCommitValue>) {
+        for value in values {
+            self.value_bytes -= offset_bytes(&value.metadata);
         }
     }
 
@@ -179,18 +220,21 @@ impl LoggedGroup {
     ) {
         let partitions = self.pending.entry(topic.to_owned()).or_default();
         let pending = partitions.entry(partition).or_default();
-        pending.insert(producer_id, offset);
+        self.value_bytes += offset_bytes(&offset.value.metadata);
+        let replaced = pending.insert(producer_id, offset);
+        self.release(replaced.as_ref().map(|it| &it.value));
     }
 
     /// Discards the offsets that open transactions have for a partition.
-    pub(super) fn drop_pending(&mut self, topic: &str, partition: i32) {
+    fn drop_pending(&mut self, topic: &str, partition: i32) {
         let Some(partitions) = self.pending.get_mut(topic) else {
             return;
         };
-        partitions.remove(&partition);
+        let removed = partitions.remove(&partition).unwrap_or_default();
         if partitions.is_empty() {
             self.pending.remove(topic);
         }
+        self.release(removed.values().map(|it| &it.value));
     }
 
     /// Removes and returns the offsets of one transaction.
@@ -204,6 +248,7 @@ impl LoggedGroup {
             });
             !partitions.is_empty()
         });
+        self.release(taken.iter().map(|it| &it.2.value));
         taken
     }
 }

@@ -15,6 +15,7 @@ mod state;
 mod streams;
 
 pub use consumer::ConsumerGroup;
+pub(crate) use group::offset_bytes;
 pub use group::{LoggedGroup, PendingOffset};
 pub use modern::{ModernGroup, ModernProtocol};
 pub use modern_view::{MemberEpoch, ModernGroupView};

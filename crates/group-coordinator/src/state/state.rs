@@ -17,6 +17,7 @@ pub struct GroupCoordinatorState {
     config: Arc<GroupConfig>,
     pub(super) groups: BTreeMap<String, LoggedGroup>,
     pub(super) producers: TransactionalProducers,
+    pub(super) offsets_bytes: usize,
 }
 
 impl GroupCoordinatorState {
@@ -26,6 +27,7 @@ impl GroupCoordinatorState {
             config,
             groups: BTreeMap::new(),
             producers: TransactionalProducers::default(),
+            offsets_bytes: 0,
         }
     }
 
@@ -53,6 +55,11 @@ impl GroupCoordinatorState {
     /// The producers that commit offsets in transactions.
     pub fn producers(&self) -> &TransactionalProducers {
         &self.producers
+    }
+
+    /// The estimated memory of all offsets, including those of open transactions.
+    pub fn offsets_bytes(&self) -> usize {
+        self.offsets_bytes
     }
 
     /// All groups, by group id.

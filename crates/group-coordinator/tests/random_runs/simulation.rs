@@ -302,6 +302,7 @@ fn commit(client: &SimulatedConsumer, random: &mut TestRandom) -> OffsetCommit {
         instance_id: client.instance_id.clone(),
         transaction: None,
         retention_time_ms: if random.once_in(3) { 5_000 } else { -1 },
+        is_memory_full: false,
         topics: vec![OffsetCommitTopic {
             name: (*random.pick(&["t", "u"])).to_owned(),
             topic_id: TopicId::ZERO,

@@ -116,6 +116,7 @@ impl MetadataImage {
             record_level: record.record_level,
             is_statically_cordoned: record.is_statically_cordoned,
             other_log_dirs: record.other_log_dirs,
+            replicas_max: record.replicas_max,
             generation: record.generation,
         };
         self.unregistered_brokers.remove(&record.broker_id);

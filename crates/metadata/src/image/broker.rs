@@ -34,6 +34,8 @@ pub struct BrokerRegistration {
     pub is_statically_cordoned: bool,
     /// How many log directories it has beside the registered one, which stands for all.
     pub other_log_dirs: u16,
+    /// Its `ottla.replicas.max`; 0 if it is unknown.
+    pub replicas_max: u32,
     /// The generation of its first log directory, unless the broker or the controller was too old to have one.
     pub generation: Option<Generation>,
 }

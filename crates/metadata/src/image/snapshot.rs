@@ -178,6 +178,7 @@ fn broker_record(broker: &BrokerRegistration) -> MetadataRecord {
         record_level,
         is_statically_cordoned,
         other_log_dirs,
+        replicas_max,
         generation,
     } = broker.clone();
     MetadataRecord::RegisterBroker(RegisterBrokerRecord {
@@ -195,6 +196,7 @@ fn broker_record(broker: &BrokerRegistration) -> MetadataRecord {
         record_level,
         is_statically_cordoned,
         other_log_dirs,
+        replicas_max,
         generation,
     })
 }

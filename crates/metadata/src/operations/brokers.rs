@@ -43,6 +43,9 @@ pub struct RegisterBroker {
     /// How many log directories it has beside the registered one, which stands for all.
     #[serde(default)]
     pub other_log_dirs: u16,
+    /// Its `ottla.replicas.max`; 0 if it is unknown.
+    #[serde(default)]
+    pub replicas_max: u32,
     /// The generations of the first log directory, with the proposal that the registration commits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generations: Option<GenerationHistory>,
@@ -109,6 +112,7 @@ impl RegisterBroker {
             record_level: self.record_level,
             is_statically_cordoned: self.is_statically_cordoned,
             other_log_dirs: self.other_log_dirs,
+            replicas_max: self.replicas_max,
             // The process may have advanced since it first sent this request.
             generation: updated.and_then(|known| known.generation).or(proposal),
         };

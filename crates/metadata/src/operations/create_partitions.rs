@@ -120,7 +120,7 @@ fn grow(
             ));
         }
     };
-    plan.check_total(additional)?;
+    plan.check_limits(&topic.name, &assignments)?;
     let before = TopicFacts::of(topic);
     policies.check(
         Some(before),

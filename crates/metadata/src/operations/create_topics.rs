@@ -134,8 +134,9 @@ mod tests {
 
     use super::*;
     use crate::machine::MetadataInput;
-    use crate::operations::{DeleteTopics, TopicLimits, TopicReference};
+    use crate::operations::{DeleteTopics, RegisterBroker, TopicLimits, TopicReference};
     use crate::testing::*;
+    use crate::topic_name::CONSUMER_OFFSETS;
 
     #[test]
     fn an_invalid_topic_does_not_affect_the_others_and_a_repeated_name_gets_one_error() {
@@ -222,6 +223,22 @@ mod tests {
         assert!(outcomes[0].result.is_ok() && outcomes[2].result.is_ok());
         assert_error_code(outcomes[1].result.clone(), ErrorCode::PolicyViolation);
         assert_eq!(harness.state().partition_count(), 5);
+    }
+
+    #[test]
+    fn a_broker_gets_no_more_replicas_than_its_limit_except_for_internal_topics() {
+        let mut harness = cluster(2);
+        harness.execute(MetadataInput::RegisterBroker(RegisterBroker {
+            replicas_max: 5,
+            ..registration(2)
+        }));
+        create_one(&mut harness, new_topic("a", 4, 1)).unwrap();
+        let topics = ["b", "c", CONSUMER_OFFSETS].map(|name| new_topic(name, 3, 2));
+        let outcomes = create_topics(&mut harness, create(topics.into()));
+        assert!(outcomes[0].result.is_ok() && outcomes[2].result.is_ok());
+        let error = outcomes[1].result.clone().unwrap_err();
+        assert_eq!(error.code, ErrorCode::PolicyViolation);
+        assert!(format!("{error:?}").contains("broker 2 would have 8 replicas"));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The new partitions of a request: their replicas, Raft groups and records.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::error::ErrorCode;
 use ottla_protocol::extensions::tenants::TenantLimit;
@@ -12,6 +12,7 @@ use crate::image::{MetadataImage, PartitionRegistration};
 use crate::placement::{PartitionAssignment, ReplicaPlacer, directory_for};
 use crate::record::{MetadataRecord, PartitionRecord};
 use crate::tenant::TenantBudget;
+use crate::topic_name::is_internal;
 
 /// The records of the request so far, and the counters for the next partition.
 pub(super) struct PartitionPlan<'a> {
@@ -20,6 +21,9 @@ pub(super) struct PartitionPlan<'a> {
     limits: TopicLimits,
     next_group_id: u64,
     total: usize,
+    /// The replicas of each broker before the request. They are counted when a limit needs them.
+    existing_replicas: Option<BTreeMap<NodeId, usize>>,
+    added_replicas: BTreeMap<NodeId, usize>,
     of_tenants: TenantBudget<'a>,
     records: Vec<MetadataRecord>,
 }
@@ -32,6 +36,8 @@ impl<'a> PartitionPlan<'a> {
             limits,
             next_group_id: image.next_group_id(),
             total: image.partition_count(),
+            existing_replicas: None,
+            added_replicas: BTreeMap::new(),
             of_tenants: TenantBudget::new(image, TenantLimit::Partitions),
             records: Vec::new(),
         }
@@ -86,15 +92,49 @@ impl<'a> PartitionPlan<'a> {
             .collect()
     }
 
-    /// An error if the cluster would exceed its partition limit.
-    pub(super) fn check_total(&self, additional: usize) -> Result<(), MetadataError> {
-        if self.total.saturating_add(additional) > self.limits.partitions_total_max {
+    /// An error if the cluster would exceed its partition limit, or a broker its replica limit. Internal topics are
+    /// exempt from the latter, because groups and transactions cannot work without them.
+    pub(super) fn check_limits(
+        &mut self,
+        topic: &str,
+        additional: &[PartitionAssignment],
+    ) -> Result<(), MetadataError> {
+        let total = self.total.saturating_add(additional.len());
+        if total > self.limits.partitions_total_max {
             return Err(too_large(
                 "the cluster would exceed its maximum number of partitions: request fewer partitions, or \
                  delete unused topics",
             ));
         }
+        if is_internal(topic) {
+            return Ok(());
+        }
+        let replicas = additional.iter().flat_map(|it| &it.replicas);
+        for (id, added) in count_by_broker(replicas) {
+            let limit = self.image.broker(id).map_or(0, |it| it.replicas_max) as usize;
+            // A broker has at most one replica of each partition, so there is usually no need to count.
+            if limit == 0 || total <= limit {
+                continue;
+            }
+            let count = self.replicas_of(id) + added;
+            if count > limit {
+                return Err(too_large(&format!(
+                    "broker {id} would have {count} replicas, but has memory for only {limit}: request fewer \
+                     partitions, delete unused topics, or raise the broker's memory limit or ottla.replicas.max"
+                )));
+            }
+        }
         Ok(())
+    }
+
+    /// How many replicas a broker has, including those that the request has added so far.
+    fn replicas_of(&mut self, id: NodeId) -> usize {
+        let existing = self.existing_replicas.get_or_insert_with(|| {
+            let partitions = self.image.topics().flat_map(|it| it.partitions.iter());
+            count_by_broker(partitions.flat_map(|it| it.replicas.iter()))
+        });
+        let counts = [&*existing, &self.added_replicas];
+        counts.iter().filter_map(|it| it.get(&id)).sum()
     }
 
     /// Counts new partitions for the owners of a topic. This is the last check, because it cannot be undone.
@@ -125,6 +165,9 @@ impl<'a> PartitionPlan<'a> {
     ) {
         self.total = self.total.saturating_add(assignments.len());
         for (assignment, partition) in assignments.into_iter().zip(first..) {
+            for id in &assignment.replicas {
+                *self.added_replicas.entry(*id).or_default() += 1;
+            }
             self.records
                 .push(MetadataRecord::Partition(PartitionRecord {
                     partition,
@@ -192,6 +235,12 @@ impl<'a> PartitionPlan<'a> {
 /// The error for a request that exceeds a limit.
 pub(super) fn too_large(message: &str) -> MetadataError {
     MetadataError::new(ErrorCode::PolicyViolation, message)
+}
+
+fn count_by_broker<'a>(replicas: impl Iterator<Item = &'a NodeId>) -> BTreeMap<NodeId, usize> {
+    let mut counts = BTreeMap::new();
+    replicas.for_each(|id| *counts.entry(*id).or_default() += 1);
+    counts
 }
 
 #[cfg(test)]

@@ -73,7 +73,7 @@ impl<'a> TopicPlan<'a> {
         let id = mirrored_id(self.image, &configs).unwrap_or(topic.id);
         let assignments = self.assign(topic)?;
         self.check_id(id)?;
-        self.partitions.check_total(assignments.len())?;
+        self.partitions.check_limits(&topic.name, &assignments)?;
         self.forwarding.add(&topic.name, &configs)?;
         if let Some(policies) = &mut self.policies {
             let facts = TopicFacts {

@@ -317,6 +317,7 @@ fn register_broker() -> impl Strategy<Value = RegisterBrokerRecord> {
             record_level: rest.5,
             is_statically_cordoned: rest.5 % 2 == 1,
             other_log_dirs: u16::from(rest.5 % 3 == 1),
+            replicas_max: u32::from(rest.5.unsigned_abs()),
             generation: generation(ids.2),
         }
     })

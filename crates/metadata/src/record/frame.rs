@@ -375,6 +375,7 @@ mod tests {
                 record_level: 0,
                 is_statically_cordoned: false,
                 other_log_dirs: 0,
+                replicas_max: 0,
                 generation: None,
             }),
             "01 00 03 00000001 00 2122232425262728292a2b2c2d2e2f30 0000000000000007 \

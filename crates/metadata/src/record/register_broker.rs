@@ -18,6 +18,7 @@
 //! | statically cordoned | bool, false if absent | 10003 |
 //! | number of further log directories | uint16, 0 if absent | 10004 |
 //! | generation | two uint64, the number and the ID; absent if unknown | 10005 |
+//! | maximum number of replicas | int32, 0 if absent | 10006 |
 
 use ottla_protocol::BrokerEpoch;
 use ottla_protocol::fields::{FieldError, FieldReader, FieldWriter, tag_bytes};
@@ -57,6 +58,8 @@ pub struct RegisterBrokerRecord {
     pub is_statically_cordoned: bool,
     /// How many log directories it has beside the registered one, which stands for all.
     pub other_log_dirs: u16,
+    /// Its `ottla.replicas.max`; 0 if it is unknown.
+    pub replicas_max: u32,
     /// The generation of its first log directory, unless the broker or the controller was too old to have one.
     pub generation: Option<Generation>,
 }
@@ -100,6 +103,7 @@ const RECORD_LEVEL_TAG: u32 = 10_002;
 const CORDONED_TAG: u32 = 10_003;
 const OTHER_LOG_DIRS_TAG: u32 = 10_004;
 pub(super) const GENERATION_TAG: u32 = 10_005;
+const REPLICAS_MAX_TAG: u32 = 10_006;
 
 impl RegisterBrokerRecord {
     pub(super) fn size_bytes_max(&self) -> usize {
@@ -108,7 +112,7 @@ impl RegisterBrokerRecord {
             .iter()
             .map(|one| 20 + one.name.len() + one.host.len());
         let features = self.features.iter().map(|one| 16 + one.name.len());
-        140 + endpoints.sum::<usize>()
+        150 + endpoints.sum::<usize>()
             + features.sum::<usize>()
             + self.rack.as_ref().map_or(0, String::len)
             + 16 * self.log_dirs.len()
@@ -150,6 +154,10 @@ impl RegisterBrokerRecord {
             ));
         }
         tags.extend(self.generation.map(generation_tag));
+        if self.replicas_max != 0 {
+            let count = self.replicas_max.cast_signed();
+            tags.push((REPLICAS_MAX_TAG, tag_bytes(|to| to.i32(count))));
+        }
         to.tags(&tags);
     }
 
@@ -171,6 +179,7 @@ impl RegisterBrokerRecord {
             record_level: 0,
             is_statically_cordoned: false,
             other_log_dirs: 0,
+            replicas_max: 0,
             generation: None,
         };
         from.tags(|tag, from| {
@@ -182,6 +191,7 @@ impl RegisterBrokerRecord {
                 CORDONED_TAG => record.is_statically_cordoned = from.bool()?,
                 OTHER_LOG_DIRS_TAG => record.other_log_dirs = from.u16()?,
                 GENERATION_TAG => record.generation = Some(read_generation(from)?),
+                REPLICAS_MAX_TAG => record.replicas_max = from.i32()?.cast_unsigned(),
                 _ => {}
             }
             Ok(())

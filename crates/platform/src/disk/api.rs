@@ -134,6 +134,9 @@ pub trait Disk: Send + Sync + Debug {
     /// it does not report its size (a ramfs, a tmpfs of size 0), until a write fails.
     fn free_bytes(&self, path: &Path) -> io::Result<u64>;
 
+    /// How many more files the file system of `path` can hold; `None` if it has no such limit.
+    fn free_inodes(&self, path: &Path) -> io::Result<Option<u64>>;
+
     /// Total size of the file system of `path` in bytes; [`u64::MAX`] if it does not report it.
     fn total_bytes(&self, path: &Path) -> io::Result<u64>;
 

@@ -66,6 +66,10 @@ impl Disk for FaultyDisk {
         RealDisk.free_bytes(path)
     }
 
+    fn free_inodes(&self, path: &Path) -> io::Result<Option<u64>> {
+        RealDisk.free_inodes(path)
+    }
+
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         RealDisk.total_bytes(path)
     }

@@ -139,6 +139,11 @@ impl Disk for RealDisk {
         })
     }
 
+    fn free_inodes(&self, path: &Path) -> io::Result<Option<u64>> {
+        let stat = retry_on_intr(|| rustix::fs::statvfs(path))?;
+        Ok((stat.f_files > 0).then_some(stat.f_favail))
+    }
+
     fn total_bytes(&self, path: &Path) -> io::Result<u64> {
         let stat = retry_on_intr(|| rustix::fs::statvfs(path))?;
         Ok(match stat.f_blocks {

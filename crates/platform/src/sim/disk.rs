@@ -37,6 +37,8 @@ pub struct SimFaults {
     pub write_fails_after: Option<u64>,
     /// Total size of all files.
     pub capacity_bytes: Option<u64>,
+    /// Total number of files and directories.
+    pub inodes_max: Option<u64>,
     /// Support `whole_sync`.
     pub file_system_sync: bool,
     /// Another process's writes to the file system are lost, which `whole_sync` reports each time.
@@ -195,6 +197,17 @@ fn power_failed() -> io::Error {
 }
 
 impl SimDiskState {
+    fn free_inodes(&self) -> Option<u64> {
+        Some(self.faults.inodes_max?.saturating_sub(self.tree.inodes()))
+    }
+
+    fn check_inodes(&self) -> io::Result<()> {
+        match self.free_inodes() {
+            Some(0) => Err(io::ErrorKind::StorageFull.into()),
+            _ => Ok(()),
+        }
+    }
+
     fn reboot(&mut self) {
         self.is_off = false;
         self.boots += 1;
@@ -308,6 +321,7 @@ impl Disk for SimDisk {
             (Err(error), OpenMode::Create | OpenMode::Truncate)
                 if error.kind() == io::ErrorKind::NotFound =>
             {
+                state.check_inodes()?;
                 state.operate(|state| state.tree.create_file(path))?
             }
             (Err(error), _) => return Err(error),
@@ -318,6 +332,9 @@ impl Disk for SimDisk {
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         let mut state = self.state.lock();
+        if state.tree.find(path).is_none() {
+            state.check_inodes()?;
+        }
         state.operate(|state| state.tree.create_dir_all(path))
     }
 
@@ -375,6 +392,12 @@ impl Disk for SimDisk {
         state.check_alive(state.boots)?;
         let capacity = state.faults.capacity_bytes.unwrap_or(u64::MAX);
         Ok(capacity.saturating_sub(state.tree.space()))
+    }
+
+    fn free_inodes(&self, _path: &Path) -> io::Result<Option<u64>> {
+        let state = self.state.lock();
+        state.check_alive(state.boots)?;
+        Ok(state.free_inodes())
     }
 
     fn total_bytes(&self, _path: &Path) -> io::Result<u64> {

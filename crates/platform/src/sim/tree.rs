@@ -156,6 +156,19 @@ impl Tree {
         self.space_of(TreeNode::Dir(ROOT))
     }
 
+    /// The number of files and directories that have a name.
+    pub(super) fn inodes(&self) -> u64 {
+        self.inodes_of(TreeNode::Dir(ROOT))
+    }
+
+    fn inodes_of(&self, node: TreeNode) -> u64 {
+        let TreeNode::Dir(id) = node else {
+            return 1;
+        };
+        let entries = self.dirs[&id].now.values();
+        1 + entries.map(|it| self.inodes_of(*it)).sum::<u64>()
+    }
+
     fn space_of(&self, node: TreeNode) -> u64 {
         match node {
             TreeNode::File(id) => self.files[&id].space(),

@@ -16,6 +16,8 @@ pub enum DiskReport {
     Stalled {
         waited_ms: u64,
     },
+    /// Writes are rejected, because the file system has too few free inodes.
+    Inodes,
     Failed {
         error: String,
         /// How to get the directory back.

@@ -12,9 +12,6 @@ use crate::DeliveredRecords;
 use crate::producer_states::ProducerStateEntry;
 use crate::transactions::AbortedTxn;
 
-/// A log with a batch that decompresses to more is not compacted: its keys would not fit in memory.
-const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
-
 /// What is retained of a batch.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum FilteredBatch {
@@ -33,6 +30,8 @@ pub(crate) struct CompactionFilter {
     /// End offset of the pass.
     pub(crate) pass_end: Offset,
     pub(crate) now_ms: i64,
+    /// The largest size to which a batch is decompressed.
+    pub(crate) batch_bytes_max: usize,
     /// How long tombstones, and markers without data, are retained after their first compaction.
     pub(crate) delete_retention_ms: i64,
     /// Tombstones and markers at or above this offset are retained: a replica may still have the
@@ -73,6 +72,7 @@ impl CompactionFilter {
             end,
             pass_end: end,
             now_ms: 0,
+            batch_bytes_max: usize::MAX,
             delete_retention_ms: 0,
             deletable_below: Offset::ZERO,
             is_by_key: true,
@@ -172,7 +172,7 @@ impl CompactionFilter {
         if !properties.has_no_data || delete_horizon(&batch.header).is_some() {
             return Ok(FilteredBatch::Unchanged);
         }
-        let records = raw_records(batch)?;
+        let records = raw_records(batch, self.batch_bytes_max)?;
         let all = records.iter().collect::<io::Result<Vec<_>>>()?;
         let horizon_ms = self.now_ms.saturating_add(self.delete_retention_ms);
         Ok(FilteredBatch::Rewritten(
@@ -184,7 +184,7 @@ impl CompactionFilter {
         let header = &batch.header;
         let horizon_ms = delete_horizon(header);
         let tombstones_stay = horizon_ms.is_none_or(|horizon_ms| self.now_ms < horizon_ms);
-        let records = raw_records(batch)?;
+        let records = raw_records(batch, self.batch_bytes_max)?;
         let (mut kept, mut has_tombstones) = (Vec::new(), false);
         for record in records.iter() {
             let record = record?;
@@ -230,8 +230,8 @@ fn delete_horizon(header: &BatchHeader) -> Option<i64> {
 }
 
 /// The records of a batch, decompressed but not decoded.
-pub(crate) fn raw_records(batch: &Batch) -> io::Result<RawRecords> {
-    let records = batch.raw_records(DECOMPRESSED_BYTES_MAX);
+pub(crate) fn raw_records(batch: &Batch, bytes_max: usize) -> io::Result<RawRecords> {
+    let records = batch.raw_records(bytes_max);
     records.map_err(|error| {
         let kind = match error {
             CompressionError::TooLarge { .. } => io::ErrorKind::FileTooLarge,
@@ -337,6 +337,16 @@ mod tests {
             filter.filter(&batch.without_records()).unwrap().0,
             FilteredBatch::Removed
         );
+    }
+
+    #[test]
+    fn a_batch_is_not_decompressed_beyond_the_limit() {
+        let mut builder = BatchBuilder::new(Compression::Zstd);
+        builder.push(5, Some(b"a"), Some(&[0; 2_000]), &[]);
+        let (batch, mut filter) = (builder.build().unwrap(), filter(&[]));
+        filter.batch_bytes_max = 1_000;
+        let error = filter.filter(&batch).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::FileTooLarge);
     }
 
     #[test]

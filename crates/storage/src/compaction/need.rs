@@ -13,7 +13,7 @@ pub struct CompactionNeed {
     pub dirty_ratio: f64,
     /// Bytes that were never compacted.
     pub dirty_bytes: u64,
-    /// The dirty ratio or the age of the oldest uncompacted record exceeds its limit.
+    /// The dirty ratio, the dirty bytes or the age of the oldest uncompacted record exceeds its limit.
     pub is_due: bool,
     /// Offset from which on the log was never compacted.
     pub(crate) first_dirty: Offset,
@@ -40,6 +40,8 @@ pub(crate) struct CompactionLimits {
     pub(crate) dirty_ratio: f64,
     pub(crate) lag_min_ms: i64,
     pub(crate) lag_max_ms: i64,
+    /// The free space above the reserve. A log with more dirty bytes is due, whatever their ratio is.
+    pub(crate) dirty_bytes: u64,
 }
 
 impl CompactionNeed {
@@ -70,7 +72,9 @@ impl CompactionNeed {
         Some(CompactionNeed {
             dirty_ratio,
             dirty_bytes,
-            is_due: dirty_ratio > limits.dirty_ratio || exceeds_lag,
+            is_due: dirty_ratio > limits.dirty_ratio
+                || dirty_bytes > limits.dirty_bytes
+                || exceeds_lag,
             first_dirty,
             end,
             is_by_key: true,
@@ -111,6 +115,7 @@ mod tests {
         dirty_ratio: 0.5,
         lag_min_ms: 0,
         lag_max_ms: i64::MAX,
+        dirty_bytes: u64::MAX,
     };
 
     /// Segments of ten offsets, indexes and milliseconds each, with these sizes.
@@ -170,6 +175,17 @@ mod tests {
         let is_due = |now_ms| need(&[1000, 1], 10, limits, now_ms).unwrap().is_due;
         assert!(!is_due(110));
         assert!(is_due(111));
+    }
+
+    #[test]
+    fn a_log_is_due_when_more_of_it_is_dirty_than_the_disk_has_free() {
+        let limits = CompactionLimits {
+            dirty_bytes: 100,
+            ..LIMITS
+        };
+        let is_due = |dirty| need(&[1000, dirty], 10, limits, 0).unwrap().is_due;
+        assert!(!is_due(100));
+        assert!(is_due(101));
     }
 
     #[test]

@@ -230,6 +230,11 @@ impl LogDir {
         self.shared.full.load(Ordering::Relaxed) && !self.has_failed()
     }
 
+    /// Whether the directory is full because its file system has too few free inodes.
+    pub fn lacks_inodes(&self) -> bool {
+        self.is_full() && self.shared.lacks_inodes.load(Ordering::Relaxed)
+    }
+
     /// Under [`IoDriver::Manual`]: writes what is queued, then runs one flush round. Returns whether
     /// there was anything to do. Must not be called from a callback.
     pub fn run_pending(&self) -> bool {

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -93,6 +93,9 @@ pub(crate) struct DirShared {
     /// As of the last check, which follows each allocation.
     pub(super) free_bytes: AtomicU64,
     pub(crate) full: AtomicBool,
+    pub(super) lacks_inodes: AtomicBool,
+    /// The length of `logs` at the last check, for appends that must not wait for its lock.
+    pub(super) log_count: AtomicUsize,
     pub(super) has_spare_files: AtomicBool,
     pub(crate) failure: OnceLock<String>,
     pub(crate) on_failure: OnFailure,
@@ -144,6 +147,8 @@ impl DirShared {
             volume: Mutex::default(),
             free_bytes: AtomicU64::new(0),
             full: AtomicBool::new(false),
+            lacks_inodes: AtomicBool::new(false),
+            log_count: AtomicUsize::new(0),
             has_spare_files: AtomicBool::new(false),
             failure: OnceLock::new(),
             on_failure: options.on_failure,

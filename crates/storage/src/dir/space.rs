@@ -8,13 +8,17 @@
 //! | records from clients, and preallocation | the reserve |
 //! | records from a leader, which has accepted them already | half of the reserve |
 //! | records of internal topics, and new logs | an eighth of the reserve |
+//! | segments that compaction or a repair rewrites | a sixteenth of the reserve |
 //! | metadata, votes and frames without records | nothing |
 //!
 //! Other programs can still take the last byte. For that case the directory has two empty files with preallocated
 //! space. A running broker removes one of them, and a starting broker removes the other. They return with the free space.
+//!
+//! A file system can also run out of inodes. The last ones count as a reserve that is used up in the same steps, and each
+//! spare file has a directory of empty files beside it.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use ottla_platform::disk::{Disk, OpenMode, is_resource_exhausted};
@@ -22,6 +26,7 @@ use ottla_platform::planted::PlantedBug;
 
 use super::folders::DirectoryKind;
 use super::journal::StateJournal;
+use super::trash::remove_directory;
 use super::{DELETED_FILE, DirShared};
 use crate::segment::{SegmentFileKind, parse_file_name};
 
@@ -29,6 +34,13 @@ const SPARE_WHILE_RUNNING: &str = ".spare.run";
 const SPARE_AT_START: &str = ".spare.start";
 /// Each of those files has this fraction of the reserve.
 const SPARE_DIVISOR: u64 = 16;
+const SPARE_INODES: usize = 16;
+/// A directory is full when its file system has fewer free inodes than this.
+const RESERVE_INODES: u64 = 256;
+
+/// A segment is not closed early before it has this size, or this much for each segment that its log has.
+const EARLY_SEGMENT_BYTES_MIN: u64 = 1 << 20;
+const EARLY_BYTES_PER_SEGMENT: u64 = 256 << 10;
 
 /// Space is preallocated in steps as large as what the file has so far, within these limits.
 const STEP_BYTES_MIN: u64 = 64 << 10;
@@ -54,6 +66,7 @@ pub(crate) enum SpaceUse {
     Produced,
     Replicated,
     Internal,
+    Rewritten,
 }
 
 impl SpaceUse {
@@ -62,6 +75,30 @@ impl SpaceUse {
             SpaceUse::Produced => reserve_bytes,
             SpaceUse::Replicated => reserve_bytes / 2,
             SpaceUse::Internal => reserve_bytes / 8,
+            SpaceUse::Rewritten => reserve_bytes / 16,
+        }
+    }
+}
+
+/// The free space of a file system. Its last inodes count as the same fraction of the reserve.
+#[derive(Debug, PartialEq, Eq)]
+struct FreeSpace {
+    bytes: u64,
+    lacks_inodes: bool,
+}
+
+impl FreeSpace {
+    fn read(disk: &dyn Disk, directory: &Path, reserve_bytes: u64) -> io::Result<FreeSpace> {
+        let (bytes, inodes) = (disk.free_bytes(directory)?, disk.free_inodes(directory)?);
+        Ok(FreeSpace::new(bytes, inodes, reserve_bytes))
+    }
+
+    fn new(bytes: u64, inodes: Option<u64>, reserve_bytes: u64) -> FreeSpace {
+        let last_inodes = inodes.filter(|it| *it < RESERVE_INODES);
+        let for_inodes = last_inodes.map_or(u64::MAX, |it| reserve_bytes / RESERVE_INODES * it);
+        FreeSpace {
+            bytes: bytes.min(for_inodes),
+            lacks_inodes: for_inodes < bytes,
         }
     }
 }
@@ -98,12 +135,24 @@ impl DirShared {
 
     /// Reads the free space, and logs when the directory becomes full or has space again. Returns the free space.
     pub(crate) fn check_space(&self) -> io::Result<u64> {
-        let free = self.disk.free_bytes(&self.path)?;
+        let FreeSpace {
+            bytes: free,
+            lacks_inodes,
+        } = FreeSpace::read(&*self.disk, &self.path, self.reserve_bytes)?;
         self.free_bytes.store(free, Ordering::Relaxed);
+        self.lacks_inodes.store(lacks_inodes, Ordering::Relaxed);
+        self.log_count
+            .store(self.logs.lock().len(), Ordering::Relaxed);
         let full = free < self.reserve_bytes || self.lacks_space();
         if self.full.swap(full, Ordering::Relaxed) != full {
             let directory = self.path.display();
-            if full {
+            if full && lacks_inodes {
+                tracing::warn!(
+                    %directory,
+                    "The log directory is full and is rejecting writes, because its file system has almost no free \
+                     inodes; delete topics or unrelated files"
+                );
+            } else if full {
                 tracing::warn!(
                     %directory, free,
                     "The log directory is full and is rejecting writes; delete data or lower retention"
@@ -116,6 +165,21 @@ impl DirShared {
             }
         }
         Ok(free)
+    }
+
+    /// The free space above the reserve, as of the last check.
+    pub(crate) fn room_bytes(&self) -> u64 {
+        let free = self.free_bytes.load(Ordering::Relaxed);
+        free.saturating_sub(self.reserve_bytes)
+    }
+
+    /// The size at which a log with this many segments closes one, even if `segment.bytes` is larger.
+    ///
+    /// Deletion frees only whole segments, and compaction needs space to rewrite one. So a segment may take only its
+    /// log's share of the free space, and segments become smaller as the disk fills.
+    pub(crate) fn segment_bytes_max(&self, segments: usize) -> u64 {
+        let logs = self.log_count.load(Ordering::Relaxed);
+        segment_bytes_max(self.room_bytes(), logs, segments)
     }
 
     /// How much to preallocate for a file that has `allocated_bytes` so far.
@@ -138,6 +202,7 @@ impl DirShared {
             all.remove(&*self.disk)?;
             for log in self.open_logs() {
                 log.release_preallocation()?;
+                log.close_segment_to_compact();
             }
         }
         let (free, spare_bytes) = (self.check_space()?, self.reserve_bytes / SPARE_DIVISOR);
@@ -160,7 +225,17 @@ impl DirShared {
         // A copy of the directory has the files without their space, so existing ones are allocated too.
         let create = |name: &str| {
             let file = self.disk.open(&self.path.join(name), OpenMode::Create)?;
-            file.allocate(0, spare_bytes)
+            file.allocate(0, spare_bytes)?;
+            if self.disk.free_inodes(&self.path)?.is_none() {
+                return Ok(());
+            }
+            let inodes = spare_inodes(&self.path, name);
+            self.disk.create_dir_all(&inodes)?;
+            let create = |n: usize| {
+                self.disk
+                    .open(&inodes.join(n.to_string()), OpenMode::Create)
+            };
+            (0..SPARE_INODES).try_for_each(|n| create(n).map(drop))
         };
         match create(SPARE_AT_START).and_then(|()| create(SPARE_WHILE_RUNNING)) {
             Ok(()) => self.has_spare_files.store(true, Ordering::Relaxed),
@@ -169,6 +244,16 @@ impl DirShared {
         }
         self.check_space().map(drop)
     }
+}
+
+/// The lower limit keeps the number of segments moderate on a disk that stays almost full.
+fn segment_bytes_max(room_bytes: u64, logs: usize, segments: usize) -> u64 {
+    let bytes_min = EARLY_SEGMENT_BYTES_MIN.max(segments as u64 * EARLY_BYTES_PER_SEGMENT);
+    (room_bytes / logs.max(1) as u64).max(bytes_min)
+}
+
+fn spare_inodes(directory: &Path, name: &str) -> PathBuf {
+    directory.join(format!("{name}.inodes"))
 }
 
 fn preallocation_max(free_bytes: u64, reserve_bytes: u64, logs: usize) -> u64 {
@@ -183,7 +268,8 @@ pub(super) fn make_room_to_start(
     directory: &Path,
     reserve_bytes: u64,
 ) -> io::Result<()> {
-    if disk.free_bytes(directory)? >= reserve_bytes || PlantedBug::StartNeedsSpace.is_active() {
+    let free_bytes = || FreeSpace::read(disk, directory, reserve_bytes).map(|it| it.bytes);
+    if free_bytes()? >= reserve_bytes || PlantedBug::StartNeedsSpace.is_active() {
         return Ok(());
     }
     for entry in disk.read_dir(directory)? {
@@ -196,7 +282,7 @@ pub(super) fn make_room_to_start(
         }
     }
     for name in [SPARE_WHILE_RUNNING, SPARE_AT_START] {
-        if disk.free_bytes(directory)? < reserve_bytes / SPARE_DIVISOR / 2 {
+        if free_bytes()? < reserve_bytes / SPARE_DIVISOR / 2 {
             remove_spare(disk, directory, name)?;
         }
     }
@@ -235,10 +321,11 @@ fn remove_spare(disk: &dyn Disk, directory: &Path, name: &str) -> io::Result<boo
     }
     // XFS frees the blocks of a removed file only some time later, but those of an emptied file at once.
     release_preallocation(disk, &path)?;
+    remove_directory(disk, &spare_inodes(directory, name))?;
     disk.remove_file(&path)?;
     tracing::warn!(
         directory = %directory.display(),
-        "The disk has no free space left, so the broker has released space that it had set aside for deleting data; \
+        "The disk has no free space or no free inodes left, so the broker has released space that it had set aside for deleting data; \
          check whether another program fills the disk"
     );
     Ok(true)
@@ -249,6 +336,25 @@ mod tests {
     use super::*;
 
     const MIB: u64 = 1 << 20;
+
+    #[test]
+    fn the_last_inodes_count_as_a_part_of_the_reserve() {
+        let free = |mib, inodes| {
+            let free = FreeSpace::new(mib * MIB, inodes, 64 * MIB);
+            (free.bytes / MIB, free.lacks_inodes)
+        };
+        assert_eq!(free(900, None), (900, false));
+        assert_eq!(free(900, Some(256)), (900, false));
+        assert_eq!(free(900, Some(128)), (32, true));
+        assert_eq!(free(10, Some(128)), (10, false));
+    }
+
+    #[test]
+    fn a_segment_takes_at_most_its_logs_share_of_the_free_space() {
+        assert_eq!(segment_bytes_max(800 * MIB, 100, 1), 8 * MIB);
+        assert_eq!(segment_bytes_max(0, 100, 1), MIB);
+        assert_eq!(segment_bytes_max(0, 100, 400), 100 * MIB);
+    }
 
     #[test]
     fn preallocation_shrinks_with_the_free_space_and_leaves_the_reserve_alone() {

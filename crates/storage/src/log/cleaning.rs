@@ -34,6 +34,8 @@ pub struct CleaningOptions {
     pub memory_bytes: usize,
     /// Maximum load factor of the offset map (`log.cleaner.io.buffer.load.factor`).
     pub load_factor: f64,
+    /// A batch that decompresses to more ends the pass with an error (`ottla.cleaner.batch.bytes.max`).
+    pub batch_bytes_max: usize,
     /// Tombstones and markers at or above this offset are kept: a replica may still have the
     /// records that they delete.
     pub deletable_below: Offset,
@@ -119,7 +121,7 @@ impl Log {
             let first_dirty = compacted_to.max(inner.log_start_offset);
             (
                 inner.stable_segments(stable_end),
-                inner.compaction_limits(),
+                inner.compaction_limits(self.shared.dir.room_bytes()),
                 first_dirty,
             )
         };
@@ -226,11 +228,12 @@ fn candidate(
 }
 
 impl LogInner {
-    fn compaction_limits(&self) -> CompactionLimits {
+    fn compaction_limits(&self, room_bytes: u64) -> CompactionLimits {
         CompactionLimits {
             dirty_ratio: self.config.min_cleanable_dirty_ratio,
             lag_min_ms: self.config.min_compaction_lag_ms,
             lag_max_ms: self.config.max_compaction_lag_ms,
+            dirty_bytes: room_bytes,
         }
     }
 
@@ -311,7 +314,12 @@ impl CleaningPass {
                 continue;
             };
             read += frame.size_bytes() as u64;
-            if !mapping.note(index, frame, self.need.first_dirty)? {
+            if !mapping.note(
+                index,
+                frame,
+                self.need.first_dirty,
+                self.options.batch_bytes_max,
+            )? {
                 break true;
             }
         };
@@ -332,8 +340,10 @@ impl CleaningPass {
         self.stats.keys = mapping.newest.len() as u64;
         self.stats.cleaned_to = mapping.end;
         let (segment_bytes, retention_ms) = {
-            let config = &self.log.inner.lock().config;
-            (u64::from(config.segment_bytes), config.delete_retention_ms)
+            let inner = self.log.inner.lock();
+            let for_disk = self.log.segment_bytes_for_disk(&inner);
+            let bytes = for_disk.min(inner.config.segment_bytes.into());
+            (bytes, inner.config.delete_retention_ms)
         };
         let is_mapped = |segment: &&Segment| segment.header.base_offset < mapping.end;
         let candidates =
@@ -352,6 +362,7 @@ impl CleaningPass {
         filter.now_ms = self.options.now_ms;
         filter.delete_retention_ms = retention_ms;
         filter.deletable_below = self.options.deletable_below;
+        filter.batch_bytes_max = self.options.batch_bytes_max;
         filter.pass_end = self.need.end;
         self.log
             .inner
@@ -466,7 +477,13 @@ impl CleaningPass {
 
 impl OffsetMapBuild {
     /// Adds the records of a frame to the offset map. Returns false if the map is full.
-    fn note(&mut self, index: LogIndex, frame: Frame, first_dirty: Offset) -> io::Result<bool> {
+    fn note(
+        &mut self,
+        index: LogIndex,
+        frame: Frame,
+        first_dirty: Offset,
+        batch_bytes_max: usize,
+    ) -> io::Result<bool> {
         let next_offset = frame.header.next_offset();
         let is_raft_only = frame.is_raft_only();
         let batch = Batch::from(frame);
@@ -475,7 +492,7 @@ impl OffsetMapBuild {
         } else if batch.header.attributes.is_control() {
             self.transactions.on_marker_read(&batch);
         } else if !self.transactions.on_batch_read(&batch.header) {
-            let records = raw_records(&batch)?;
+            let records = raw_records(&batch, batch_bytes_max)?;
             let mut keys = Vec::new();
             for record in records.iter() {
                 let record = record?;

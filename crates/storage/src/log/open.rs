@@ -259,6 +259,7 @@ fn create(
         );
         return Err(io::Error::new(io::ErrorKind::NotFound, text).into());
     }
+    dir.check_space()?;
     if !identity.is_metadata() && !dir.has_room(SpaceUse::Internal) {
         return Err(io::Error::from(io::ErrorKind::StorageFull).into());
     }

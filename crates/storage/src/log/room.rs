@@ -2,12 +2,13 @@
 //! appended frame cannot be rejected; it can only wait.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ottla_platform::disk::is_resource_exhausted;
 
 use super::handle::Log;
-use super::shared::LogShared;
+use super::shared::{LogInner, LogShared};
 use crate::append_outcome::NoRoom;
 use crate::dir::SpaceUse;
 use crate::segment::SegmentFileKind;
@@ -78,6 +79,29 @@ impl Log {
 }
 
 impl LogShared {
+    /// The size at which a segment is closed, whatever `segment.bytes` is.
+    pub(super) fn segment_bytes_for_disk(&self, inner: &LogInner) -> u64 {
+        let segments = inner.segments.len() + inner.remote.list.segments.len();
+        self.dir.segment_bytes_max(segments)
+    }
+
+    /// Whether the active segment has to be closed because of the free space. Snapshots divide the metadata log.
+    pub(super) fn is_too_large_for_disk(&self, inner: &mut LogInner) -> bool {
+        u64::from(inner.active().len) >= self.segment_bytes_for_disk(inner)
+            && !inner.active().has_no_records()
+            && !self.identity.is_metadata()
+    }
+
+    /// Closes a large active segment of a compacted log, because a full disk brings no append that would close it.
+    pub(crate) fn close_segment_to_compact(self: &Arc<Self>) {
+        let mut inner = self.inner.lock();
+        let is_due = inner.config.compact && self.is_too_large_for_disk(&mut inner);
+        drop(inner);
+        if is_due && self.dir.has_room(SpaceUse::Rewritten) {
+            self.roll_now(&mut self.inner.lock());
+        }
+    }
+
     /// Releases the space that is preallocated after the end of the log, unless frames wait for it. The metadata log keeps
     /// its space. Blocks.
     pub(crate) fn release_preallocation(&self) -> io::Result<()> {

@@ -178,10 +178,10 @@ impl SegmentRewriter {
         Ok(())
     }
 
-    /// Writes the buffer, unless the disk is almost full: a rewrite that only saves space must not
-    /// use up the reserve.
+    /// Writes the buffer. A rewrite may use most of the reserve, because it may be the only way to free space.
     fn write(&mut self) -> io::Result<()> {
-        if !self.dir.has_room(SpaceUse::Produced) {
+        let free_bytes = self.dir.check_space()?;
+        if free_bytes < self.buffer.len() as u64 || !self.dir.has_room(SpaceUse::Rewritten) {
             return Err(io::ErrorKind::StorageFull.into());
         }
         let at = u64::from(self.segment.len) - self.buffer.len() as u64;

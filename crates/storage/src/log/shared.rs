@@ -119,6 +119,7 @@ impl LogShared {
         now_ms: i64,
     ) -> Result<EntryMeta, RaftOnlyError> {
         if inner.roll_is_due(&unwritten.frame.header, self.identity.group_id, now_ms)
+            || self.is_too_large_for_disk(inner)
             || self.rolls_for_snapshot(inner, &unwritten.frame)
         {
             self.roll(inner, now_ms);

@@ -4,7 +4,9 @@ use std::path::Path;
 
 use ottla_platform::disk::{Disk, OpenMode};
 use ottla_platform::sim::SimDisk;
-use ottla_storage::{DiskSpace, Log, LogConfig, LogOpenError, NoRoom};
+use ottla_protocol::Offset;
+use ottla_protocol::records::{BatchBuilder, Compression};
+use ottla_storage::{CleaningOptions, DiskSpace, Log, LogConfig, LogOpenError, NoRoom};
 
 use crate::support::*;
 
@@ -147,4 +149,85 @@ fn a_directory_starts_without_a_free_byte_after_it_has_used_its_running_spare() 
     leave_free(&harness.disk, RESERVE);
     harness.dir.maintain().unwrap();
     assert_eq!(spare_files(), 2);
+}
+
+/// Opens a log beside some idle ones, and writes records with ten keys until the disk is full.
+fn filled_log(harness: &StorageHarness, config: &LogConfig) -> (Log, Vec<Log>) {
+    let idle = (1..4).map(|n| harness.open_log(n, config).unwrap().0);
+    let (idle, log) = (idle.collect(), harness.log(config));
+    for key in (0..10).cycle() {
+        if log.check_room(20_000).is_err() {
+            break;
+        }
+        let mut builder = BatchBuilder::new(Compression::None);
+        builder.push(NOW, Some(&[key]), Some(&vec![key; 20_000]), &[]);
+        accepted(append(&log, builder.build().unwrap()));
+        commit(harness, &log);
+    }
+    harness.dir.free_space().unwrap();
+    harness.run_until_idle();
+    (log, idle)
+}
+
+#[test]
+fn retention_by_size_finds_segments_to_delete_on_a_disk_that_is_smaller_than_one_segment() {
+    let harness = small_disk();
+    let config = LogConfig {
+        retention_bytes: Some(CAPACITY / 4),
+        ..LogConfig::default()
+    };
+    let (log, _idle) = filled_log(&harness, &config);
+    let end = log.state().log_end_offset;
+    let target = log.retention_target(NOW, end).unwrap().unwrap();
+    assert!(target.0 > end.0 / 2, "{target:?} of {end:?}");
+}
+
+#[test]
+fn compaction_frees_a_full_disk() {
+    let harness = small_disk();
+    let config = LogConfig {
+        compact: true,
+        min_cleanable_dirty_ratio: 1.0,
+        ..LogConfig::default()
+    };
+    let (log, _idle) = filled_log(&harness, &config);
+    leave_free(&harness.disk, RESERVE / 2);
+    harness.dir.free_space().unwrap();
+    let need = log.compaction_need(NOW, Offset::MAX).unwrap().unwrap();
+    assert!(need.is_due);
+    let options = CleaningOptions {
+        now_ms: NOW,
+        memory_bytes: 1 << 20,
+        load_factor: 0.9,
+        batch_bytes_max: 1 << 20,
+        deletable_below: Offset::ZERO,
+    };
+    let mut pass = log.start_cleaning(need, options).unwrap();
+    while pass.advance(1 << 20).unwrap().is_some() {}
+    assert_eq!(log.check_room(1), Ok(()));
+    assert!(free_bytes(&harness) > CAPACITY / 2);
+}
+
+#[test]
+fn a_directory_without_inodes_is_full_and_still_starts() {
+    let disk = StorageHarness::new(1).disk;
+    disk.set_faults(|faults| faults.inodes_max = Some(400));
+    let harness = open(disk);
+    let logs = (0..).map_while(|n| harness.open_log(n, &LogConfig::default()).ok());
+    let logs: Vec<Log> = logs.map(|it| it.0).collect();
+    assert!(harness.dir.lacks_inodes());
+    assert_eq!(logs[0].check_room(1), Err(NoRoom::DiskFull));
+    // Another program takes the rest.
+    let disk = harness.disk.clone();
+    drop((logs, harness));
+    let take = |n| disk.open(Path::new(&format!("other-{n}")), OpenMode::Create);
+    assert!((0..).map_while(|n| take(n).ok()).count() > 10);
+    let harness = open(disk);
+    assert!(harness.disk.free_inodes(Path::new(DATA)).unwrap() > Some(10));
+    for n in 0..50 {
+        let (log, _) = harness.open_log(n, &LogConfig::default()).unwrap();
+        log.delete().unwrap();
+    }
+    harness.dir.free_space().unwrap();
+    assert!(!harness.dir.is_full());
 }

@@ -112,6 +112,7 @@ fn millis(time: Duration) -> u64 {
 /// What is wrong with a directory's disk, if anything is, as JSON.
 fn disk_report(directory: &LogDir, first: &LogDir) -> Option<Vec<u8>> {
     let report = match directory.condition() {
+        DiskCondition::Healthy if directory.lacks_inodes() => DiskReport::Inodes,
         DiskCondition::Healthy => return None,
         DiskCondition::Slow { flush_time } => DiskReport::Slow {
             flush_ms: millis(flush_time),

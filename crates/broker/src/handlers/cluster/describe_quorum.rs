@@ -160,6 +160,7 @@ mod tests {
                 record_level: 0,
                 is_statically_cordoned: false,
                 other_log_dirs: 0,
+                replicas_max: 0,
                 generation: None,
             }));
         }

@@ -59,6 +59,7 @@ pub(crate) fn handle(
         transaction: None,
         retention_time_ms: request.retention_time_ms,
         topics,
+        is_memory_full: call.broker.groups.coordinators.is_memory_full(),
     });
     let decision = call
         .broker

@@ -105,7 +105,8 @@ fn commit(
             sequence: NO_SEQUENCE,
             adds_partition: errors == SupportedErrors::EpochPerTransaction,
         };
-        let input = input(version, request, topics);
+        let is_memory_full = call.broker.groups.coordinators.is_memory_full();
+        let input = input(version, request, topics, is_memory_full);
         let then = move |allowed: Result<(), ErrorCode>| {
             let answer = allowed.map(|()| hosts.handle.submit(input).boxed());
             // The requester may be gone.
@@ -128,6 +129,7 @@ fn input(
     version: i16,
     request: TxnOffsetCommitRequest,
     topics: Vec<OffsetCommitTopic>,
+    is_memory_full: bool,
 ) -> GroupInput {
     GroupInput::OffsetCommit(OffsetCommit {
         version,
@@ -141,6 +143,7 @@ fn input(
         }),
         retention_time_ms: -1,
         topics,
+        is_memory_full,
     })
 }
 

@@ -271,13 +271,19 @@ pub(in crate::commands) fn free_space(
     let percent = free as f64 / total.max(1) as f64 * 100.0;
     let severity = match percent {
         _ if free < FULL_BYTES => Critical,
+        _ if free < 2 * FULL_BYTES => Warning,
         ..5.0 => Warning,
         ..20.0 => Note,
         _ => return None,
     };
+    let effect = match free / FULL_BYTES {
+        0 => ", so it is full and is rejecting writes",
+        1 => ", and will reject writes below 64 MiB",
+        _ => "",
+    };
     Some(severity.finding(
         "disk-space",
-        format!("{subject} has {} free ({percent:.0} %)", format_bytes(free as f64)),
+        format!("{subject} has {} free ({percent:.0} %){effect}", format_bytes(free as f64)),
         "enlarge the volume, or lower the retention of the topics that `ottla plan capacity` lists first",
     ))
 }

@@ -50,6 +50,11 @@ fn disk(
             "run `ottla doctor --data DIRECTORY` on the broker's machine, and check whether another program uses \
              the disk or a cloud volume has used up its burst credits; otherwise replace the disk",
         ),
+        Some(DiskReport::Inodes) => Critical.finding(
+            "disk-space",
+            format!("{subject} is rejecting writes, because its file system has almost no free inodes"),
+            "delete topics or unrelated files from the volume, or enlarge it; `df -i` shows the free inodes",
+        ),
         None => Critical.finding(
             "disk-failed",
             format!("{subject} has failed ({})", directory.error?.name()),
@@ -121,6 +126,7 @@ mod tests {
     fn slow_and_failed_disks_are_named_with_the_replicas_that_are_offline() {
         let slow = DiskReport::Slow { flush_ms: 600 };
         assert_eq!(findings(1, slow), ["Warning disk-slow []"]);
+        assert_eq!(findings(1, DiskReport::Inodes), ["Critical disk-space []"]);
         let (error, advice) = (String::new(), String::new());
         assert_eq!(
             findings(2, DiskReport::Failed { error, advice }),

@@ -168,6 +168,7 @@ fn an_older_broker_is_named_and_nothing_is_written_that_it_cannot_read() {
         record_level: 0,
         is_statically_cordoned: false,
         other_log_dirs: 0,
+        replicas_max: 0,
         ..registration(2)
     };
     harness.execute(MetadataInput::RegisterBroker(older.clone()));
