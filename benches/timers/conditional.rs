@@ -49,7 +49,7 @@ impl Writer {
 
 pub(crate) async fn measure(client: &Client) {
     let plain = create(client, "plain", &[]).await;
-    let events = create(client, "events", &[("ottla.expected.offsets", "true")]).await;
+    let events = create(client, "events", &[("ottla.expected.offsets", "strict")]).await;
     let mut writers = Vec::new();
     for number in 0..WRITERS {
         let client = Client::connect(client.config().clone())

@@ -244,7 +244,8 @@ tests:
   - interval: 1m
     input_series:
       - { series: 'ottla_function_records_total{instance="a", outcome="expired"}', values: 0+0x10 5+0x20 }
-      - { series: 'ottla_push_requests_total{instance="a", outcome="rejected"}', values: 0+0x10 1+0x20 }
+      - { series: 'ottla_push_records_total{instance="a", outcome="dead_letter"}', values: 0+0x10 1+0x20 }
+      - { series: 'ottla_push_records_total{instance="a", outcome="expired"}', values: 0+0x10 1+0x20 }
       - { series: 'ottla_capture_missed_offsets_total{instance="a"}', values: 0+0x10 1+0x20 }
     alert_rule_test:
       - { eval_time: 5m, alertname: OttlaFunctionMissedRecords }
@@ -256,6 +257,14 @@ tests:
             exp_annotations:
               summary: "Records were deleted before a capture on a had read them."
               runbook: docs/alerts.md#ottlacapturemissedrecords
+      - { eval_time: 5m, alertname: OttlaPushMissedRecords }
+      - eval_time: 15m
+        alertname: OttlaPushMissedRecords
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, outcome: expired }
+            exp_annotations:
+              summary: "Records on a were deleted before a push subscription had delivered them."
+              runbook: docs/alerts.md#ottlapushmissedrecords
       - { eval_time: 5m, alertname: OttlaJobDeadLetters }
       - eval_time: 15m
         alertname: OttlaFunctionMissedRecords
@@ -269,7 +278,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
-              summary: "A function has failed on some records, or a webhook has rejected some."
+              summary: "A job has written dead letters."
               runbook: docs/alerts.md#ottlajobdeadletters
   - interval: 1m
     input_series:

@@ -125,6 +125,12 @@ groups:
         annotations:
           summary: "Records on {{ $labels.instance }} were deleted before a function had read them."
           runbook: docs/alerts.md#ottlafunctionmissedrecords
+      - alert: OttlaPushMissedRecords
+        expr: increase(ottla_push_records_total{outcome="expired"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Records on {{ $labels.instance }} were deleted before a push subscription had delivered them."
+          runbook: docs/alerts.md#ottlapushmissedrecords
       - alert: OttlaCaptureMissedRecords
         expr: increase(ottla_capture_missed_offsets_total[15m]) > 0
         labels: { severity: warning }
@@ -134,10 +140,12 @@ groups:
       - alert: OttlaJobDeadLetters
         expr: >-
           sum by (job) (increase(ottla_function_records_total{outcome="dead_letter"}[15m])) > 0
+          or sum by (job) (increase(ottla_push_records_total{outcome="dead_letter"}[15m])) > 0
           or sum by (job) (increase(ottla_push_requests_total{outcome="rejected"}[15m])) > 0
+          or sum by (job) (increase(ottla_job_records_total{outcome="dead_letter"}[15m])) > 0
         labels: { severity: warning }
         annotations:
-          summary: "A function has failed on some records, or a webhook has rejected some."
+          summary: "A job has written dead letters."
           runbook: docs/alerts.md#ottlajobdeadletters
       - alert: OttlaLinkBehind
         expr: >-

@@ -41,7 +41,7 @@ def quiet_moment_ms() -> float:
 
 def example(lab: Lab) -> None:
     lab.start_cluster()
-    lab.ottla("topic", "create", EVENTS, "-p", str(PARTITIONS), "-c", "ottla.expected.offsets=true",
+    lab.ottla("topic", "create", EVENTS, "-p", str(PARTITIONS), "-c", "ottla.expected.offsets=strict",
               "-c", "retention.ms=-1", "-c", "message.timestamp.type=LogAppendTime")
     lab.ottla("topic", "create", SNAPSHOTS, "-p", str(PARTITIONS), "-c", "cleanup.policy=compact")
     warehouse = Store(lab.bootstrap)

@@ -16,11 +16,12 @@ class Receiver(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["content-length"]))
         try:
-            event = Webhook(Path("secret.txt").read_text().strip()).verify(body, dict(self.headers))
+            Webhook(Path("secret.txt").read_text().strip()).verify(body, dict(self.headers), json_parse=False)
         except WebhookVerificationError:
             Path("unverified").touch()
             self.respond(401)
             return
+        event = json.loads(body) if body else {}  # A tombstone has no body.
         time.sleep(random.uniform(0, 0.03))  # The service does its work.
         with open("received.jsonl", "a") as file:
             file.write(json.dumps({"id": self.headers["webhook-id"], **event}) + "\n")

@@ -40,6 +40,7 @@ impl PartitionProduceError {
             | CheckError::CorruptRecords(_)
             | CheckError::InvalidRecords(_) => ErrorCode::InvalidRecord,
             CheckError::TooLarge { .. } => ErrorCode::MessageTooLarge,
+            CheckError::ConflictInBatch { .. } => ErrorCode::InvalidUpdateVersion,
             CheckError::Corrupt(_) => ErrorCode::CorruptMessage,
             CheckError::ZstdTooEarly | CheckError::UnsupportedCompression(_) => {
                 ErrorCode::UnsupportedCompressionType
@@ -52,6 +53,7 @@ impl PartitionProduceError {
             CheckError::InvalidRecord(_)
             | CheckError::DecompressedTooLarge { .. }
             | CheckError::CorruptRecords(_)
+            | CheckError::ConflictInBatch { .. }
             | CheckError::InvalidTimestamps(_)
             | CheckError::InvalidRecords(_)
             | CheckError::UnsupportedCompression(_) => log_start_offset,

@@ -8,7 +8,9 @@ use std::collections::BTreeSet;
 use ottla_client::admin::AppendFailure;
 use ottla_client::text::quantities::counted;
 use ottla_client::{Client, TopicPartition};
+use ottla_job_rules::redriven::{REDRIVEN_FROM, REDRIVEN_TOPIC_ID};
 use ottla_platform::clock::{Clock, SystemClock};
+use ottla_protocol::extensions::job_definition::REDRIVE_SUFFIX;
 use ottla_protocol::records::{BatchBuilder, Compression, ProducerStamp, Record};
 use ottla_protocol::{ErrorCode, ProducerEpoch};
 
@@ -18,8 +20,6 @@ use crate::letter::Letter;
 use crate::queue::DeadLetterQueue;
 use crate::reader::if_exists;
 
-/// The header of a redriven record: `orders-0@17`, where it was before.
-const REDRIVEN_FROM: &str = "ottla-redriven-from";
 /// The most that the frame of a record, or of a header, takes.
 const FRAME_BYTES: usize = 32;
 
@@ -45,7 +45,11 @@ pub(crate) fn size_bytes(letter: &Letter, record: &Record) -> usize {
         .headers
         .iter()
         .map(|it| String::from_utf8_lossy(&it.key).len() + length(&it.value) + FRAME_BYTES);
-    let own = REDRIVEN_FROM.len() + letter.origin().len() + 2 * FRAME_BYTES;
+    let own = REDRIVEN_FROM.len()
+        + letter.origin().len()
+        + REDRIVEN_TOPIC_ID.len()
+        + letter.source.len()
+        + 3 * FRAME_BYTES;
     length(&record.key) + length(&record.value) + headers.sum::<usize>() + own
 }
 
@@ -63,18 +67,24 @@ pub(crate) async fn send(
     });
     let now_ms = SystemClock::default().now_ms();
     for (letter, record) in records {
-        let (origin, kept) = (
-            letter.origin(),
-            record
-                .headers
+        let first = letter.first_place(record);
+        let origin = format!("{}-{}@{}", first.topic, first.partition, first.offset);
+        let is_own = |key: &[u8]| {
+            [REDRIVEN_FROM, REDRIVEN_TOPIC_ID]
                 .iter()
-                .filter(|it| it.key != REDRIVEN_FROM.as_bytes()),
-        );
+                .any(|it| key == it.as_bytes())
+        };
+        let kept = record.headers.iter().filter(|it| !is_own(&it.key));
         let kept: Vec<_> = kept
             .map(|it| (String::from_utf8_lossy(&it.key), it.value.as_deref()))
             .collect();
         let mut headers: Vec<_> = kept.iter().map(|(key, value)| (&**key, *value)).collect();
         headers.push((REDRIVEN_FROM, Some(origin.as_bytes())));
+        let topic_id = first
+            .topic_id
+            .as_ref()
+            .filter(|_| claim.topic.ends_with(REDRIVE_SUFFIX));
+        headers.extend(topic_id.map(|it| (REDRIVEN_TOPIC_ID, Some(it.as_bytes()))));
         batch.push(
             now_ms,
             record.key.as_deref(),

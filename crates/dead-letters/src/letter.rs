@@ -3,8 +3,10 @@
 use std::fmt;
 
 use ottla_client::TopicPartition;
-use ottla_job_rules::retry::{ATTEMPT, RETURN_TO};
+use ottla_job_rules::redriven::RecordOrigin;
+use ottla_job_rules::retry::{ATTEMPT, ATTEMPT_OWNER, RETURN_TO};
 use ottla_protocol::Offset;
+use ottla_protocol::extensions::job_definition::REDRIVE_SUFFIX;
 use ottla_protocol::records::Record;
 use ottla_share::dead_letter as header;
 use serde::{Deserialize, Serialize};
@@ -71,7 +73,7 @@ impl Letter {
         let return_to = text(RETURN_TO).filter(is_name).map(str::to_owned);
         // A record that is redriven has all its attempts again.
         let of_job: &[&str] = if return_to.is_some() {
-            &[RETURN_TO, ATTEMPT]
+            &[RETURN_TO, ATTEMPT, ATTEMPT_OWNER]
         } else {
             &[]
         };
@@ -111,6 +113,19 @@ impl Letter {
     /// Whether it has key, value and headers of its record. The copy of an empty record cannot be told from none.
     pub fn is_copy(&self) -> bool {
         self.record.key.is_some() || self.record.value.is_some() || !self.record.headers.is_empty()
+    }
+
+    /// Where its record was first written. That differs from the letter's partition if the record has failed again after a
+    /// redrive to a single job.
+    pub(crate) fn first_place(&self, record: &Record) -> RecordOrigin {
+        let is_redriven = self.partition.topic.ends_with(REDRIVE_SUFFIX);
+        let earlier = RecordOrigin::of(record).filter(|_| is_redriven);
+        earlier.unwrap_or_else(|| RecordOrigin {
+            topic: self.partition.topic.to_string(),
+            topic_id: self.source.rsplit_once(':').map(|it| it.0.to_owned()),
+            partition: self.partition.partition,
+            offset: self.offset,
+        })
     }
 
     /// `orders-0@17`.

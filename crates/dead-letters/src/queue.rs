@@ -84,7 +84,7 @@ pub struct DeadLetterQueue {
     ends: Vec<(TopicPartition, Offset)>,
     readers: VecDeque<PartitionReader>,
     topics: HashMap<String, Option<Arc<TopicMetadata>>>,
-    limits: DeadLetterLimits,
+    pub(crate) limits: DeadLetterLimits,
     notify: Box<Notify>,
 }
 
@@ -184,6 +184,11 @@ impl DeadLetterQueue {
         } else {
             Ok(None)
         }
+    }
+
+    /// Has the next lookup ask for a topic again.
+    pub(crate) fn forget_topic(&mut self, name: &str) {
+        self.topics.remove(name);
     }
 
     pub(crate) async fn topic_named(

@@ -10,16 +10,17 @@ use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::producer::partition_for_key;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_platform::seed::Random;
-use ottla_protocol::TopicId;
-use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::records::{HEADER_LEN, ProducerStamp, Record};
+use ottla_protocol::{Offset, TopicId};
 
 use crate::account::{Claim, LedgerEntry, LetterList, LetterState, name_of};
 use crate::claims;
 use crate::error::{LetterError, LetterNotice};
+use crate::job_input::JobInput;
 use crate::letter::Letter;
+use crate::newer::WatchedKeys;
 use crate::queue::{DeadLetterQueue, LetterSelection};
-use crate::reader::offset_of;
+use crate::reader::{if_exists, offset_of};
 
 const CHUNK_LETTERS_MAX: usize = 1000;
 /// Also the limit of a batch where the target's is not known.
@@ -59,6 +60,11 @@ pub struct Redrive<'a> {
     /// written on the strength of a letter.
     trusted: BTreeSet<String>,
     has_looked_for_jobs: bool,
+    /// Where the records go if the group is that of a function or a push subscription, and no other topic is chosen.
+    job_input: Option<JobInput>,
+    /// By topic, whether it is compacted.
+    compacted: BTreeMap<String, bool>,
+    newer: WatchedKeys,
     /// As planned: the number of letters by the topic that their records come from.
     pub sources: BTreeMap<String, usize>,
     producer: Option<ProducerStamp>,
@@ -77,6 +83,9 @@ impl<'a> Redrive<'a> {
             targets: BTreeMap::new(),
             trusted: options.trusted_topics.iter().cloned().collect(),
             has_looked_for_jobs: false,
+            job_input: None,
+            compacted: BTreeMap::new(),
+            newer: WatchedKeys::default(),
             sources: BTreeMap::new(),
             producer: None,
             sequences: BTreeMap::new(),
@@ -97,7 +106,7 @@ impl<'a> Redrive<'a> {
             }
             self.queue.client.admin().describe_topic(topic).await?;
         }
-        let is_function = self.trust_function().await;
+        let is_job = self.find_job().await?;
         match self
             .queue
             .client
@@ -108,7 +117,7 @@ impl<'a> Redrive<'a> {
             Ok(offsets) => self
                 .trusted
                 .extend(offsets.into_keys().map(|it| it.topic.to_string())),
-            Err(_) if is_function || self.trust_jobs().await => {}
+            Err(_) if is_job || self.trust_jobs().await => {}
             Err(error) => self.queue.notify(LetterNotice::Warning(format!(
                 "cannot check which topics the group has consumed: {error}"
             ))),
@@ -120,11 +129,12 @@ impl<'a> Redrive<'a> {
         if !counts.is_empty() {
             self.trust_jobs().await;
         }
+        self.watch_keys().await?;
         let mut scan = self
             .queue
             .scan(&self.options.selection, &[LetterState::Open]);
         while let Some((letter, _)) = scan.next(&mut self.queue).await? {
-            match self.route(&letter).await? {
+            match self.route_unless_replaced(&letter).await? {
                 Ok((partition, _)) => {
                     *counts.entry(partition.topic.to_string()).or_default() += 1;
                     *self
@@ -167,20 +177,112 @@ impl<'a> Redrive<'a> {
         !sources.is_empty()
     }
 
-    /// Trusts the source of the function whose group this is. Returns whether it is that of a function.
-    async fn trust_function(&mut self) -> bool {
-        let Some(name) = self
-            .queue
-            .group
-            .strip_prefix(ottla_protocol::extensions::jobs::ID_PREFIX)
-        else {
-            return false;
+    /// Trusts the inputs of the function or push subscription whose group this is. Returns whether there is one.
+    async fn find_job(&mut self) -> Result<bool, LetterError> {
+        let Some(input) = JobInput::find(&self.queue).await? else {
+            return Ok(false);
         };
-        let job = self.queue.client.admin().job(name).await.ok().flatten();
-        let source = job
-            .filter(|it| it.kind == JobKind::Function)
-            .map(|it| it.topic.to_string());
-        source.map(|it| self.trusted.insert(it)).is_some()
+        self.trusted
+            .extend([input.job.topic.to_string(), input.topic.clone()]);
+        if self.options.to.is_none() {
+            // The topic is created only when the plan is carried out.
+            let (partitions, bytes_max) = input.layout(&self.queue.client).await?;
+            let target = TargetTopic {
+                id: TopicId::ZERO,
+                partitions,
+                bytes_max: bytes_max.saturating_sub(HEADER_LEN),
+            };
+            self.targets.insert(input.topic.clone(), target);
+            self.job_input = Some(input);
+        }
+        Ok(true)
+    }
+
+    /// Whether a record that is written to this topic replaces the value of its key somewhere.
+    async fn replaces_values(&mut self, target: &str) -> bool {
+        let mut topics = vec![target.to_owned()];
+        if let Some(JobInput { job, .. }) = &self.job_input {
+            topics = job
+                .target_topics()
+                .chain([&*job.topic])
+                .map(str::to_owned)
+                .collect();
+        }
+        for topic in topics {
+            if !self.compacted.contains_key(&topic) {
+                let is_compacted = is_compacted(&self.queue, &topic).await;
+                self.compacted.insert(topic.clone(), is_compacted);
+            }
+            if self.compacted[&topic] {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Looks for newer records with the keys of the letters that would replace a value.
+    async fn watch_keys(&mut self) -> Result<(), LetterError> {
+        let mut scan = self
+            .queue
+            .scan(&self.options.selection, &[LetterState::Open]);
+        while let Some((letter, _)) = scan.next(&mut self.queue).await? {
+            let Ok((target, record)) = self.route(&letter).await? else {
+                continue;
+            };
+            if let Some(key) = &record.key
+                && self.replaces_values(&target.topic).await
+            {
+                let first = letter.first_place(&record);
+                let origin = TopicPartition::new(first.topic, first.partition);
+                if self.job_input.is_none() && target != origin {
+                    self.newer.watch(target, key, Offset::ZERO)?;
+                }
+                if self.trusted.contains(&*origin.topic) {
+                    self.newer.watch(origin, key, first.offset)?;
+                }
+            }
+        }
+        self.read_newer().await
+    }
+
+    async fn read_newer(&mut self) -> Result<(), LetterError> {
+        let bytes_max = self.queue.limits.decompressed_bytes_max;
+        self.newer.read(&self.queue.client, bytes_max).await
+    }
+
+    /// Why the record of a letter must not be written to this partition, if its key has a newer record.
+    fn replacement(
+        &self,
+        letter: &Letter,
+        record: &Record,
+        target: &TopicPartition,
+    ) -> Option<String> {
+        let (key, first) = (record.key.as_ref()?, letter.first_place(record));
+        let origin = TopicPartition::new(first.topic, first.partition);
+        let in_origin = self
+            .newer
+            .newest(&origin, key)
+            .filter(|it| it.offset > first.offset);
+        let in_target = self
+            .newer
+            .newest(target, key)
+            .filter(|it| *target != origin && it.timestamp >= letter.record.timestamp);
+        let (partition, newer) = in_origin
+            .map(|it| (&origin, it))
+            .or(in_target.map(|it| (target, it)))?;
+        Some(format!(
+            "its key has a newer record at offset {} of {partition}, so a redrive would bring an old value back to a \
+             compacted topic; discard the dead letter, or choose another topic with --to",
+            newer.offset
+        ))
+    }
+
+    async fn route_unless_replaced(
+        &mut self,
+        letter: &Letter,
+    ) -> Result<Result<(TopicPartition, Record), String>, LetterError> {
+        let route = self.route(letter).await?;
+        Ok(route.and_then(|it| self.replacement(letter, &it.1, &it.0).map_or(Ok(it), Err)))
     }
 
     /// The record of a letter and where it goes, or why it cannot be redriven.
@@ -212,7 +314,13 @@ impl<'a> Redrive<'a> {
                     .to_owned(),
             ));
         };
-        let name = self.options.to.as_deref().unwrap_or(home);
+        let of_job = self.job_input.as_ref().map(|it| it.topic.clone());
+        let name = self
+            .options
+            .to
+            .as_deref()
+            .or(of_job.as_deref())
+            .unwrap_or(home);
         if self.queue.is_own_topic(name) {
             return Ok(Err(
                 "the target topic stores the group's dead letters or their status; choose \
@@ -243,7 +351,10 @@ impl<'a> Redrive<'a> {
         }
         let before = usize::try_from(letter.partition.partition).unwrap_or(0);
         let number = match &record.key {
-            Some(key) if name != &*letter.partition.topic || before >= target.partitions => {
+            Some(key)
+                if of_job.is_none() && name != &*letter.partition.topic
+                    || before >= target.partitions =>
+            {
                 partition_for_key(key, target.partitions)
             }
             _ => before % target.partitions,
@@ -256,6 +367,11 @@ impl<'a> Redrive<'a> {
 
     /// Returns whether it has come to the end, and not to [`RedriveOptions::until`].
     pub async fn execute(&mut self) -> Result<bool, LetterError> {
+        if let Some(input) = self.job_input.as_ref().filter(|_| self.total > 0) {
+            input.prepare(&self.queue).await?;
+            self.targets.remove(&input.topic);
+            self.queue.forget_topic(&input.topic);
+        }
         (self.redriven, self.skipped) =
             claims::finish_pending(&mut self.queue, &self.trusted, self.options.to.as_deref())
                 .await?;
@@ -268,7 +384,7 @@ impl<'a> Redrive<'a> {
             .scan(&self.options.selection, &[LetterState::Open]);
         let (mut chunk, mut count, mut bytes, mut due) = (Chunk::new(), 0, 0, Instant::now());
         while let Some((letter, _)) = scan.next(&mut self.queue).await? {
-            let Ok((partition, record)) = self.route(&letter).await? else {
+            let Ok((partition, record)) = self.route_unless_replaced(&letter).await? else {
                 self.skipped += 1;
                 continue;
             };
@@ -302,6 +418,14 @@ impl<'a> Redrive<'a> {
 
     /// Sends what no other run takes first.
     async fn send(&mut self, mut chunk: Chunk) -> Result<(), LetterError> {
+        // A slow redrive must notice the records that have been written since its plan.
+        self.read_newer().await?;
+        for (partition, records) in &mut chunk {
+            let before = records.len();
+            records
+                .retain(|(letter, record)| self.replacement(letter, record, partition).is_none());
+            self.skipped += before - records.len();
+        }
         loop {
             let account = &self.queue.ledger.account;
             chunk.retain(|_, records| {
@@ -386,7 +510,7 @@ impl<'a> Redrive<'a> {
 
     /// Names the other groups that read the topics of a plan, as far as this user may describe them.
     pub async fn warn_of_other_readers(&self, targets: &BTreeMap<String, usize>) {
-        if targets.is_empty() {
+        if targets.is_empty() || self.job_input.is_some() {
             return;
         }
         let (queue, client) = (&self.queue, &self.queue.client);
@@ -423,7 +547,31 @@ impl<'a> Redrive<'a> {
     }
 }
 
-async fn batch_bytes_max(client: &Client, topic: &str) -> usize {
+async fn is_compacted(queue: &DeadLetterQueue, topic: &str) -> bool {
+    let (admin, resource) = (
+        queue.client.admin(),
+        ConfigResource::Topic(topic.to_owned()),
+    );
+    if !matches!(if_exists(admin.describe_topic(topic).await), Ok(Some(_))) {
+        return false;
+    }
+    match admin.describe_configs(&resource, false).await {
+        Ok(configs) => {
+            let policy = configs.into_iter().find(|it| it.name == "cleanup.policy");
+            policy
+                .and_then(|it| it.value)
+                .is_some_and(|it| it.contains("compact"))
+        }
+        Err(error) => {
+            queue.notify(LetterNotice::Warning(format!(
+                "cannot check whether topic {topic} is compacted, in which case a redrive can bring old values back: {error}"
+            )));
+            false
+        }
+    }
+}
+
+pub(crate) async fn batch_bytes_max(client: &Client, topic: &str) -> usize {
     let configs = client
         .admin()
         .describe_configs(&ConfigResource::Topic(topic.to_owned()), false)

@@ -39,10 +39,12 @@ pub struct AuthorizationRequest {
 }
 
 /// What matters of the response of a webhook.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub struct WebhookResponse {
     pub status: u16,
     pub retry_after_ms: Option<u64>,
+    /// Only its beginning, if it is long.
+    pub body: Vec<u8>,
 }
 
 /// How a request reaches its server.

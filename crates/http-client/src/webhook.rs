@@ -18,8 +18,8 @@ use crate::error::HttpError;
 use crate::request::WebhookResponse;
 use crate::transport::{root_cause, translate, with_tls};
 
-/// The connection of a longer response is closed.
-const RESPONSE_BYTES_MAX: usize = 4 << 10;
+/// The connection of a longer response is closed. An access token fits.
+const RESPONSE_BYTES_MAX: usize = 32 << 10;
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
 /// Many servers close an idle connection after five seconds, which would fail a request that is sent at that moment.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(4);
@@ -84,16 +84,16 @@ impl Webhook {
             .headers()
             .get(RETRY_AFTER)
             .and_then(|it| it.to_str().ok());
-        let summary = WebhookResponse {
+        let mut summary = WebhookResponse {
+            body: Vec::new(),
             status: response.status().as_u16(),
             retry_after_ms: retry_after.and_then(|it| delay_ms(it, clock::system().now_ms())),
         };
-        // The body does not matter, but the connection can be used again only after its end.
-        let mut read = 0;
-        while read <= RESPONSE_BYTES_MAX
+        // The connection can be used again only after the end of the body.
+        while summary.body.len() <= RESPONSE_BYTES_MAX
             && let Ok(Ok(Some(piece))) = timeout_at(deadline, response.chunk()).await
         {
-            read += piece.len();
+            summary.body.extend_from_slice(&piece);
         }
         Ok(summary)
     }

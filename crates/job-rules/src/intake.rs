@@ -4,6 +4,7 @@
 //! A delay becomes the record's timestamp, so that its due time never changes with a config. The commands are removed,
 //! because a consumer that produces the record again would otherwise repeat them.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use ottla_protocol::Offset;
@@ -14,7 +15,7 @@ use ottla_protocol::records::{
     RecordView,
 };
 
-use crate::retry::{ATTEMPT, ORIGINAL_TIMESTAMP, RetryPolicy};
+use crate::retry::{ATTEMPT, ATTEMPT_OWNER, ORIGINAL_TIMESTAMP, RetryPolicy};
 
 /// A batch is rewritten in memory, and a job reads its records from there.
 const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
@@ -24,10 +25,12 @@ const HEADERS_MAX: usize = 10_000;
 
 /// What a topic does with the records of one partition.
 #[derive(Clone, Copy, Debug)]
-pub struct IntakeRules {
+pub struct IntakeRules<'a> {
     pub now_ms: i64,
     pub delay_max_ms: i64,
     pub retry: Option<RetryPolicy>,
+    /// The value of [`ATTEMPT_OWNER`] for a retry topic.
+    pub attempt_owner: &'a str,
     /// The partition and the number of partitions, if all records of a key must be in the same partition.
     pub keyed_partition: Option<(usize, usize)>,
     pub random: u64,
@@ -58,7 +61,7 @@ enum RecordProblem {
     TooLate(String),
 }
 
-impl IntakeRules {
+impl IntakeRules<'_> {
     /// Returns the batch to append, and the conditions for appending it.
     ///
     /// # Errors
@@ -146,7 +149,8 @@ impl IntakeRules {
             )));
         }
         if let Some(retry) = self.retry {
-            let failures = number(record, ATTEMPT, 0)?.unwrap_or(0).saturating_add(1);
+            let earlier = number(record, ATTEMPT, 0)?.filter(|_| !self.is_of_other_group(record));
+            let failures = earlier.unwrap_or(0).saturating_add(1);
             let random = self
                 .random
                 .wrapping_add(index.unsigned_abs().into())
@@ -164,6 +168,12 @@ impl IntakeRules {
         Ok(change)
     }
 
+    /// Whether the attempts in the headers are those of an earlier consumer, which has passed them on to its output.
+    fn is_of_other_group(&self, record: &RecordView<'_>) -> bool {
+        let owner = record.last_header(ATTEMPT_OWNER.as_bytes());
+        owner.is_some_and(|it| it != self.attempt_owner.as_bytes())
+    }
+
     /// The new batch has the same producer, sequence and compression.
     fn rewrite(&self, batch: &Batch) -> Result<Batch, CheckError> {
         let codec = batch
@@ -174,21 +184,30 @@ impl IntakeRules {
         let mut builder = BatchBuilder::new(codec);
         visit(batch, |index, record| {
             let change = self.change(index, &record).unwrap_or_default();
+            let is_first_failure = change.failures.is_some() && self.is_of_other_group(&record);
             let is_replaced = |name: &[u8]| {
                 [DELAY, EXPECTED_OFFSET, EXPECTED_KEY_OFFSET]
                     .iter()
                     .any(|it| name == it.as_bytes())
-                    || (change.failures.is_some() && name == ATTEMPT.as_bytes())
+                    || (change.failures.is_some()
+                        && [ATTEMPT, ATTEMPT_OWNER]
+                            .iter()
+                            .any(|it| name == it.as_bytes()))
+                    || (is_first_failure && name == ORIGINAL_TIMESTAMP.as_bytes())
             };
             let texts = change
                 .failures
                 .map(|it| [it.to_string(), record.timestamp.to_string()]);
             let mut headers = Vec::from_iter(record.headers().filter(|it| !is_replaced(it.0)));
             if let Some([failures, timestamp]) = &texts {
-                if record.last_header(ORIGINAL_TIMESTAMP.as_bytes()).is_none() {
+                if is_first_failure || record.last_header(ORIGINAL_TIMESTAMP.as_bytes()).is_none() {
                     headers.push((ORIGINAL_TIMESTAMP.as_bytes(), Some(timestamp.as_bytes())));
                 }
                 headers.push((ATTEMPT.as_bytes(), Some(failures.as_bytes())));
+                headers.push((
+                    ATTEMPT_OWNER.as_bytes(),
+                    Some(self.attempt_owner.as_bytes()),
+                ));
             }
             builder.push_with(
                 change.due_ms.unwrap_or(record.timestamp),
@@ -211,6 +230,35 @@ impl IntakeRules {
         }
         .with_length_and_crc())
     }
+}
+
+/// Finds a record whose condition an earlier record of the same batch violates. The records of a transaction do not count
+/// against each other.
+///
+/// # Errors
+/// The batch cannot be read.
+pub fn conflict_in_batch(
+    batch: &Batch,
+    expected: &[ExpectedOffset],
+) -> Result<Option<i32>, CheckError> {
+    let later = || expected.iter().filter(|it| it.batch_index > 0);
+    if batch.header.attributes.is_transactional() || later().next().is_none() {
+        return Ok(None);
+    }
+    let mut conflict = later().find(|it| it.key.is_none()).map(|it| it.batch_index);
+    let keys = BTreeSet::from_iter(later().filter_map(|it| it.key.as_deref()));
+    let indexes = BTreeSet::from_iter(later().map(|it| it.batch_index));
+    let mut seen = BTreeSet::new();
+    visit(batch, |index, record| {
+        let is_repeated = record
+            .key
+            .and_then(|it| keys.get(it))
+            .is_some_and(|it| !seen.insert(*it));
+        if is_repeated && indexes.contains(&index) {
+            conflict.get_or_insert(index);
+        }
+    })?;
+    Ok(conflict)
 }
 
 fn visit(batch: &Batch, mut each: impl FnMut(i32, RecordView<'_>)) -> Result<(), CheckError> {
@@ -251,7 +299,8 @@ mod tests {
 
     use super::*;
 
-    const RULES: IntakeRules = IntakeRules {
+    const RULES: IntakeRules<'_> = IntakeRules {
+        attempt_owner: "a",
         now_ms: 1000,
         delay_max_ms: 500,
         retry: None,
@@ -260,7 +309,7 @@ mod tests {
     };
 
     fn apply(
-        rules: IntakeRules,
+        rules: IntakeRules<'_>,
         headers: &[(&str, &str)],
     ) -> Result<(Record, Vec<ExpectedOffset>), CheckError> {
         let stamp = ProducerStamp {
@@ -373,7 +422,10 @@ mod tests {
         let first = apply(rules, &[]).unwrap().0;
         assert_eq!(
             (first.timestamp, &*headers_of(&first)),
-            (1070, "ottla-timestamp=10 ottla-attempt=1")
+            (
+                1070,
+                "ottla-timestamp=10 ottla-attempt=1 ottla-attempt-of=a"
+            )
         );
         let second = apply(
             rules,
@@ -383,8 +435,45 @@ mod tests {
         .0;
         assert_eq!(
             (second.timestamp, &*headers_of(&second)),
-            (1005, "ottla-timestamp=3 ottla-attempt=2")
+            (1005, "ottla-timestamp=3 ottla-attempt=2 ottla-attempt-of=a")
         );
         assert_eq!(apply(rules, &[(ATTEMPT, "2")]).unwrap().0.timestamp, 1000);
+        let of_other = [
+            (ORIGINAL_TIMESTAMP, "3"),
+            (ATTEMPT, "2"),
+            (ATTEMPT_OWNER, "b"),
+        ];
+        assert_eq!(apply(rules, &of_other).unwrap().0, first);
+    }
+
+    #[test]
+    fn a_condition_conflicts_with_an_earlier_record_of_its_key_or_partition_in_the_batch() {
+        let conflict = |records: &[(&str, &str)]| {
+            let mut builder = BatchBuilder::new(Compression::None);
+            for (key, header) in records {
+                builder.push(
+                    1,
+                    Some(key.as_bytes()),
+                    None,
+                    &[(*header, Some(&b"-1"[..]))],
+                );
+            }
+            let (batch, expected) = RULES
+                .apply(CheckedBatch::trusted(builder.build().unwrap()))
+                .unwrap();
+            conflict_in_batch(batch.batch(), &expected).unwrap()
+        };
+        let (of_key, of_partition) = (EXPECTED_KEY_OFFSET, EXPECTED_OFFSET);
+        assert_eq!(conflict(&[("a", of_key), ("a", of_key)]), Some(1));
+        assert_eq!(
+            conflict(&[("a", "none"), ("b", of_key), ("a", of_key)]),
+            Some(2)
+        );
+        assert_eq!(conflict(&[("a", "none"), ("b", of_partition)]), Some(1));
+        assert_eq!(
+            conflict(&[("a", of_key), ("b", of_key), ("a", "none")]),
+            None
+        );
+        assert_eq!(conflict(&[("a", of_partition), ("b", of_key)]), None);
     }
 }

@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use ottla_protocol::Offset;
-use ottla_protocol::partitioner::partition_for_key;
 use ottla_protocol::records::{BatchBuilder, Compression, RecordView};
 use ottla_share::batches::FailureKind;
 use ottla_share::dead_letter as letter;
 
 use crate::intake::RECORD_OVERHEAD_BYTES;
+use crate::placement::TargetPartitions;
 use crate::retry::{ATTEMPT, RETURN_TO, RetryPolicy};
 
 /// Where the records of one partition go.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Routes {
-    pub source: RoutedTopic,
+    pub source: String,
     /// As text.
     pub source_id: String,
     pub partition: usize,
@@ -28,7 +28,7 @@ pub struct Routes {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RoutedTopic {
     pub name: String,
-    pub partitions: usize,
+    pub partitions: TargetPartitions,
 }
 
 /// A record that is due.
@@ -39,6 +39,8 @@ pub struct DueRecord {
     pub key: Option<Vec<u8>>,
     pub value: Option<Vec<u8>>,
     pub headers: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+    /// That of its batch.
+    pub compression: Compression,
 }
 
 /// The records for one partition.
@@ -68,6 +70,7 @@ impl DueRecord {
             key: record.key.map(<[u8]>::to_vec),
             value: record.value.map(<[u8]>::to_vec),
             headers: headers.collect(),
+            compression: record.compression,
         }
     }
 
@@ -89,21 +92,17 @@ impl DueRecord {
 }
 
 impl Routes {
-    /// With the same number of partitions, a record stays where its producer has put it.
-    fn partition_in(&self, topic: &RoutedTopic, key: Option<&[u8]>) -> usize {
-        match key {
-            Some(key) if topic.partitions != self.source.partitions => {
-                partition_for_key(key, topic.partitions)
-            }
-            _ => self.partition % topic.partitions.max(1),
-        }
-    }
-
     /// Whether the record goes to the dead-letter topic without an attempt to forward it.
     pub fn is_exhausted(&self, record: &DueRecord) -> bool {
         self.retry
             .is_some_and(|it| it.is_exhausted(record.failures()))
     }
+}
+
+/// The codec for the copies of records that had these codecs. A producer that compresses leaves small batches uncompressed.
+pub fn codec_for_copies(codecs: impl IntoIterator<Item = Compression>) -> Compression {
+    let compressed = codecs.into_iter().find(|it| *it != Compression::None);
+    compressed.unwrap_or(Compression::None)
 }
 
 impl Output {
@@ -138,7 +137,7 @@ impl Output {
             ),
         };
         let own = letter::LetterHeaders {
-            topic: &routes.source.name,
+            topic: &routes.source,
             partition: &routes.partition,
             offset: record.offset,
             group: &routes.group,
@@ -173,7 +172,9 @@ impl Output {
         timestamp: i64,
         headers: &[(&[u8], Option<&[u8]>)],
     ) -> &mut OutputBatch {
-        let partition = routes.partition_in(topic, record.key.as_deref());
+        let partition = topic
+            .partitions
+            .for_same_key(record.key.as_deref(), routes.partition);
         let batch = self
             .batches
             .entry((topic.name.clone(), partition))
@@ -200,13 +201,16 @@ mod tests {
     fn topic(name: &str, partitions: usize) -> RoutedTopic {
         RoutedTopic {
             name: name.to_owned(),
-            partitions,
+            partitions: TargetPartitions {
+                count: partitions,
+                base: None,
+            },
         }
     }
 
     fn routes(partitions: usize) -> Routes {
         Routes {
-            source: topic("retry", 6),
+            source: "retry".to_owned(),
             source_id: "id".to_owned(),
             partition: 5,
             target: topic("again", partitions),
@@ -218,14 +222,6 @@ mod tests {
                 backoff_max_ms: 0,
             }),
         }
-    }
-
-    #[test]
-    fn a_record_keeps_its_partition_unless_the_target_has_another_number_of_them() {
-        let partition = |count, key| routes(count).partition_in(&topic("again", count), key);
-        assert_eq!(partition(6, Some(b"k")), 5);
-        assert_eq!(partition(4, None), 1);
-        assert_eq!(partition(40, Some(b"k")), partition_for_key(b"k", 40));
     }
 
     #[test]
@@ -245,6 +241,7 @@ mod tests {
                 key: None,
                 value: None,
                 headers,
+                compression: Compression::None,
             },
             routes(6),
         );

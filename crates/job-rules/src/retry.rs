@@ -2,6 +2,8 @@
 
 /// The header that counts the failed attempts to process a record.
 pub const ATTEMPT: &str = "ottla-attempt";
+/// The header that says whose attempts those are: the group of the retry topic, or else its target.
+pub const ATTEMPT_OWNER: &str = "ottla-attempt-of";
 /// The header with the timestamp that a record had before its first retry.
 pub const ORIGINAL_TIMESTAMP: &str = "ottla-timestamp";
 /// The header of a dead letter that names the topic to which a redrive writes it.

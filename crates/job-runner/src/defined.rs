@@ -13,15 +13,19 @@ use ottla_metadata::config::{JOB_PRINCIPAL, is_true};
 use ottla_metadata::image::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 use ottla_network::server::ClientPeer;
 use ottla_platform::work::blocking;
-use ottla_protocol::extensions::job_definition::{JobDefinition, capture_writers, job_source};
+use ottla_protocol::extensions::job_definition::{
+    JobDefinition, capture_writers, job_source, redrive_topic,
+};
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::PAUSED;
 use ottla_schema::{RecordPart, SchemaName};
 use tokio::task::{AbortHandle, JoinSet};
 
+use crate::failure::JobError;
 use crate::function::{self, WorkerError};
 use crate::instance::Instance;
 use crate::service::JobRunner;
+use crate::status::status_number;
 use crate::{capture, push};
 
 /// The tasks of the functions, push subscriptions and captures on this broker. Each ends by itself.
@@ -34,8 +38,9 @@ pub(crate) struct JobTasks {
 /// The part of a job that one task does.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 enum TaskScope {
-    /// All partitions that this broker leads.
-    Broker,
+    /// All partitions that this broker leads, of the source or of the redrive topic.
+    Broker { is_redrive: bool },
+    /// It has the number of the partition's status.
     Partition(i32),
 }
 
@@ -55,15 +60,19 @@ impl JobTasks {
         while self.tasks.try_join_next().is_some() {}
         self.running.retain(|_, task| !task.is_finished());
         let mut groups = BTreeSet::new();
-        for (group, configs) in image.defined_jobs() {
+        let inputs = image
+            .defined_jobs()
+            .flat_map(|it| [(it, false), (it, true)]);
+        for ((group, configs), is_redrive) in inputs {
             groups.insert(group);
-            let Some(topic) = job_source(configs).and_then(|it| image.topic(it)) else {
+            let Some(topic) = job_input(configs, is_redrive).and_then(|it| image.topic(it)) else {
                 continue;
             };
             let Some(kind) = JobKind::of_group(configs) else {
                 continue;
             };
             let count = match kind {
+                JobKind::Capture if is_redrive => 0,
                 JobKind::Capture => capture_writers(configs),
                 JobKind::Forward | JobKind::Function | JobKind::Push => usize::MAX,
             };
@@ -73,23 +82,28 @@ impl JobTasks {
                     continue;
                 };
                 let scope = match kind {
-                    JobKind::Push => TaskScope::Broker,
+                    JobKind::Push => TaskScope::Broker { is_redrive },
                     JobKind::Forward | JobKind::Function | JobKind::Capture => {
-                        TaskScope::Partition(number)
+                        TaskScope::Partition(status_number(number, is_redrive))
                     }
                 };
                 let Entry::Vacant(missing) = self.running.entry((group.to_owned(), scope)) else {
                     continue;
                 };
                 let instance = || {
-                    Instance::new(runner, (topic.id, number), led.partition, |_| {
-                        group.to_owned()
-                    })
+                    Instance::new(
+                        runner,
+                        (topic.id, number),
+                        is_redrive,
+                        led.partition,
+                        |_| group.to_owned(),
+                    )
                 };
                 let tasks = &mut self.tasks;
                 let task = match kind {
                     JobKind::Push => {
-                        let run = Box::pin(push::run(Arc::clone(runner), group.to_owned()));
+                        let run =
+                            Box::pin(push::run(Arc::clone(runner), group.to_owned(), is_redrive));
                         Some(tasks.spawn(run))
                     }
                     JobKind::Capture => {
@@ -145,6 +159,15 @@ impl DefinedSettings {
     }
 }
 
+/// The source of a job, or its redrive topic.
+pub(crate) fn job_input(configs: &Configs, is_redrive: bool) -> Option<&str> {
+    if is_redrive {
+        redrive_topic(configs)
+    } else {
+        job_source(configs)
+    }
+}
+
 fn principal_of(configs: &Configs) -> Result<JobPrincipal, String> {
     let principal = configs
         .get(JOB_PRINCIPAL)
@@ -193,7 +216,7 @@ pub(crate) async fn with_schemas<T: Send + 'static>(
     broker: &Arc<BrokerContext>,
     principal: &JobPrincipal,
     work: impl Fn(SchemaLookup<'_>) -> T + Send + Sync + 'static,
-) -> Result<T, String> {
+) -> Result<T, JobError> {
     let work = Arc::new(work);
     let mut is_current = false;
     loop {
@@ -210,14 +233,12 @@ pub(crate) async fn with_schemas<T: Send + 'static>(
                 finder.missed.into_inner(),
             )
         });
-        match worked.await.map_err(|it| it.to_string())? {
+        match worked.await? {
             (_, Some(MissedSchema::Denied(reason))) => return Err(reason),
             // The schema may have been registered a moment ago.
             (_, Some(MissedSchema::Unknown)) if !is_current => {
                 is_current = broker.catch_up_with_registry().await;
-                is_current
-                    .then_some(())
-                    .ok_or("the controller does not respond, so a schema cannot be looked up")?;
+                is_current.then_some(()).ok_or(JobError::NoController)?;
             }
             (result, _) => return Ok(result),
         }
@@ -226,7 +247,7 @@ pub(crate) async fn with_schemas<T: Send + 'static>(
 
 enum MissedSchema {
     Unknown,
-    Denied(String),
+    Denied(JobError),
 }
 
 type FoundSchemas = Vec<(String, RecordPart, SchemaName, Arc<ottla_schema::Schema>)>;
@@ -276,10 +297,10 @@ impl SchemaFinder<'_> {
                 self.missed.borrow_mut(),
             );
             if stored_for(&administrator).is_some() {
-                *missed = Some(MissedSchema::Denied(format!(
-                    "{} does not have permission to read {name}",
-                    self.peer.principal
-                )));
+                *missed = Some(MissedSchema::Denied(JobError::SchemaDenied {
+                    user: self.peer.principal.to_string(),
+                    schema: name.to_string(),
+                }));
             }
             missed.get_or_insert(MissedSchema::Unknown);
             return Err(format!(

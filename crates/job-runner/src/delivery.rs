@@ -11,12 +11,13 @@ use futures::future::join_all;
 use ottla_broker_state::leader::find_leader;
 use ottla_client::admin::{AppendFailure, CommittedOffset};
 use ottla_client::{Client, TopicPartition};
-use ottla_job_rules::output::{DueRecord, Output};
+use ottla_job_rules::output::{DueRecord, Output, codec_for_copies};
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::records::{Batch, Compression};
 use ottla_protocol::{ErrorCode, Offset};
 use tokio::time::Instant;
 
+use crate::failure::JobError;
 use crate::instance::Instance;
 use crate::session::Session;
 use crate::settings::JobWork;
@@ -32,7 +33,7 @@ const REASON_CHARACTERS_MAX: usize = 500;
 pub(crate) enum DeliveryError {
     /// The next attempt will be different.
     Rejected,
-    Failed(String),
+    Failed(JobError),
 }
 
 /// What the job has learned from the responses of its targets.
@@ -60,8 +61,8 @@ struct SentBatch {
     has_dead_letters: bool,
 }
 
-impl From<String> for DeliveryError {
-    fn from(error: String) -> DeliveryError {
+impl From<JobError> for DeliveryError {
+    fn from(error: JobError) -> DeliveryError {
         DeliveryError::Failed(error)
     }
 }
@@ -144,7 +145,7 @@ impl Delivery {
                     )
                     .await;
             }
-            written.and(ended.map_err(|it| it.to_string().into()))
+            written.and(ended.map_err(|it| JobError::from(it).into()))
         });
         sending
             .await
@@ -174,12 +175,13 @@ impl Delivery {
 
     /// Also returns how many records are forwarded, become dead letters, and are skipped.
     fn route(&self, work: &JobWork, records: &[DueRecord], now_ms: i64) -> (Output, [u64; 3]) {
-        // All clients can read both.
-        let mut output = Output::new(if self.compresses {
-            Compression::Gzip
-        } else {
-            Compression::None
-        });
+        let mut output = Output::new(
+            match codec_for_copies(records.iter().map(|it| it.compression)) {
+                // All clients can read gzip.
+                Compression::None if self.compresses => Compression::Gzip,
+                codec => codec,
+            },
+        );
         let (routes, mut counts) = (&work.routes, [0; 3]);
         for record in records {
             let rejection = self.rejections.get(&record.offset).map(|it| &*it.reason);
@@ -211,7 +213,7 @@ impl Delivery {
             producer
                 .send_offset(client, &job.name, position)
                 .await
-                .map_err(|it| it.to_string())?;
+                .map_err(JobError::from)?;
         }
         let results = join_all(Vec::from_iter(
             batches
@@ -240,12 +242,9 @@ impl Delivery {
             }
             // A record that is due is not in the future, so the fault is not the record's.
             Some(ErrorCode::InvalidTimestamp) => {
-                return DeliveryError::Failed(format!(
-                    "the leader of {} takes due records for future ones: correct that broker's clock",
-                    sent.partition
-                ));
+                return DeliveryError::Failed(JobError::ClockBehind(sent.partition.clone()));
             }
-            _ => return DeliveryError::Failed(failure.error.to_string()),
+            _ => return DeliveryError::Failed(failure.error.into()),
         };
         let named = failure.records.into_iter().filter_map(|it| {
             Some((
@@ -280,7 +279,7 @@ impl Delivery {
 }
 
 /// Fails at once for a partition without a leader, so that the job does not hold its turn while it waits for one.
-pub(crate) fn check_leader(job: &Instance, partition: &TopicPartition) -> Result<(), String> {
+pub(crate) fn check_leader(job: &Instance, partition: &TopicPartition) -> Result<(), JobError> {
     let (broker, image) = (
         &job.runner.broker,
         job.runner.broker.metadata_cache.current(),
@@ -290,7 +289,7 @@ pub(crate) fn check_leader(job: &Instance, partition: &TopicPartition) -> Result
         .and_then(|it| find_leader(broker, it, partition.partition));
     leader
         .map(drop)
-        .ok_or_else(|| format!("{partition} has no leader"))
+        .ok_or_else(|| JobError::NoLeader(partition.clone()))
 }
 
 fn rejects_old_records(job: &Instance, topic: &str) -> bool {
@@ -309,16 +308,12 @@ fn rejects_old_records(job: &Instance, topic: &str) -> bool {
         })
 }
 
-fn build(job: &Instance, session: &Session, output: Output) -> Result<Vec<SentBatch>, String> {
+fn build(job: &Instance, session: &Session, output: Output) -> Result<Vec<SentBatch>, JobError> {
     let mut batches = Vec::new();
     for ((topic, number), it) in output.batches {
         let partition = TopicPartition::new(topic, number as i32);
         check_leader(job, &partition)?;
-        let batch = it
-            .builder
-            .with_producer(session.producer.stamp())
-            .build()
-            .map_err(|it| it.to_string())?;
+        let batch = it.builder.with_producer(session.producer.stamp()).build()?;
         batches.push(SentBatch {
             partition,
             batch,

@@ -11,6 +11,7 @@ use ottla_replication::PartitionWaiter;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::delivery::{Delivery, DeliveryError};
+use crate::failure::JobError;
 use crate::instance::{Instance, SAVE_INTERVAL};
 use crate::mover::{Backlog, StepRequest};
 use crate::service::POLL_INTERVAL;
@@ -54,9 +55,9 @@ impl Instance {
                 Err(error) => {
                     tracing::debug!(partition = %self.name, %error, "A job has failed, and starts again");
                     (progress.session, progress.planned) = (None, None);
-                    let delay = progress.failing.note();
+                    let delay = progress.failing.note_error(&error);
                     if progress.failing.is_lasting() {
-                        self.publish(&settings, &progress, Some(error));
+                        self.publish(&settings, &progress, Some(error.to_string()));
                     }
                     sleep(delay).await;
                 }
@@ -79,7 +80,7 @@ impl Instance {
         &self,
         settings: &JobSettings,
         progress: &mut Progress,
-    ) -> Result<Duration, String> {
+    ) -> Result<Duration, JobError> {
         // The offsets can be reset while the job is paused.
         let mut session = match progress
             .session

@@ -13,9 +13,10 @@ use ottla_job_rules::saved::SavedPosition;
 use ottla_protocol::{LeaderEpoch, TopicId};
 use ottla_replication::Partition;
 
+use crate::failure::JobError;
 use crate::service::JobRunner;
 use crate::session::position_of;
-use crate::status::ShownStatus;
+use crate::status::{ShownStatus, status_number};
 
 /// How often a position is committed if no record is written with it.
 pub(crate) const SAVE_INTERVAL: Duration = Duration::from_secs(1);
@@ -27,6 +28,8 @@ pub(crate) struct Instance {
     pub(crate) topic_id: TopicId,
     pub(crate) name: TopicPartition,
     pub(crate) group: String,
+    /// The partition is one of the job's redrive topic.
+    pub(crate) is_redrive: bool,
     pub(crate) partition: Partition,
     pub(crate) epoch: LeaderEpoch,
     pub(crate) status: ShownStatus,
@@ -37,6 +40,7 @@ impl Instance {
     pub(crate) fn new(
         runner: &Arc<JobRunner>,
         (topic_id, number): (TopicId, i32),
+        is_redrive: bool,
         partition: Partition,
         group_of: impl FnOnce(&str) -> String,
     ) -> Option<Instance> {
@@ -51,7 +55,8 @@ impl Instance {
         );
         let (group, name) = (group_of(&topic), TopicPartition::new(topic, number));
         Some(Instance {
-            status: ShownStatus::new(&runner.broker, &group, &name),
+            status: ShownStatus::new(&runner.broker, &group, &name, is_redrive),
+            is_redrive,
             runner: Arc::clone(runner),
             topic_id,
             name,
@@ -72,21 +77,18 @@ impl Instance {
     }
 
     /// Proves that no other broker had become the leader when it was called.
-    pub(crate) async fn confirm_leadership(&self) -> Result<(), String> {
+    pub(crate) async fn confirm_leadership(&self) -> Result<(), JobError> {
         let leads = self.partition.confirm_leadership().await
             && self.partition.leading_epoch() == Some(self.epoch);
-        leads.then_some(()).ok_or_else(|| {
-            format!(
-                "the leader of {} cannot reach a majority of its replicas",
-                self.name
-            )
-        })
+        leads
+            .then_some(())
+            .ok_or_else(|| JobError::NoMajority(self.name.clone()))
     }
 
     /// Fences the job's earlier producers in this partition. Returns the new one, the position, and the committed offset.
     pub(crate) async fn open_producer(
         &self,
-    ) -> Result<(TransactionalProducer, Position, Option<CommittedOffset>), String> {
+    ) -> Result<(TransactionalProducer, Position, Option<CommittedOffset>), JobError> {
         let Instance {
             runner,
             group,
@@ -98,19 +100,17 @@ impl Instance {
         self.confirm_leadership().await?;
         let timeout_ms = TRANSACTION_TIMEOUT_MS
             .min(runner.broker.config.transactions.coordinator.max_timeout_ms);
-        let id = format!("{group}.{}", name.partition);
+        let id = format!("{group}.{}", status_number(name.partition, self.is_redrive));
         let principal = JobPrincipal::administrator();
         let opening = runner.clients.with(&principal, async |client| {
             let producer = TransactionalProducer::init(client, &id, group, timeout_ms).await?;
             Ok::<_, ClientError>((producer, client.admin().stable_offset(group, name).await?))
         });
-        let (producer, committed) = opening.await.map_err(|it| it.to_string())?;
+        let (producer, committed) = opening.await?;
         // Only then does this log have all records that the position refers to.
         self.confirm_leadership().await?;
         let position = position_of(self.partition.log(), self.topic_id, committed.as_ref());
-        let position = position.ok_or_else(|| {
-            format!("the offset of group {group} has unknown metadata: pause the job, and reset or delete its offsets")
-        })?;
+        let position = position.ok_or_else(|| JobError::UnknownPosition(group.clone()))?;
         Ok((producer, position, committed))
     }
 

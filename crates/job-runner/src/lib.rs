@@ -18,6 +18,7 @@ mod cleanup;
 mod clients;
 mod defined;
 mod delivery;
+mod failure;
 mod forwarding;
 pub mod function;
 mod host;

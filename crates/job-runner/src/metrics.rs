@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use ottla_broker_state::jobs::is_paused;
 use ottla_network::metrics::{Counter, MetricsPage};
+use ottla_protocol::extensions::job_definition::job_source;
 use ottla_protocol::extensions::jobs::{ID_PREFIX, JobState};
 
 use crate::service::{JobRunner, TRANSACTIONS_MAX};
@@ -33,6 +35,7 @@ pub(crate) struct JobMetrics {
     pub(crate) worker_ends: [Counter; 3],
     /// In the order of [`PUSH_OUTCOMES`].
     pub(crate) push_requests: [Counter; 4],
+    pub(crate) push_filtered: Counter,
     pub(crate) push_held: AtomicUsize,
 }
 
@@ -94,6 +97,10 @@ impl JobRunner {
             "ottla_unexpected_offsets_total",
             self.broker.statuses.jobs.unexpected_offsets.get(),
         );
+        page.sample(
+            "ottla_unchecked_conflicts_total",
+            self.broker.statuses.jobs.unchecked_conflicts.get(),
+        );
     }
 
     fn write_function_and_push_metrics(&self, page: &mut MetricsPage) {
@@ -117,6 +124,11 @@ impl JobRunner {
         for (outcome, count) in PUSH_OUTCOMES.iter().zip(&all.push_requests) {
             family.sample(&[("outcome", outcome)], count.get());
         }
+        let board = &self.broker.statuses.jobs;
+        page.family("ottla_push_records_total")
+            .sample(&[("outcome", "dead_letter")], board.push_dead_letters.get())
+            .sample(&[("outcome", "expired")], board.push_expired.get())
+            .sample(&[("outcome", "filtered")], all.push_filtered.get());
         page.sample(
             "ottla_push_held_records",
             all.push_held.load(Ordering::Relaxed),
@@ -142,6 +154,23 @@ impl JobRunner {
             job.late_ms = job
                 .late_ms
                 .max(status.next_due_ms.map_or(0, |it| now_ms.saturating_sub(it)));
+        }
+        // No broker runs a job whose source is deleted, so the controller counts it as one waiting partition.
+        let image = self.broker.metadata_cache.current();
+        for (group, configs) in image
+            .defined_jobs()
+            .filter(|_| self.broker.metadata.is_controller())
+        {
+            if job_source(configs).is_some_and(|it| image.topic(it).is_none()) {
+                let state = if is_paused(&image, group) {
+                    JobState::Paused
+                } else {
+                    JobState::Waiting
+                };
+                jobs.entry(group[ID_PREFIX.len()..].to_owned())
+                    .or_default()
+                    .partitions[state as usize] += 1;
+            }
         }
         let mut jobs = Vec::from_iter(jobs);
         jobs.sort_by_key(|it| it.1.partitions[JobState::Waiting as usize] == 0);

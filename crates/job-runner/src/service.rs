@@ -183,7 +183,13 @@ impl JobRunner {
         while let Some(OpenReplica { partition, .. }) = self.replica(topic_id, number) {
             let waiter = PartitionWaiter::new();
             let _registration = partition.register_waiter(&waiter);
-            match Instance::new(&self, (topic_id, number), partition, forwarding_group) {
+            match Instance::new(
+                &self,
+                (topic_id, number),
+                false,
+                partition,
+                forwarding_group,
+            ) {
                 Some(instance) => Box::pin(instance.forward(&waiter)).await,
                 None => _ = timeout(POLL_INTERVAL * 2, waiter.wait_for_progress()).await,
             }

@@ -15,6 +15,7 @@ use ottla_replication::{Partition, PartitionWaiter};
 use ottla_storage::Log;
 use tokio::time::{Instant, timeout};
 
+use crate::failure::JobError;
 use crate::instance::Instance;
 use crate::mover::Mover;
 use crate::service::JobRunner;
@@ -58,7 +59,7 @@ pub(crate) fn position_of(
 }
 
 impl Session {
-    pub(crate) async fn open(job: &Instance, is_paused: bool) -> Result<Session, String> {
+    pub(crate) async fn open(job: &Instance, is_paused: bool) -> Result<Session, JobError> {
         let (producer, position, committed) = job.open_producer().await?;
         Ok(Session {
             runner: Arc::clone(&job.runner),
@@ -76,7 +77,7 @@ impl Session {
         &mut self,
         job: &Instance,
         work: impl FnOnce(&mut Mover, &Partition) -> io::Result<T> + Send + 'static,
-    ) -> Result<T, String> {
+    ) -> Result<T, JobError> {
         let (mut mover, partition) = (
             self.mover
                 .take()
@@ -86,7 +87,7 @@ impl Session {
         let worked = blocking(move || work(&mut mover, &partition).map(|it| (it, mover))).await;
         let (result, mover) = worked
             .and_then(|it| it)
-            .map_err(|error| format!("{} cannot be read: {error}", job.name))?;
+            .map_err(|error| JobError::unreadable(&job.name, &error))?;
         self.count_timers(mover.timers_in_memory());
         self.mover = Some(mover);
         Ok(result)
@@ -96,7 +97,7 @@ impl Session {
         &mut self,
         job: &Instance,
         end: Offset,
-    ) -> Result<(), String> {
+    ) -> Result<(), JobError> {
         let waiter = PartitionWaiter::new();
         let _registration = job.partition.register_waiter(&waiter);
         // The epoch is read last: in a later one, the high watermark could cover other records.
@@ -104,14 +105,12 @@ impl Session {
             && job.partition.leading_epoch() == Some(job.epoch)
         {
             let progress = timeout(COMMIT_WAIT_MAX, waiter.wait_for_progress()).await;
-            progress.map_err(|_| {
-                format!("the newest records of {} are not being committed", job.name)
-            })?;
+            progress.map_err(|_| JobError::NotCommitted(job.name.clone()))?;
         }
         let leads = job.partition.leading_epoch() == Some(job.epoch);
         leads
             .then_some(())
-            .ok_or_else(|| format!("the leader of {} has changed", job.name))
+            .ok_or_else(|| JobError::LeaderChanged(job.name.clone()))
     }
 
     pub(crate) fn has_unsaved_progress(&self) -> bool {

@@ -7,6 +7,7 @@ use ottla_broker_state::jobs::{JobPrincipal, is_paused, job_configs};
 use ottla_broker_state::topic_settings::TopicSettings;
 use ottla_broker_state::transactions::{EPOCH_PER_TRANSACTION, transaction_version};
 use ottla_job_rules::output::{RoutedTopic, Routes};
+use ottla_job_rules::placement::TargetPartitions;
 use ottla_metadata::config::Forwarding;
 use ottla_metadata::image::{Configs, MetadataImage, TopicImage};
 use ottla_protocol::extensions::jobs::{SKIP, forwarding_group, parse_partition_offset};
@@ -44,14 +45,14 @@ impl JobSettings {
         let name = principal.as_ref().map(|it| it.peer().principal.to_string());
         let work = checked(broker, topic, forwarding, principal).and_then(|principal| {
             let routes = Routes {
-                source: routed(&image, &topic.name)?,
+                source: topic.name.to_string(),
                 source_id: topic_id.to_string(),
                 partition: partition as usize,
-                target: routed(&image, &forwarding.to)?,
+                target: routed(&image, (&group, &topic.name), &forwarding.to)?,
                 dead: forwarding
                     .dead_to
                     .as_ref()
-                    .map(|it| routed(&image, it))
+                    .map(|it| routed(&image, (&group, &topic.name), it))
                     .transpose()?,
                 group: forwarding.group.clone().unwrap_or_else(|| group.clone()),
                 retry: settings.retry_policy(),
@@ -108,12 +109,19 @@ fn checked(
         .map_or(Ok(principal), Err)
 }
 
-fn routed(image: &MetadataImage, name: &str) -> Result<RoutedTopic, String> {
+fn routed(
+    image: &MetadataImage,
+    (group, source): (&str, &str),
+    name: &str,
+) -> Result<RoutedTopic, String> {
     let topic = image.topic(name).ok_or_else(|| {
         format!("topic {name} does not exist: create it, or choose another target")
     })?;
     Ok(RoutedTopic {
         name: name.to_owned(),
-        partitions: topic.partitions.len(),
+        partitions: TargetPartitions {
+            count: topic.partitions.len(),
+            base: image.placement_base(group, source, name),
+        },
     })
 }

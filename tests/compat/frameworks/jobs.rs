@@ -7,6 +7,7 @@
 //! | `schedule FIRST COUNT SECONDS` | schedules numbered records, and cancels every eleventh | `scheduled` and `canceled`, with the number and the milliseconds since the due time |
 //! | `receive ISOLATION` | reads the target | `arrived`, with the same |
 //! | `count WRITERS KEYS SECONDS` | increments random keys | `accepted` and `rejected`, with the key and its new count |
+//! | `race WRITERS RACES` | has threads that share a producer increment each key at the same moment, until each has succeeded | the same |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread::{ScopedJoinHandle, sleep};
@@ -19,7 +20,8 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::broker_kills::{self, BROKERS};
 use crate::product::common::run::{
-    SETTLED_WITHIN, json_lines, ottla_at, partitions_of, produce_numbers, wait_for_in_sync,
+    SETTLED_WITHIN, json_lines, ottla_at, own_broker, partitions_of, produce_numbers,
+    wait_for_in_sync,
 };
 
 const PARTITIONS: usize = 3;
@@ -252,7 +254,7 @@ pub(super) fn competing_writers() {
     let bootstrap = &cluster.bootstrap();
     ottla_at(
         bootstrap,
-        &format!("topic create counters -p {PARTITIONS} -r 3 -c ottla.expected.offsets=true"),
+        &format!("topic create counters -p {PARTITIONS} -r 3 -c ottla.expected.offsets=strict"),
     )
     .succeed();
     let (outputs, kills) = std::thread::scope(|scope| {
@@ -294,4 +296,33 @@ pub(super) fn competing_writers() {
         counts.len(),
         counts.values().sum::<i64>()
     );
+}
+
+pub(super) fn racing_threads() {
+    const WRITERS: i64 = 3;
+    const RACES: i64 = 1000;
+    for name in CLIENTS {
+        let broker = own_broker(BrokerKind::Ottla);
+        let bootstrap = &broker.bootstrap();
+        ottla_at(
+            bootstrap,
+            "topic create counters -c ottla.expected.offsets=strict",
+        )
+        .succeed();
+        let output = client(name, "race", bootstrap, &format!("{WRITERS} {RACES}")).succeed();
+        let (mut accepted, rejected) = (
+            events(&output, "accepted"),
+            events(&output, "rejected").len(),
+        );
+        accepted.sort_unstable();
+        let expected = (0..RACES).flat_map(|key| (1..=WRITERS).map(move |count| (key, count)));
+        assert!(
+            accepted.iter().copied().eq(expected),
+            "two threads have won one race with {name}"
+        );
+        assert!(rejected > 0);
+        eprintln!(
+            "{RACES} races of {WRITERS} threads on one {name} producer: one winner each time, {rejected} retries"
+        );
+    }
 }

@@ -55,6 +55,11 @@ pub(crate) fn suite() -> Suite {
         jobs::competing_writers,
     );
     suite.standalone_needing(
+        &needs,
+        "threads_that_share_a_producer_never_both_win",
+        jobs::racing_threads,
+    );
+    suite.standalone_needing(
         &[Requirement::JavaSuites, Requirement::Program("kcat")],
         "streams_moves_from_kafka_and_keeps_its_counts",
         link_streams::run,

@@ -6,12 +6,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.producer.Callback;
+import org.apache.kafka.clients.producer.Producer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.InvalidUpdateVersionException;
@@ -32,6 +34,7 @@ public final class JobClient {
                 String[] words = text(record.value()).split(" ");
                 System.out.println("arrived " + words[0] + " " + (System.currentTimeMillis() - number(words[1])));
             });
+            case "race" -> race(lab, (int) number(arguments[2]), number(arguments[3]));
             default -> count(lab, number(arguments[2]), number(arguments[3]), number(arguments[4]));
         }
     }
@@ -102,6 +105,47 @@ public final class JobClient {
         }
         for (FutureTask<Void> task : tasks) {
             task.get();
+        }
+    }
+
+    private static void race(Lab lab, int writers, long races) throws Exception {
+        Map<Long, Version> newest = new ConcurrentHashMap<>();
+        CyclicBarrier start = new CyclicBarrier(writers);
+        try (var producer = lab.producer(PATIENT)) {
+            List<FutureTask<Void>> tasks = new ArrayList<>();
+            for (int writer = 0; writer < writers; writer++) {
+                tasks.add(new FutureTask<>(() -> {
+                    for (long key = 0; key < races; key++) {
+                        start.await();
+                        for (int losses = 0; !increment(producer, newest, key); losses++) {
+                            Thread.sleep(ThreadLocalRandom.current().nextLong(4L << Math.min(losses, 6)));
+                        }
+                    }
+                    return null;
+                }));
+                new Thread(tasks.get(writer)).start();
+            }
+            for (FutureTask<Void> task : tasks) {
+                task.get();
+            }
+        }
+    }
+
+    private static boolean increment(Producer<byte[], byte[]> producer, Map<Long, Version> newest, long key) throws Exception {
+        Version known = newest.getOrDefault(key, new Version(-1, 0));
+        long count = known.count() + 1;
+        var record = new ProducerRecord<>("counters", Lab.bytes(Long.toString(key)), Lab.bytes(Long.toString(count)));
+        record.headers().add("ottla-expected-key-offset", Lab.bytes(Long.toString(known.offset())));
+        try {
+            newest.put(key, new Version(producer.send(record).get().offset(), count));
+            System.out.println("accepted " + key + " " + count);
+            return true;
+        } catch (ExecutionException failure) {
+            if (!(failure.getCause() instanceof InvalidUpdateVersionException)) {
+                throw failure;
+            }
+            System.out.println("rejected " + key + " " + count);
+            return false;
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod function_programs;
 mod function_seams;
+mod job_outputs;
 mod jq_functions;
 mod push;
 
@@ -12,6 +13,7 @@ pub(crate) fn suite() -> Suite {
     jq_functions::add(&mut suite);
     function_programs::add(&mut suite);
     function_seams::add(&mut suite);
+    job_outputs::add(&mut suite);
     push::add(&mut suite);
     suite
 }

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use ottla_tests::endpoint::{TestEndpoint, status};
 use ottla_tests::registry::RegistryClient;
+use ottla_tests::wait::until;
 use ottla_tests::{Requirement, Suite, Tool};
 use serde_json::json;
 
 use crate::product::common::job_broker::{JobBroker, QUIET};
+use crate::product::common::run::SETTLED_WITHIN;
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
@@ -16,6 +18,15 @@ pub(crate) fn add(suite: &mut Suite) {
         requests,
     );
     suite.standalone("push_treats_each_response_as_documented", responses);
+    suite.standalone("push_lets_good_records_pass_bad_ones", bad_records);
+    suite.standalone(
+        "push_filters_records_and_renews_its_token",
+        filter_and_token,
+    );
+    suite.standalone(
+        "push_reports_records_that_retention_has_deleted",
+        missed_records,
+    );
     suite.standalone("push_goes_only_to_allowed_urls", destinations);
     suite.standalone(
         "push_keeps_its_lock_while_the_endpoint_is_slow",
@@ -131,7 +142,6 @@ fn responses() {
         _ => status("200 OK"),
     });
     let (broker, _) = subscribed(&endpoint, "--attempts 2 --timeout 2s");
-    broker.run("config alter group ottla.job.p --set ottla.share.breaker.percent=0");
     let counts = [
         ("invalid", 1),
         ("broken", 2),
@@ -142,9 +152,13 @@ fn responses() {
         ("busy", 4),
         ("moved", 4),
     ];
-    broker.feed(&counts.map(|it| it.0).join("\n"));
+    // One at a time, and each after a success, so that no record is judged by the others.
+    for (body, _) in counts {
+        broker.feed(&format!("good\n{body}"));
+        endpoint.wait_for(body);
+        broker.wait_until_idle("p");
+    }
     broker.expect_reasons("dlq.p", &["HTTP status 422", "HTTP status 500"]);
-    broker.wait_until_idle("p");
     assert_eq!(
         counts.map(|it| (it.0, endpoint.requests_with(it.0).len())),
         counts
@@ -159,7 +173,107 @@ fn responses() {
         ),
         (&flaky[1].headers["webhook-id"], "2")
     );
-    broker.expect_metric(r#"ottla_push_requests_total{outcome="unavailable"}"#, 6.0);
+    broker.expect_metric(r#"ottla_push_requests_total{outcome="unavailable"}"#, 8.0);
+    broker.expect_metric(r#"ottla_push_records_total{outcome="dead_letter"}"#, 2.0);
+}
+
+fn bad_records() {
+    let endpoint = TestEndpoint::start(|request, _| {
+        status(if request.body == "0" {
+            "404 No"
+        } else {
+            "200 OK"
+        })
+    });
+    let (broker, _) = subscribed(&endpoint, "--attempts 2");
+    broker.feed(&"0\n".repeat(1500));
+    broker.expect_job("p", "HTTP status 404");
+    broker.feed("1\n");
+    endpoint.wait_for("1");
+    let mut number = 1;
+    until(
+        "the bad records become dead letters",
+        SETTLED_WITHIN,
+        || {
+            number += 1;
+            broker.feed(&format!("{number}\n"));
+            (!broker.values("dlq.p").is_empty()).then_some(())
+        },
+    );
+    assert!(broker.values("dlq.p").iter().all(|it| it == "0"));
+}
+
+fn filter_and_token() {
+    let server = TestEndpoint::start(|request, earlier| {
+        assert_eq!(request.headers["authorization"], "Basic aWQ6aHVudGVyMg==");
+        let body =
+            json!({"access_token": format!("token{earlier}"), "expires_in": 3600}).to_string();
+        format!(
+            "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}",
+            body.len()
+        )
+    });
+    // The first token is revoked after one request.
+    let endpoint = TestEndpoint::start(|request, _| {
+        let is_valid =
+            request.body.contains('6') || request.headers["authorization"] != "Bearer token0";
+        status(if is_valid { "200 OK" } else { "401 No" })
+    });
+    let allowed = format!("{},{}", endpoint.url, server.url);
+    let broker = JobBroker::with_settings(&[("ottla.push.allowed.urls", &allowed)]);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "hunter2\r\n").unwrap();
+    let create = |token_url: &str, filter: &str| {
+        let line = format!(
+            "push create p --topic in --url {} --value json --oauth-token-url {token_url} --oauth-client-id id \
+             --oauth-secret-file {}",
+            endpoint.url,
+            file.path().display()
+        );
+        broker.tool(&line).args(["--filter", filter])
+    };
+    create(&server.url, ".n >")
+        .fail()
+        .expect_error_text("the filter is invalid");
+    create(&format!("{}s", server.url), ".n")
+        .fail()
+        .expect_error_text("does not allow this URL");
+    create(&server.url, ".n > 5").succeed();
+    broker.feed("{\"n\":5}\n{\"n\":6}\nnot json\n{\"n\":7}\n");
+    broker.expect_reasons("dlq.p", &["the filter cannot read the value"]);
+    broker.wait_until_idle("p");
+    assert!(endpoint.requests_with(r#"{"n":5}"#).is_empty());
+    let last = endpoint.requests_with(r#"{"n":7}"#).pop().unwrap();
+    assert_eq!(last.headers["authorization"], "Bearer token1");
+    broker.expect_metric(r#"ottla_push_records_total{outcome="filtered"}"#, 1.0);
+    let shown = [
+        "job describe p",
+        "config describe group ottla.job.p",
+        "apply --export",
+    ];
+    assert!(
+        shown
+            .iter()
+            .all(|it| !broker.run(it).stdout.contains("hunter2"))
+    );
+    broker.run("push rotate-secret p");
+    broker.expect_error("push rotate-secret p", "--finish");
+    broker.run(&format!("push update p --url {}/other", endpoint.url));
+    broker.expect_job("p", "no OAuth client secret");
+}
+
+fn missed_records() {
+    let endpoint = TestEndpoint::start(|_, _| status("200 OK"));
+    let (broker, _) = subscribed(&endpoint, "");
+    broker.run("job pause p");
+    broker.feed("1\n2\n3\n");
+    broker.run("topic trim in --before 2 --yes");
+    broker.run("job resume p");
+    endpoint.wait_for("3");
+    broker.expect_metric(r#"ottla_push_records_total{outcome="expired"}"#, 2.0);
+    broker.expect_job("p", "2 offsets were deleted");
+    broker.run("topic delete in --yes");
+    broker.expect_metric(r#"ottla_job_partitions{job_name="p",state="waiting"}"#, 1.0);
 }
 
 fn destinations() {

@@ -8,17 +8,21 @@ use futures::future::{BoxFuture, join_all};
 use ottla_job_rules::clock::{ClockReading, ClusterClock};
 use ottla_metadata::image::Configs;
 use ottla_network::metrics::Counter;
-use ottla_protocol::extensions::job_definition::TEXT_BYTES_MAX;
-use ottla_protocol::extensions::jobs::JobStatus;
+use ottla_protocol::extensions::job_definition::{TEXT_BYTES_MAX, redrive_topic};
+use ottla_protocol::extensions::jobs::{ID_PREFIX, JobStatus, redrive_number};
 use ottla_protocol::{NodeId, Offset};
 use ottla_replication::Partition;
 use parking_lot::Mutex;
 
+use super::job_configs;
 use crate::context::BrokerContext;
 use crate::metadata_runner::{ControllerRequest, ask_peer};
+use crate::partitions::PartitionId;
 
 /// A reading is too low by the time that its response takes, so a slow one is not used.
 const READING_WAIT_MAX: Duration = Duration::from_millis(250);
+/// The warning about conflicts within a batch is repeated at most this often.
+const CONFLICT_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub struct JobBoard {
@@ -26,6 +30,11 @@ pub struct JobBoard {
     /// By group and partition.
     pub statuses: Mutex<BTreeMap<(String, i32), PublishedStatus>>,
     pub unexpected_offsets: Counter,
+    /// Batches with conditions that conflict with each other, which `ottla.expected.offsets=true` has accepted.
+    pub unchecked_conflicts: Counter,
+    conflict_warned_at: Mutex<Option<Duration>>,
+    pub push_dead_letters: Counter,
+    pub push_expired: Counter,
     /// The job runner sets it when it starts.
     pub definition_check: OnceLock<DefinitionCheck>,
     /// The job runner sets it when it starts.
@@ -33,7 +42,7 @@ pub struct JobBoard {
     /// The end of what each function's workers have printed, by group.
     pub worker_logs: Mutex<BTreeMap<String, VecDeque<u8>>>,
     /// Why the last request for a pushed record has failed, by group, partition and offset.
-    push_failures: Mutex<BTreeMap<(String, i32, Offset), String>>,
+    push_failures: Mutex<BTreeMap<(String, PartitionId, Offset), String>>,
 }
 
 /// What a job has last said about one partition.
@@ -88,8 +97,15 @@ impl JobBoard {
         log.extend(output);
     }
 
+    /// Adds to the offsets that a job has missed in a partition, which has the number of its status.
+    pub fn add_missed_offsets(&self, group: &str, number: i32, count: u64) {
+        if let Some(published) = self.statuses.lock().get_mut(&(group.to_owned(), number)) {
+            published.status.missed_offsets += count;
+        }
+    }
+
     /// Remembers the reason for the dead letter that the record may become.
-    pub fn note_push_failure(&self, record: (String, i32, Offset), reason: String) {
+    pub fn note_push_failure(&self, record: (String, PartitionId, Offset), reason: String) {
         let mut failures = self.push_failures.lock();
         if failures.len() >= PUSH_FAILURES_MAX {
             failures.pop_first();
@@ -101,7 +117,11 @@ impl JobBoard {
         self.push_failures.lock().len()
     }
 
-    pub(crate) fn push_failures_of(&self, group: &str, partition: i32) -> BTreeMap<Offset, String> {
+    pub(crate) fn push_failures_of(
+        &self,
+        group: &str,
+        partition: PartitionId,
+    ) -> BTreeMap<Offset, String> {
         let (key, failures) = (
             |offset| (group.to_owned(), partition, offset),
             self.push_failures.lock(),
@@ -116,7 +136,7 @@ impl JobBoard {
     pub fn forget_push_failures(
         &self,
         group: &str,
-        partition: i32,
+        partition: PartitionId,
         offsets: std::ops::Range<Offset>,
     ) {
         let mut failures = self.push_failures.lock();
@@ -130,6 +150,50 @@ impl JobBoard {
 }
 
 impl BrokerContext {
+    /// Reports that a topic has accepted a batch in which one record violates the condition of another.
+    pub fn note_unchecked_conflict(&self, topic: &str) {
+        let (board, now) = (&self.statuses.jobs, self.clock.monotonic());
+        board.unchecked_conflicts.increment();
+        let mut warned_at = board.conflict_warned_at.lock();
+        if warned_at.is_none_or(|it| now >= it + CONFLICT_WARNING_INTERVAL) {
+            *warned_at = Some(now);
+            tracing::warn!(
+                topic,
+                "A batch has a record with an expected offset after another record of the same key or partition. If they \
+                 come from different threads, an update can be lost; set ottla.expected.offsets=strict on the topic"
+            );
+        }
+    }
+
+    /// Reports offsets that were deleted before a share group had finished them, if it is a push subscription.
+    pub(crate) fn note_expired_pushes(
+        &self,
+        group: &str,
+        (topic_id, number): PartitionId,
+        count: u64,
+    ) {
+        let image = self.metadata_cache.current();
+        let (Some(job), Some(topic)) = (group.strip_prefix(ID_PREFIX), image.topic_by_id(topic_id))
+        else {
+            return;
+        };
+        let is_redriven = job_configs(&image, group).and_then(redrive_topic) == Some(&topic.name);
+        let shown = if is_redriven {
+            redrive_number(number)
+        } else {
+            number
+        };
+        self.statuses.jobs.push_expired.add(count);
+        self.statuses.jobs.add_missed_offsets(group, shown, count);
+        tracing::warn!(
+            job,
+            topic = &*topic.name,
+            partition = number,
+            offsets = count,
+            "Records were deleted before a push subscription had delivered them; it continues at the log start offset"
+        );
+    }
+
     /// The time by which records become due. It is this broker's own until the clocks have been compared.
     pub fn cluster_time_ms(&self) -> i64 {
         self.statuses

@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_metadata::operations::TopicSpec;
 use ottla_platform::work::blocking;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::frame_part::FramePart;
 use ottla_protocol::records::{
     Batch, BatchBuilder, Batches, Compression, HEADER_LEN, Record, check,
@@ -81,9 +82,16 @@ pub(super) async fn write_all(
                 for offsets in &written {
                     broker.statuses.jobs.forget_push_failures(
                         &hosted.key.group_id,
-                        hosted.key.partition,
+                        (hosted.key.topic_id, hosted.key.partition),
                         offsets.clone(),
                     );
+                    if hosted.key.group_id.starts_with(ID_PREFIX) {
+                        broker
+                            .statuses
+                            .jobs
+                            .push_dead_letters
+                            .add((offsets.end - offsets.start).unsigned_abs());
+                    }
                 }
                 hosted.change(|partition, _| {
                     written.into_iter().for_each(|it| partition.archive(it))
@@ -148,7 +156,7 @@ async fn write(
         push_failures: broker
             .statuses
             .jobs
-            .push_failures_of(&key.group_id, key.partition),
+            .push_failures_of(&key.group_id, (key.topic_id, key.partition)),
         bytes_max,
         now_ms: broker.clock.now_ms(),
         read,
@@ -287,7 +295,7 @@ impl LetterWriter {
         dead: &DeadRecords,
     ) -> std::io::Result<bool> {
         let reason = match self.push_failures.get(&offset) {
-            Some(failure) => format!("{} The last attempt failed because {failure}.", dead.reason),
+            Some(failure) => format!("Attempt {} failed because {failure}.", dead.delivery_count),
             None => dead.reason.clone(),
         };
         let own_bytes = [&self.topic, &self.group, &self.source, &reason].map(String::len);

@@ -128,7 +128,7 @@ impl FetchedRecords {
             CACHED_READS_MAX
         } {
             let Some((from, keys_from)) = self
-                .next_read(&hosted, isolation)
+                .next_read(broker, &hosted, isolation)
                 .filter(|_| !budget.is_spent())
             else {
                 return Ok(());
@@ -235,18 +235,26 @@ impl FetchedRecords {
     /// Where to read, and from where on the keys of records are needed.
     fn next_read(
         &mut self,
+        broker: &BrokerContext,
         hosted: &HostedSharePartition,
         isolation: FetchIsolation,
     ) -> Option<(Offset, Option<Offset>)> {
-        let watermarks = hosted.log.watermarks();
+        let (watermarks, mut expired) = (hosted.log.watermarks(), 0);
         let next = hosted.change(|partition, _| {
             if partition.start_offset() < watermarks.log_start_offset {
-                partition.pass_log_start(watermarks.log_start_offset);
+                expired = partition.pass_log_start(watermarks.log_start_offset);
             }
             let from =
                 partition.next_read(&mut self.acquisition, watermarks.readable_end(isolation))?;
             Some((from, partition.keys_needed_from()))
         });
+        if expired > 0 {
+            broker.note_expired_pushes(
+                &hosted.key.group_id,
+                self.partition.id,
+                expired.unsigned_abs(),
+            );
+        }
         next.flatten()
     }
 

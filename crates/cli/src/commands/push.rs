@@ -6,8 +6,9 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use ottla_platform::seed::secret_bytes;
 use ottla_protocol::extensions::job_definition::{
-    DEAD_LETTER_TOPIC, PUSH_CONCURRENCY, PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET,
-    PUSH_TIMEOUT, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat,
+    DEAD_LETTER_TOPIC, PUSH_CLIENT_ID, PUSH_CLIENT_SECRET, PUSH_CONCURRENCY, PUSH_FILTER,
+    PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOKEN_URL,
+    PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_security::webhooks::new_signing_secret;
@@ -66,6 +67,14 @@ pub(crate) struct UpdatePushArgs {
     /// Remove the headers of an earlier --header-file
     #[arg(long, conflicts_with = "header_file")]
     no_headers: bool,
+
+    /// Remove the filter
+    #[arg(long, conflicts_with = "filter")]
+    no_filter: bool,
+
+    /// Stop using OAuth
+    #[arg(long, conflicts_with_all = ["oauth_token_url", "oauth_client_id", "oauth_secret_file", "oauth_scope"])]
+    no_oauth: bool,
 }
 
 /// Replace the secret that signs the requests, and print the new one
@@ -110,12 +119,50 @@ struct PushOptions {
     /// The topic for records that cannot be delivered, which is created if necessary [default: dlq.NAME]
     #[arg(long, value_name = "TOPIC")]
     dead_letters: Option<String>,
+
+    /// Send only records for which this expression is true, as with `ottla consume --filter`
+    #[arg(long, value_name = "EXPRESSION")]
+    filter: Option<String>,
+
+    /// Send an access token from this OAuth token endpoint with each request; the brokers renew the token
+    #[arg(long, value_name = "URL")]
+    oauth_token_url: Option<String>,
+
+    /// The client ID for the token endpoint
+    #[arg(long, value_name = "ID")]
+    oauth_client_id: Option<String>,
+
+    /// A file with the client secret for the token endpoint; a new --url or --oauth-token-url needs it again
+    #[arg(long, value_name = "FILE")]
+    oauth_secret_file: Option<PathBuf>,
+
+    /// The scope of the access tokens
+    #[arg(long, value_name = "SCOPE")]
+    oauth_scope: Option<String>,
 }
 
 impl PushOptions {
     /// The configs of the options that are given.
     fn read(self, url: Option<String>) -> Result<JobChanges, CommandError> {
+        let client_secret = self
+            .oauth_secret_file
+            .as_deref()
+            .map(read_text)
+            .transpose()?;
+        if self.oauth_token_url.is_some() && client_secret.is_none() {
+            return Err(CommandError::Usage(
+                "--oauth-token-url needs --oauth-secret-file".to_owned(),
+            ));
+        }
         let configs = [
+            (PUSH_FILTER, self.filter),
+            (PUSH_TOKEN_URL, self.oauth_token_url),
+            (PUSH_CLIENT_ID, self.oauth_client_id),
+            (
+                PUSH_CLIENT_SECRET,
+                client_secret.map(|it| it.trim().to_owned()),
+            ),
+            (PUSH_SCOPE, self.oauth_scope),
             (PUSH_URL, url),
             ("ottla.share.order", self.order),
             (PUSH_CONCURRENCY, self.concurrency.map(|it| it.to_string())),
@@ -196,6 +243,18 @@ impl UpdatePushArgs {
         // Setting a config of the definition gives the job the permissions of this user.
         changes.insert(PUSH_TOPIC, job.configs.get(PUSH_TOPIC).cloned());
         changes.extend(self.no_headers.then_some((PUSH_HEADERS, None)));
+        changes.extend(self.no_filter.then_some((PUSH_FILTER, None)));
+        if self.no_oauth {
+            changes.extend(
+                [
+                    PUSH_TOKEN_URL,
+                    PUSH_CLIENT_ID,
+                    PUSH_CLIENT_SECRET,
+                    PUSH_SCOPE,
+                ]
+                .map(|it| (it, None)),
+            );
+        }
         update(&client, &job, &changes).await?;
         eprintln!("updated push subscription {}", job.name);
         Ok(())

@@ -7,12 +7,12 @@ use std::time::Duration;
 use futures::future::join_all;
 use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_URL, WORKER_LOG, capture_writers, is_job_secret,
-    job_source,
+    job_source, redrive_topic,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{
     FORWARD_DEAD_TO, FORWARD_PREFIX, FORWARD_TO, ID_PREFIX, JOB_CONFIGS, JobState, JobStatus,
-    PAUSED, STATUS_PREFIX, TableStatus,
+    PAUSED, STATUS_PREFIX, TableStatus, redrive_number,
 };
 use ottla_protocol::{ErrorCode, NodeId};
 use tokio::time::timeout;
@@ -34,6 +34,8 @@ pub struct Job {
     pub topic: Arc<str>,
     /// The configs that are set: on the topic for forwarding, and otherwise on the group. Secrets are left out.
     pub configs: BTreeMap<String, String>,
+    /// The topic from which it reads redriven dead letters, once there has been a redrive.
+    pub redrive_topic: Option<String>,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -41,6 +43,8 @@ pub struct JobDescription {
     pub job: Job,
     /// By partition. A capture has one for each writer, which runs on the leader of the partition with its number.
     pub partitions: Vec<JobPartition>,
+    /// By partition of the redrive topic.
+    pub redrives: Vec<JobPartition>,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -58,6 +62,7 @@ impl Job {
         let job = Job {
             name: format!("{FORWARD_PREFIX}{topic}"),
             kind: JobKind::Forward,
+            redrive_topic: None,
             topic: topic.into(),
             configs: own
                 .map(|(name, value)| (name.clone(), value.trim().to_owned()))
@@ -74,6 +79,7 @@ impl Job {
         Some(Job {
             name: group.strip_prefix(ID_PREFIX)?.to_owned(),
             kind: JobKind::of_group(configs)?,
+            redrive_topic: redrive_topic(configs).map(str::to_owned),
             topic: job_source(configs)?.into(),
             configs: own
                 .map(|(name, value)| (name.clone(), value.clone()))
@@ -175,8 +181,12 @@ impl JobDescription {
             .find(|it| !it.is_empty())
     }
 
-    fn statuses(&self) -> impl Iterator<Item = &JobStatus> {
-        self.partitions.iter().map(|it| &it.status)
+    /// Those of the source's partitions, and then those of the redrive topic.
+    pub fn statuses(&self) -> impl Iterator<Item = &JobStatus> {
+        self.partitions
+            .iter()
+            .chain(&self.redrives)
+            .map(|it| &it.status)
     }
 }
 
@@ -271,14 +281,38 @@ impl Admin<'_> {
 
     /// Asks the leader of each partition what the job is doing there.
     pub async fn describe_job(&self, job: Job) -> Result<JobDescription, ClientError> {
+        let partitions = self.job_partitions(&job, &job.topic, |it| it).await?;
+        let redrives = match job
+            .redrive_topic
+            .as_deref()
+            .filter(|_| !partitions.is_empty())
+        {
+            // A user who may describe the job need not have a permission on this topic.
+            Some(topic) => self
+                .job_partitions(&job, topic, redrive_number)
+                .await
+                .unwrap_or_default(),
+            None => Vec::new(),
+        };
+        Ok(JobDescription {
+            job,
+            partitions,
+            redrives,
+        })
+    }
+
+    /// `status_number` gives the number under which the status of a partition is described.
+    async fn job_partitions(
+        &self,
+        job: &Job,
+        name: &str,
+        status_number: fn(i32) -> i32,
+    ) -> Result<Vec<JobPartition>, ClientError> {
         let group = ConfigResource::Group(job.group());
-        let topic = match self.describe_topic(&job.topic).await {
+        let topic = match self.describe_topic(name).await {
             // A function or a push subscription outlasts its topic.
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
-                return Ok(JobDescription {
-                    job,
-                    partitions: Vec::new(),
-                });
+                return Ok(Vec::new());
             }
             topic => topic?,
         };
@@ -310,14 +344,15 @@ impl Admin<'_> {
             reason: Some(reason),
             ..JobStatus::default()
         };
-        let partitions = led.iter().enumerate().map(|(number, it)| {
+        let partitions = (0..).zip(led).map(|(number, it)| {
             let status = match it.leader.map(|leader| (leader, statuses.get_mut(&leader))) {
-                Some((_, Some(of_leader))) => of_leader.remove(&number).unwrap_or_default(),
+                Some((_, Some(of_leader))) => {
+                    of_leader.remove(&status_number(number)).unwrap_or_default()
+                }
                 Some((leader, None)) => waiting(format!(
-                    "broker {leader}, which leads {}-{number}, does not respond",
-                    job.topic
+                    "broker {leader}, which leads {name}-{number}, does not respond"
                 )),
-                None => waiting(format!("{}-{number} has no leader", job.topic)),
+                None => waiting(format!("{name}-{number} has no leader")),
             };
             JobPartition {
                 leader: it.leader,
@@ -329,11 +364,11 @@ impl Admin<'_> {
             let offsets = timeout(STATUS_WAIT_MAX, self.share_offsets(&job.group())).await;
             let offsets = offsets.ok().and_then(Result::ok).unwrap_or_default();
             for (number, partition) in (0..).zip(&mut partitions) {
-                let offset = offsets.get(&TopicPartition::new(job.topic.clone(), number));
+                let offset = offsets.get(&TopicPartition::new(name, number));
                 partition.status.pending_records = offset.and_then(|it| it.lag?.try_into().ok());
             }
         }
-        Ok(JobDescription { job, partitions })
+        Ok(partitions)
     }
 
     /// The job notices the change shortly afterward.
@@ -361,7 +396,7 @@ impl Admin<'_> {
     }
 }
 
-fn statuses_in(entries: Vec<ConfigEntry>) -> BTreeMap<usize, JobStatus> {
+fn statuses_in(entries: Vec<ConfigEntry>) -> BTreeMap<i32, JobStatus> {
     let status = |it: ConfigEntry| {
         Some((
             it.name.strip_prefix(STATUS_PREFIX)?.parse().ok()?,

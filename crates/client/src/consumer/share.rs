@@ -46,6 +46,8 @@ pub enum AcknowledgeType {
     Release = 2,
     Reject = 3,
     Renew = 4,
+    /// Only the push subscriptions of Ottla's brokers may use it.
+    Postpone = 100,
 }
 
 /// The records that one leader has locked for this member.

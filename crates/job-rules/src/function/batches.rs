@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use ottla_protocol::Offset;
-use ottla_protocol::partitioner::partition_for_key;
 use ottla_protocol::records::{BatchBuilder, Compression, HEADER_LEN, Record, RecordHeader};
 use ottla_share::batches::FailureKind;
 use ottla_share::dead_letter as letter;
 
 use super::frames::record_bytes;
+use crate::placement::TargetPartitions;
 
 /// A topic that the function writes to.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct OutputTopic {
     pub name: String,
-    pub partitions: usize,
+    pub partitions: TargetPartitions,
     pub batch_bytes_max: usize,
 }
 
@@ -24,10 +24,10 @@ pub struct OutputTopic {
 pub struct FunctionRoutes {
     pub group: String,
     pub source: String,
-    /// As text.
-    pub source_id: String,
-    /// It is 0 if records must not keep their partitions.
-    pub source_partitions: usize,
+    /// The topic that the records are read from, which is the source or the redrive topic.
+    pub input: String,
+    /// Its ID as text.
+    pub input_id: String,
     pub partition: usize,
     /// In the order of the function's definition.
     pub targets: Vec<OutputTopic>,
@@ -46,6 +46,8 @@ pub struct FunctionOutput {
     /// By the index of the target, or `None` for dead letters, and by partition. The batches must be sent in order.
     pub batches: BTreeMap<(Option<usize>, usize), Vec<ResultBatch>>,
     pub bytes: usize,
+    /// That of the source's records.
+    pub compression: Option<Compression>,
 }
 
 impl FunctionRoutes {
@@ -57,15 +59,13 @@ impl FunctionRoutes {
             .expect("the output has only topics of the routes")
     }
 
-    /// A record that keeps its key stays where its producer has put it, if the number of partitions is the same.
     fn partition_in(&self, topic: &OutputTopic, key: Option<&Bytes>, original: &Record) -> usize {
-        match key {
-            Some(new)
-                if key != original.key.as_ref() || topic.partitions != self.source_partitions =>
-            {
-                partition_for_key(new, topic.partitions)
-            }
-            _ => self.partition % topic.partitions.max(1),
+        let is_same = key == original.key.as_ref();
+        let key = key.map(|it| &it[..]);
+        if is_same {
+            topic.partitions.for_same_key(key, self.partition)
+        } else {
+            topic.partitions.for_new_key(key, self.partition)
         }
     }
 }
@@ -90,14 +90,14 @@ impl FunctionOutput {
         now_ms: i64,
     ) {
         let own = letter::LetterHeaders {
-            topic: &routes.source,
+            topic: &routes.input,
             partition: &routes.partition,
             offset: original.offset,
             group: &routes.group,
             delivery_count: 1,
             cause: FailureKind::Rejected,
             reason,
-            source: &format!("{}:0", routes.source_id),
+            source: &format!("{}:0", routes.input_id),
         };
         let mut copy = Record {
             timestamp: now_ms,
@@ -122,19 +122,21 @@ impl FunctionOutput {
     ) {
         let (topic, bytes) = (routes.topic(target), record_bytes(record));
         let partition = routes.partition_in(topic, record.key.as_ref(), original);
+        // Data that cannot be compressed grows a little in a codec.
+        let is_compressed = self.compression.is_some_and(|it| it != Compression::None);
+        let growth = usize::from(is_compressed) * (topic.batch_bytes_max / 64 + 64);
         let (batches, room) = (
             self.batches.entry((target, partition)).or_default(),
-            topic.batch_bytes_max.saturating_sub(HEADER_LEN),
+            topic.batch_bytes_max.saturating_sub(HEADER_LEN + growth),
         );
         if batches
             .last()
             .is_none_or(|it| it.builder.uncompressed_size_bytes() + bytes > room)
         {
             // The producer of a large record may have compressed it too. All clients can read gzip.
-            let compression = if bytes > room {
-                Compression::Gzip
-            } else {
-                Compression::None
+            let compression = match self.compression.unwrap_or(Compression::None) {
+                Compression::None if bytes > room => Compression::Gzip,
+                codec => codec,
             };
             batches.push(ResultBatch {
                 builder: BatchBuilder::new(compression),
@@ -161,19 +163,24 @@ impl FunctionOutput {
 
 #[cfg(test)]
 mod tests {
+    use ottla_protocol::partitioner::partition_for_key;
+
     use super::*;
 
     fn routes() -> FunctionRoutes {
-        let topic = |partitions| OutputTopic {
+        let topic = |count| OutputTopic {
             name: "out".to_owned(),
-            partitions,
+            partitions: TargetPartitions {
+                count,
+                base: (count == 60).then_some(60),
+            },
             batch_bytes_max: 1000,
         };
         FunctionRoutes {
             group: "ottla.job.f".to_owned(),
             source: "in".to_owned(),
-            source_id: "id".to_owned(),
-            source_partitions: 60,
+            input: "in".to_owned(),
+            input_id: "id".to_owned(),
             partition: 59,
             targets: vec![topic(60), topic(40)],
             dead: Some(topic(1)),

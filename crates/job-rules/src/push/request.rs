@@ -8,7 +8,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 const HEADERS_BYTES_MAX: usize = 16 << 10;
 const HEADERS_MAX: usize = 64;
 /// All but the unreserved characters of RFC 3986.
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+pub(super) const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')
     .remove(b'_')
@@ -31,12 +31,18 @@ pub enum PushOutcome {
     Accepted,
     /// The record becomes a dead letter.
     Rejected,
-    /// The delivery counts as an attempt.
+    /// An error of the application, such as 500.
     Failed,
-    /// The fault is probably not the record's.
-    Unavailable {
+    /// A status such as 401, 404 or 410, which an endpoint can return for one record or for all.
+    Refused,
+    /// A timeout, a broken connection, or a proxy's error in place of one.
+    Unanswered,
+    /// The endpoint asks for fewer requests.
+    Busy {
         retry_after_ms: Option<u64>,
     },
+    /// Nothing was sent.
+    Unreachable,
 }
 
 impl PushOutcome {
@@ -44,9 +50,17 @@ impl PushOutcome {
         match status {
             200..300 => PushOutcome::Accepted,
             400 | 413 | 415 | 422 => PushOutcome::Rejected,
-            300..400 | 401 | 403 | 404 | 429 | 503 => PushOutcome::Unavailable { retry_after_ms },
+            429 | 503 => PushOutcome::Busy { retry_after_ms },
+            500.. if retry_after_ms.is_some() => PushOutcome::Busy { retry_after_ms },
+            300..400 | 401 | 403 | 404 | 405 | 410 => PushOutcome::Refused,
+            408 | 502 | 504 | 520..=530 => PushOutcome::Unanswered,
             _ => PushOutcome::Failed,
         }
+    }
+
+    /// Whether an application has seen the record and has not accepted it, so that another record may well succeed.
+    pub(super) fn may_be_of_record(self) -> bool {
+        matches!(self, PushOutcome::Failed | PushOutcome::Refused)
     }
 }
 
@@ -207,14 +221,23 @@ mod tests {
 
     #[test]
     fn each_status_has_its_meaning() {
-        let unavailable = PushOutcome::Unavailable {
-            retry_after_ms: None,
-        };
+        let retry_after_ms = Some(7);
+        assert_eq!(
+            PushOutcome::of_status(502, retry_after_ms),
+            PushOutcome::Busy { retry_after_ms }
+        );
         for (statuses, outcome) in [
             (&[200, 204, 299][..], PushOutcome::Accepted),
             (&[400, 413, 415, 422], PushOutcome::Rejected),
-            (&[301, 307, 401, 403, 404, 429, 503], unavailable),
-            (&[408, 409, 500, 502, 504], PushOutcome::Failed),
+            (&[301, 307, 401, 403, 404, 410], PushOutcome::Refused),
+            (
+                &[429, 503],
+                PushOutcome::Busy {
+                    retry_after_ms: None,
+                },
+            ),
+            (&[408, 502, 504], PushOutcome::Unanswered),
+            (&[409, 500], PushOutcome::Failed),
         ] {
             assert!(
                 statuses

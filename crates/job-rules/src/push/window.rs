@@ -1,8 +1,12 @@
 //! The records that one broker holds locks on, and when it sends them. Times are milliseconds of a monotonic clock.
 //!
-//! While the endpoint is unavailable, the records keep their locks and take turns as probes. This costs them no attempt,
-//! so an outage of any length makes no dead letters. Only if the endpoint accepts other records does a record lose one
-//! attempt an hour.
+//! A response rarely says whether the record or the endpoint is at fault, so the other records decide. A record that fails
+//! keeps its lock and is sent again, which costs it no attempt and delays no other record. It becomes a *suspect* when the
+//! endpoint accepts a record that was sent after that failure. The failures of a suspect count as attempts, unless a new
+//! record has failed since the last success.
+//!
+//! When several new records fail in a row, the endpoint counts as *down*, and gets one request at a time. The newest record
+//! goes first, because it is the least likely to share the fault of those that have failed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,8 +17,14 @@ use super::request::PushOutcome;
 pub const HELD_RECORDS_MAX: usize = 1024;
 /// No more records are acquired above this size.
 const HELD_BYTES_MAX: usize = 8 << 20;
+/// Records that have failed may take one part in this many of the window.
+const FAILED_PART: usize = 4;
+/// The endpoint is down when this many new records have failed since the last success.
+const DOWN_AFTER_FAILURES: u32 = 3;
 const BACKOFF_MS: u64 = 100;
 const BACKOFF_MS_MAX: u64 = 10_000;
+/// While the endpoint is down, a record that has never been sent waits at most this long for its turn.
+const NEW_RECORD_PAUSE_MS_MAX: u64 = 1_000;
 const HOUR_MS: u64 = 3_600_000;
 
 /// A partition and an offset.
@@ -24,29 +34,53 @@ pub type HeldKey = (i32, Offset);
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum PushVerdict {
     Accept,
+    /// It costs an attempt.
     Release,
     Reject,
+    /// The record makes room for others, and comes back later without having lost an attempt.
+    Postpone,
 }
 
 struct HeldRecord<T> {
     request: T,
     bytes: usize,
+    /// An earlier delivery has counted as an attempt.
+    is_redelivered: bool,
+    /// The number of its latest request.
+    request_number: u64,
     faults: u32,
-    /// When the endpoint was first unavailable for it, and how many records had been accepted by then.
+    /// When it first failed, and how many requests had been started by then.
     first_fault: Option<(u64, u64)>,
+}
+
+/// What is known of the endpoint since its last success.
+#[derive(Default)]
+struct EndpointHealth {
+    new_failures: u32,
+    /// While it is down, how many probes have failed, and when the last one did.
+    down: Option<(u32, u64)>,
+    /// What `Retry-After` has asked for.
+    paused_until_ms: u64,
 }
 
 pub struct PushWindow<T> {
     held: BTreeMap<HeldKey, HeldRecord<T>>,
     bytes: usize,
-    /// The records that are not being sent, by the time from which they may be.
-    queue: BTreeSet<(u64, HeldKey)>,
+    /// The records that have never been sent, in the order of their arrival.
+    new: BTreeSet<(u64, HeldKey)>,
+    /// The records that have failed and are not being sent, by the time from which they may be.
+    failed: BTreeSet<(u64, HeldKey)>,
+    /// The number and the size of the records that have failed, and how many of them are being sent.
+    failed_count: usize,
+    failed_bytes: usize,
+    retrying: usize,
     /// The number of requests that may run. It grows from 1 with each success.
     limit: usize,
-    accepted: u64,
-    /// How often the endpoint has been unavailable since the last success, and until when it is left alone.
-    faults: u32,
-    paused_until_ms: u64,
+    arrivals: u64,
+    requests: u64,
+    /// The highest number of a request that has succeeded.
+    last_success: u64,
+    health: EndpointHealth,
 }
 
 impl<T> Default for PushWindow<T> {
@@ -54,11 +88,16 @@ impl<T> Default for PushWindow<T> {
         PushWindow {
             held: BTreeMap::new(),
             bytes: 0,
-            queue: BTreeSet::new(),
+            new: BTreeSet::new(),
+            failed: BTreeSet::new(),
+            failed_count: 0,
+            failed_bytes: 0,
+            retrying: 0,
             limit: 1,
-            accepted: 0,
-            faults: 0,
-            paused_until_ms: 0,
+            arrivals: 0,
+            requests: 0,
+            last_success: 0,
+            health: EndpointHealth::default(),
         }
     }
 }
@@ -67,13 +106,37 @@ fn backoff_ms(faults: u32) -> u64 {
     (BACKOFF_MS << faults.min(20)).min(BACKOFF_MS_MAX)
 }
 
+impl EndpointHealth {
+    /// When a request may start.
+    fn ready_ms(&self, is_new_record: bool) -> u64 {
+        let pause_ms_max = if is_new_record {
+            NEW_RECORD_PAUSE_MS_MAX
+        } else {
+            BACKOFF_MS_MAX
+        };
+        let after_probe = self.down.map_or(0, |(probes, at_ms)| {
+            at_ms + backoff_ms(probes).min(pause_ms_max)
+        });
+        after_probe.max(self.paused_until_ms)
+    }
+
+    /// Requests that fail together count as one probe.
+    fn note_down(&mut self, now_ms: u64) {
+        self.down = match self.down {
+            Some((_, at_ms)) if now_ms < at_ms + BACKOFF_MS => self.down,
+            Some((probes, _)) => Some((probes.saturating_add(1), now_ms)),
+            None => Some((0, now_ms)),
+        };
+    }
+}
+
 impl<T: Clone> PushWindow<T> {
     pub fn keys(&self) -> impl ExactSizeIterator<Item = HeldKey> {
         self.held.keys().copied()
     }
 
     pub fn sending(&self) -> usize {
-        self.held.len() - self.queue.len()
+        self.held.len() - self.new.len() - self.failed.len()
     }
 
     /// How many records to acquire. It is 0 until many fit, because each fetch reads whole batches.
@@ -87,13 +150,23 @@ impl<T: Clone> PushWindow<T> {
     }
 
     /// A record that is acquired again, because its lock has expired, keeps its place.
-    pub fn insert(&mut self, key: HeldKey, (request, bytes): (T, usize), now_ms: u64) {
+    pub fn insert(&mut self, key: HeldKey, (request, bytes): (T, usize), delivery_count: i16) {
         self.held.entry(key).or_insert_with(|| {
-            self.queue.insert((now_ms, key));
+            let is_redelivered = delivery_count > 1;
+            if is_redelivered {
+                self.failed.insert((0, key));
+                self.failed_count += 1;
+                self.failed_bytes += bytes;
+            } else {
+                self.arrivals += 1;
+                self.new.insert((self.arrivals, key));
+            }
             self.bytes += bytes;
             HeldRecord {
                 request,
                 bytes,
+                is_redelivered,
+                request_number: 0,
                 faults: 0,
                 first_fault: None,
             }
@@ -102,168 +175,184 @@ impl<T: Clone> PushWindow<T> {
 
     /// Forgets all records, but not the state of the endpoint.
     pub fn clear(&mut self) {
-        (self.held, self.queue, self.bytes) = Default::default();
+        (self.held, self.new, self.failed, self.bytes) = Default::default();
+        (self.failed_count, self.failed_bytes, self.retrying) = (0, 0, 0);
     }
 
     /// Forgets the state of the endpoint, whose URL or credentials have changed.
     pub fn retry_now(&mut self) {
-        (self.faults, self.paused_until_ms) = (0, 0);
-        self.queue = self.queue.iter().map(|it| (0, it.1)).collect();
+        (self.health.down, self.health.paused_until_ms) = (None, 0);
+        self.failed = self.failed.iter().map(|it| (0, it.1)).collect();
     }
 
     /// When the next request can start. Returns `None` if that depends on a response or on new records.
     pub fn next_start_ms(&self, concurrency: usize) -> Option<u64> {
-        let first = self
-            .queue
-            .first()
-            .filter(|_| self.sending() < self.limit.min(concurrency))?;
-        Some(first.0.max(self.paused_until_ms))
+        self.starts_ms(concurrency).into_iter().flatten().min()
+    }
+
+    /// When a new record can be sent, and when one that has failed. The latter take at most half of the requests.
+    fn starts_ms(&self, concurrency: usize) -> [Option<u64>; 2] {
+        let limit = self.limit.min(concurrency);
+        if self.sending() >= limit {
+            return [None, None];
+        }
+        let may_retry = self.retrying < limit.div_ceil(2);
+        let retry = self.failed.first().filter(|_| may_retry);
+        [
+            self.new.first().map(|_| self.health.ready_ms(true)),
+            retry.map(|it| it.0.max(self.health.ready_ms(false))),
+        ]
     }
 
     /// Returns a record to send now. [`finish`](Self::finish) must follow.
     pub fn start(&mut self, concurrency: usize, now_ms: u64) -> Option<(HeldKey, T)> {
-        self.next_start_ms(concurrency).filter(|it| *it <= now_ms)?;
-        let (_, key) = self.queue.pop_first()?;
-        Some((key, self.held[&key].request.clone()))
+        let is_due = |start_ms: Option<u64>| start_ms.is_some_and(|it| it <= now_ms);
+        let (_, key) = match self.starts_ms(concurrency).map(is_due) {
+            [true, _] if self.health.down.is_some() => self.new.pop_last()?,
+            // A new record goes first until one has succeeded, because only that can make the others suspects.
+            [has_new, true] if !has_new || self.health.new_failures == 0 => {
+                self.retrying += 1;
+                self.failed.pop_first()?
+            }
+            [true, _] => self.new.pop_first()?,
+            [false, _] => return None,
+        };
+        self.requests += 1;
+        let record = self.held.get_mut(&key)?;
+        record.request_number = self.requests;
+        Some((key, record.request.clone()))
     }
 
-    /// Returns `None` if the record keeps its lock.
+    /// Returns the records that leave the window. A record that has failed may keep its lock, or others may make room.
     pub fn finish(
         &mut self,
         key: HeldKey,
         outcome: PushOutcome,
         now_ms: u64,
-    ) -> Option<PushVerdict> {
+    ) -> Vec<(HeldKey, PushVerdict)> {
+        let Some(record) = self.held.get(&key) else {
+            return Vec::new();
+        };
+        let (has_failed_before, number) = (record.has_failed(), record.request_number);
+        self.retrying -= usize::from(has_failed_before);
         let verdict = match outcome {
             PushOutcome::Accepted => {
-                (self.accepted, self.faults, self.limit) =
-                    (self.accepted + 1, 0, self.limit.saturating_add(1));
-                PushVerdict::Accept
+                self.note_success(number);
+                Some(PushVerdict::Accept)
             }
-            PushOutcome::Rejected => PushVerdict::Reject,
-            PushOutcome::Failed => PushVerdict::Release,
-            PushOutcome::Unavailable { retry_after_ms } => {
-                self.back_off(retry_after_ms.unwrap_or(0).min(HOUR_MS), now_ms);
-                let record = self.held.get_mut(&key)?;
-                let (since_ms, accepted) =
-                    *record.first_fault.get_or_insert((now_ms, self.accepted));
-                if accepted == self.accepted {
-                    record.first_fault = Some((now_ms, accepted));
-                }
-                if accepted == self.accepted || now_ms < since_ms + HOUR_MS {
-                    self.queue.insert((now_ms + backoff_ms(record.faults), key));
-                    record.faults += 1;
-                    return None;
-                }
-                PushVerdict::Release
+            PushOutcome::Rejected => Some(PushVerdict::Reject),
+            _ => {
+                self.note_failure(outcome, has_failed_before, now_ms);
+                self.judge(key, outcome, now_ms)
             }
         };
-        self.bytes -= self.held.remove(&key)?.bytes;
-        Some(verdict)
+        let mut leaving = Vec::from_iter(verdict.map(|it| (key, it)));
+        leaving.iter().for_each(|it| self.remove(it.0));
+        if outcome.may_be_of_record() && self.health.down.is_some() && self.room() == 0 {
+            leaving.extend(
+                self.make_room()
+                    .into_iter()
+                    .map(|it| (it, PushVerdict::Postpone)),
+            );
+        }
+        leaving
     }
 
-    /// Requests that fail together count once.
-    fn back_off(&mut self, retry_after_ms: u64, now_ms: u64) {
-        if now_ms >= self.paused_until_ms {
-            self.paused_until_ms = now_ms + backoff_ms(self.faults);
-            self.faults += 1;
+    fn note_success(&mut self, request_number: u64) {
+        self.last_success = self.last_success.max(request_number);
+        self.limit = self.limit.saturating_add(1).min(HELD_RECORDS_MAX);
+        let paused_until_ms = self.health.paused_until_ms;
+        if self.health.down.is_some() {
+            self.retry_now();
         }
-        (self.limit, self.paused_until_ms) = (1, self.paused_until_ms.max(now_ms + retry_after_ms));
+        self.health = EndpointHealth {
+            paused_until_ms,
+            ..EndpointHealth::default()
+        };
+    }
+
+    fn note_failure(&mut self, outcome: PushOutcome, has_failed_before: bool, now_ms: u64) {
+        let running = self.sending();
+        let health = &mut self.health;
+        health.new_failures = health
+            .new_failures
+            .saturating_add(u32::from(!has_failed_before));
+        if let PushOutcome::Busy { retry_after_ms } = outcome {
+            let until_ms = now_ms + retry_after_ms.unwrap_or(0).min(HOUR_MS);
+            health.paused_until_ms = health.paused_until_ms.max(until_ms);
+            self.limit = self.limit.min(running).div_ceil(2);
+        }
+        if outcome == PushOutcome::Unreachable || health.new_failures >= DOWN_AFTER_FAILURES {
+            health.note_down(now_ms);
+            self.limit = 1;
+        }
+    }
+
+    /// Returns `None` if the record keeps its lock.
+    fn judge(&mut self, key: HeldKey, outcome: PushOutcome, now_ms: u64) -> Option<PushVerdict> {
+        let record = self.held.get_mut(&key)?;
+        if !record.has_failed() {
+            self.failed_count += 1;
+            self.failed_bytes += record.bytes;
+        }
+        let (since_ms, requests) = record.first_fault.get_or_insert((now_ms, self.requests));
+        let has_others_passed = self.last_success > *requests;
+        if !has_others_passed {
+            *since_ms = now_ms;
+        }
+        let is_alone = self.health.new_failures == 0 && self.health.down.is_none();
+        let counts = match outcome {
+            PushOutcome::Failed if self.health.new_failures <= 1 => true,
+            PushOutcome::Failed | PushOutcome::Refused | PushOutcome::Unanswered => {
+                is_alone && (has_others_passed || record.is_redelivered)
+            }
+            // An endpoint that limits its rate also accepts some records and refuses others.
+            PushOutcome::Busy { .. } => is_alone && now_ms >= *since_ms + HOUR_MS,
+            PushOutcome::Unreachable | PushOutcome::Accepted | PushOutcome::Rejected => false,
+        };
+        let is_crowded = self.failed_count > HELD_RECORDS_MAX / FAILED_PART
+            || self.failed_count > 1 && self.failed_bytes > HELD_BYTES_MAX / FAILED_PART;
+        if counts {
+            Some(PushVerdict::Release)
+        } else if is_crowded && self.health.down.is_none() {
+            Some(PushVerdict::Postpone)
+        } else {
+            self.failed
+                .insert((now_ms + backoff_ms(record.faults), key));
+            record.faults = record.faults.saturating_add(1);
+            None
+        }
+    }
+
+    /// Gives up the oldest records, so that the next probe can be a record that comes after all of them.
+    fn make_room(&mut self) -> Vec<HeldKey> {
+        let mut keys = Vec::new();
+        while self.room() == 0
+            && let Some((_, key)) = self.failed.pop_first().or_else(|| self.new.pop_first())
+        {
+            self.remove(key);
+            keys.push(key);
+        }
+        keys
+    }
+
+    fn remove(&mut self, key: HeldKey) {
+        let Some(record) = self.held.remove(&key) else {
+            return;
+        };
+        self.bytes -= record.bytes;
+        if record.has_failed() {
+            self.failed_count -= 1;
+            self.failed_bytes -= record.bytes;
+        }
+    }
+}
+
+impl<T> HeldRecord<T> {
+    fn has_failed(&self) -> bool {
+        self.is_redelivered || self.first_fault.is_some()
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const DOWN: PushOutcome = PushOutcome::Unavailable {
-        retry_after_ms: None,
-    };
-
-    fn window(records: i64) -> PushWindow<()> {
-        let mut window = PushWindow::default();
-        (0..records).for_each(|it| window.insert((0, Offset(it)), ((), 1), 0));
-        window
-    }
-
-    fn start_all(window: &mut PushWindow<()>, now_ms: u64) -> Vec<HeldKey> {
-        Vec::from_iter(std::iter::from_fn(|| window.start(5, now_ms)).map(|it| it.0))
-    }
-
-    #[test]
-    fn concurrency_grows_with_each_success_and_starts_again_after_a_fault() {
-        let mut window = window(100);
-        for expected in [1, 2, 4, 5] {
-            let started = start_all(&mut window, 0);
-            assert_eq!(started.len(), expected);
-            assert!(
-                started
-                    .into_iter()
-                    .all(|it| window.finish(it, PushOutcome::Accepted, 0)
-                        == Some(PushVerdict::Accept))
-            );
-        }
-        assert!(
-            start_all(&mut window, 0)
-                .into_iter()
-                .all(|it| window.finish(it, DOWN, 0).is_none())
-        );
-        assert_eq!(start_all(&mut window, BACKOFF_MS - 1), []);
-        assert_eq!(start_all(&mut window, BACKOFF_MS).len(), 1);
-    }
-
-    #[test]
-    fn an_outage_of_a_day_costs_no_attempt() {
-        let (mut window, mut now_ms) = (window(2), 0);
-        while now_ms < 24 * HOUR_MS {
-            now_ms = window.next_start_ms(5).unwrap();
-            let key = start_all(&mut window, now_ms)[0];
-            assert_eq!(window.finish(key, DOWN, now_ms), None);
-        }
-        assert_eq!(window.next_start_ms(5), Some(now_ms + BACKOFF_MS_MAX));
-    }
-
-    #[test]
-    fn a_record_that_alone_finds_the_endpoint_unavailable_lets_others_pass_and_loses_an_attempt_an_hour()
-     {
-        let mut window = window(2);
-        let first = start_all(&mut window, 0)[0];
-        assert_eq!(window.finish(first, DOWN, 0), None);
-        let second = start_all(&mut window, BACKOFF_MS)[0];
-        assert_eq!(
-            window.finish(second, PushOutcome::Accepted, BACKOFF_MS),
-            Some(PushVerdict::Accept)
-        );
-        for (now_ms, verdict) in [(HOUR_MS / 2, None), (HOUR_MS, Some(PushVerdict::Release))] {
-            assert_eq!(start_all(&mut window, now_ms), [first]);
-            assert_eq!(window.finish(first, DOWN, now_ms), verdict);
-        }
-        assert_eq!(window.room(), HELD_RECORDS_MAX);
-    }
-
-    #[test]
-    fn retry_after_is_obeyed_for_up_to_an_hour_or_until_the_endpoint_changes() {
-        for (asked, waited) in [(5000, 5000), (u64::MAX, HOUR_MS)] {
-            let mut window = window(2);
-            let key = start_all(&mut window, 0)[0];
-            window.finish(
-                key,
-                PushOutcome::Unavailable {
-                    retry_after_ms: Some(asked),
-                },
-                0,
-            );
-            assert_eq!(window.next_start_ms(5), Some(waited));
-            window.retry_now();
-            assert_eq!(window.next_start_ms(5), Some(0));
-        }
-    }
-
-    #[test]
-    fn large_or_many_records_stop_further_fetches() {
-        assert_eq!(window(513).room(), 0);
-        let mut window = window(0);
-        window.insert((0, Offset(0)), ((), HELD_BYTES_MAX), 0);
-        assert_eq!(window.room(), 0);
-    }
-}
+mod tests;

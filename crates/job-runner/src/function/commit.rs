@@ -16,13 +16,14 @@ use ottla_protocol::{ErrorCode, Offset};
 
 use super::step::Rejection;
 use crate::delivery::check_leader;
+use crate::failure::JobError;
 use crate::instance::Instance;
 
 /// Either error ends the producer.
 pub(super) enum CommitError {
     /// A topic rejects what these records have caused. It is empty if the topic has not named a record.
     Rejected(BTreeMap<Offset, Rejection>),
-    Failed(String),
+    Failed(JobError),
 }
 
 /// The batches for one partition, each with the source offsets of its records.
@@ -32,8 +33,8 @@ struct PartitionOutput {
     batches: Vec<(Batch, Vec<Offset>)>,
 }
 
-impl From<String> for CommitError {
-    fn from(error: String) -> CommitError {
+impl From<JobError> for CommitError {
+    fn from(error: JobError) -> CommitError {
         CommitError::Failed(error)
     }
 }
@@ -48,7 +49,7 @@ pub(super) async fn commit(
     let built = blocking(move || build(output, &routes, stamp))
         .await
         .flatten()
-        .map_err(|it| it.to_string())?;
+        .map_err(JobError::from)?;
     built
         .iter()
         .try_for_each(|it| check_leader(job, &it.partition))?;
@@ -59,7 +60,7 @@ pub(super) async fn commit(
             producer
                 .send_offset(client, &job.name, &position)
                 .await
-                .map_err(|it| it.to_string())?;
+                .map_err(JobError::from)?;
             let results = join_all(Vec::from_iter(
                 built.iter().map(|it| append(client, producer, it)),
             ))
@@ -72,7 +73,7 @@ pub(super) async fn commit(
         };
         let written = writing.await;
         let ended = producer.end(client, written.is_ok()).await;
-        written.and(ended.map_err(|it| it.to_string().into()))
+        written.and(ended.map_err(|it| JobError::from(it).into()))
     });
     let (sent, metrics) = (sending.await, &job.runner.metrics);
     if sent.is_ok() {
@@ -134,7 +135,7 @@ fn explained(failure: AppendFailure, output: &PartitionOutput, offsets: &[Offset
                 | RecordListTooLarge
         )
     ) {
-        return CommitError::Failed(failure.error.to_string());
+        return CommitError::Failed(failure.error.into());
     }
     let named = failure.records.into_iter();
     let mut rejected = Vec::from_iter(named.filter_map(|it| {

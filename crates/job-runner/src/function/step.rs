@@ -10,7 +10,7 @@ use ottla_job_rules::function::frames::{RECORDS_MAX, RecordOutcome, check_result
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::FunctionDefinition;
-use ottla_protocol::records::Record;
+use ottla_protocol::records::{Compression, Record};
 
 /// A step ends with the record that reaches one of these sizes.
 const INPUT_BYTES: usize = 3 << 20;
@@ -118,11 +118,14 @@ impl StepPlan {
     pub(super) fn output(
         &self,
         schemas: SchemaLookup<'_>,
-        input: &StepInput,
+        (input, compression): (&StepInput, Compression),
         outcomes: &[RecordOutcome],
     ) -> StepOutput {
         let mut step = StepOutput {
-            output: FunctionOutput::default(),
+            output: FunctionOutput {
+                compression: Some(compression),
+                ..FunctionOutput::default()
+            },
             next: input.end,
             streak: self.streak,
             blocked: None,

@@ -15,9 +15,10 @@ use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes, OutputT
 use ottla_job_rules::function::failures::{
     DEAD_LETTERS_IN_A_ROW_MAX, FailureAction, FailureStreak,
 };
+use ottla_job_rules::output::codec_for_copies;
+use ottla_job_rules::placement::TargetPartitions;
 use ottla_metadata::image::Configs;
 use ottla_protocol::Offset;
-use ottla_protocol::extensions::growth::PARTITIONS_MAX;
 use ottla_protocol::extensions::job_definition::{
     FunctionDefinition, JobDefinition, dead_letter_topic, job_source,
 };
@@ -27,7 +28,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::commit::{CommitError, commit};
 use super::step::{BlockedRecord, Rejection, StepOutput, StepPlan};
-use crate::defined::{DefinedSettings, with_schemas};
+use crate::defined::{DefinedSettings, job_input, with_schemas};
+use crate::failure::JobError;
 use crate::instance::{Instance, SAVE_INTERVAL};
 use crate::service::POLL_INTERVAL;
 use crate::settings::{check_transactions, skipped_offsets};
@@ -87,9 +89,9 @@ pub(crate) async fn run(job: Instance) {
             Err(CommitError::Rejected(_)) => sleep(RETRY_DELAY_MIN).await,
             Err(CommitError::Failed(error)) => {
                 tracing::debug!(partition = %job.name, group = job.group, %error, "A function has failed, and starts again");
-                let delay = failing.note();
+                let delay = failing.note_error(&error);
                 if failing.is_lasting() {
-                    publish(&job, &settings, (None, &progress), Some(error));
+                    publish(&job, &settings, (None, &progress), Some(error.to_string()));
                 }
                 sleep(delay).await;
             }
@@ -105,7 +107,7 @@ fn settings_of(job: &Instance) -> Option<DefinedSettings> {
     settings.work = settings
         .work
         .and_then(|it| check_transactions(&job.runner.broker).map(|()| it));
-    let is_other_job = job_source(&settings.configs) != Some(&job.name.topic)
+    let is_other_job = job_input(&settings.configs, job.is_redrive) != Some(&job.name.topic)
         || matches!(
             settings.work,
             Ok((_, JobDefinition::Push(_) | JobDefinition::Capture(_)))
@@ -228,6 +230,7 @@ fn skip_deleted(
     progress.reported_below = log_start;
     if lost > 0 && session.saved.is_some() {
         job.runner.metrics.function_expired.add(lost.unsigned_abs());
+        job.status.add_missed_offsets(lost.unsigned_abs());
         tracing::warn!(
             partition = %job.name, group = job.group, offsets = lost,
             "Records were deleted before a function had processed them; it continues at the log start offset"
@@ -241,45 +244,34 @@ fn plan(
     work: &FunctionWork<'_>,
     session: &FunctionSession,
     progress: &Progress,
-) -> Result<StepPlan, String> {
+) -> Result<StepPlan, JobError> {
     let broker = &job.runner.broker;
     let (image, defaults) = (
         broker.metadata_cache.current(),
         broker.dynamic_config.topic_defaults(),
     );
+    let source = job_source(work.configs).unwrap_or_default();
     let topic = |name: &str| {
-        let topic = image.topic(name).ok_or_else(|| {
-            format!("topic {name} does not exist: create it, or update the function")
-        })?;
+        let topic = image
+            .topic(name)
+            .ok_or_else(|| JobError::NoTarget(name.to_owned()))?;
         let config = defaults.configs.resolve(&topic.configs);
         let batch_bytes_max =
             usize::try_from(config.max_message_bytes.min(config.segment_bytes)).unwrap_or(0);
-        Ok::<_, String>(OutputTopic {
+        Ok::<_, JobError>(OutputTopic {
             name: name.to_owned(),
-            partitions: topic.partitions.len(),
+            partitions: TargetPartitions {
+                count: topic.partitions.len(),
+                base: image.placement_base(&job.group, source, name),
+            },
             batch_bytes_max,
         })
     };
-    // Whether two topics have the same number of partitions can change if one of them grows, so records then go by their keys.
-    let mut names = work
-        .function
-        .targets
-        .iter()
-        .map(String::as_str)
-        .chain([&*job.name.topic]);
-    let can_grow = names.any(|name| {
-        image
-            .topic(name)
-            .is_some_and(|it| it.configs.contains_key(PARTITIONS_MAX))
-    });
     let routes = FunctionRoutes {
         group: job.group.clone(),
-        source: job.name.topic.to_string(),
-        source_id: job.topic_id.to_string(),
-        source_partitions: image
-            .topic_by_id(job.topic_id)
-            .filter(|_| !can_grow)
-            .map_or(0, |it| it.partitions.len()),
+        source: source.to_owned(),
+        input: job.name.topic.to_string(),
+        input_id: job.topic_id.to_string(),
         partition: job.name.partition as usize,
         targets: work
             .function
@@ -292,7 +284,10 @@ fn plan(
     Ok(StepPlan {
         function: work.function.clone(),
         routes,
-        skipped: skipped_offsets(Some(work.configs), job.name.partition),
+        skipped: skipped_offsets(
+            Some(work.configs).filter(|_| !job.is_redrive),
+            job.name.partition,
+        ),
         rejections: progress.rejections.clone(),
         is_single: session.next < progress.single_below,
         streak: progress.streak,
@@ -306,34 +301,40 @@ async fn process<'a>(
     work: &FunctionWork<'_>,
     plan: &Arc<StepPlan>,
     from: Offset,
-) -> Result<(StepOutput, tokio::sync::SemaphorePermit<'a>), String> {
-    let (runner, text) = (&job.runner, |error: super::WorkerError| error.to_string());
+) -> Result<(StepOutput, tokio::sync::SemaphorePermit<'a>), JobError> {
+    let runner = &job.runner;
     let mut turn = Box::pin(runner.workers.turn(
         runner,
         &job.group,
         (work.function, work.principal),
     ))
     .await
-    .map_err(text)?;
+    .map_err(JobError::Worker)?;
     let (fetched, shared) = (fetch(job, work.principal, from).await?, Arc::clone(plan));
+    let codecs = fetched
+        .batches()
+        .iter()
+        .filter_map(|it| it.header.attributes.compression());
+    let compression = codec_for_copies(codecs);
     let input = with_schemas(&runner.broker, work.principal, move |schemas| {
         shared.input(schemas, &fetched)
     })
-    .await??;
+    .await?
+    .map_err(|why| JobError::unreadable(&job.name, &why))?;
     let outcomes = turn
         .worker()
-        .run((&job.name.topic, job.name.partition), &input.for_worker)
+        .run((&plan.routes.source, job.name.partition), &input.for_worker)
         .await
-        .map_err(text)?;
+        .map_err(JobError::Worker)?;
     let transaction = runner
         .transactions
         .acquire()
         .await
-        .map_err(|it| it.to_string())?;
+        .map_err(|_| JobError::Stopping)?;
     drop(turn);
     let plan = Arc::clone(plan);
     let step = with_schemas(&runner.broker, work.principal, move |schemas| {
-        plan.output(schemas, &input, &outcomes)
+        plan.output(schemas, (&input, compression), &outcomes)
     })
     .await?;
     Ok((step, transaction))
@@ -344,7 +345,7 @@ async fn fetch(
     job: &Instance,
     principal: &JobPrincipal,
     from: Offset,
-) -> Result<FetchedRecords, String> {
+) -> Result<FetchedRecords, JobError> {
     let config = ConsumerConfig {
         isolation: IsolationLevel::ReadCommitted,
         partition_bytes_max: FETCH_BYTES,
@@ -352,10 +353,7 @@ async fn fetch(
         ..ConsumerConfig::default()
     };
     let fetching = job.runner.clients.with(principal, async |client| {
-        let topic = client
-            .topic(&job.name.topic, IfMissing::Fail)
-            .await
-            .map_err(|it| it.to_string())?;
+        let topic = client.topic(&job.name.topic, IfMissing::Fail).await?;
         let fetched = client
             .fetch_once(
                 Some(job.runner.broker.node_id),
@@ -365,8 +363,8 @@ async fn fetch(
             .await;
         match fetched.into_iter().next().map(|it| it.outcome) {
             Some(FetchOutcome::Records(records)) if topic.id == job.topic_id => Ok(records),
-            Some(FetchOutcome::Failed(error)) => Err(error.to_string()),
-            _ => Err(format!("{} cannot be read at offset {from}", job.name)),
+            Some(FetchOutcome::Failed(error)) => Err(JobError::unreadable(&job.name, &error)),
+            _ => Err(JobError::NoRecords(job.name.clone(), from)),
         }
     });
     fetching.await
@@ -408,6 +406,8 @@ fn publish(
     let reason = blocked.map(|BlockedRecord { offset, action, .. }| {
         let remedy = if *action == FailureAction::WaitAfterStreak {
             format!(", and the {DEAD_LETTERS_IN_A_ROW_MAX} records before it became dead letters: update the function, or continue with `ottla job resume`")
+        } else if job.is_redrive {
+            ": update the function, or give it a dead-letter topic that accepts the record".to_owned()
         } else {
             ": update the function, or drop the record with `ottla job skip`".to_owned()
         };

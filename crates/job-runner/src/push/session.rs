@@ -8,28 +8,25 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use ottla_client::consumer::{AcknowledgeType, AcquiredPartition, ShareConsumer};
 use ottla_client::{Client, IfMissing};
-use ottla_job_rules::function::codec::{SchemaLookup, as_json};
 use ottla_job_rules::function::frames::shortened;
-use ottla_job_rules::push::request::{PushOutcome, record_headers};
+use ottla_job_rules::push::request::PushOutcome;
 use ottla_job_rules::push::window::{HeldKey, PushVerdict, PushWindow};
 use ottla_platform::planted::PlantedBug;
-use ottla_protocol::TopicId;
-use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::Record;
 use ottla_replication::{Partition, PartitionWaiter};
-use ottla_schema::RecordPart;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use super::prepare::RequestRules;
 use super::target::{PushRequest, PushTarget};
 use super::task::PushScope;
 use crate::defined::with_schemas;
+use crate::failure::JobError;
 use crate::service::{JobRunner, POLL_INTERVAL};
 use crate::status::Failing;
 
@@ -56,6 +53,7 @@ pub(super) struct PushState {
 pub(super) struct PushSession<'a> {
     state: &'a PushState,
     scope: &'a PushScope,
+    rules: Arc<RequestRules>,
     target: Mutex<Arc<PushTarget>>,
     answers: Mutex<Answers>,
     stopped_at: Mutex<Option<Instant>>,
@@ -103,12 +101,13 @@ impl PushState {
 impl<'a> PushSession<'a> {
     pub(super) fn new(
         state: &'a PushState,
-        scope: &'a PushScope,
+        (scope, rules): (&'a PushScope, RequestRules),
         target: Arc<PushTarget>,
     ) -> PushSession<'a> {
         PushSession {
             state,
             scope,
+            rules: Arc::new(rules),
             target: Mutex::new(target),
             answers: Mutex::default(),
             stopped_at: Mutex::default(),
@@ -142,11 +141,8 @@ impl<'a> PushSession<'a> {
         &self,
         client: &Client,
         partitions: &[Partition],
-    ) -> Result<(), String> {
-        client
-            .topic(&self.scope.topic, IfMissing::Fail)
-            .await
-            .map_err(|it| it.to_string())?;
+    ) -> Result<(), JobError> {
+        client.topic(&self.scope.topic, IfMissing::Fail).await?;
         let mut consumer = ShareConsumer::new(client, &self.state.group, Vec::new());
         let result = tokio::select! {
             biased;
@@ -162,7 +158,7 @@ impl<'a> PushSession<'a> {
         &self,
         consumer: &mut ShareConsumer,
         partitions: &[Partition],
-    ) -> Result<(), String> {
+    ) -> Result<(), JobError> {
         let (leader, topic_id, waiter) = (
             self.state.runner.broker.node_id,
             self.scope.topic_id,
@@ -199,8 +195,7 @@ impl<'a> PushSession<'a> {
             if !answers.is_empty() {
                 consumer
                     .acknowledge_ranges((leader, topic_id), &answers)
-                    .await
-                    .map_err(|it| it.to_string())?;
+                    .await?;
             }
             if is_over {
                 return Ok(());
@@ -218,10 +213,7 @@ impl<'a> PushSession<'a> {
                             0
                         },
                     );
-                    let fetched = consumer
-                        .fetch(leader, led.clone(), limits)
-                        .await
-                        .map_err(|it| it.to_string())?;
+                    let fetched = consumer.fetch(leader, led.clone(), limits).await?;
                     self.has_fetched.store(true, Ordering::Relaxed);
                     lock_duration = fetched.lock_duration;
                     acquired = fetched
@@ -269,37 +261,35 @@ impl<'a> PushSession<'a> {
     }
 
     /// Puts the requests for the first of these records in the window, and returns how many it has dealt with.
-    async fn admit(&self, records: Arc<[AcquiredRecord]>) -> Result<usize, String> {
-        let PushScope {
-            topic,
-            topic_id,
-            format,
-            principal,
-            ..
-        } = self.scope.clone();
-        let preparing = with_schemas(&self.state.runner.broker, &principal, move |schemas| {
+    async fn admit(&self, records: Arc<[AcquiredRecord]>) -> Result<usize, JobError> {
+        let (rules, runner) = (Arc::clone(&self.rules), &self.state.runner);
+        let preparing = with_schemas(&runner.broker, &self.scope.principal, move |schemas| {
             let (mut prepared, mut bytes) = (Vec::new(), 0);
-            for record in records.iter() {
-                let request = prepare(schemas, (&topic, topic_id, format), record);
-                bytes += request.as_ref().map_or(0, size_bytes);
-                prepared.push(((record.0, record.2.offset), request));
+            for (number, attempt, record) in records.iter() {
+                let request = rules.request(schemas, (*number, *attempt), record);
+                bytes += request.iter().flatten().map(size_bytes).sum::<usize>();
+                prepared.push(((*number, record.offset), *attempt, request));
                 if bytes >= PREPARED_BYTES {
                     break;
                 }
             }
             prepared
         });
-        let (prepared, now_ms) = (preparing.await?, self.state.now_ms());
+        let prepared = preparing.await?;
         let count = prepared.len();
-        for (key, request) in prepared {
+        for (key, attempt, request) in prepared {
             match request {
-                Ok(request) => {
+                Ok(Some(request)) => {
                     let bytes = size_bytes(&request);
                     self.state
-                        .change(|it| it.insert(key, (Arc::new(request), bytes), now_ms));
+                        .change(|it| it.insert(key, (Arc::new(request), bytes), attempt));
+                }
+                Ok(None) => {
+                    runner.metrics.push_filtered.increment();
+                    self.answer(key, PushVerdict::Accept, String::new());
                 }
                 Err(reason) => {
-                    self.state.runner.metrics.push_requests[1].increment();
+                    runner.metrics.push_requests[1].increment();
                     self.answer(key, PushVerdict::Reject, shortened(&reason));
                 }
             }
@@ -344,14 +334,16 @@ impl<'a> PushSession<'a> {
     }
 
     fn finish(&self, key: HeldKey, outcome: PushOutcome, reason: String) {
-        let (state, mut failure) = (self.state, self.state.failure.lock());
-        let index = match outcome {
-            PushOutcome::Accepted => 0,
-            PushOutcome::Rejected => 1,
-            PushOutcome::Failed => 2,
-            PushOutcome::Unavailable { .. } => 3,
+        let state = self.state;
+        let leaving = state.change(|it| it.finish(key, outcome, state.now_ms()));
+        let index = match leaving.iter().find(|it| it.0 == key).map(|it| it.1) {
+            Some(PushVerdict::Accept) => 0,
+            Some(PushVerdict::Reject) => 1,
+            Some(PushVerdict::Release) => 2,
+            Some(PushVerdict::Postpone) | None => 3,
         };
         state.runner.metrics.push_requests[index].increment();
+        let mut failure = state.failure.lock();
         if matches!(outcome, PushOutcome::Accepted | PushOutcome::Rejected) {
             *failure = Default::default();
         } else {
@@ -359,10 +351,10 @@ impl<'a> PushSession<'a> {
             failure.1 = Some((reason.clone(), Instant::now()));
         }
         drop(failure);
-        match state.change(|it| it.finish(key, outcome, state.now_ms())) {
-            Some(verdict) => self.answer(key, verdict, reason),
-            None => self.wake_exchange.notify_one(),
+        for (key, verdict) in leaving {
+            self.answer(key, verdict, reason.clone());
         }
+        self.wake_exchange.notify_one();
     }
 
     fn answer(&self, (number, offset): HeldKey, verdict: PushVerdict, reason: String) {
@@ -371,11 +363,17 @@ impl<'a> PushSession<'a> {
             PushVerdict::Accept => AcknowledgeType::Accept,
             PushVerdict::Release => AcknowledgeType::Release,
             PushVerdict::Reject => AcknowledgeType::Reject,
+            PushVerdict::Postpone => AcknowledgeType::Postpone,
         };
-        if verdict == PushVerdict::Accept {
-            board.forget_push_failures(group, number, offset..offset.saturating_add(1));
-        } else {
-            board.note_push_failure((group.clone(), number, offset), reason);
+        let partition = (self.scope.topic_id, number);
+        match verdict {
+            PushVerdict::Accept => {
+                board.forget_push_failures(group, partition, offset..offset.saturating_add(1))
+            }
+            PushVerdict::Release | PushVerdict::Reject => {
+                board.note_push_failure((group.clone(), partition, offset), reason)
+            }
+            PushVerdict::Postpone => {}
         }
         self.answers
             .lock()
@@ -388,23 +386,6 @@ impl Drop for PushSession<'_> {
     fn drop(&mut self) {
         self.state.change(PushWindow::clear);
     }
-}
-
-/// The body is a copy, so that a record that waits does not keep its whole batch in memory.
-fn prepare(
-    schemas: SchemaLookup<'_>,
-    (topic, topic_id, format): (&str, TopicId, PartFormat),
-    (number, attempt, record): &AcquiredRecord,
-) -> Result<PushRequest, String> {
-    let body = match format {
-        PartFormat::Schema => as_json(schemas, topic, record, RecordPart::Value)?,
-        _ => record.value.as_deref().map(Bytes::copy_from_slice),
-    };
-    Ok(PushRequest {
-        id: format!("{topic_id}_{number}_{}", record.offset),
-        headers: record_headers((topic, *number), record, format, *attempt)?,
-        body: body.unwrap_or_default(),
-    })
 }
 
 fn size_bytes(request: &PushRequest) -> usize {

@@ -7,13 +7,17 @@ use bytes::Bytes;
 use ottla_broker_state::context::BrokerContext;
 use ottla_http_client::HttpError;
 use ottla_job_rules::push::request::{PushOutcome, RequestHeaders, parse_headers};
+use ottla_job_rules::push::token::token_request;
 use ottla_metadata::image::Configs;
 use ottla_protocol::extensions::job_definition::{
-    PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PushDefinition, dead_letter_topic,
+    PUSH_CLIENT_SECRET, PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PushDefinition,
+    dead_letter_topic,
 };
 use ottla_security::destinations::parse_web_url;
 use ottla_security::webhooks::SigningKey;
 
+use super::oauth::AccessTokens;
+use super::prepare::parse_filter;
 use crate::host::PushEndpoint;
 use crate::service::JobRunner;
 use crate::trust::load_trust;
@@ -23,6 +27,7 @@ pub(super) struct PushTarget {
     endpoint: PushEndpoint,
     keys: Vec<SigningKey>,
     headers: RequestHeaders,
+    tokens: Option<AccessTokens>,
 }
 
 /// What is the same in each attempt to send a record while its lock is held.
@@ -40,11 +45,26 @@ pub(crate) fn check(
     is_paused: bool,
 ) -> Result<(), String> {
     let url = parse_web_url(&definition.url)?;
-    secrets(configs)?;
-    if is_paused {
+    let token_url = definition
+        .oauth
+        .as_ref()
+        .map(|it| parse_web_url(&it.token_url));
+    let token_url = token_url.transpose().map_err(about_token_url)?;
+    let (_, headers) = secrets(configs)?;
+    parse_filter(definition)?;
+    if token_url.is_some() && headers.iter().any(|it| it.0 == "authorization") {
+        return Err(
+            "a subscription with OAuth cannot have an Authorization header of its own".to_owned(),
+        );
+    } else if is_paused {
         return Ok(());
     }
-    broker.config.jobs.allowed_urls.check(url)?;
+    let allowed = &broker.config.jobs.allowed_urls;
+    allowed.check(url)?;
+    token_url
+        .map(|it| allowed.check(it))
+        .transpose()
+        .map_err(about_token_url)?;
     let current = Arc::clone(&broker.dynamic_config.watch_broker_config().borrow());
     let (name, prefix) = (
         dead_letter_topic(configs).unwrap_or_default(),
@@ -82,6 +102,26 @@ fn secrets(configs: &Configs) -> Result<(Vec<SigningKey>, RequestHeaders), Strin
     ))
 }
 
+fn about_token_url(reason: String) -> String {
+    format!("the OAuth token endpoint cannot be used: {reason}")
+}
+
+async fn open_endpoint(
+    runner: &JobRunner,
+    url: &str,
+    timeout: Duration,
+) -> Result<PushEndpoint, String> {
+    let limits = &runner.broker.config.jobs;
+    let destination = limits.allowed_urls.check(parse_web_url(url)?)?;
+    let mut tls = None;
+    if destination.url.scheme() == "https" {
+        let setting = "ottla.push.ssl.ca.location";
+        tls = Some(load_trust(limits.push_trust_store.clone(), setting).await?);
+    }
+    let endpoint = runner.host.endpoint(destination, timeout, tls.as_deref());
+    endpoint.map_err(|it| it.to_string())
+}
+
 impl PushTarget {
     /// The error says why the job has to wait.
     pub(super) async fn open(
@@ -89,27 +129,30 @@ impl PushTarget {
         definition: &PushDefinition,
         configs: &Configs,
     ) -> Result<PushTarget, String> {
-        let limits = &runner.broker.config.jobs;
-        let destination = limits.allowed_urls.check(parse_web_url(&definition.url)?)?;
+        let timeout = Duration::from_millis(definition.timeout_ms);
+        let endpoint = open_endpoint(runner, &definition.url, timeout).await?;
         if !configs.contains_key(PUSH_SECRET) {
             return Err(
                 "the job has no signing secret: set one with `ottla push rotate-secret`".to_owned(),
             );
         }
-        let mut tls = None;
-        if destination.url.scheme() == "https" {
-            let setting = "ottla.push.ssl.ca.location";
-            tls = Some(load_trust(limits.push_trust_store.clone(), setting).await?);
+        let mut tokens = None;
+        if let Some(client) = &definition.oauth {
+            let secret = configs.get(PUSH_CLIENT_SECRET).ok_or(
+                "the job has no OAuth client secret: set one with `ottla push update --oauth-secret-file`",
+            )?;
+            let endpoint = open_endpoint(runner, &client.token_url, timeout).await;
+            let request = token_request(&client.client_id, secret, client.scope.as_deref());
+            tokens = Some(AccessTokens::new(
+                endpoint.map_err(about_token_url)?,
+                request,
+            ));
         }
-        let endpoint = runner.host.endpoint(
-            destination,
-            Duration::from_millis(definition.timeout_ms),
-            tls.as_deref(),
-        );
         let (keys, headers) = secrets(configs)?;
         Ok(PushTarget {
             definition: definition.clone(),
-            endpoint: endpoint.map_err(|it| it.to_string())?,
+            endpoint,
+            tokens,
             keys,
             headers,
         })
@@ -117,6 +160,13 @@ impl PushTarget {
 
     /// Also returns what has happened, for people. That text has nothing of the record or of the response's body.
     pub(super) async fn send(&self, request: &PushRequest, now_ms: i64) -> (PushOutcome, String) {
+        let authorization = match &self.tokens {
+            Some(tokens) => match tokens.authorization().await {
+                Ok(value) => Some(value),
+                Err(error) => return (PushOutcome::Unreachable, error.to_string()),
+            },
+            None => None,
+        };
         let timestamp = (now_ms / 1000).to_string();
         let signatures = Vec::from_iter(
             self.keys
@@ -133,19 +183,28 @@ impl PushTarget {
             .iter()
             .chain(&self.headers)
             .cloned()
-            .chain(signed.map(|it| (it.0.to_owned(), it.1)));
+            .chain(signed.map(|it| (it.0.to_owned(), it.1)))
+            .chain(
+                authorization
+                    .clone()
+                    .map(|it| ("authorization".to_owned(), it)),
+            );
         match (self.endpoint)(headers.collect(), request.body.clone()).await {
-            Ok(response) => (
-                PushOutcome::of_status(response.status, response.retry_after_ms),
-                format!("the server returned HTTP status {}", response.status),
-            ),
-            Err(error @ (HttpError::Connect(_) | HttpError::Tls(_))) => (
-                PushOutcome::Unavailable {
-                    retry_after_ms: None,
-                },
-                error.to_string(),
-            ),
-            Err(error) => (PushOutcome::Failed, error.to_string()),
+            Ok(response) => {
+                if let (401, Some(tokens), Some(used)) =
+                    (response.status, &self.tokens, &authorization)
+                {
+                    tokens.note_refused(used);
+                }
+                (
+                    PushOutcome::of_status(response.status, response.retry_after_ms),
+                    format!("the server returned HTTP status {}", response.status),
+                )
+            }
+            Err(error @ (HttpError::Connect(_) | HttpError::Tls(_))) => {
+                (PushOutcome::Unreachable, error.to_string())
+            }
+            Err(error) => (PushOutcome::Unanswered, error.to_string()),
         }
     }
 }

@@ -17,9 +17,11 @@ use ottla_protocol::{LeaderEpoch, TopicId};
 use ottla_replication::Partition;
 use tokio::time::{sleep, timeout};
 
+use super::prepare::RequestRules;
 use super::session::{PushSession, PushState};
 use super::target::PushTarget;
-use crate::defined::DefinedSettings;
+use crate::defined::{DefinedSettings, job_input};
+use crate::failure::JobError;
 use crate::service::{JobRunner, POLL_INTERVAL};
 use crate::status::{Failing, ShownStatus};
 
@@ -28,16 +30,22 @@ const LEAVE_WAIT_MAX: Duration = Duration::from_secs(2);
 /// A session ends when any of this changes.
 #[derive(Clone, Eq, PartialEq)]
 pub(super) struct PushScope {
+    pub(super) source: Arc<str>,
+    /// The source or the redrive topic.
     pub(super) topic: Arc<str>,
     pub(super) topic_id: TopicId,
     pub(super) epochs: BTreeMap<i32, LeaderEpoch>,
     pub(super) principal: JobPrincipal,
-    pub(super) format: PartFormat,
+    /// The format of the values, and whether they must be JSON.
+    pub(super) format: (PartFormat, bool),
+    pub(super) filter: Option<String>,
 }
 
 struct PushTask {
     runner: Arc<JobRunner>,
     group: String,
+    /// It reads the redrive topic instead of the source.
+    is_redrive: bool,
     statuses: BTreeMap<i32, ShownStatus>,
     /// The target, with the configs that it was made from.
     opened: Option<(Arc<Configs>, Arc<PushTarget>)>,
@@ -47,17 +55,18 @@ struct PushTask {
 }
 
 enum NextStep {
-    Run(PushScope, Vec<Partition>, Arc<PushTarget>),
+    Run(Box<PushScope>, Vec<Partition>, Arc<PushTarget>),
     Wait,
     End,
 }
 
 /// Ends when the job is deleted, or this broker leads none of its partitions.
-pub(crate) async fn run(runner: Arc<JobRunner>, group: String) {
+pub(crate) async fn run(runner: Arc<JobRunner>, group: String, is_redrive: bool) {
     let state = PushState::new(Arc::clone(&runner), group.clone());
     let mut task = PushTask {
         runner,
         group,
+        is_redrive,
         statuses: BTreeMap::new(),
         opened: None,
         failing: Failing::default(),
@@ -68,10 +77,10 @@ pub(crate) async fn run(runner: Arc<JobRunner>, group: String) {
             NextStep::End => return,
             NextStep::Wait => sleep(POLL_INTERVAL).await,
             NextStep::Run(scope, partitions, target) => {
-                if let Err(error) = task.run_session(&state, (scope, partitions), target).await {
+                if let Err(error) = task.run_session(&state, (*scope, partitions), target).await {
                     tracing::debug!(group = task.group, %error, "A push subscription has failed, and starts again");
-                    task.error = Some(error);
-                    sleep(task.failing.note()).await;
+                    task.error = Some(error.to_string());
+                    sleep(task.failing.note_error(&error)).await;
                 }
             }
         }
@@ -84,7 +93,7 @@ impl PushTask {
         state: &PushState,
         (scope, partitions): (PushScope, Vec<Partition>),
         target: Arc<PushTarget>,
-    ) -> Result<(), String> {
+    ) -> Result<(), JobError> {
         let runner = Arc::clone(&self.runner);
         let _pushing = runner.pushing.read().await;
         let client = runner.clients.connect(&scope.principal);
@@ -98,12 +107,18 @@ impl PushTask {
                 }
             }
         };
-        let session = PushSession::new(state, &scope, target);
+        let input = (scope.topic_id, self.is_redrive);
+        let rules = RequestRules::new(&target.definition, Arc::clone(&scope.source), input);
+        let session = PushSession::new(
+            state,
+            (&scope, rules.map_err(JobError::InvalidFilter)?),
+            target,
+        );
         let following = async {
             loop {
                 sleep(POLL_INTERVAL).await;
                 match self.look(state, true).await {
-                    NextStep::Run(next, _, target) if next == scope => session.set_target(target),
+                    NextStep::Run(next, _, target) if *next == scope => session.set_target(target),
                     _ => session.stop(),
                 }
                 if session.has_fetched() {
@@ -130,12 +145,12 @@ impl PushTask {
             return NextStep::End;
         };
         let image = runner.broker.metadata_cache.current();
-        let Some(topic) = settings
+        let source = settings
             .configs
             .get(PUSH_TOPIC)
-            .and_then(|it| image.topic(it.trim()))
-            .cloned()
-        else {
+            .map(|it| Arc::<str>::from(it.trim()));
+        let input = job_input(&settings.configs, self.is_redrive).and_then(|it| image.topic(it));
+        let (Some(source), Some(topic)) = (source, input.cloned()) else {
             return NextStep::End;
         };
         drop(image);
@@ -165,6 +180,7 @@ impl PushTask {
                     &runner.broker,
                     &self.group,
                     &TopicPartition::new(Arc::clone(&topic.name), *number),
+                    self.is_redrive,
                 )
             });
             // It counts as paused only when it has left its group.
@@ -178,15 +194,17 @@ impl PushTask {
         match work {
             _ if epochs.is_empty() => NextStep::End,
             Ok((principal, target)) if !settings.is_paused => {
-                let (name, format) = (Arc::clone(&topic.name), target.definition.value_format);
+                let definition = &target.definition;
                 NextStep::Run(
-                    PushScope {
-                        topic: name,
+                    Box::new(PushScope {
+                        source,
+                        topic: Arc::clone(&topic.name),
                         topic_id: topic.id,
                         epochs,
                         principal,
-                        format,
-                    },
+                        format: (definition.value_format, definition.requires_json),
+                        filter: definition.filter.clone(),
+                    }),
                     partitions,
                     target,
                 )

@@ -14,6 +14,8 @@ pub enum ConfigValidator {
     Within(i64, i64),
     /// One of these strings.
     OneOf(&'static [&'static str]),
+    /// The same, in any letter case.
+    OneOfAnyCase(&'static [&'static str]),
     /// A list of these strings; duplicates are dropped, an empty list is allowed.
     EachOf(&'static [&'static str]),
     /// A gzip level: 1 to 9, or -1 for the library's default.
@@ -32,6 +34,10 @@ impl ConfigValidator {
                 at_most(number(value), most)
             }
             (ConfigValidator::OneOf(allowed), ConfigValue::String(text)) => one_of(text, allowed),
+            (ConfigValidator::OneOfAnyCase(allowed), ConfigValue::String(text)) => {
+                text.make_ascii_lowercase();
+                one_of(text, allowed)
+            }
             (ConfigValidator::EachOf(allowed), ConfigValue::List(items)) => each_of(items, allowed),
             (ConfigValidator::GzipLevel, ConfigValue::Int(level))
                 if !matches!(level, -1 | 1..=9) =>
@@ -53,7 +59,9 @@ impl fmt::Display for ConfigValidator {
             ConfigValidator::Any => Ok(()),
             ConfigValidator::AtLeast(least) => write!(f, "[{least},...]"),
             ConfigValidator::Within(least, most) => write!(f, "[{least},...,{most}]"),
-            ConfigValidator::OneOf(allowed) | ConfigValidator::EachOf(allowed) => {
+            ConfigValidator::OneOf(allowed)
+            | ConfigValidator::OneOfAnyCase(allowed)
+            | ConfigValidator::EachOf(allowed) => {
                 write!(f, "[{}]", allowed.join(", "))
             }
             ConfigValidator::GzipLevel => f.write_str("[1,...,9] or -1"),

@@ -16,15 +16,19 @@ use crate::image::Configs;
 /// The topic config that names whose permissions the topic's job has. Only brokers set and read it.
 pub const JOB_PRINCIPAL: &str = "ottla.job.principal";
 
+/// The value of `ottla.expected.offsets` with which the records of one batch count against each other.
+pub(super) const STRICT: &str = "strict";
+
 pub(super) const EXPECTED: TopicConfigKey = key(
     (
         EXPECTED_OFFSETS,
-        ConfigType::Boolean,
+        ConfigType::String,
         "false",
-        ConfigValidator::Any,
+        ConfigValidator::OneOfAnyCase(&["false", "true", STRICT]),
     ),
-    "Whether producers can use the headers ottla-expected-offset and ottla-expected-key-offset, which reject a record if \
-     the partition or the key has a newer one.",
+    "With strict, producers can use the headers ottla-expected-offset and ottla-expected-key-offset, which reject a record \
+     if the partition or the key has a newer one. The value true does not compare the records of one batch, so two threads \
+     that share a producer can both succeed.",
 );
 pub(super) const BY_KEY: TopicConfigKey = key(
     (
@@ -154,7 +158,20 @@ pub fn forwarding_targets(configs: &Configs) -> impl Iterator<Item = &str> {
 
 /// Whether a topic with these overrides has a job or expected offsets.
 pub(crate) fn needs_jobs_level(configs: &Configs) -> bool {
-    forwarding_targets(configs).next().is_some() || is_true(configs.get(EXPECTED_OFFSETS))
+    forwarding_targets(configs).next().is_some()
+        || key_index_config(configs) == Some(EXPECTED_OFFSETS)
+}
+
+pub(crate) fn is_strict(configs: &Configs) -> bool {
+    let value = configs.get(EXPECTED_OFFSETS);
+    value.is_some_and(|it| it.trim().eq_ignore_ascii_case(STRICT))
+}
+
+/// The config, if there is one, because of which murmur2 must place the keys of a topic with these overrides.
+pub(crate) fn key_index_config(configs: &Configs) -> Option<&'static str> {
+    let is_set = |key: &&str| is_true(configs.get(*key));
+    let strict = is_strict(configs).then_some(EXPECTED_OFFSETS);
+    strict.or_else(|| [EXPECTED_OFFSETS, FORWARD_BY_KEY].into_iter().find(is_set))
 }
 
 pub(super) fn check_forwarding(

@@ -3,10 +3,12 @@
 use ottla_protocol::extensions::job_definition::{
     CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HOLD, CAPTURE_INTERVAL, CAPTURE_PARTITION_BY,
     CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS, DEFAULT_FORMAT, FLUSH, FUNCTION_ENV,
-    FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TO, FUNCTION_TOMBSTONES, FUNCTION_TOPIC,
-    FUNCTION_VALUE_FORMAT, FUNCTION_WASM, PUSH_CONCURRENCY, PUSH_HEADERS, PUSH_PREVIOUS_SECRET,
-    PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat, RESTART,
-    TARGET_SCHEMAS, TimePartitioning,
+    FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOMBSTONES,
+    FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT, FUNCTION_WASM, PLACEMENT, PUSH_CLIENT_ID,
+    PUSH_CLIENT_SECRET, PUSH_CONCURRENCY, PUSH_FILTER, PUSH_HEADERS, PUSH_OAUTH_PREFIX,
+    PUSH_PREVIOUS_SECRET, PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOKEN_URL, PUSH_TOPIC,
+    PUSH_URL, PUSH_VALUE_FORMAT, PartFormat, REDRIVE_TOPIC, RESTART, TARGET_SCHEMAS,
+    TimePartitioning,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{PAUSED, SKIP};
@@ -19,10 +21,9 @@ use crate::image::Configs;
 pub const BROKER_JOB_CONFIGS: [&str; 3] = [JOB_PRINCIPAL, DEFAULT_FORMAT, TARGET_SCHEMAS];
 
 /// The defaults of a push subscription that differ from those of other share groups.
-const PUSH_DEFAULTS: [(&str, &str); 5] = [
+const PUSH_DEFAULTS: [(&str, &str); 4] = [
     ("errors.deadletterqueue.copy.record.enable", "true"),
     ("ottla.share.backoff.ms", "1000"),
-    ("ottla.share.breaker.percent", "90"),
     ("share.auto.offset.reset", "earliest"),
     ("share.isolation.level", "read_committed"),
 ];
@@ -53,6 +54,9 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     text(FUNCTION_JQ, "The jq program of the function, of at most 32,000 bytes."),
     key((FUNCTION_KEY_FORMAT, ConfigType::String, "text", FORMAT), "How a jq program sees keys: json, text, bytes (in \
         base64) or schema."),
+    key((FUNCTION_PARTITIONER, ConfigType::String, "source", GroupValueRule::OneOf(&["source", "murmur2"])), "How results \
+        with a key are placed. With source, an unchanged key keeps its partition if the topics have the same number of \
+        partitions. With murmur2, every key is placed as the Java client would place it."),
     key((FUNCTION_TO, ConfigType::List, "", GroupValueRule::ByType), "The topics that the function can write to. A result \
         that names no topic goes to the first one."),
     key((FUNCTION_TOMBSTONES, ConfigType::String, "forward", GroupValueRule::OneOf(&["forward", "run"])), "What happens to \
@@ -64,13 +68,26 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     text(FLUSH, "Any change of this config makes a capture commit at once. ottla capture flush sets it."),
     key((PAUSED, ConfigType::Boolean, "false", GroupValueRule::ByType), "Whether the job that uses this group is paused. \
         Its records keep waiting meanwhile."),
+    key((PLACEMENT, ConfigType::List, "", GroupValueRule::ByType), "For each target of the job, TOPIC:COUNT, where COUNT is \
+        the number of partitions modulo which keys keep their partitions, or 0 for murmur2. The controller sets it when a \
+        topic of the job grows, so that no key moves."),
+    text(REDRIVE_TOPIC, "The topic from which a function or a push subscription reads its redriven dead letters. The first \
+        redrive sets it."),
     text(RESTART, "When and where a capture was told to continue, as TIME:START. ottla job resume --from sets it."),
     key((SKIP, ConfigType::List, "", GroupValueRule::PartitionOffsets), "The records that the job drops if they fail or \
         their target rejects them, as a list of partition:offset pairs."),
     key((PUSH_CONCURRENCY, ConfigType::Int, "16", GroupValueRule::Within(1, 256)), "The maximum number of requests that \
         each broker sends to the endpoint at the same time, from 1 to 256."),
+    text(PUSH_FILTER, "Only the records for which this expression is true are sent. It is written as for ottla consume \
+        --filter."),
     secret(PUSH_HEADERS, "Additional headers for each request, with one Name: value on each line. They are removed when \
         the URL changes."),
+    text(PUSH_CLIENT_ID, "The client ID with which the brokers request OAuth access tokens."),
+    secret(PUSH_CLIENT_SECRET, "The secret of that client. It is removed when the URL of the endpoint or of the token \
+        endpoint changes."),
+    text(PUSH_SCOPE, "The scope of the access tokens."),
+    text(PUSH_TOKEN_URL, "The OAuth token endpoint. Each request then has an access token from the client credentials \
+        grant. The broker setting ottla.push.allowed.urls must allow the URL."),
     secret(PUSH_PREVIOUS_SECRET, "The secret that ottla.push.secret has replaced. Requests have a second signature until \
         you remove this config."),
     secret(PUSH_SECRET, "The secret that signs the requests: whsec_ followed by 24 to 64 bytes in base64."),
@@ -112,6 +129,11 @@ const fn secret(name: &'static str, documentation: &'static str) -> GroupKey {
         (name, ConfigType::String, "", GroupValueRule::ByType),
         documentation,
     )
+}
+
+/// Whether a config of a job needs brokers of [`JOB_OPTIONS_LEVEL`](crate::record::JOB_OPTIONS_LEVEL).
+pub(crate) fn is_job_option(name: &str) -> bool {
+    [FUNCTION_PARTITIONER, PUSH_FILTER].contains(&name) || name.starts_with(PUSH_OAUTH_PREFIX)
 }
 
 /// The default of a key, if these are the configs of a push subscription and it has its own.

@@ -17,6 +17,8 @@ pub struct TopicConfig {
     pub dead_letter_queue_enabled: bool,
     /// `ottla.expected.offsets`.
     pub expected_offsets: bool,
+    /// Whether that config is `strict`.
+    pub has_strict_conditions: bool,
     /// `ottla.forward.to` and what goes with it.
     pub forwarding: Option<Forwarding>,
     /// `ottla.mirror` and what goes with it.
@@ -168,7 +170,10 @@ impl ConfigValues {
             compression: self.compression(),
             delete_retention_ms: self.long("delete.retention.ms"),
             dead_letter_queue_enabled: self.boolean("errors.deadletterqueue.group.enable"),
-            expected_offsets: self.boolean(EXPECTED_OFFSETS),
+            expected_offsets: !self.text(EXPECTED_OFFSETS).eq_ignore_ascii_case("false"),
+            has_strict_conditions: self
+                .text(EXPECTED_OFFSETS)
+                .eq_ignore_ascii_case(super::forwarding::STRICT),
             forwarding: self.forwarding(),
             mirror: super::MirrorConfig::read(|name| self.text(name)),
             is_restoring: self.boolean(super::mirror::RESTORE.name),

@@ -110,7 +110,7 @@ mod tests {
                 Some(GrowthObstacle::Compacted),
             ),
             (
-                "ottla.expected.offsets=true",
+                "ottla.expected.offsets",
                 Some(GrowthObstacle::ExpectedOffsets),
             ),
             ("ottla.forward.to=other", Some(GrowthObstacle::Waiting)),

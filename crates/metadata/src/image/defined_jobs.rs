@@ -7,7 +7,18 @@ use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::{ConfigResourceId, Configs, MetadataImage, ResourceType};
 
+use crate::config::{is_job_option, is_strict};
+
 impl MetadataImage {
+    /// Whether a topic or a job has a config of [`JOB_OPTIONS_LEVEL`](crate::record::JOB_OPTIONS_LEVEL) that an older broker
+    /// must not ignore.
+    pub(super) fn uses_job_options(&self) -> bool {
+        self.job_topics().any(|it| is_strict(&it.configs))
+            || self
+                .defined_jobs()
+                .any(|it| it.1.keys().any(|key| is_job_option(key)))
+    }
+
     /// The group ID and the configs of each function and push subscription.
     pub fn defined_jobs(&self) -> impl Iterator<Item = (&str, &Arc<Configs>)> {
         let first = ConfigResourceId {

@@ -362,6 +362,7 @@ impl MetadataImage {
     pub fn record_level(&self) -> i16 {
         match self.cluster_secret {
             _ if self.allows_shortening => SHORTENING_LEVEL,
+            _ if self.uses_job_options() => crate::record::JOB_OPTIONS_LEVEL,
             _ if !self.tenants.is_empty() => TENANTS_LEVEL,
             _ if !self.growing_topics.is_empty() => TENANTS_LEVEL,
             _ if self.defined_jobs().next().is_some() => FUNCTIONS_LEVEL,

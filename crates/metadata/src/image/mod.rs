@@ -12,6 +12,7 @@ mod growth;
     reason = "the image is what this module is about"
 )]
 mod image;
+mod job_placement;
 mod links;
 mod recovery;
 mod scram;
@@ -24,6 +25,7 @@ pub use broker::{BrokerRegistration, HTTP_LISTENER};
 pub use delegation_token::DelegationToken;
 pub use delta::{MetadataDelta, TopicChange};
 pub use image::{AclsById, ConfigResourceId, Configs, MetadataImage, ResourceType};
+pub(crate) use job_placement::{WritingJob, stored_bases};
 pub use scram::{ScramCredential, ScramCredentials, UserAccount};
 pub use topic::{
     BalanceMove, LOST_DIRECTORY, PartitionRegistration, TopicImage, TopicOrigin, Witness,

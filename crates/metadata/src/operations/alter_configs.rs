@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_protocol::error::ErrorCode;
+use ottla_protocol::extensions::growth::PARTITIONS_MAX;
 use ottla_protocol::extensions::job_definition::job_source;
 use ottla_protocol::extensions::tenants::TenantLimit;
 use ottla_protocol::types::NodeId;
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::defined_jobs::settle_job;
 use super::doubling::settle_growth;
 use super::forwarding::ForwardingPlan;
+use super::job_topics::keep_placements;
 use super::limits::UNKNOWN_SETTINGS_MAX;
 use super::links::{keep_mirror, move_producer_ids, settle_link, settle_mirror};
 use super::partition_plan::too_large;
@@ -169,6 +171,11 @@ impl AlterConfigs {
             }
         }
         let mut records = difference(resource, &current, &next);
+        if resource.kind == ResourceType::Topic
+            && current.contains_key(PARTITIONS_MAX) != next.contains_key(PARTITIONS_MAX)
+        {
+            records.extend(keep_placements(image, &resource.name));
+        }
         if resource.kind == ResourceType::Link && !next.is_empty() {
             records.extend(move_producer_ids(image));
         }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::duplicates::{self, Occurrence, Occurrences};
 use super::forwarding::check_may_grow;
+use super::job_topics::{check_keys_stay, keep_placements};
 use super::partition_plan::{PartitionPlan, too_large};
 use super::{CreationDefaults, MetadataError};
 use crate::image::{MetadataImage, TopicImage};
@@ -63,7 +64,9 @@ impl CreatePartitions {
                      partitions at a time",
                 )),
                 Some(Occurrence::Repeated) => Err(duplicates::duplicate_topic_name()),
-                Some(Occurrence::Single) => grow(&mut plan, &mut policies, image, topic),
+                Some(Occurrence::Single) => {
+                    grow(&mut plan, &mut policies, (image, &self.defaults), topic)
+                }
             };
             let name = topic.name.clone();
             outcomes.push(CreatePartitionsOutcome { name, result });
@@ -95,7 +98,7 @@ impl CreatePartitions {
 fn grow(
     plan: &mut PartitionPlan<'_>,
     policies: &mut TopicPolicies<'_>,
-    image: &MetadataImage,
+    (image, defaults): (&MetadataImage, &CreationDefaults),
     request: &PartitionCountIncrease,
 ) -> Result<(), MetadataError> {
     let topic = image
@@ -103,6 +106,13 @@ fn grow(
         .ok_or_else(|| MetadataError::from_code(ErrorCode::UnknownTopicOrPartition))?;
     let additional = additional(topic, request.count)?;
     check_may_grow(topic)?;
+    let is_compacted = |it: &TopicImage| defaults.configs.resolve(&it.configs).cleanup.compact;
+    check_keys_stay(
+        image,
+        topic,
+        topic.partitions.len() + additional,
+        is_compacted,
+    )?;
     let first = i32::try_from(topic.partitions.len()).expect("partitions are counted in i32");
     let factor = topic.replication_factor();
     let assignments = match &request.assignments {
@@ -134,6 +144,9 @@ fn grow(
         .partitions
         .iter()
         .any(|partition| partition.auto_replication_factor);
+    keep_placements(image, &topic.name)
+        .into_iter()
+        .for_each(|it| plan.write(it));
     plan.add(topic.id, first, assignments, grows);
     Ok(())
 }

@@ -3,10 +3,11 @@
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
     CAPTURE_CATALOG, CAPTURE_PARTITION_BY, CAPTURE_PREFIX, CAPTURE_TOPIC, DEFAULT_FORMAT,
-    FUNCTION_PREFIX, FUNCTION_TO, FUNCTION_TOPIC, JobDefinition, MODULES_TOPIC, PUSH_HEADERS,
-    PUSH_PREFIX, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PUSH_TOPIC, PUSH_URL, PartFormat,
-    TARGET_SCHEMAS, TEXT_BYTES_MAX, check_capture_name, check_job_name, defines_job, is_job_secret,
-    job_source, job_targets,
+    FUNCTION_PREFIX, FUNCTION_TO, FUNCTION_TOPIC, JobDefinition, MODULES_TOPIC, PUSH_CLIENT_SECRET,
+    PUSH_HEADERS, PUSH_PREFIX, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PUSH_TOKEN_URL, PUSH_TOPIC,
+    PUSH_URL, PartFormat, REDRIVE_SUFFIX, REDRIVE_TOPIC, TARGET_SCHEMAS, TEXT_BYTES_MAX,
+    check_capture_name, check_job_name, defines_job, is_job_secret, job_source, job_targets,
+    redrive_topic,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
@@ -14,9 +15,9 @@ use ottla_protocol::extensions::jobs::ID_PREFIX;
 use super::forwarding::ForwardingPlan;
 use super::old_brokers::check_brokers_support;
 use super::{ConfigAlteration, MetadataError};
-use crate::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, MirrorConfig};
+use crate::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, MirrorConfig, is_job_option};
 use crate::image::{Configs, MetadataImage};
-use crate::record::FUNCTIONS_LEVEL;
+use crate::record::{FUNCTIONS_LEVEL, JOB_OPTIONS_LEVEL};
 use crate::registry::{DEFAULT_CONTEXT, SubjectName};
 use crate::topic_name::is_internal;
 
@@ -71,6 +72,18 @@ pub(super) fn settle_job(
         next.retain(|key, _| !BROKER_JOB_CONFIGS.contains(&key.as_str()));
         return Ok(());
     }
+    if let Some(key) = next.keys().find(|it| is_job_option(it)) {
+        check_brokers_support(image, JOB_OPTIONS_LEVEL, key)?;
+    }
+    if let Some(topic) = redrive_topic(next).filter(|it| redrive_topic(current) != Some(it)) {
+        check_brokers_support(image, JOB_OPTIONS_LEVEL, "redrives that reach only one job")?;
+        if !topic.ends_with(REDRIVE_SUFFIX) || job_source(next) == Some(topic) {
+            return Err(invalid(format!(
+                "{REDRIVE_TOPIC} must end with {REDRIVE_SUFFIX}, and must not be the source of the job"
+            )));
+        }
+        plan.add_job(topic, job_targets(next))?;
+    }
     if !change.concerns(defines_job) {
         return Ok(());
     }
@@ -90,7 +103,7 @@ pub(super) fn settle_job(
     check_source(image, &source, current, next)?;
     check_targets(image, current, next)?;
     plan.add_job(&source, job_targets(next))?;
-    settle_secrets(change, current, next);
+    settle_secrets(change, current, next)?;
     settle_schemas(image, &source, current, next);
     Ok(())
 }
@@ -160,17 +173,36 @@ fn check_targets(
     Ok(())
 }
 
-fn settle_secrets(change: &ConfigAlteration, current: &Configs, next: &mut Configs) {
+fn settle_secrets(
+    change: &ConfigAlteration,
+    current: &Configs,
+    next: &mut Configs,
+) -> Result<(), MetadataError> {
     // Whoever can change a job must not be able to have its credentials sent elsewhere.
     if current.get(PUSH_URL) != next.get(PUSH_URL) && !change.concerns(|it| it == PUSH_HEADERS) {
         next.remove(PUSH_HEADERS);
+    }
+    let has_moved = [PUSH_URL, PUSH_TOKEN_URL]
+        .iter()
+        .any(|it| current.get(*it) != next.get(*it));
+    if has_moved && !change.concerns(|it| it == PUSH_CLIENT_SECRET) {
+        next.remove(PUSH_CLIENT_SECRET);
     }
     let replaced = current
         .get(PUSH_SECRET)
         .filter(|it| next.get(PUSH_SECRET).is_some_and(|new| new != *it));
     if let Some(secret) = replaced.filter(|_| !change.concerns(|it| it == PUSH_PREVIOUS_SECRET)) {
-        next.insert(PUSH_PREVIOUS_SECRET.to_owned(), secret.clone());
+        if next
+            .insert(PUSH_PREVIOUS_SECRET.to_owned(), secret.clone())
+            .is_some()
+        {
+            return Err(invalid(
+                "the last rotation of the secret is not finished, and the endpoint may still need the oldest secret: run \
+                 `ottla push rotate-secret --finish` first",
+            ));
+        }
     }
+    Ok(())
 }
 
 /// The default format is chosen once, and the schemas of the targets at each change of the definition.
@@ -221,7 +253,7 @@ mod tests {
         let mut next = change
             .applied_to(&current, crate::image::ResourceType::Group)
             .unwrap();
-        settle_secrets(&change, &current, &mut next);
+        settle_secrets(&change, &current, &mut next).unwrap();
         next.into_values().collect()
     }
 

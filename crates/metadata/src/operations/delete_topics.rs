@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::MetadataError;
 use super::duplicates::{self, Occurrence, Occurrences};
+use super::job_topics::forget_deleted;
 use super::partition_plan::too_large;
 use crate::image::MetadataImage;
 use crate::record::{MetadataRecord, RemoveTopicRecord};
@@ -61,6 +62,9 @@ impl DeleteTopics {
             .map(remove)
             .map(MetadataRecord::RemoveTopic)
             .collect();
+        let deleted = outcomes.iter().filter(|it| it.result.is_ok());
+        let names = deleted.filter_map(|it| it.name.as_deref());
+        records.extend(names.flat_map(|it| forget_deleted(image, it)));
         if !fits(&records) {
             records.clear();
             for outcome in &mut outcomes {

@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::ErrorCode;
-use ottla_protocol::extensions::job_definition::{job_source, job_targets};
-use ottla_protocol::extensions::jobs::{EXPECTED_OFFSETS, FORWARD_BY_KEY};
+use ottla_protocol::extensions::job_definition::{job_source, job_targets, redrive_topic};
 
 use super::MetadataError;
 use super::old_brokers::check_brokers_support;
-use crate::config::{forwarding_targets, is_true, needs_jobs_level};
+use crate::config::{forwarding_targets, is_strict, key_index_config, needs_jobs_level};
 use crate::image::{Configs, MetadataImage, TopicImage};
-use crate::record::JOBS_LEVEL;
+use crate::record::{JOB_OPTIONS_LEVEL, JOBS_LEVEL};
 use crate::topic_name::is_internal;
 
 /// The topics that forward to each other, as they will be after a request.
@@ -30,6 +29,9 @@ pub fn check_brokers_run_jobs(
     if !needs_jobs_level(configs) {
         return Ok(());
     }
+    if is_strict(configs) {
+        return check_brokers_support(image, JOB_OPTIONS_LEVEL, "ottla.expected.offsets=strict");
+    }
     check_brokers_support(
         image,
         JOBS_LEVEL,
@@ -39,9 +41,9 @@ pub fn check_brokers_run_jobs(
 
 /// A key would move to a partition that knows nothing of its earlier records.
 pub(super) fn check_may_grow(topic: &TopicImage) -> Result<(), MetadataError> {
-    let is_set = |key: &&str| is_true(topic.configs.get(*key));
-    [EXPECTED_OFFSETS, FORWARD_BY_KEY].into_iter().find(is_set).map_or(Ok(()), |key| {
-        let text = format!("partitions cannot be added to a topic with {key}=true, because its keys would change their partitions");
+    key_index_config(&topic.configs).map_or(Ok(()), |key| {
+        let value = topic.configs[key].trim();
+        let text = format!("partitions cannot be added to a topic with {key}={value}, because its keys would change their partitions");
         Err(MetadataError::new(ErrorCode::InvalidPartitions, text))
     })
 }
@@ -128,10 +130,15 @@ impl<'a> ForwardingPlan<'a> {
         let (mut pending, mut seen) = (vec![from], BTreeSet::new());
         let mut of_jobs = BTreeMap::<&str, Vec<&str>>::new();
         for (_, configs) in self.image.defined_jobs() {
-            of_jobs
-                .entry(job_source(configs).unwrap_or_default())
-                .or_default()
-                .extend(job_targets(configs));
+            for source in job_source(configs)
+                .into_iter()
+                .chain(redrive_topic(configs))
+            {
+                of_jobs
+                    .entry(source)
+                    .or_default()
+                    .extend(job_targets(configs));
+            }
         }
         for (source, target) in &self.planned_jobs {
             of_jobs.entry(source).or_default().push(target);

@@ -17,6 +17,7 @@ mod doubling;
 mod duplicates;
 mod error;
 mod forwarding;
+mod job_topics;
 mod limits;
 mod links;
 mod mutation_quota;

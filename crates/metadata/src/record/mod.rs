@@ -42,8 +42,8 @@ pub use delegation_token::DelegationTokenRecord;
 pub use feature_level::FeatureLevelRecord;
 pub use frame::{MetadataDecodeError, MetadataRecord, OWN_TAG_MIN, decode, encode};
 pub use level::{
-    FUNCTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, PLACEMENT_LEVEL, RECORD_LEVEL, RECOVERY_LEVEL,
-    REGISTRY_LEVEL, SECURITY_LEVEL, SHORTENING_LEVEL, TENANTS_LEVEL, TIERING_LEVEL,
+    FUNCTIONS_LEVEL, JOB_OPTIONS_LEVEL, JOBS_LEVEL, LINKS_LEVEL, PLACEMENT_LEVEL, RECORD_LEVEL,
+    RECOVERY_LEVEL, REGISTRY_LEVEL, SECURITY_LEVEL, SHORTENING_LEVEL, TENANTS_LEVEL, TIERING_LEVEL,
 };
 pub use partition::PartitionRecord;
 pub use producer_ids::ProducerIdsRecord;

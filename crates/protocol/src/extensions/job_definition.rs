@@ -18,6 +18,7 @@ pub const FUNCTION_ENV: &str = "ottla.function.env";
 pub const FUNCTION_KEY_FORMAT: &str = "ottla.function.key.format";
 pub const FUNCTION_VALUE_FORMAT: &str = "ottla.function.value.format";
 pub const FUNCTION_TOMBSTONES: &str = "ottla.function.tombstones";
+pub const FUNCTION_PARTITIONER: &str = "ottla.function.partitioner";
 
 pub const PUSH_PREFIX: &str = "ottla.push.";
 pub const PUSH_TOPIC: &str = "ottla.push.topic";
@@ -28,6 +29,12 @@ pub const PUSH_VALUE_FORMAT: &str = "ottla.push.value.format";
 pub const PUSH_SECRET: &str = "ottla.push.secret";
 pub const PUSH_PREVIOUS_SECRET: &str = "ottla.push.previous.secret";
 pub const PUSH_HEADERS: &str = "ottla.push.headers";
+pub const PUSH_FILTER: &str = "ottla.push.filter";
+pub const PUSH_OAUTH_PREFIX: &str = "ottla.push.oauth.";
+pub const PUSH_TOKEN_URL: &str = "ottla.push.oauth.token.url";
+pub const PUSH_CLIENT_ID: &str = "ottla.push.oauth.client.id";
+pub const PUSH_CLIENT_SECRET: &str = "ottla.push.oauth.client.secret";
+pub const PUSH_SCOPE: &str = "ottla.push.oauth.scope";
 
 pub const CAPTURE_PREFIX: &str = "ottla.capture.";
 pub const CAPTURE_TOPIC: &str = "ottla.capture.topic";
@@ -42,6 +49,11 @@ pub const CAPTURE_CATALOG: &str = "ottla.capture.catalog";
 pub const FLUSH: &str = "ottla.job.flush";
 /// `TIME:START` makes a capture continue at `START`, once. `TIME` must be later than that of the last restart.
 pub const RESTART: &str = "ottla.job.restart";
+/// A list of `TARGET:BASE`, with which the controller keeps a job from moving keys when its topics grow.
+pub const PLACEMENT: &str = "ottla.job.placement";
+/// A second source of a function or a push subscription, to which a redrive writes the job's dead letters.
+pub const REDRIVE_TOPIC: &str = "ottla.job.redrive.topic";
+pub const REDRIVE_SUFFIX: &str = ".redrive";
 
 /// Functions and push subscriptions name their dead-letter topic as a share group does.
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
@@ -149,6 +161,19 @@ pub struct PushDefinition {
     pub concurrency: usize,
     pub timeout_ms: u64,
     pub value_format: PartFormat,
+    /// The format is JSON because the user has chosen it, and not by default.
+    pub requires_json: bool,
+    /// An expression as `ottla consume --filter` takes it.
+    pub filter: Option<String>,
+    pub oauth: Option<OAuthClient>,
+}
+
+/// How a push subscription gets its access tokens.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct OAuthClient {
+    pub token_url: String,
+    pub client_id: String,
+    pub scope: Option<String>,
 }
 
 /// How a job reads a key or a value.
@@ -308,7 +333,18 @@ fn parse_push(configs: &Configs) -> Result<PushDefinition, String> {
     required(configs, PUSH_TOPIC)?;
     // Without it, a record that the endpoint rejects would be lost.
     required(configs, DEAD_LETTER_TOPIC)?;
+    let oauth = || {
+        Ok::<_, String>(OAuthClient {
+            token_url: required(configs, PUSH_TOKEN_URL)?.to_owned(),
+            client_id: required(configs, PUSH_CLIENT_ID)?.to_owned(),
+            scope: text(configs, PUSH_SCOPE).map(str::to_owned),
+        })
+    };
+    let has_oauth = configs.keys().any(|it| it.starts_with(PUSH_OAUTH_PREFIX));
     Ok(PushDefinition {
+        requires_json: parsed(configs, PUSH_VALUE_FORMAT)? == Some(PartFormat::Json),
+        filter: text(configs, PUSH_FILTER).map(str::to_owned),
+        oauth: has_oauth.then(oauth).transpose()?,
         url: required(configs, PUSH_URL)?.to_owned(),
         concurrency: parsed(configs, PUSH_CONCURRENCY)?.unwrap_or(16),
         timeout_ms: parsed(configs, PUSH_TIMEOUT)?.unwrap_or(15_000),
@@ -357,6 +393,28 @@ pub fn dead_letter_topic(configs: &Configs) -> Option<&str> {
     text(configs, DEAD_LETTER_TOPIC)
 }
 
+/// The topic from which the job reads redriven records, if it has one.
+pub fn redrive_topic(configs: &Configs) -> Option<&str> {
+    text(configs, REDRIVE_TOPIC)
+}
+
+/// The name that a job's redrive topic gets. It begins like the dead-letter topic, so that the same ACLs apply.
+pub fn redrive_topic_name(dead_letter_topic: &str, job: &str) -> String {
+    if dead_letter_topic
+        .strip_suffix(job)
+        .is_some_and(|it| it == "dlq.")
+    {
+        format!("{dead_letter_topic}{REDRIVE_SUFFIX}")
+    } else {
+        format!("{dead_letter_topic}.{job}{REDRIVE_SUFFIX}")
+    }
+}
+
+/// Whether a change of this config needs the permissions of the job, but leaves the job with its user.
+pub fn keeps_job_user(name: &str) -> bool {
+    [PUSH_SECRET, PUSH_PREVIOUS_SECRET, REDRIVE_TOPIC].contains(&name)
+}
+
 /// Whether a group config says what a job reads, runs or writes.
 pub fn defines_job(name: &str) -> bool {
     [FUNCTION_PREFIX, PUSH_PREFIX, CAPTURE_PREFIX]
@@ -365,12 +423,18 @@ pub fn defines_job(name: &str) -> bool {
         || name == DEAD_LETTER_TOPIC
 }
 
-/// The configs with which `ottla job` and `ottla capture flush` operate a job. They are no part of its definition.
-pub const OPERATING_CONFIGS: [&str; 4] = [PAUSED, SKIP, FLUSH, RESTART];
+/// The configs with which commands and the controller operate a job. They are no part of its definition.
+pub const OPERATING_CONFIGS: [&str; 6] = [PAUSED, SKIP, FLUSH, RESTART, PLACEMENT, REDRIVE_TOPIC];
 
 /// Whether a group config is never described, logged, backed up or saved in the object store.
 pub fn is_job_secret(name: &str) -> bool {
-    [PUSH_SECRET, PUSH_PREVIOUS_SECRET, PUSH_HEADERS].contains(&name)
+    [
+        PUSH_SECRET,
+        PUSH_PREVIOUS_SECRET,
+        PUSH_HEADERS,
+        PUSH_CLIENT_SECRET,
+    ]
+    .contains(&name)
 }
 
 pub fn is_module_hash(text: &str) -> bool {

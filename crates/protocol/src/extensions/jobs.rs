@@ -40,7 +40,7 @@ pub const PAUSED: &str = "ottla.job.paused";
 /// A list of `partition:offset`.
 pub const SKIP: &str = "ottla.job.skip";
 /// With a partition's number, a read-only config whose value is a [`JobStatus`] as JSON. Each broker describes the
-/// partitions that it leads.
+/// partitions that it leads. The partitions of a redrive topic have the numbers of [`redrive_number`].
 pub const STATUS_PREFIX: &str = "ottla.job.status.";
 
 /// The upper 16 bits of the producer IDs of jobs. The controller hands out IDs from 0 upward, and never reaches them.
@@ -64,6 +64,9 @@ pub struct JobStatus {
     pub pending_records: Option<u64>,
     /// When the first of them is due, in milliseconds since 1970.
     pub next_due_ms: Option<i64>,
+    /// How many offsets were deleted before a function or a push subscription had read them, since this broker became the
+    /// leader.
+    pub missed_offsets: u64,
     /// What a capture has last seen of its table.
     pub table: Option<TableStatus>,
 }
@@ -127,6 +130,11 @@ impl JobState {
             JobState::Waiting => "waiting",
         }
     }
+}
+
+/// The number that stands for a partition of a job's redrive topic beside those of its source. It is its own inverse.
+pub fn redrive_number(partition: i32) -> i32 {
+    -1 - partition
 }
 
 /// The group of the job that forwards a topic.

@@ -87,6 +87,12 @@ pub enum CheckError {
     /// The compressed data or a record is corrupt.
     #[error("{0}")]
     CorruptRecords(String),
+    /// A record has an expected offset, and an earlier record of its batch is newer than that.
+    #[error(
+        "an earlier record in the same batch conflicts with the expected offset of record {batch_index}, so no record of \
+         the batch was appended: try again after a random pause"
+    )]
+    ConflictInBatch { batch_index: i32 },
     /// Some records were rejected, at least one of them for its timestamp.
     #[error("one or more records have been rejected due to invalid timestamp{}", first_reason(.0))]
     InvalidTimestamps(Vec<RecordError>),

@@ -37,7 +37,7 @@ impl CommandKinds {
         } else if found.expected_offsets && !self.expected_offsets {
             Some(
                 "the headers ottla-expected-offset and ottla-expected-key-offset can be used only in a topic with \
-                 ottla.expected.offsets=true",
+                 ottla.expected.offsets=strict",
             )
         } else {
             None

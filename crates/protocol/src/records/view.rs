@@ -16,6 +16,8 @@ pub struct RecordView<'a> {
     pub timestamp: i64,
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
+    /// That of its batch.
+    pub compression: Compression,
     /// Their count, then the headers.
     headers: &'a [u8],
 }
@@ -29,6 +31,7 @@ impl<'a> RecordView<'a> {
             offset: batch.base_offset.saturating_add(read_varlong(&mut body)?),
             key: read_slice(&mut body)?,
             value: read_slice(&mut body)?,
+            compression: batch.attributes.compression().unwrap_or(Compression::None),
             headers: body,
         })
     }

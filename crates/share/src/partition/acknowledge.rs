@@ -20,7 +20,11 @@ pub enum AcknowledgeType {
     Reject = 3,
     /// The consumer needs more time (KIP-1222).
     Renew = 4,
+    /// Only for push subscriptions. The record waits for half a minute, and its delivery does not count.
+    Postpone = 100,
 }
+
+const POSTPONED_MS: i64 = 30_000;
 
 /// Ranges that ascend.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -62,6 +66,21 @@ impl Acknowledgements {
     ) -> Result<Self, AcknowledgeError> {
         use AcknowledgeType::{Accept, Gap, Reject, Release, Renew};
         let known = &[Gap, Accept, Release, Reject, Renew][..4 + usize::from(may_renew)];
+        Self::parse_types(batches, known)
+    }
+
+    /// The same for a request of a job.
+    pub fn parse_of_job<'a>(
+        batches: impl IntoIterator<Item = (i64, i64, &'a [i8])>,
+    ) -> Result<Self, AcknowledgeError> {
+        use AcknowledgeType::{Accept, Gap, Postpone, Reject, Release, Renew};
+        Self::parse_types(batches, &[Gap, Accept, Release, Reject, Renew, Postpone])
+    }
+
+    fn parse_types<'a>(
+        batches: impl IntoIterator<Item = (i64, i64, &'a [i8])>,
+        known: &[AcknowledgeType],
+    ) -> Result<Self, AcknowledgeError> {
         let mut ranges = Vec::new();
         let mut previous = -1;
         for (first, last, codes) in batches {
@@ -119,6 +138,9 @@ impl SharePartition {
                 AcknowledgeType::Reject => self.fail(runs, FailureKind::Rejected, now),
                 AcknowledgeType::Accept => runs.iter().for_each(|run| self.accept(run)),
                 AcknowledgeType::Renew => runs.into_iter().for_each(|run| self.renew(run, now)),
+                AcknowledgeType::Postpone => {
+                    runs.into_iter().for_each(|run| self.postpone(run, now))
+                }
                 AcknowledgeType::Gap => {
                     for run in &runs {
                         self.finish(run, DeliveryState::Archived);
@@ -158,6 +180,14 @@ impl SharePartition {
         self.counts.accepted += run.count();
         self.breaker.succeeded(run.count());
         self.finish(run, DeliveryState::Acknowledged);
+    }
+
+    fn postpone(&mut self, mut run: RecordRun, now: Timestamp) {
+        run.delivery_count -= 1;
+        run.status = RunStatus::BackingOff {
+            until: now.plus_ms(POSTPONED_MS),
+        };
+        self.runs.insert(run);
     }
 
     fn renew(&mut self, mut run: RecordRun, now: Timestamp) {

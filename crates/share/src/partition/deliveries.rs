@@ -294,12 +294,15 @@ impl SharePartition {
         }
     }
 
-    /// The records below were deleted. Those that are acquired follow when they come back.
-    pub fn pass_log_start(&mut self, log_start: Offset) {
+    /// The records below were deleted. Those that are acquired follow when they come back. Returns how many offsets were
+    /// not finished.
+    pub fn pass_log_start(&mut self, log_start: Offset) -> i64 {
+        let (unread, waiting) = (log_start.saturating_sub(self.end).max(0), self.runs.count);
         self.skip(Offset::ZERO..log_start);
         if let Some(order) = &mut self.order {
             order.known_to = order.known_to.max(log_start);
         }
+        unread + waiting - self.runs.count
     }
 
     fn record(&mut self, run: &RecordRun, state: DeliveryState) {

@@ -140,5 +140,6 @@ async fn respond(value: RecordValue) -> Result<WebhookResponse, HttpError> {
     Ok(WebhookResponse {
         status,
         retry_after_ms: None,
+        body: Vec::new(),
     })
 }

@@ -96,6 +96,38 @@ def count_up(bootstrap: str, writers: int, keys: int, seconds: int) -> None:
         list(pool.map(write, range(writers)))
 
 
+def race(bootstrap: str, writers: int, races: int) -> None:
+    producer, start = new_producer(bootstrap), threading.Barrier(writers)
+    newest: dict[int, tuple[int, int]] = {}
+
+    def increment(key: int) -> bool:
+        offset, count = newest.get(key, (-1, 0))
+        results: list[tuple[KafkaError | None, Message]] = []
+        headers = {"ottla-expected-key-offset": str(offset)}
+        producer.produce("counters", str(count + 1), str(key), headers=headers, on_delivery=lambda *it: results.append(it))
+        # Another thread's poll may deliver the result.
+        while not results:
+            producer.poll(0.001)
+        error, record = results[0]
+        if error and error.code() != KafkaError.INVALID_UPDATE_VERSION:
+            raise AssertionError(error)
+        if not error:
+            newest[key] = (record.offset() or 0, count + 1)
+        say(f"{'rejected' if error else 'accepted'} {key} {count + 1}")
+        return not error
+
+    def write(_: int) -> None:
+        for key in range(races):
+            start.wait(timeout=120)
+            losses = 0
+            while not increment(key):
+                time.sleep(random.uniform(0, 0.004 * 2 ** min(losses, 6)))
+                losses += 1
+
+    with ThreadPoolExecutor(writers) as pool:
+        list(pool.map(write, range(writers)))
+
+
 def main(arguments: list[str]) -> int:
     command, bootstrap, *rest = arguments
     if command == "receive":
@@ -103,5 +135,6 @@ def main(arguments: list[str]) -> int:
             number, due = value.split()
             say(f"arrived {number} {now_ms() - int(due)}")
     else:
-        (schedule if command == "schedule" else count_up)(bootstrap, *map(int, rest))
+        commands: dict[str, Callable[..., None]] = {"schedule": schedule, "count": count_up, "race": race}
+        commands[command](bootstrap, *map(int, rest))
     return 0

@@ -9,6 +9,7 @@ use ottla_metadata::operations::{ConfigAlteration, KeyChange, MetadataError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
     DEFAULT_FORMAT, TARGET_SCHEMAS, TEXT_BYTES_MAX, WORKER_LOG, defines_job, job_source,
+    keeps_job_user, redrive_topic,
 };
 use ottla_protocol::extensions::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, STATUS_PREFIX};
 use ottla_protocol::messages::StrBytes;
@@ -65,7 +66,8 @@ pub(super) fn claim_group(
         ConfigAlteration::Replace(configs) => call.check_config_names(configs.keys())?,
         ConfigAlteration::Update(changes) => call.check_config_names(changes.keys())?,
     }
-    if !group.starts_with(ID_PREFIX) || !change.concerns(defines_job) {
+    if !group.starts_with(ID_PREFIX) || !change.concerns(|it| defines_job(it) || keeps_job_user(it))
+    {
         return Ok(None);
     }
     let current = job_configs(&call.metadata_image(), group)
@@ -74,6 +76,19 @@ pub(super) fn claim_group(
     let mut next = change.applied_to(&current, ResourceType::Group)?;
     // This broker may not know of the job yet, so the principal is set in any case.
     let (name, principal) = (JOB_PRINCIPAL.to_owned(), call.claim_defined_job(&next)?);
+    if let Some(topic) = redrive_topic(&next).filter(|it| redrive_topic(&current) != Some(it))
+        && !call.is_authorized(Operation::Read, AclResource::Topic(topic))
+    {
+        let text =
+            format!("a job can be made to read topic {topic} only with the READ permission on it");
+        return Err(MetadataError::new(
+            ErrorCode::TopicAuthorizationFailed,
+            text,
+        ));
+    }
+    if !change.concerns(|it| defines_job(it) && !keeps_job_user(it)) {
+        return Ok(job_source(&next).is_some().then_some(next));
+    }
     next.insert(name.clone(), principal.clone());
     match change {
         ConfigAlteration::Replace(configs) => _ = configs.insert(name, principal),
@@ -95,7 +110,7 @@ pub(super) fn status_entries(
     let chosen =
         chosen.filter_map(|name| Some(read_only(name.to_owned(), configs.get(name)?.clone())));
     let statuses = call.broker.statuses.jobs.statuses.lock();
-    let of_group = statuses.range((group.to_owned(), 0)..=(group.to_owned(), i32::MAX));
+    let of_group = statuses.range((group.to_owned(), i32::MIN)..=(group.to_owned(), i32::MAX));
     let entries = of_group.map(|((_, partition), status)| {
         let mut status = status.current();
         if let (Some(reason), Some(detail)) = (

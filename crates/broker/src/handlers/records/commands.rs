@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 use ottla_broker_state::errors::PartitionProduceError;
 use ottla_broker_state::topic_settings::TopicSettings;
-use ottla_job_rules::intake::{ExpectedOffset, IntakeRules};
+use ottla_job_rules::intake::{ExpectedOffset, IntakeRules, conflict_in_batch};
 use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::records::{CheckError, CheckedBatch};
@@ -24,6 +24,9 @@ pub(super) fn carry_out(
         now_ms: broker.arrival_time_ms(),
         delay_max_ms: settings.forwarding().map_or(0, |it| it.delay_max_ms),
         retry: settings.retry_policy(),
+        attempt_owner: settings
+            .forwarding()
+            .map_or("", |it| it.group.as_ref().unwrap_or(&it.to)),
         keyed_partition: settings
             .log_config()
             .has_key_index
@@ -33,6 +36,14 @@ pub(super) fn carry_out(
             .map_or(0, |_| broker.random.lock().next_u64()),
     };
     let (batch, expected) = rules.apply(batch)?;
+    match conflict_in_batch(batch.batch(), &expected)? {
+        Some(batch_index) if settings.has_strict_conditions() => {
+            broker.statuses.jobs.unexpected_offsets.increment();
+            return Err(CheckError::ConflictInBatch { batch_index });
+        }
+        Some(_) => broker.note_unchecked_conflict(&target.topic.name),
+        None => {}
+    }
     let expectation = |it: ExpectedOffset| Expectation {
         batch_index: it.batch_index,
         key: it.key.as_deref().map_or(KeyHash::ANY, KeyHash::of),

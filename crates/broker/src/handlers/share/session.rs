@@ -180,8 +180,12 @@ impl PendingAcknowledgements {
             let batches = batches
                 .iter()
                 .map(|it| (it.first_offset, it.last_offset, &it.acknowledge_types[..]));
-            let acknowledgements =
-                Acknowledgements::parse(batches, may_renew).map_err(rejection)?;
+            let acknowledgements = if call.peer.is_job {
+                Acknowledgements::parse_of_job(batches)
+            } else {
+                Acknowledgements::parse(batches, may_renew)
+            };
+            let acknowledgements = acknowledgements.map_err(rejection)?;
             let hosted = ShareManager::find(call.broker, group_id, id)?;
             let version = hosted
                 .acknowledge(holder, &acknowledgements)

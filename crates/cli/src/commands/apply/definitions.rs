@@ -7,7 +7,8 @@ use ottla_client::admin::{ConfigResource, ConfigSource, QuotaEntityParts, Tenant
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, job_source};
+use ottla_protocol::extensions::job_definition::OPERATING_CONFIGS;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::schemas::SchemaDefinition;
 use crate::commands::acl::bindings;
@@ -108,7 +109,7 @@ impl ClusterDefinitions {
                 .describe_configs(&ConfigResource::Group(name.clone()), false)
                 .await?;
             let mut configs = values_from(&entries, ConfigSource::Group);
-            if job_source(&configs).is_some() {
+            if name.starts_with(ID_PREFIX) {
                 // `ottla job` sets these, and applying the files again must not undo that.
                 let is_in_files = |key: &str| {
                     wanted

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 
 use ottla_client::{Client, ClientError};
 use ottla_dead_letters::ledger_topic;
-use ottla_protocol::extensions::job_definition::{MODULES_TOPIC, dead_letter_topic, job_source};
+use ottla_protocol::extensions::job_definition::{
+    MODULES_TOPIC, dead_letter_topic, job_source, redrive_topic_name,
+};
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 
 use super::definitions::ClusterDefinitions;
 
@@ -34,9 +37,10 @@ pub(super) async fn dependent_topics(
     let groups: Vec<&str> = groups.iter().map(|it| it.id.as_str()).collect();
     let mut found = owners(&undefined, &defined, &groups);
     for (group, configs) in wanted.groups.iter().filter(|it| job_source(it.1).is_some()) {
+        let job = group.strip_prefix(ID_PREFIX).unwrap_or(group);
         let dead = dead_letter_topic(configs)
             .into_iter()
-            .flat_map(|it| [it.to_owned(), ledger_topic(it)]);
+            .flat_map(|it| [it.to_owned(), ledger_topic(it), redrive_topic_name(it, job)]);
         found.extend(
             dead.filter(|it| undefined.contains(&it.as_str()))
                 .map(|it| (it, format!("group {group}"))),

@@ -205,6 +205,7 @@ impl CreateCaptureArgs {
                 kind: JobKind::Capture,
                 topic: topic.as_str().into(),
                 configs,
+                redrive_topic: None,
             },
             Patience::default(),
         );

@@ -127,12 +127,7 @@ pub(super) async fn resume(
     }
     let (client, mut job) = job.find().await?;
     // Any change of its configs makes a function try again, and ends a streak of dead letters.
-    if job.job.kind == JobKind::Function
-        && job
-            .partitions
-            .iter()
-            .any(|it| it.status.rejected_offset.is_some())
-    {
+    if job.job.kind == JobKind::Function && job.statuses().any(|it| it.rejected_offset.is_some()) {
         job = stop(&client, job).await?;
     }
     client
@@ -173,7 +168,7 @@ async fn wait_for(
     loop {
         job = client.admin().describe_job(job.job).await?;
         let Some((number, late)) = (0..)
-            .zip(&job.partitions)
+            .zip(job.partitions.iter().chain(&job.redrives))
             .find(|(number, it)| !is_done(*number, it))
         else {
             return Ok(job);
@@ -239,6 +234,11 @@ impl SkipRecordArgs {
                 .is_none_or(|offset| !chosen.contains(&(number, offset)))
         };
         wait_for(&client, job, "skipped the record", has_passed).await?;
+        // The skip must not apply again, for example after the job's offsets have been reset.
+        client
+            .admin()
+            .alter_configs(&group, &[alteration(SKIP, None)], false)
+            .await?;
         eprintln!("skipped {what}");
         Ok(())
     }

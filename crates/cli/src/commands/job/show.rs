@@ -13,7 +13,7 @@ use super::run::JobArgs;
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
-use crate::findings::{CheckFinding, FindingSeverity, some_of};
+use crate::findings::{CheckFinding, FindingSeverity};
 use crate::outcomes::report_each;
 use crate::output::Output;
 use crate::quantities::counted;
@@ -119,7 +119,21 @@ impl DescribeJobArgs {
             .into_iter()
             .chain(missed)
         });
-        for (label, value) in facts.into_iter().chain(of_table).chain(configs) {
+        let missed: u64 = job.statuses().map(|it| it.missed_offsets).sum();
+        let missed = (missed > 0).then(|| {
+            (
+                "missed",
+                format!("{missed} offsets were deleted before the job had read them"),
+            )
+        });
+        let redrives = job.job.redrive_topic.clone().map(|it| ("redrives", it));
+        for (label, value) in facts
+            .into_iter()
+            .chain(redrives)
+            .chain(missed)
+            .chain(of_table)
+            .chain(configs)
+        {
             output.line(&format!("{label:10} {}", escaped(&value)))?;
         }
         output.line("")?;
@@ -147,11 +161,7 @@ impl DescribeJobArgs {
             ],
             &Vec::from_iter(rows),
         )?;
-        let mut reasons = Vec::from_iter(
-            job.partitions
-                .iter()
-                .filter_map(|it| it.status.reason.as_deref()),
-        );
+        let mut reasons = Vec::from_iter(job.statuses().filter_map(|it| it.reason.as_deref()));
         reasons.extend(job.reason().filter(|_| job.partitions.is_empty()));
         reasons.dedup();
         for reason in reasons {
@@ -198,10 +208,7 @@ pub(crate) async fn stopped_jobs(client: &Client) -> Result<Option<CheckFinding>
     let jobs = describe_all(client).await?.into_iter().flatten();
     let stopped = jobs.filter(|it| matches!(it.state(), JobState::Waiting | JobState::Paused));
     let names = Vec::from_iter(stopped.map(|it| it.job.name.clone()));
-    let reason = format!(
-        "these jobs are not delivering their records: {}",
-        some_of(&names)
-    );
+    let reason = "these jobs are not delivering their records";
     Ok(FindingSeverity::Note
         .finding("jobs", reason, "run `ottla job list` to see why")
         .about(names))
@@ -235,6 +242,7 @@ fn to_json(job: &JobDescription) -> Value {
         json!({
             "partition": number, "leader": it.leader.map(|it| it.0), "state": status.state, "reason": status.reason,
             "rejected_offset": status.rejected_offset, "pending_records": status.pending_records, "next_due_ms": status.next_due_ms,
+            "missed_offsets": status.missed_offsets,
         })
     });
     json!({

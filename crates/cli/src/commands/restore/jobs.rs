@@ -4,7 +4,7 @@ use ottla_client::admin::Job;
 use ottla_client::{Client, ClientError};
 use ottla_job_rules::position::Position;
 use ottla_job_rules::saved::SavedPosition;
-use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, job_source};
+use ottla_protocol::extensions::job_definition::{OPERATING_CONFIGS, PLACEMENT, job_source};
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{EXPECTED_OFFSETS, ID_PREFIX, PAUSED, is_job_config};
 use ottla_protocol::{Offset, ProducerEpoch};
@@ -28,7 +28,7 @@ pub(super) fn select(manifest: &mut BackupManifest) {
             return true;
         }
         // The offsets that it was to skip may change.
-        configs.retain(|name, _| !OPERATING_CONFIGS.contains(&name.as_str()));
+        configs.retain(|name, _| name == PLACEMENT || !OPERATING_CONFIGS.contains(&name.as_str()));
         configs.insert(PAUSED.to_owned(), "true".to_owned());
         let source = job_source(configs);
         if let Some(topic) = source.filter(|_| !groups.contains(id)) {
@@ -38,7 +38,7 @@ pub(super) fn select(manifest: &mut BackupManifest) {
                 escaped(topic)
             );
         }
-        source.is_some() && groups.contains(id)
+        (source.is_some() || configs.contains_key(PLACEMENT)) && groups.contains(id)
     });
 }
 

@@ -50,7 +50,13 @@ pub(super) const JOBS: &[MetricDefinition] = &[
     counter(
         "ottla_push_requests_total",
         "Requests of push subscriptions, by outcome: accepted, rejected (a dead letter), failed (a delivery attempt is \
-         used up) or unavailable.",
+         used up) or unavailable (the request is repeated without using up an attempt).",
+    )
+    .by(&["outcome"]),
+    counter(
+        "ottla_push_records_total",
+        "Records that push subscriptions have not delivered, by outcome: dead_letter, filtered, or expired (offsets that were \
+         deleted first).",
     )
     .by(&["outcome"]),
     gauge("ottla_push_held_records", "Records that are being pushed or are about to be (limit 1,024 for each subscription)."),
@@ -60,4 +66,8 @@ pub(super) const JOBS: &[MetricDefinition] = &[
         "Keys that leaders keep in memory until they are in an index file (limit 1,048,576 for each partition).",
     ),
     counter("ottla_unexpected_offsets_total", "Batches rejected because an expected offset was outdated."),
+    counter(
+        "ottla_unchecked_conflicts_total",
+        "Batches that ottla.expected.offsets=true has accepted although an earlier record in them conflicts with an expected offset.",
+    ),
 ];

@@ -17,12 +17,13 @@ use crate::quantities::counted;
 /// Write dead-lettered records back to their original topic, each at most once; without --execute, only count
 /// them
 ///
-/// The dead letters of a waiting topic or a retry topic go to its target instead.
+/// The dead letters of a waiting topic or a retry topic go to its target instead. Those of a function or a push subscription
+/// go only to that job. A dead letter is skipped if it would replace a newer value in a compacted topic.
 ///
 /// It is safe to interrupt the command, to run it again, and to run it twice at the same time. Each run first
 /// completes the dead letters that another run left pending, regardless of the filters. A record keeps its key,
 /// value, headers and partition, and gains the header ottla-redriven-from. Every group that reads the topic
-/// receives the record again.
+/// that it is written to receives the record.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:

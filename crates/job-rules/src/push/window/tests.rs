@@ -1,0 +1,184 @@
+//! Runs a window against a model of its share group and of an endpoint.
+
+use PushOutcome::{Accepted, Busy, Failed, Refused, Unanswered, Unreachable};
+
+use super::*;
+
+const ATTEMPTS: i16 = 5;
+const CONCURRENCY: usize = 16;
+const RESPONSE_MS: u64 = 10;
+const POSTPONED_MS: u64 = 30_000;
+const BUSY: PushOutcome = Busy {
+    retry_after_ms: None,
+};
+
+#[derive(Default)]
+struct Subscription {
+    window: PushWindow<()>,
+    now_ms: u64,
+    /// By offset, when the share group can deliver a record.
+    available: BTreeMap<i64, u64>,
+    attempts: BTreeMap<i64, i16>,
+    accepted_ms: BTreeMap<i64, u64>,
+    dead: Vec<i64>,
+    requests: usize,
+}
+
+impl Subscription {
+    fn produce(&mut self, offsets: std::ops::Range<i64>) {
+        self.available.extend(offsets.map(|it| (it, 0)));
+    }
+
+    fn run_for(&mut self, duration_ms: u64, endpoint: impl Fn(i64) -> PushOutcome) {
+        let end_ms = self.now_ms + duration_ms;
+        while self.now_ms < end_ms {
+            let now_ms = self.now_ms;
+            let due = self.available.extract_if(.., |_, at_ms| *at_ms <= now_ms);
+            for (offset, _) in due.take(self.window.room()) {
+                let count = self.attempts.get(&offset).unwrap_or(&0) + 1;
+                self.window.insert((0, Offset(offset)), ((), 1), count);
+            }
+            let started = Vec::from_iter(std::iter::from_fn(|| {
+                self.window.start(CONCURRENCY, now_ms)
+            }));
+            let is_idle = started.is_empty() && self.available.is_empty();
+            let next_ms = self.window.next_start_ms(CONCURRENCY).unwrap_or(end_ms);
+            self.now_ms = if is_idle {
+                next_ms.min(end_ms)
+            } else {
+                now_ms + RESPONSE_MS
+            };
+            self.requests += started.len();
+            for (key, ()) in started {
+                for (key, verdict) in self.window.finish(key, endpoint(key.1.0), self.now_ms) {
+                    self.acknowledge(key.1.0, verdict);
+                }
+            }
+        }
+    }
+
+    fn acknowledge(&mut self, offset: i64, verdict: PushVerdict) {
+        let attempts = self.attempts.entry(offset).or_default();
+        match verdict {
+            PushVerdict::Accept => _ = self.accepted_ms.insert(offset, self.now_ms),
+            PushVerdict::Postpone => _ = self.available.insert(offset, self.now_ms + POSTPONED_MS),
+            PushVerdict::Release if *attempts + 1 < ATTEMPTS => {
+                *attempts += 1;
+                self.available.insert(offset, self.now_ms + 1_000);
+            }
+            PushVerdict::Release | PushVerdict::Reject => self.dead.push(offset),
+        }
+    }
+}
+
+fn failing_below(end: i64, outcome: PushOutcome) -> impl Fn(i64) -> PushOutcome {
+    move |offset| if offset < end { outcome } else { Accepted }
+}
+
+#[test]
+fn concurrency_grows_with_each_success() {
+    let mut subscription = Subscription::default();
+    subscription.produce(0..100);
+    for total in [1, 3, 7, 15, 31, 47] {
+        subscription.run_for(RESPONSE_MS, |_| Accepted);
+        assert_eq!(subscription.requests, total);
+    }
+}
+
+#[test]
+fn an_outage_of_a_day_makes_no_dead_letter_and_gets_few_requests() {
+    for outcome in [Failed, Refused, Unanswered, BUSY, Unreachable] {
+        let mut subscription = Subscription::default();
+        subscription.produce(0..20);
+        subscription.run_for(1_000, |_| Accepted);
+        subscription.produce(20..23);
+        subscription.run_for(24 * HOUR_MS, |_| outcome);
+        assert!(subscription.requests < 9_000, "{outcome:?}");
+        subscription.run_for(BACKOFF_MS_MAX + 1_000, |_| Accepted);
+        assert_eq!(subscription.accepted_ms.len(), 23, "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_single_record_uses_up_its_attempts_only_with_an_error_of_the_application() {
+    for (outcome, dead) in [(Failed, 1), (Refused, 0), (Unanswered, 0), (BUSY, 0)] {
+        let mut subscription = Subscription::default();
+        subscription.produce(0..1);
+        subscription.run_for(HOUR_MS, |_| outcome);
+        assert_eq!(subscription.dead.len(), dead, "{outcome:?}");
+    }
+}
+
+#[test]
+fn one_bad_record_in_a_hundred_delays_no_other() {
+    for outcome in [Refused, Failed, Unanswered] {
+        let mut subscription = Subscription::default();
+        subscription.produce(0..40);
+        subscription.run_for(1_000, |_| Accepted);
+        for first in (40..20_000).step_by(5) {
+            subscription.produce(first..first + 5);
+            subscription.run_for(
+                RESPONSE_MS,
+                |it| if it % 100 == 0 { outcome } else { Accepted },
+            );
+            let is_done = |it: i64| it % 100 == 0 || subscription.accepted_ms.contains_key(&it);
+            assert!((first..first + 5).all(is_done), "{outcome:?} at {first}");
+        }
+        assert!(subscription.dead.len() > 150, "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_good_record_behind_many_bad_ones_is_sent_and_makes_them_dead_letters() {
+    for (bad, wait_ms) in [(20, 1_100), (600, 1_100), (5_000, 10_000)] {
+        let mut subscription = Subscription::default();
+        subscription.produce(0..bad);
+        subscription.run_for(25_000, failing_below(bad, Refused));
+        assert_eq!(subscription.dead, [0; 0]);
+        subscription.produce(bad..bad + 1);
+        subscription.run_for(wait_ms, failing_below(bad, Refused));
+        assert!(subscription.accepted_ms.contains_key(&bad), "{bad}");
+    }
+    let mut subscription = Subscription::default();
+    subscription.produce(0..20);
+    subscription.run_for(30_000, failing_below(20, Refused));
+    subscription.produce(20..21);
+    subscription.run_for(30_000, failing_below(20, Refused));
+    assert_eq!(subscription.dead.len(), 20);
+}
+
+#[test]
+fn an_endpoint_that_is_busy_for_one_record_alone_costs_it_an_attempt_an_hour() {
+    let mut subscription = Subscription::default();
+    subscription.produce(0..2);
+    subscription.run_for(HOUR_MS - 60_000, failing_below(1, BUSY));
+    assert_eq!(subscription.attempts.get(&0), None);
+    subscription.run_for(120_000, failing_below(1, BUSY));
+    assert_eq!(subscription.attempts[&0], 1);
+}
+
+#[test]
+fn retry_after_is_obeyed_for_up_to_an_hour_or_until_the_endpoint_changes() {
+    for (asked, waited) in [(5000, 5000), (u64::MAX, HOUR_MS)] {
+        let mut subscription = Subscription::default();
+        subscription.produce(0..2);
+        let retry_after_ms = Some(asked);
+        subscription.run_for(RESPONSE_MS, |_| Busy { retry_after_ms });
+        assert_eq!(
+            subscription.window.next_start_ms(5),
+            Some(RESPONSE_MS + waited)
+        );
+        subscription.window.retry_now();
+        assert_eq!(subscription.window.next_start_ms(5), Some(0));
+    }
+}
+
+#[test]
+fn large_or_many_records_stop_further_fetches() {
+    let mut window = PushWindow::default();
+    (0..513).for_each(|it| window.insert((0, Offset(it)), ((), 1), 1));
+    assert_eq!(window.room(), 0);
+    window.clear();
+    window.insert((0, Offset(0)), ((), HELD_BYTES_MAX), 1);
+    assert_eq!(window.room(), 0);
+}

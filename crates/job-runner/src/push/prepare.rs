@@ -1,0 +1,252 @@
+//! Decides whether a record is sent, and builds its request. All calls may block.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ottla_job_rules::function::codec::{SchemaLookup, as_json};
+use ottla_job_rules::push::request::record_headers;
+use ottla_job_rules::redriven::RecordOrigin;
+use ottla_protocol::TopicId;
+use ottla_protocol::extensions::job_definition::{PartFormat, PushDefinition};
+use ottla_protocol::records::Record;
+use ottla_record_formats::decode::schema_reference;
+use ottla_record_formats::json::check_json;
+use ottla_record_formats::{
+    DataFormat, DecodeError, DecodedRecord, FoundSchema, RecordFilter, RecordFormats, SchemaSource,
+};
+use ottla_schema::{RecordPart, SchemaName};
+
+use super::target::PushRequest;
+
+/// How the records of one topic become requests.
+pub(super) struct RequestRules {
+    /// The source of the subscription, also if the records come from its redrive topic.
+    source: Arc<str>,
+    input_id: TopicId,
+    is_redrive: bool,
+    format: PartFormat,
+    requires_json: bool,
+    filter: RecordFilter,
+}
+
+struct Schemas<'a>(SchemaLookup<'a>);
+
+impl SchemaSource for Schemas<'_> {
+    fn find(
+        &self,
+        topic: &str,
+        part: RecordPart,
+        name: SchemaName,
+    ) -> Result<FoundSchema, DecodeError> {
+        let schema = (self.0)(topic, part, name).map_err(DecodeError::WrongFormat)?;
+        Ok(FoundSchema { name, schema })
+    }
+}
+
+/// # Errors
+/// The expression is invalid.
+pub(super) fn parse_filter(definition: &PushDefinition) -> Result<RecordFilter, String> {
+    let expression = definition.filter.as_deref().map(str::parse).transpose();
+    let expression = expression.map_err(|why| format!("the filter is invalid: {why}"))?;
+    Ok(RecordFilter::new(None, None, [], expression))
+}
+
+impl RequestRules {
+    pub(super) fn new(
+        definition: &PushDefinition,
+        source: Arc<str>,
+        (input_id, is_redrive): (TopicId, bool),
+    ) -> Result<RequestRules, String> {
+        Ok(RequestRules {
+            source,
+            input_id,
+            is_redrive,
+            format: definition.value_format,
+            requires_json: definition.requires_json,
+            filter: parse_filter(definition)?,
+        })
+    }
+
+    /// Returns `None` if the filter leaves the record out. The error is the reason for its dead letter.
+    pub(super) fn request(
+        &self,
+        schemas: SchemaLookup<'_>,
+        (partition, attempt): (i32, i16),
+        record: &Record,
+    ) -> Result<Option<PushRequest>, String> {
+        // A redriven record keeps its ID, so that the endpoint recognizes one that it has processed after all.
+        let origin = self.is_redrive.then(|| RecordOrigin::of(record)).flatten();
+        let topic_id = origin.as_ref().and_then(|it| it.topic_id.clone());
+        let topic_id = topic_id.unwrap_or_else(|| self.input_id.to_string());
+        let (partition, offset) =
+            origin.map_or((partition, record.offset), |it| (it.partition, it.offset));
+        let moved = self.is_redrive.then(|| Record {
+            offset,
+            ..record.clone()
+        });
+        let record = moved.as_ref().unwrap_or(record);
+        if !self.is_selected(schemas, partition, record)? {
+            return Ok(None);
+        }
+        let (body, format) = self.body(schemas, record)?;
+        Ok(Some(PushRequest {
+            id: format!("{topic_id}_{partition}_{offset}"),
+            headers: record_headers((&self.source, partition), record, format, attempt)?,
+            body,
+        }))
+    }
+
+    /// A record that the filter cannot read is never left out silently.
+    fn is_selected(
+        &self,
+        schemas: SchemaLookup<'_>,
+        partition: i32,
+        record: &Record,
+    ) -> Result<bool, String> {
+        if self.filter.is_empty() {
+            return Ok(true);
+        }
+        let value = match self.format {
+            PartFormat::Json if self.requires_json => DataFormat::Json,
+            PartFormat::Schema => DataFormat::Schema,
+            PartFormat::Json | PartFormat::Text | PartFormat::Bytes => DataFormat::Auto,
+        };
+        let (formats, schemas) = (
+            RecordFormats {
+                key: DataFormat::Auto,
+                value,
+            },
+            Schemas(schemas),
+        );
+        let decoded = DecodedRecord::new((&self.source, partition), record, formats, &schemas);
+        let is_selected = self.filter.matches(&decoded);
+        let problem = decoded.problems().next().filter(|_| !is_selected);
+        problem.map_or(Ok(is_selected), |(part, why)| {
+            Err(format!("the filter cannot read the {}: {why}", part.name()))
+        })
+    }
+
+    /// The body is a copy, so that a record that waits does not keep its whole batch in memory.
+    fn body(
+        &self,
+        schemas: SchemaLookup<'_>,
+        record: &Record,
+    ) -> Result<(Bytes, PartFormat), String> {
+        let Some(value) = record.value.as_deref() else {
+            return Ok((Bytes::new(), self.format));
+        };
+        let format = match self.format {
+            PartFormat::Schema => {
+                let json = as_json(schemas, &self.source, record, RecordPart::Value)?;
+                return Ok((json.unwrap_or_default(), self.format));
+            }
+            PartFormat::Text if str::from_utf8(value).is_err() => {
+                return Err(
+                    "the value is not valid UTF-8: use --value bytes or --value schema".to_owned(),
+                );
+            }
+            PartFormat::Text | PartFormat::Bytes => self.format,
+            PartFormat::Json => self.actual_format(record, value)?,
+        };
+        Ok((Bytes::copy_from_slice(value), format))
+    }
+
+    /// A subscription that has JSON only as its default also sends other values, but does not call them JSON.
+    fn actual_format(&self, record: &Record, value: &[u8]) -> Result<PartFormat, String> {
+        let text = str::from_utf8(value);
+        let problem = text.map_or(Err("it is not valid UTF-8".to_owned()), check_json);
+        match (problem, schema_reference(record, RecordPart::Value)) {
+            (Ok(()), _) => Ok(PartFormat::Json),
+            (Err(_), Some((name, _))) => Err(format!(
+                "the value is not JSON, but seems to use {name}: update the subscription with --value schema or --value bytes"
+            )),
+            (Err(why), None) if self.requires_json => Err(format!("the value is not JSON: {why}")),
+            (Err(_), None) if text.is_ok() => Ok(PartFormat::Text),
+            (Err(_), None) => Ok(PartFormat::Bytes),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_job_rules::redriven::{REDRIVEN_FROM, REDRIVEN_TOPIC_ID};
+    use ottla_protocol::Offset;
+    use ottla_protocol::records::RecordHeader;
+
+    use super::*;
+
+    fn request(
+        change: impl FnOnce(&mut PushDefinition),
+        is_redrive: bool,
+        value: &'static str,
+    ) -> Result<Option<PushRequest>, String> {
+        let mut definition = PushDefinition {
+            url: String::new(),
+            concurrency: 1,
+            timeout_ms: 1,
+            value_format: PartFormat::Json,
+            requires_json: false,
+            filter: None,
+            oauth: None,
+        };
+        change(&mut definition);
+        let headers =
+            [(REDRIVEN_FROM, "in-2@17"), (REDRIVEN_TOPIC_ID, "old")].map(|it| RecordHeader {
+                key: it.0.into(),
+                value: Some(it.1.into()),
+            });
+        let record = Record {
+            offset: Offset(4),
+            timestamp: 1,
+            key: None,
+            value: Some(value.into()),
+            headers: headers.into(),
+        };
+        let rules = RequestRules::new(&definition, "in".into(), (TopicId::ZERO, is_redrive))?;
+        rules.request(
+            &|_, _, _| Err("it is not registered".to_owned()),
+            (0, 1),
+            &record,
+        )
+    }
+
+    #[test]
+    fn only_json_is_sent_as_json() {
+        let content_type = |value| {
+            let headers = request(|_| {}, false, value).unwrap().unwrap().headers;
+            headers
+                .into_iter()
+                .find(|it| it.0 == "content-type")
+                .unwrap()
+                .1
+        };
+        assert_eq!(content_type("1"), "application/json");
+        assert!(content_type("not json").starts_with("text/plain"));
+        assert!(request(|it| it.requires_json = true, false, "not json").is_err());
+        assert!(
+            request(|_| {}, false, "\0\0\0\0\x01a").is_err_and(|it| it.contains("--value schema"))
+        );
+    }
+
+    #[test]
+    fn a_filter_leaves_out_only_what_it_can_read() {
+        let is_sent = |value| {
+            request(|it| it.filter = Some(".total > 5".to_owned()), false, value)
+                .map(|it| it.is_some())
+        };
+        assert_eq!(is_sent(r#"{"total":6}"#), Ok(true));
+        assert_eq!(is_sent(r#"{"total":5}"#), Ok(false));
+        assert!(
+            is_sent("\0\0\0\0\x01a")
+                .unwrap_err()
+                .contains("not registered")
+        );
+    }
+
+    #[test]
+    fn only_a_record_from_the_redrive_topic_has_the_id_of_its_original() {
+        let id = |is_redrive| request(|_| {}, is_redrive, "1").unwrap().unwrap().id;
+        assert_eq!(id(true), "old_2_17");
+        assert_eq!(id(false), format!("{}_0_4", TopicId::ZERO));
+    }
+}

@@ -1,0 +1,185 @@
+//! Where the results of jobs go: their partitions, their compression, and redrives.
+
+use std::collections::BTreeSet;
+
+use ottla_tests::Suite;
+use ottla_tests::endpoint::{TestEndpoint, status};
+use ottla_tests::wait::until;
+
+use crate::product::common::job_broker::JobBroker;
+use crate::product::common::run::{SETTLED_WITHIN, json_of};
+
+pub(crate) fn add(suite: &mut Suite) {
+    suite.standalone(
+        "a_key_stays_in_its_partition_when_the_source_grows",
+        growing_source,
+    );
+    suite.standalone("jobs_keep_the_compression_of_their_source", compression);
+    suite.standalone(
+        "a_redrive_reaches_only_the_job_that_failed",
+        redrive_to_one_job,
+    );
+    suite.standalone("a_redrive_brings_no_old_value_back", redrive_to_compacted);
+    suite.standalone("a_skip_and_a_pause_end_with_their_topic", deleted_topics);
+}
+
+/// Waits for this many records, and returns the different pairs of a key and its partition.
+fn places(broker: &JobBroker, topic: &str, count: usize) -> BTreeSet<String> {
+    let records = until("the results arrive", SETTLED_WITHIN, || {
+        Some(broker.records(topic)).filter(|it| it.len() >= count)
+    });
+    BTreeSet::from_iter(
+        records
+            .iter()
+            .map(|it| format!("{} {}", it["key"], it["partition"])),
+    )
+}
+
+fn growing_source() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create a b -p 2 -c cleanup.policy=compact");
+    broker.run("topic create hashed -p 2");
+    broker.function("create f --topic a --to b", ".").succeed();
+    broker
+        .function(
+            "create g --topic a --to hashed --partitioner murmur2",
+            ".key |= ascii_downcase",
+        )
+        .succeed();
+    // This producer has a partitioner of its own.
+    let produce = |partition: usize, prefix: &str| {
+        let lines = String::from_iter((0..20).map(|it| format!("{prefix}{it}:1\n")));
+        broker
+            .tool(&format!("produce a -k : -p {partition}"))
+            .stdin(lines)
+            .succeed();
+    };
+    produce(1, "k");
+    let before = places(&broker, "b", 20);
+    broker.expect_error(
+        "topic alter a --partitions 3 --yes",
+        "choose a multiple of 2",
+    );
+    broker.run("config alter topic a --set ottla.partitions.max=8");
+    produce(1, "k");
+    broker.run("config alter topic a --unset ottla.partitions.max");
+    broker.run("topic alter a --partitions 4 --yes");
+    produce(3, "k");
+    assert_eq!(places(&broker, "b", 60), before);
+    produce(0, "K");
+    assert_eq!(places(&broker, "hashed", 80).len(), 20);
+}
+
+fn compression() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create now");
+    broker.run("config alter topic out --set ottla.forward.to=now");
+    broker
+        .function("create f --topic in --to out", ".")
+        .succeed();
+    let line = "{\"text\":\"the same words in every record of the topic\"}\n";
+    broker
+        .tool("produce in --compression zstd")
+        .stdin(line.repeat(2000))
+        .succeed();
+    places(&broker, "now", 2000);
+    let files = std::fs::read_dir(broker.0.partition_directory("now", 0))
+        .unwrap()
+        .flatten();
+    let segments = files.filter(|it| it.path().extension().is_some_and(|it| it == "log"));
+    let bytes: u64 = segments.map(|it| it.metadata().unwrap().len()).sum();
+    assert!((1..40_000).contains(&bytes), "{bytes}");
+}
+
+fn redrive_to_one_job() {
+    let endpoint =
+        TestEndpoint::start(|_, earlier| status(if earlier < 2 { "400 No" } else { "200 OK" }));
+    let broker = JobBroker::with_settings(&[("ottla.push.allowed.urls", &endpoint.url)]);
+    broker.run(&format!("push create p --topic in --url {}", endpoint.url));
+    broker
+        .function("create f --topic in --to out --dead-letters dlq.f", "error")
+        .succeed();
+    broker.feed("1\n");
+    broker.expect_reasons("dlq.f", &[""]);
+    broker
+        .function("update f", ".value = .source.topic")
+        .succeed();
+    broker.run("group dead-letters redrive ottla.job.f --execute");
+    broker.expect_values("out", &["\"in\""]);
+    // The endpoint rejects the first redrive too.
+    for reasons in [&["400"][..], &["400", "400"]] {
+        broker.expect_reasons("dlq.p", reasons);
+        broker.run("group dead-letters redrive ottla.job.p --execute");
+    }
+    let requests = until("the record is pushed again", SETTLED_WITHIN, || {
+        Some(endpoint.requests_with("1")).filter(|it| it.len() == 3)
+    });
+    for name in ["webhook-id", "ottla-topic", "ottla-offset"] {
+        assert!(
+            requests
+                .iter()
+                .all(|it| it.headers[name] == requests[0].headers[name]),
+            "{name}"
+        );
+    }
+    assert_eq!(
+        [broker.values("in").len(), broker.values("out").len()],
+        [1, 1]
+    );
+
+    // A new job with the same name does not receive what was redriven to the old one.
+    broker.run("job delete f --yes");
+    broker
+        .function("create f --topic in --to out --dead-letters dlq.f", "error")
+        .succeed();
+    broker.feed("2\n");
+    broker.expect_reasons("dlq.f", &["", ""]);
+    broker.function("update f", ".").succeed();
+    broker.run("group dead-letters redrive ottla.job.f --execute");
+    broker.expect_values("out", &["\"in\"", "2"]);
+}
+
+fn redrive_to_compacted() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("config alter topic out --set cleanup.policy=compact");
+    broker
+        .function(
+            "create f --topic in --to out --dead-letters dlq.f",
+            "if .value < 3 then error end",
+        )
+        .succeed();
+    broker
+        .tool("produce in -k :")
+        .stdin("k:1\nother:2\nk:3\n")
+        .succeed();
+    broker.expect_reasons("dlq.f", &["", ""]);
+    broker.function("update f", ".").succeed();
+    let preview = json_of(&broker.0, "group dead-letters redrive ottla.job.f").remove(0);
+    assert_eq!(
+        (&preview["redriven"], &preview["skipped"]),
+        (&1.into(), &1.into())
+    );
+    broker.expect_error(
+        "group dead-letters redrive ottla.job.f --execute",
+        "newer record at offset 2 of in-0",
+    );
+    broker.expect_values("out", &["3", "2"]);
+}
+
+fn deleted_topics() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create later -c ottla.forward.to=out");
+    broker
+        .function("create f --topic in --to out", "error")
+        .succeed();
+    broker.run("job pause forward.later");
+    assert!(!broker.run("apply --export").stdout.contains("paused"));
+    broker.run("config alter group ottla.job.f --set ottla.job.skip=0:0");
+    broker.run("topic delete in later --yes");
+    broker.run("topic create in");
+    broker.run("topic create later -c ottla.forward.to=out");
+    broker.feed("1\n");
+    broker.expect_job("f", "the record at offset 0 of in-0 has failed");
+    broker.run("produce later --value due");
+    broker.expect_values("out", &["due"]);
+}
