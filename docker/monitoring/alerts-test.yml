@@ -13,7 +13,7 @@ tests:
           - exp_labels: { severity: critical, job: ottla, instance: b1 }
             exp_annotations:
               summary: "b1 is down or cannot be scraped."
-              runbook: docs/alerts.md#ottlabrokerdown
+              runbook: docs/operate/alerts.md#ottlabrokerdown
   - interval: 1m
     input_series:
       - { series: 'ottla_controller_active{job="ottla", instance="b1"}', values: 0+0x30 }
@@ -26,7 +26,7 @@ tests:
           - exp_labels: { severity: critical, job: ottla }
             exp_annotations:
               summary: "The cluster has no active controller."
-              runbook: docs/alerts.md#ottlanocontroller
+              runbook: docs/operate/alerts.md#ottlanocontroller
   - interval: 1m
     input_series:
       - { series: 'ottla_controller_offline_partitions{instance="b1"}', values: 2+0x30 }
@@ -39,7 +39,7 @@ tests:
           - exp_labels: { severity: critical, instance: b1 }
             exp_annotations:
               summary: "2 partitions have no leader."
-              runbook: docs/alerts.md#ottlaofflinepartitions
+              runbook: docs/operate/alerts.md#ottlaofflinepartitions
   - interval: 1m
     input_series:
       - { series: 'ottla_under_min_isr_partitions{instance="b1"}', values: 2+0x30 }
@@ -52,7 +52,7 @@ tests:
           - exp_labels: { severity: critical, instance: b1 }
             exp_annotations:
               summary: "2 partitions led by b1 are below min.insync.replicas and reject writes with acks=all."
-              runbook: docs/alerts.md#ottlaunderminisr
+              runbook: docs/operate/alerts.md#ottlaunderminisr
   - interval: 1m
     input_series:
       - { series: 'ottla_under_replicated_partitions{instance="b1"}', values: 2+0x30 }
@@ -65,7 +65,7 @@ tests:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
               summary: "2 partitions led by b1 have replicas that are not in sync."
-              runbook: docs/alerts.md#ottlaunderreplicated
+              runbook: docs/operate/alerts.md#ottlaunderreplicated
   - interval: 1m
     input_series:
       - { series: 'ottla_offline_replicas{instance="b1"}', values: 2+0x30 }
@@ -80,7 +80,7 @@ tests:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
               summary: "2 replicas or witnesses on b1 are offline."
-              runbook: docs/alerts.md#ottlaofflinereplicas
+              runbook: docs/operate/alerts.md#ottlaofflinereplicas
   - interval: 1m
     input_series:
       - { series: 'ottla_log_directory_offline{instance="b1", directory="/d"}', values: 1+0x30 }
@@ -93,7 +93,7 @@ tests:
           - exp_labels: { severity: critical, instance: b1, directory: /d }
             exp_annotations:
               summary: "/d on b1 has failed, and its replicas are offline."
-              runbook: docs/alerts.md#ottladiskfailed
+              runbook: docs/operate/alerts.md#ottladiskfailed
   - interval: 1m
     input_series:
       - { series: 'ottla_log_directory_stalled_seconds{instance="b1", directory="/d"}', values: 5+60x30 }
@@ -106,7 +106,7 @@ tests:
           - exp_labels: { severity: critical, instance: b1, directory: /d }
             exp_annotations:
               summary: "Writes to /d on b1 do not return."
-              runbook: docs/alerts.md#ottladiskstalled
+              runbook: docs/operate/alerts.md#ottladiskstalled
   - interval: 1m
     input_series:
       - { series: 'ottla_saved_logs{instance="b1"}', values: 2+0x30 }
@@ -119,7 +119,7 @@ tests:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
               summary: "b1 has truncated committed records, and has saved a copy of them."
-              runbook: docs/alerts.md#ottlarecordstruncated
+              runbook: docs/operate/alerts.md#ottlarecordstruncated
   - interval: 1m
     input_series:
       - { series: 'ottla_log_directory_full{instance="b1"}', values: 2+0x30 }
@@ -132,7 +132,7 @@ tests:
           - exp_labels: { severity: critical, instance: b1 }
             exp_annotations:
               summary: "b1 has a full log directory and is rejecting writes."
-              runbook: docs/alerts.md#ottladiskfull
+              runbook: docs/operate/alerts.md#ottladiskfull
   - interval: 1m
     input_series:
       - { series: 'ottla_log_directory_usable_bytes{instance="b1", directory="/d"}', values: 290-1x30 }
@@ -147,7 +147,7 @@ tests:
           - exp_labels: { severity: warning, instance: b1, directory: /d }
             exp_annotations:
               summary: "/d on b1 will be full within six hours."
-              runbook: docs/alerts.md#ottladiskfilling
+              runbook: docs/operate/alerts.md#ottladiskfilling
   - interval: 1m
     input_series:
       - { series: 'ottla_log_flush_seconds_bucket{instance="b1", le="0.1"}', values: 0+0x30 }
@@ -163,7 +163,7 @@ tests:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
               summary: "Disk syncs (fsync) on b1 are slow."
-              runbook: docs/alerts.md#ottlaslowdisk
+              runbook: docs/operate/alerts.md#ottlaslowdisk
   - interval: 1m
     input_series:
       - { series: 'ottla_log_repaired_batches_total{instance="b1"}', values: 0+0x10 1x20 }
@@ -175,7 +175,7 @@ tests:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
               summary: "The disk of b1 has returned corrupt data."
-              runbook: docs/alerts.md#ottlacorruptionrepaired
+              runbook: docs/operate/alerts.md#ottlacorruptionrepaired
   - interval: 1m
     input_series:
       - { series: 'ottla_log_cleaner_failures_total{instance="b1"}', values: 0+0x10 1x20 }
@@ -187,7 +187,7 @@ tests:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
               summary: "Log compaction is failing on b1."
-              runbook: docs/alerts.md#ottlacompactionfailing
+              runbook: docs/operate/alerts.md#ottlacompactionfailing
   - interval: 1m
     input_series:
       - { series: 'ottla_remote_copy_lag_bytes{instance="b1"}', values: 9+9x30 }
@@ -204,11 +204,11 @@ tests:
           - exp_labels: { severity: warning, instance: b1 }
             exp_annotations:
               summary: "b1 cannot copy segments to the object store."
-              runbook: docs/alerts.md#ottlatieringstalled
+              runbook: docs/operate/alerts.md#ottlatieringstalled
           - exp_labels: { severity: warning, instance: b3 }
             exp_annotations:
               summary: "b3 cannot copy segments to the object store."
-              runbook: docs/alerts.md#ottlatieringstalled
+              runbook: docs/operate/alerts.md#ottlatieringstalled
   - interval: 1m
     input_series:
       - { series: 'ottla_group_lag_seconds{group="g", topic="t", partition="0"}', values: 900+0x30 }
@@ -221,7 +221,7 @@ tests:
           - exp_labels: { severity: warning, group: g, topic: t }
             exp_annotations:
               summary: "Group g is more than ten minutes behind on topic t."
-              runbook: docs/alerts.md#ottlagrouplagging
+              runbook: docs/operate/alerts.md#ottlagrouplagging
   - interval: 1m
     input_series:
       - { series: 'ottla_job_partitions{job_name="a", state="waiting"}', values: 1+0x30 }
@@ -236,11 +236,11 @@ tests:
           - exp_labels: { severity: warning, job_name: a }
             exp_annotations:
               summary: "Job a is not delivering its records."
-              runbook: docs/alerts.md#ottlajobstalled
+              runbook: docs/operate/alerts.md#ottlajobstalled
           - exp_labels: { severity: warning, job_name: b }
             exp_annotations:
               summary: "Job b is not delivering its records."
-              runbook: docs/alerts.md#ottlajobstalled
+              runbook: docs/operate/alerts.md#ottlajobstalled
   - interval: 1m
     input_series:
       - { series: 'ottla_function_records_total{instance="a", outcome="expired"}', values: 0+0x10 5+0x20 }
@@ -256,7 +256,7 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations:
               summary: "Records were deleted before a capture on a had read them."
-              runbook: docs/alerts.md#ottlacapturemissedrecords
+              runbook: docs/operate/alerts.md#ottlacapturemissedrecords
       - { eval_time: 5m, alertname: OttlaPushMissedRecords }
       - eval_time: 15m
         alertname: OttlaPushMissedRecords
@@ -264,7 +264,7 @@ tests:
           - exp_labels: { severity: warning, instance: a, outcome: expired }
             exp_annotations:
               summary: "Records on a were deleted before a push subscription had delivered them."
-              runbook: docs/alerts.md#ottlapushmissedrecords
+              runbook: docs/operate/alerts.md#ottlapushmissedrecords
       - { eval_time: 5m, alertname: OttlaJobDeadLetters }
       - eval_time: 15m
         alertname: OttlaFunctionMissedRecords
@@ -272,14 +272,14 @@ tests:
           - exp_labels: { severity: warning, instance: a, outcome: expired }
             exp_annotations:
               summary: "Records on a were deleted before a function had read them."
-              runbook: docs/alerts.md#ottlafunctionmissedrecords
+              runbook: docs/operate/alerts.md#ottlafunctionmissedrecords
       - eval_time: 15m
         alertname: OttlaJobDeadLetters
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: "A job has written dead letters."
-              runbook: docs/alerts.md#ottlajobdeadletters
+              runbook: docs/operate/alerts.md#ottlajobdeadletters
   - interval: 1m
     input_series:
       - { series: 'ottla_link_partitions{link="a", state="waiting"}', values: 1+0x30 }
@@ -293,7 +293,7 @@ tests:
           - exp_labels: { severity: warning, link: a }
             exp_annotations:
               summary: "Link a is not keeping up with its source."
-              runbook: docs/alerts.md#ottlalinkbehind
+              runbook: docs/operate/alerts.md#ottlalinkbehind
   - interval: 1m
     input_series:
       - { series: 'ottla_tenant_used{instance="b1", tenant="acme", limit="storage"}', values: 70+1x30 }
@@ -307,7 +307,7 @@ tests:
           - exp_labels: { severity: warning, tenant: acme }
             exp_annotations:
               summary: "Tenant acme uses at least 80% of its storage limit."
-              runbook: docs/alerts.md#ottlatenantstoragefilling
+              runbook: docs/operate/alerts.md#ottlatenantstoragefilling
   - interval: 1m
     input_series:
       - { series: 'ottla_tls_certificate_expiry_timestamp_seconds{instance="b1", listener="SSL"}', values: 86400+0x30 }
@@ -319,7 +319,7 @@ tests:
           - exp_labels: { severity: warning, instance: b1, listener: SSL }
             exp_annotations:
               summary: "The TLS certificate of listener SSL on b1 expires within two weeks."
-              runbook: docs/alerts.md#ottlacertificateexpiring
+              runbook: docs/operate/alerts.md#ottlacertificateexpiring
   - interval: 1m
     input_series:
       - { series: 'ottla_oauth_signing_keys{instance="b1", listener="OAUTH"}', values: 0+0x30 }
@@ -332,7 +332,7 @@ tests:
           - exp_labels: { severity: critical, instance: b1, listener: OAUTH }
             exp_annotations:
               summary: "Listener OAUTH on b1 has no OAuth signing keys, so it accepts no access token."
-              runbook: docs/alerts.md#ottlanosigningkeys
+              runbook: docs/operate/alerts.md#ottlanosigningkeys
   - interval: 1m
     input_series:
       - { series: 'process_open_fds{job="ottla", instance="b1"}', values: 900+0x30 }
@@ -347,4 +347,4 @@ tests:
           - exp_labels: { severity: warning, job: ottla, instance: b1 }
             exp_annotations:
               summary: "b1 is running out of file descriptors."
-              runbook: docs/alerts.md#ottlafiledescriptors
+              runbook: docs/operate/alerts.md#ottlafiledescriptors

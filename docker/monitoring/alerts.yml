@@ -8,135 +8,135 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is down or cannot be scraped."
-          runbook: docs/alerts.md#ottlabrokerdown
+          runbook: docs/operate/alerts.md#ottlabrokerdown
       - alert: OttlaNoController
         expr: sum by (job) (ottla_controller_active) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The cluster has no active controller."
-          runbook: docs/alerts.md#ottlanocontroller
+          runbook: docs/operate/alerts.md#ottlanocontroller
       - alert: OttlaOfflinePartitions
         expr: ottla_controller_offline_partitions > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} partitions have no leader."
-          runbook: docs/alerts.md#ottlaofflinepartitions
+          runbook: docs/operate/alerts.md#ottlaofflinepartitions
       - alert: OttlaUnderMinIsr
         expr: ottla_under_min_isr_partitions > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $value }} partitions led by {{ $labels.instance }} are below min.insync.replicas and reject writes with acks=all."
-          runbook: docs/alerts.md#ottlaunderminisr
+          runbook: docs/operate/alerts.md#ottlaunderminisr
       - alert: OttlaUnderReplicated
         expr: ottla_under_replicated_partitions > 0
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} partitions led by {{ $labels.instance }} have replicas that are not in sync."
-          runbook: docs/alerts.md#ottlaunderreplicated
+          runbook: docs/operate/alerts.md#ottlaunderreplicated
       - alert: OttlaOfflineReplicas
         expr: ottla_offline_replicas + ottla_offline_witnesses > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} replicas or witnesses on {{ $labels.instance }} are offline."
-          runbook: docs/alerts.md#ottlaofflinereplicas
+          runbook: docs/operate/alerts.md#ottlaofflinereplicas
       - alert: OttlaDiskFailed
         expr: ottla_log_directory_offline > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} has failed, and its replicas are offline."
-          runbook: docs/alerts.md#ottladiskfailed
+          runbook: docs/operate/alerts.md#ottladiskfailed
       - alert: OttlaDiskStalled
         expr: ottla_log_directory_stalled_seconds > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Writes to {{ $labels.directory }} on {{ $labels.instance }} do not return."
-          runbook: docs/alerts.md#ottladiskstalled
+          runbook: docs/operate/alerts.md#ottladiskstalled
       - alert: OttlaRecordsTruncated
         expr: ottla_saved_logs > 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has truncated committed records, and has saved a copy of them."
-          runbook: docs/alerts.md#ottlarecordstruncated
+          runbook: docs/operate/alerts.md#ottlarecordstruncated
       - alert: OttlaDiskFull
         expr: ottla_log_directory_full > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has a full log directory and is rejecting writes."
-          runbook: docs/alerts.md#ottladiskfull
+          runbook: docs/operate/alerts.md#ottladiskfull
       - alert: OttlaDiskFilling
         expr: predict_linear(ottla_log_directory_usable_bytes[1h], 6 * 3600) < 0 and ottla_log_directory_usable_bytes / ottla_log_directory_size_bytes < 0.3
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} will be full within six hours."
-          runbook: docs/alerts.md#ottladiskfilling
+          runbook: docs/operate/alerts.md#ottladiskfilling
       - alert: OttlaSlowDisk
         expr: histogram_quantile(0.99, rate(ottla_log_flush_seconds_bucket[5m])) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Disk syncs (fsync) on {{ $labels.instance }} are slow."
-          runbook: docs/alerts.md#ottlaslowdisk
+          runbook: docs/operate/alerts.md#ottlaslowdisk
       - alert: OttlaCorruptionRepaired
         expr: increase(ottla_log_repaired_batches_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.instance }} has returned corrupt data."
-          runbook: docs/alerts.md#ottlacorruptionrepaired
+          runbook: docs/operate/alerts.md#ottlacorruptionrepaired
       - alert: OttlaCompactionFailing
         expr: increase(ottla_log_cleaner_failures_total[1h]) > 0
         labels: { severity: warning }
         annotations:
           summary: "Log compaction is failing on {{ $labels.instance }}."
-          runbook: docs/alerts.md#ottlacompactionfailing
+          runbook: docs/operate/alerts.md#ottlacompactionfailing
       - alert: OttlaTieringStalled
         expr: ottla_remote_store_unusable > 0 or ottla_remote_overdue_partitions > 0 or (ottla_remote_copy_lag_bytes > 0 and increase(ottla_remote_errors_total[5m]) > 0 and increase(ottla_remote_copied_bytes_total[5m]) == 0)
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot copy segments to the object store."
-          runbook: docs/alerts.md#ottlatieringstalled
+          runbook: docs/operate/alerts.md#ottlatieringstalled
       - alert: OttlaGroupLagging
         expr: max by (job, group, topic) (ottla_group_lag_seconds) > 600
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.group }} is more than ten minutes behind on topic {{ $labels.topic }}."
-          runbook: docs/alerts.md#ottlagrouplagging
+          runbook: docs/operate/alerts.md#ottlagrouplagging
       - alert: OttlaJobStalled
         expr: max by (job, job_name) (ottla_job_partitions{state="waiting"}) > 0 or max by (job, job_name) (ottla_job_late_seconds) > 60
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Job {{ $labels.job_name }} is not delivering its records."
-          runbook: docs/alerts.md#ottlajobstalled
+          runbook: docs/operate/alerts.md#ottlajobstalled
       - alert: OttlaFunctionMissedRecords
         expr: increase(ottla_function_records_total{outcome="expired"}[15m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "Records on {{ $labels.instance }} were deleted before a function had read them."
-          runbook: docs/alerts.md#ottlafunctionmissedrecords
+          runbook: docs/operate/alerts.md#ottlafunctionmissedrecords
       - alert: OttlaPushMissedRecords
         expr: increase(ottla_push_records_total{outcome="expired"}[15m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "Records on {{ $labels.instance }} were deleted before a push subscription had delivered them."
-          runbook: docs/alerts.md#ottlapushmissedrecords
+          runbook: docs/operate/alerts.md#ottlapushmissedrecords
       - alert: OttlaCaptureMissedRecords
         expr: increase(ottla_capture_missed_offsets_total[15m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "Records were deleted before a capture on {{ $labels.instance }} had read them."
-          runbook: docs/alerts.md#ottlacapturemissedrecords
+          runbook: docs/operate/alerts.md#ottlacapturemissedrecords
       - alert: OttlaJobDeadLetters
         expr: >-
           sum by (job) (increase(ottla_function_records_total{outcome="dead_letter"}[15m])) > 0
@@ -146,7 +146,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A job has written dead letters."
-          runbook: docs/alerts.md#ottlajobdeadletters
+          runbook: docs/operate/alerts.md#ottlajobdeadletters
       - alert: OttlaLinkBehind
         expr: >-
           max by (job, link) (ottla_link_partitions{state=~"waiting|stopped"}) > 0
@@ -155,7 +155,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Link {{ $labels.link }} is not keeping up with its source."
-          runbook: docs/alerts.md#ottlalinkbehind
+          runbook: docs/operate/alerts.md#ottlalinkbehind
       - alert: OttlaTenantStorageFilling
         expr: >-
           max by (job, tenant) (ottla_tenant_used{limit="storage"})
@@ -164,24 +164,24 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Tenant {{ $labels.tenant }} uses at least 80% of its storage limit."
-          runbook: docs/alerts.md#ottlatenantstoragefilling
+          runbook: docs/operate/alerts.md#ottlatenantstoragefilling
       - alert: OttlaCertificateExpiring
         expr: ottla_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
           summary: "The TLS certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within two weeks."
-          runbook: docs/alerts.md#ottlacertificateexpiring
+          runbook: docs/operate/alerts.md#ottlacertificateexpiring
       - alert: OttlaNoSigningKeys
         expr: ottla_oauth_signing_keys == 0
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: "Listener {{ $labels.listener }} on {{ $labels.instance }} has no OAuth signing keys, so it accepts no access token."
-          runbook: docs/alerts.md#ottlanosigningkeys
+          runbook: docs/operate/alerts.md#ottlanosigningkeys
       - alert: OttlaFileDescriptors
         expr: process_open_fds{job="ottla"} / process_max_fds > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is running out of file descriptors."
-          runbook: docs/alerts.md#ottlafiledescriptors
+          runbook: docs/operate/alerts.md#ottlafiledescriptors

@@ -2,24 +2,24 @@
 //!
 //! | page | from |
 //! |---|---|
-//! | docs/compatibility.md | the table of supported APIs in `ottla-protocol` |
-//! | docs/settings.md, docs/metrics.md | the definitions of settings and metrics in `ottla-broker` |
+//! | docs/internals/compatibility.md | the table of supported APIs in `ottla-protocol` |
+//! | docs/reference/settings.md, docs/reference/metrics.md | the definitions of settings and metrics in `ottla-broker` |
 //!
 //! Those crates render them. That runs as a separate program, so that this crate builds quickly and
 //! works when others do not compile. Tests of those crates fail if a page is out of date.
 //!
-//! The part of docs/compatibility.md after the marker is written by the suite `differential`, which
-//! runs with `--differential`. With `--tools` the suite `tool_runs` writes docs/tools.md.
+//! The part of docs/internals/compatibility.md after the marker is written by the suite `differential`, which
+//! runs with `--differential`. With `--tools` the suite `tool_runs` writes docs/internals/tools.md.
 
 use clap::Args;
 
 use crate::shell::{self, CommandResult};
 
-const PAGE: &str = "docs/compatibility.md";
+const PAGE: &str = "docs/internals/compatibility.md";
 /// The pages that `ottla-broker` renders, with the argument for its example `reference`.
 const REFERENCE_PAGES: [(&str, &str); 2] = [
-    ("docs/settings.md", "settings"),
-    ("docs/metrics.md", "metrics"),
+    ("docs/reference/settings.md", "settings"),
+    ("docs/reference/metrics.md", "metrics"),
 ];
 
 /// The start of the line in the page before the part that the suite `differential` writes.

@@ -1,4 +1,4 @@
-//! Prints docs/settings.md or docs/metrics.md; run by `cargo xtask docs`.
+//! Prints docs/reference/settings.md or docs/reference/metrics.md; run by `cargo xtask docs`.
 #![allow(clippy::print_stdout, reason = "its output is what it is for")]
 
 fn main() {

@@ -1,6 +1,6 @@
 //! The C library's allocator: its settings, its statistics, and returning freed memory to the operating system.
 //!
-//! jemalloc returns freed memory no better than `malloc_trim` does, and mimalloc returns less (docs/performance.md).
+//! jemalloc returns freed memory no better than `malloc_trim` does, and mimalloc returns less (docs/internals/profiling.md).
 #![allow(
     unsafe_code,
     reason = "the C library has no safe way to control its allocator"

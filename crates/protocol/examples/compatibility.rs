@@ -1,4 +1,4 @@
-//! Prints docs/compatibility.md; run by `cargo xtask docs`.
+//! Prints docs/internals/compatibility.md; run by `cargo xtask docs`.
 #![allow(clippy::print_stdout, reason = "its output is what it is for")]
 
 fn main() {

@@ -1,6 +1,6 @@
 //! The table of all APIs and versions that this broker supports.
 //!
-//! The ApiVersions response, request decoding, dispatch and docs/compatibility.md are all derived from
+//! The ApiVersions response, request decoding, dispatch and docs/internals/compatibility.md are all derived from
 //! `for_each_api`: an API that is not in it does not exist for clients. Tests compare it with the schemas of
 //! Apache Kafka and with the message types.
 //!

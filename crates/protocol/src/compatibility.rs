@@ -1,4 +1,4 @@
-//! The table of supported APIs as text: docs/compatibility.md.
+//! The table of supported APIs as text: docs/internals/compatibility.md.
 
 use std::fmt::{self, Write as _};
 
@@ -21,7 +21,7 @@ const HEAD: &str = "\
 
 Ottla implements the client protocol of Apache Kafka 4.4. This page lists the differences that a client can notice,
 the supported APIs, and the results of a field-by-field comparison with Kafka. For the differences that affect
-operators, see [Moving from Kafka](moving-from-kafka.md).
+operators, see [Differences from Kafka](../reference/differences.md).
 
 ## Differences that a client can notice
 
@@ -29,7 +29,7 @@ operators, see [Moving from Kafka](moving-from-kafka.md).
   `acks=all` also enforces `min.insync.replicas`. A partition with two replicas and a witness is an exception: while
   its follower is unavailable, the leader alone stores new records.
 - **Unclean leader elections are held only on request.** A partition that has lost its majority is unavailable until
-  enough replicas return, or until you [recover it](disaster-recovery.md#recover-a-partition).
+  enough replicas return, or until you [recover it](../operate/disaster-recovery.md#recover-a-partition).
 - **Leader epochs start at 1, not 0.** If an application seeks to an offset with a leader epoch of 0, the broker takes
   that to mean the first epoch of the log.
 - **ShareFetch ignores `BatchSize`.** Adjacent records are acquired as one range, where Kafka splits the range.
@@ -40,7 +40,7 @@ operators, see [Moving from Kafka](moving-from-kafka.md).
 - **The client telemetry APIs are always advertised.** Kafka advertises them only if a plug-in receives the metrics. As
   a result, librdkafka clients log a harmless message about their telemetry instance id.
 - **Dead letters have additional headers:** `ottla-cause`, `ottla-reason`, `ottla-source`, and in those of jobs `ottla-return-to`.
-- **Some headers and IDs are reserved** for [delayed records](delayed-records.md) and [expected offsets](expected-offsets.md):
+- **Some headers and IDs are reserved** for [delayed records](../build/delayed-records.md) and [expected offsets](../build/expected-offsets.md):
   `ottla-delay-ms`, `ottla-expected-offset`, `ottla-expected-key-offset`, and group IDs and transactional IDs that begin
   with `ottla.job.`. Even with `read_uncommitted`, consumers see only the committed records of jobs.
 - **Admin clients cannot connect to controllers,** because the controller listener serves no clients. Use `bootstrap.servers`
@@ -48,7 +48,7 @@ operators, see [Moving from Kafka](moving-from-kafka.md).
 - **Dynamic changes to settings that Ottla does not have are rejected.** An example is the group setting
   `streams.num.warmup.replicas`. Numbers that only tune Kafka's brokers, such as `num.io.threads`, are stored and have no
   effect. A few other
-  [settings behave differently](settings.md#differences-from-kafka).
+  [settings behave differently](../reference/settings.md#differences-from-kafka).
 
 ## Supported APIs
 
@@ -120,11 +120,14 @@ mod tests {
 
     #[test]
     fn the_document_in_the_tree_is_up_to_date() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/compatibility.md");
+        let path = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../docs/internals/compatibility.md"
+        );
         let in_tree = std::fs::read_to_string(path).unwrap_or_default();
         assert!(
             in_tree.split_once(DIFFERENTIAL_MARK).map(|(head, _)| head) == Some(&markdown()),
-            "docs/compatibility.md is out of date: run `cargo xtask docs`"
+            "docs/internals/compatibility.md is out of date: run `cargo xtask docs`"
         );
     }
 }

@@ -82,7 +82,7 @@ const fn only_in(scenario: &'static str, allowed: AllowedDifference) -> AllowedD
 /// Features that Ottla does not use.
 const FEATURES: &[&str] = &["eligible.leader.replicas.version", "kraft.version"];
 
-// Reasons that several entries share. Each reason is a table cell in docs/compatibility.md and must stand alone.
+// Reasons that several entries share. Each reason is a table cell in docs/internals/compatibility.md and must stand alone.
 const MESSAGE: &str = "Error messages are worded differently.";
 const OPTIONAL_MESSAGE: &str = "The wording differs, and Kafka returns no message for some errors.";
 const METADATA_OFFSET: &str = "The value is an offset in the cluster's metadata log.";

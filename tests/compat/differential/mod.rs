@@ -5,7 +5,7 @@
 //! compares the responses, and `allowed` lists the allowed differences with their reasons. One
 //! broker of each kind serves all scenarios, which run one after the other in the order of the
 //! list, so that the results are reproducible. The results of a complete run are compared with
-//! docs/compatibility.md.
+//! docs/internals/compatibility.md.
 
 mod allowed;
 pub(crate) mod batches;

@@ -1,4 +1,4 @@
-//! Writes the generated section of docs/compatibility.md, or checks that it is up to date.
+//! Writes the generated section of docs/internals/compatibility.md, or checks that it is up to date.
 
 use std::fmt::{self, Write as _};
 
@@ -10,7 +10,7 @@ use crate::compat::differential::allowed::{ALLOWED, AllowedDifference, AllowedRu
 use crate::compat::differential::findings::{ComparisonResults, Denial};
 
 const SECTION: GeneratedSection = GeneratedSection {
-    path: "docs/compatibility.md",
+    path: "docs/internals/compatibility.md",
     // The part above is generated from the table of supported APIs.
     marker: "<!-- What follows is written by `cargo xtask docs --differential`. Do not edit. -->\n",
     bless: "DIFFERENTIAL_BLESS",

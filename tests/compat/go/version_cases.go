@@ -41,7 +41,7 @@ func versionCases() []namedCase {
 }
 
 // advertisedVersions are the least and the greatest version of each API that both Apache Kafka 4.4
-// and Ottla serve, as in docs/compatibility.md.
+// and Ottla serve, as in docs/internals/compatibility.md.
 var advertisedVersions = map[kmsg.Key][2]int16{
 	kmsg.Produce:                    {0, 13},
 	kmsg.Fetch:                      {4, 18},

@@ -5,7 +5,7 @@
 //! output that differ in each run, and `allowed` lists the allowed differences with their reasons.
 //! One broker serves all runs, in the order of the table. Kafka's output comes from `recording`,
 //! unless that is out of date or is being written again.
-//! The result of a complete run is compared with docs/tools.md.
+//! The result of a complete run is compared with docs/internals/tools.md.
 //!
 //! The suite `kafka_tools` has explicit expectations; here the output with Kafka is the
 //! expectation.

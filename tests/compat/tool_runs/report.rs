@@ -1,4 +1,4 @@
-//! Writes the generated part of docs/tools.md, or checks that it is up to date.
+//! Writes the generated part of docs/internals/tools.md, or checks that it is up to date.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
@@ -9,7 +9,7 @@ use crate::compat::tool_runs::allowed::ALLOWED;
 use crate::compat::tool_runs::runs::ToolRun;
 
 const SECTION: GeneratedSection = GeneratedSection {
-    path: "docs/tools.md",
+    path: "docs/internals/tools.md",
     marker: "<!-- What follows is written by `cargo xtask docs --tools`. Do not edit. -->\n",
     bless: "TOOL_RUNS_BLESS",
     command: "cargo xtask docs --tools",

@@ -20,7 +20,8 @@ pub(crate) fn add(suite: &mut Suite) {
 }
 
 fn manual_programs() {
-    let page = std::fs::read_to_string(folders::workspace().join("docs/functions.md")).unwrap();
+    let page =
+        std::fs::read_to_string(folders::workspace().join("docs/build/functions.md")).unwrap();
     let block = page
         .split_once("```jq\n")
         .unwrap()

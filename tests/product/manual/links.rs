@@ -4,10 +4,14 @@ use std::path::Path;
 
 use ottla_tests::{Suite, folders, standalone_cases};
 
+/// The index itself, and the page that forwards the links of released alert rules.
+const UNLISTED: [&str; 2] = ["README.md", "alerts.md"];
+
 pub(super) fn add(suite: &mut Suite) {
     standalone_cases!(suite;
         every_link_leads_to_a_file_and_a_heading,
         the_index_links_to_every_page,
+        every_alert_links_to_its_runbook,
         links_and_headings_in_code_blocks_do_not_count,
     );
 }
@@ -30,9 +34,23 @@ fn the_index_links_to_every_page() {
         .iter()
         .filter_map(|page| page.name.strip_prefix("docs/"));
     let missing: Vec<&str> = names
-        .filter(|name| *name != "README.md" && !linked.contains(name))
+        .filter(|name| !UNLISTED.contains(name) && !linked.contains(name))
         .collect();
     assert!(missing.is_empty(), "docs/README.md lacks {missing:?}");
+}
+
+fn every_alert_links_to_its_runbook() {
+    let rules = folders::workspace().join("docker/monitoring/alerts.yml");
+    let rules = std::fs::read_to_string(rules).expect("the rules can be read");
+    let runbooks: Vec<&str> = rules
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("runbook: "))
+        .collect();
+    assert_eq!(runbooks.len(), rules.matches("- alert: ").count());
+    let readme = folders::workspace().join("README.md");
+    for runbook in runbooks {
+        assert!(exists(&readme, runbook), "there is no {runbook}");
+    }
 }
 
 fn links_and_headings_in_code_blocks_do_not_count() {

@@ -37,13 +37,21 @@ impl ManualPage {
 fn commands(page: &str) -> String {
     let mut script = String::new();
     let mut closing = None;
+    let mut file = None;
     for (line, number) in page.lines().zip(1..) {
         if closing.is_some_and(|closing| line != closing) {
             script += line;
         } else {
+            if file.is_some() {
+                script += "END_OF_FILE";
+            }
             closing = closing_of(line);
+            file = file_of(line);
             if closing.is_some() {
                 script += &format!("echo {number} > \"$0.line\"");
+            }
+            if let Some(name) = file {
+                script += &format!("; cat > {name} <<'END_OF_FILE'");
             }
         }
         script.push('\n');
@@ -54,7 +62,13 @@ fn commands(page: &str) -> String {
 /// If this line opens a block that is run, the line that closes it.
 fn closing_of(line: &str) -> Option<&'static str> {
     let block = BLOCKS.iter().find(|(opening, _)| *opening == line);
-    block.map(|(_, closing)| *closing)
+    let closing = block.map(|(_, closing)| *closing);
+    closing.or_else(|| file_of(line).map(|_| "```"))
+}
+
+/// If this line opens a block that is saved as a file, the name of that file.
+fn file_of(line: &str) -> Option<&str> {
+    Some(line.strip_prefix("```")?.split_once(" file=")?.1)
 }
 
 /// Replaces each port that the script uses on this machine, wherever it follows a colon.
@@ -88,6 +102,7 @@ pub(super) fn add(suite: &mut Suite) {
     standalone_cases!(suite;
         a_script_has_the_lines_of_its_page,
         hidden_lines_are_run_and_other_comments_are_not,
+        a_block_with_a_file_name_is_saved,
         a_port_is_replaced_everywhere_by_the_same,
     );
 }
@@ -103,6 +118,14 @@ fn a_script_has_the_lines_of_its_page() {
 fn hidden_lines_are_run_and_other_comments_are_not() {
     let page = "<!-- test\na\n-->\n<!--\nb\n-->\n";
     assert_eq!(commands(page), "echo 1 > \"$0.line\"\na\n\n\n\n\n");
+}
+
+fn a_block_with_a_file_name_is_saved() {
+    let page = "```python file=a.py\nb\n```\n```python\nc\n```\n";
+    assert_eq!(
+        commands(page),
+        "echo 1 > \"$0.line\"; cat > a.py <<'END_OF_FILE'\nb\nEND_OF_FILE\n\n\n\n"
+    );
 }
 
 fn a_port_is_replaced_everywhere_by_the_same() {

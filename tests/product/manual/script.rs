@@ -3,10 +3,12 @@
 use std::fs::File;
 use std::os::unix::fs::symlink;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use ottla_tests::broker::ottla_program;
+use ottla_tests::compat::{self, Toolchain};
 use ottla_tests::wait;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 
@@ -31,7 +33,13 @@ pub(crate) fn run(page: &ManualPage) -> Result<(), String> {
     std::fs::write(path("page"), page.script()).map_err(failed)?;
     let output = File::create(path("output")).map_err(failed)?;
 
-    let search_path = std::env::var("PATH").unwrap_or_default();
+    let mut search_path = std::env::var("PATH").unwrap_or_default();
+    if page.runs("python3") {
+        // The virtual environment of the Python test program has Kafka's client.
+        let python = compat::python_program()?;
+        let directory = Path::new(python.get_program()).with_file_name("");
+        search_path = format!("{}:{search_path}", directory.display());
+    }
     let search_path = format!("{}:{search_path}", path("bin").display());
     let mut command = Command::new("bash");
     command
@@ -44,6 +52,9 @@ pub(crate) fn run(page: &ManualPage) -> Result<(), String> {
         .stdin(Stdio::null())
         .stdout(output.try_clone().map_err(failed)?)
         .stderr(output);
+    if page.runs("java") {
+        command.env("CLASSPATH", Toolchain::find()?.suites_classpath());
+    }
     let Err(reason) = run_as_group(command) else {
         return Ok(());
     };

@@ -45,8 +45,8 @@ fn alerts(_: &BrokerProcess) {
     let [rules, tests, runbooks, metrics] = [
         "docker/monitoring/alerts.yml",
         "docker/monitoring/alerts-test.yml",
-        "docs/alerts.md",
-        "docs/metrics.md",
+        "docs/operate/alerts.md",
+        "docs/reference/metrics.md",
     ]
     .map(read);
     let names: Vec<&str> = rules
@@ -202,7 +202,7 @@ fn topics(_: &BrokerProcess) {
     let page =
         http_get(&http_address(&broker).expect("it has the port"), "/metrics").expect("it answers");
     assert!(!page.contains("quiet"));
-    for name in read("docs/metrics.md")
+    for name in read("docs/reference/metrics.md")
         .split('`')
         .filter(|it| it.starts_with("kafka_"))
     {

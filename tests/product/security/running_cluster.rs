@@ -1,4 +1,4 @@
-//! A cluster that serves clients is secured as docs/security.md says, while they write.
+//! A cluster that serves clients is secured as docs/operate/security.md says, while they write.
 
 use std::time::Duration;
 

@@ -12,22 +12,17 @@ use crate::shell::CommandResult;
 pub(super) const KAFKA: &str = "kafka";
 pub(super) const OTTLA: &str = "ottla (fsync)";
 
-/// The rows of the README and of the chart: the title, the unit, the scenario and its figure.
-const HEADLINES: [[&str; 4]; 11] = [
-    [
-        "Time from start to the first response",
-        "s",
-        "start",
-        "time to the first response, s",
-    ],
+/// A figure is published only if no round has differed from its median by more than this.
+const SPREAD_PERCENT_MAX: u32 = 50;
+
+/// The rows of the README and of the chart: the title, the unit, the scenario and its figure. They must repeat.
+const HEADLINES: [[&str; 4]; 5] = [
     [
         "Memory of an idle broker",
         "MiB",
         "start",
         "idle memory, MiB",
     ],
-    ["Producing large batches", "MiB/s", "bulk", "produce, MiB/s"],
-    ["Consuming large batches", "MiB/s", "bulk", "consume, MiB/s"],
     [
         "Producing small batches to 1,000 partitions",
         "records/s",
@@ -45,24 +40,6 @@ const HEADLINES: [[&str; 4]; 11] = [
         "bytes",
         "small-1000",
         "written to the disk, bytes/record",
-    ],
-    [
-        "Latency from producer to consumer, median",
-        "ms",
-        "end-to-end",
-        "p50, ms",
-    ],
-    [
-        "Latency from producer to consumer, p99",
-        "ms",
-        "end-to-end",
-        "p99, ms",
-    ],
-    [
-        "Producing large batches to three brokers",
-        "MiB/s",
-        "cluster-bulk",
-        "produce, MiB/s",
     ],
     [
         "Failover after a broker is killed",
@@ -84,7 +61,7 @@ pub(super) struct ResultRow {
 
 pub(super) struct ResultCell {
     /// The median, followed by the spread and the ratio to Kafka.
-    pub(super) text: String,
+    text: String,
     times_better: Option<f64>,
 }
 
@@ -129,7 +106,7 @@ impl BenchResults {
         let headline = |[title, unit, scenario, label]: [&'static str; 4]| {
             let row = self.rows(scenario)?.iter().find(|it| it.label == label);
             let headline = row.and_then(|row| {
-                let (kafka, ottla) = (row.cells.get(KAFKA)?, row.cells.get(OTTLA)?);
+                let (kafka, ottla) = (row.repeatable(KAFKA)?, row.repeatable(OTTLA)?);
                 Some(Headline {
                     title,
                     kafka: format!("{} {unit}", kafka.median()),
@@ -138,7 +115,7 @@ impl BenchResults {
                 })
             });
             headline.ok_or_else(|| {
-                format!("the results of {scenario} lack the figure {label:?} for Kafka or Ottla")
+                format!("the results of {scenario} lack a figure {label:?} that repeats for Kafka and Ottla")
             })
         };
         HEADLINES.into_iter().map(headline).collect()
@@ -160,9 +137,30 @@ impl ResultRow {
             cells: cells.collect(),
         }
     }
+
+    /// The text of a cell. It has a ratio only if Kafka's figure is shown and repeats.
+    pub(super) fn published(&self, contender: &str, shows_kafka: bool) -> &str {
+        let has_ratio = shows_kafka && self.repeatable(KAFKA).is_some();
+        match self.cells.get(contender) {
+            None => "",
+            Some(cell) if !cell.repeats() => "*varies*",
+            Some(cell) if has_ratio => &cell.text,
+            Some(cell) => cell.text.split(" (").next().unwrap_or_default(),
+        }
+    }
+
+    fn repeatable(&self, contender: &str) -> Option<&ResultCell> {
+        self.cells.get(contender).filter(|it| it.repeats())
+    }
 }
 
 impl ResultCell {
+    /// The result of a single round has no spread, and counts as repeating.
+    fn repeats(&self) -> bool {
+        let spread = self.text.split(['±', '%']).nth(1);
+        spread.is_none_or(|it| it.parse().is_ok_and(|it: u32| it <= SPREAD_PERCENT_MAX))
+    }
+
     fn median(&self) -> &str {
         self.text.split(' ').next().unwrap_or_default()
     }

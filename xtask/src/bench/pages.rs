@@ -1,7 +1,7 @@
 //! `cargo xtask bench pages`: writes the tables and the chart of the manual from the results in benches/results.
 //!
 //! In a page, a line such as `<!-- benchmark: bulk zstd -->` comes directly before the table of those scenarios. The name
-//! `headlines` stands for the table of the README.
+//! `headlines` stands for the table of the README. With `ottla-only` before the names, the table leaves out Kafka.
 
 use std::fs;
 
@@ -10,7 +10,7 @@ use super::figures::{BenchResults, KAFKA, OTTLA};
 use super::published::DIRECTORY;
 use crate::shell::{self, CommandResult};
 
-const PAGES: [&str; 2] = ["README.md", "docs/performance.md"];
+const PAGES: [&str; 2] = ["README.md", "docs/reference/performance.md"];
 const CHART: &str = "docs/images/performance.svg";
 const MARKER: (&str, &str) = ("<!-- benchmark: ", " -->");
 /// The contenders, with the headings of their columns.
@@ -67,6 +67,8 @@ fn headline_table(results: &BenchResults) -> CommandResult<String> {
 
 /// It has a column for each contender of at least one of the scenarios.
 fn scenario_table(names: &str, results: &BenchResults) -> CommandResult<String> {
+    let ottla_only = names.strip_prefix("ottla-only ");
+    let (names, shows_kafka) = (ottla_only.unwrap_or(names), ottla_only.is_none());
     let mut rows = Vec::new();
     for name in names.split(' ') {
         let first_cells = [format!("`{name}`")]
@@ -76,19 +78,17 @@ fn scenario_table(names: &str, results: &BenchResults) -> CommandResult<String> 
     }
     let is_measured =
         |column: &(&str, &str)| rows.iter().any(|(_, row)| row.cells.contains_key(column.0));
-    let columns = Vec::from_iter(COLUMNS.into_iter().filter(is_measured));
+    let is_shown = |column: &(&str, &str)| shows_kafka || column.0 == OTTLA;
+    let columns = Vec::from_iter(COLUMNS.into_iter().filter(is_measured).filter(is_shown));
     let headings = Vec::from_iter(
         ["Scenario", "Measure"]
             .into_iter()
             .chain(columns.iter().map(|it| it.1)),
     );
     let rows = rows.iter().map(|(name, row)| {
-        let cells = columns.iter().map(|it| {
-            row.cells
-                .get(it.0)
-                .map(|it| it.text.clone())
-                .unwrap_or_default()
-        });
+        let cells = columns
+            .iter()
+            .map(|it| row.published(it.0, shows_kafka).to_owned());
         [name.clone(), capitalized(&row.label)]
             .into_iter()
             .chain(cells)
@@ -150,5 +150,26 @@ mod tests {
         );
         let missing = with_tables("<!-- benchmark: zstd -->\n", &results).unwrap_err();
         assert!(missing.contains("zstd has no results"), "{missing}");
+    }
+
+    #[test]
+    fn figures_that_do_not_repeat_are_left_out_with_their_ratios() {
+        let cell = |contender, text| json!({"contender": contender, "text": text, "median": 1});
+        let figures = json!([
+            {"figure": "a", "contenders": [cell(KAFKA, "1 ±50%"), cell(OTTLA, "2 ±5% (2×)")]},
+            {"figure": "b", "contenders": [cell(KAFKA, "1 ±51%"), cell(OTTLA, "2 ±5% (2×)")]},
+            {"figure": "c", "contenders": [cell(KAFKA, "1 ±5%"), cell(OTTLA, "2 ±124% (2×)")]},
+        ]);
+        let mut results = BenchResults::default();
+        results.add(&json!({"scenarios": [{"name": "bulk", "figures": figures}]}));
+        assert_eq!(
+            scenario_table("bulk", &results).unwrap(),
+            "| Scenario | Measure | Kafka | Ottla |\n|---|---|---|---|\n| `bulk` | a | 1 ±50% | 2 ±5% (2×) |\n\
+             | | b | *varies* | 2 ±5% |\n| | c | 1 ±5% | *varies* |\n"
+        );
+        assert_eq!(
+            scenario_table("ottla-only bulk", &results).unwrap(),
+            "| Scenario | Measure | Ottla |\n|---|---|---|\n| `bulk` | a | 2 ±5% |\n| | b | 2 ±5% |\n| | c | *varies* |\n"
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! docs/metrics.md, from the catalog of metrics.
+//! docs/reference/metrics.md, from the catalog of metrics.
 
 use ottla_network::metrics::{KAFKA_NAMES, SECTIONS};
 
@@ -12,11 +12,11 @@ const HEAD: &str = "\
 Each broker serves its metrics in the Prometheus text format at `http://127.0.0.1:9680/metrics`. To scrape them from
 another machine, add an address that the machine can reach to `ottla.http.address`. Clients can also read and write
 Kafka records through this HTTP port, so protect it as you would a Kafka listener. If any Kafka listener requires
-authentication, Prometheus must [authenticate](security.md#metrics).
+authentication, Prometheus must [authenticate](../operate/http-port.md#let-prometheus-in).
 
 Counters start at 0 when the broker starts. A histogram `NAME` consists of the series `NAME_bucket` (with the label
 `le`), `NAME_sum` and `NAME_count`. Some metrics are also served under deprecated names, which are listed in the
-[upgrade notes](upgrading.md).
+[upgrade notes](upgrade-notes.md#old-metric-names).
 
 | Label | Values |
 |---|---|
@@ -31,18 +31,18 @@ const NAMES_IN_KAFKA: &str = "
 ## Kafka's names
 
 With `ottla.metrics.kafka.names=true`, the broker also serves the following metrics, so that
-[dashboards built for Kafka](monitoring.md#dashboards-for-kafka) can show them.
+[dashboards built for Kafka](../operate/monitoring.md#dashboards-for-kafka) can show them.
 
 ";
 
 /// Deprecated metrics that are in the catalog, and not aliases, because their unit differs from their replacement's.
-/// They are still served, but only docs/upgrading.md lists them.
+/// They are still served, but only docs/reference/upgrade-notes.md lists them.
 const DEPRECATED: [&str; 2] = [
     "ottla_log_cleaner_dirtiest_percent",
     "ottla_log_flush_micros_total",
 ];
 
-/// Renders docs/metrics.md.
+/// Renders docs/reference/metrics.md.
 pub fn metrics_page() -> String {
     let mut page = HEAD.to_owned();
     for (subject, metrics) in SECTIONS {
@@ -111,11 +111,14 @@ mod tests {
 
     #[test]
     fn the_page_in_the_tree_is_up_to_date() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
+        let path = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../docs/reference/metrics.md"
+        );
         let in_tree = std::fs::read_to_string(path).unwrap_or_default();
         assert!(
             in_tree == metrics_page(),
-            "docs/metrics.md is out of date: run `cargo xtask docs`"
+            "docs/reference/metrics.md is out of date: run `cargo xtask docs`"
         );
     }
 }

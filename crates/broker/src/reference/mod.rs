@@ -1,4 +1,4 @@
-//! Pages of the manual that are generated from the code: docs/settings.md and docs/metrics.md.
+//! Pages of the manual that are generated from the code: docs/reference/settings.md and docs/reference/metrics.md.
 //!
 //! `cargo xtask docs` writes them to the repository; tests check that they are up to date.
 

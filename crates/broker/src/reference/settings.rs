@@ -1,4 +1,4 @@
-//! docs/settings.md, from the definitions of the settings of brokers, topics and groups.
+//! docs/reference/settings.md, from the definitions of the settings of brokers, topics and groups.
 
 use ottla_config::{
     SettingDefinition, SettingScope, SettingType, SettingValidator, is_dynamic, keys,
@@ -33,7 +33,7 @@ You can set a broker setting in five places. The table lists them from the lowes
 
 The tables of broker settings give each setting's update mode. A `cluster-wide` setting can be changed dynamically, for
 all brokers or for one, and the change takes effect immediately. A `per-listener` setting can be
-[changed dynamically](security.md#replace-a-certificate) for one listener of one broker. To change a `read-only` setting,
+[changed dynamically](../operate/tls.md#replace-a-certificate) for one listener of one broker. To change a `read-only` setting,
 edit the configuration file, environment variable or flag that sets it, and restart the broker.
 
 If you give a Kafka setting that is not listed on this page, the broker ignores it and logs a note or a warning. If
@@ -91,7 +91,7 @@ ottla.flush=async                                           # environment OTTLA_
 | Setting | Behavior in Ottla |
 |---|---|
 | `min.insync.replicas` | Writes wait for a majority of the replicas even if this value is lower. Partitions with two replicas are an exception; see the description below. |
-| `unclean.leader.election.enable` | It has no effect. A partition that has lost its majority has no leader until you [request an election](disaster-recovery.md#recover-a-partition). |
+| `unclean.leader.election.enable` | It has no effect. A partition that has lost its majority has no leader until you [request an election](../operate/disaster-recovery.md#recover-a-partition). |
 | `log.flush.*`, `flush.messages`, `flush.ms` | They apply only with `ottla.flush=async`. By default, every write is synced to disk before it is acknowledged. |
 | `default.replication.factor` | If it is not set, a topic gets up to three replicas instead of one. |
 | Replication factors of internal topics | If the cluster has too few brokers, the topic is created with fewer replicas. |
@@ -99,7 +99,7 @@ ottla.flush=async                                           # environment OTTLA_
 | `listeners` | By default, the broker listens only on 127.0.0.1. |
 | `log.dirs`, `node.id` | The defaults are `./ottla-data` and 1. |
 | `socket.send.buffer.bytes`, `socket.receive.buffer.bytes` | By default, the operating system chooses the buffer sizes. |
-| `process.roles`, `controller.listener.names` | Brokers vote on the metadata too, and the controller listener is the [inter-broker port](moving-from-kafka.md#cluster-settings). |
+| `process.roles`, `controller.listener.names` | Brokers vote on the metadata too, and the controller listener is the [inter-broker port](differences.md#cluster-settings). |
 | `inter.broker.listener.name`, `security.inter.broker.protocol` | Brokers always connect to each other at `ottla.peer.listener`. These settings only select the TLS certificates. |
 | Settings that name a Java class | Custom classes cannot be loaded. The description of each setting says which of Kafka's classes it accepts. |
 ";
@@ -116,7 +116,7 @@ not set a value, it inherits the value of the setting in the *Broker setting* co
 const GROUPS_HEAD: &str = "
 ## Groups
 
-These settings apply to [consumer and streams groups](groups.md) and to [share groups](queues.md). Change them with
+These settings apply to [consumer and streams groups](../build/groups.md) and to [share groups](../build/queues.md). Change them with
 `ottla config alter group`. A group setting `NAME` takes its default from the broker setting `group.NAME`, if that
 exists. For example, `consumer.session.timeout.ms` defaults to the broker's `group.consumer.session.timeout.ms`.
 
@@ -154,7 +154,7 @@ const fn only_dynamic(name: &'static str, doc: &'static str) -> SettingDefinitio
     }
 }
 
-/// Renders docs/settings.md.
+/// Renders docs/reference/settings.md.
 pub fn settings_page() -> String {
     let (own, of_kafka): (Vec<_>, Vec<_>) =
         keys::all().partition(|key| key.name.starts_with("ottla."));
@@ -293,11 +293,14 @@ mod tests {
 
     #[test]
     fn the_page_in_the_tree_is_up_to_date() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/settings.md");
+        let path = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../docs/reference/settings.md"
+        );
         let in_tree = std::fs::read_to_string(path).unwrap_or_default();
         assert!(
             in_tree == settings_page(),
-            "docs/settings.md is out of date: run `cargo xtask docs`"
+            "docs/reference/settings.md is out of date: run `cargo xtask docs`"
         );
     }
 }

@@ -1,6 +1,6 @@
 //! The definitions of all metrics: name, type, labels and meaning.
 //!
-//! /metrics has no others, and docs/metrics.md is generated from them.
+//! /metrics has no others, and docs/reference/metrics.md is generated from them.
 
 mod disk;
 mod growth;

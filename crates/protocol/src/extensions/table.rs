@@ -4,7 +4,7 @@
 //! such a request only reads. The store command is the one exception, because it has been released.
 //!
 //! The broker's handlers enforce the permissions, and this list only states them. A test compares it with the table in
-//! `docs/protocol-extensions.md`.
+//! `docs/internals/protocol-extensions.md`.
 
 use super::connection_report::CONNECTION_REPORT_TAG;
 use super::delay_report::DELAY_REPORT_TAG;
@@ -230,14 +230,14 @@ mod tests {
     fn the_manual_has_the_same_table() {
         let path = concat!(
             env!("CARGO_MANIFEST_DIR"),
-            "/../../docs/protocol-extensions.md"
+            "/../../docs/internals/protocol-extensions.md"
         );
         let page = std::fs::read_to_string(path).unwrap();
         let in_manual = Vec::from_iter(page.lines().filter(|it| it.starts_with("| ")).skip(1));
         let in_code = Vec::from_iter(EXTENSIONS.iter().map(row));
         assert!(
             in_manual == in_code,
-            "the table in docs/protocol-extensions.md must have these rows:\n{}",
+            "the table in docs/internals/protocol-extensions.md must have these rows:\n{}",
             in_code.join("\n")
         );
     }

@@ -1,4 +1,4 @@
-//! Reads definitions from TOML files. docs/administration.md describes them.
+//! Reads definitions from TOML files. docs/operate/apply.md describes them.
 //!
 //! An unknown key is an error, and so is a tenant, a topic, a quota or a group that is defined twice.
 
