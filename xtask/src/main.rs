@@ -8,6 +8,7 @@
 )]
 
 mod bench;
+mod book;
 mod campaign;
 mod compat;
 mod conventions;
@@ -54,6 +55,8 @@ enum XtaskCommand {
     CompatSetup(compat::CompatSetupArgs),
     /// Regenerate the pages of the manual that come from the code: APIs, settings and metrics
     Docs(docs::DocsArgs),
+    /// Build the manual as a searchable site, with mdBook
+    Book,
     /// Build the image of docker/ and test it with a Docker engine: alone, and as a cluster with
     /// compose
     Docker(docker::DockerArgs),
@@ -79,6 +82,7 @@ fn main() -> ExitCode {
         XtaskCommand::Fix => fix::run(),
         XtaskCommand::CompatSetup(arguments) => compat::run(&arguments),
         XtaskCommand::Docs(arguments) => docs::run(&arguments),
+        XtaskCommand::Book => book::run(),
         XtaskCommand::Docker(arguments) => docker::run(&arguments),
         XtaskCommand::Dist(arguments) => dist::run(&arguments),
         XtaskCommand::LinkOrder => link_order::run(),
