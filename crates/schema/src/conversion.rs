@@ -154,7 +154,7 @@ fn depth_after(depth: usize, byte: u8) -> Result<usize, String> {
     }
 }
 
-fn outside_strings(text: &[u8]) -> impl Iterator<Item = (usize, u8)> {
+pub(crate) fn outside_strings(text: &[u8]) -> impl Iterator<Item = (usize, u8)> {
     let (mut is_inside, mut is_escaped) = (false, false);
     text.iter().copied().enumerate().filter(move |&(_, byte)| {
         match byte {

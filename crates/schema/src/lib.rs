@@ -9,10 +9,12 @@
 //! - [`wire`] says how a key or a value refers to its schema.
 //! - [`typed`] defines types and values that are the same for all languages.
 //! - [`conversion`] defines the limits for conversions to and from JSON.
+//! - [`exact`] has what the languages share for the JSON that programs work on, which loses nothing.
 //! - [`ordered_json`] represents JSON values that preserve the order of their keys.
 
 mod avro;
 mod conversion;
+mod exact;
 #[cfg(feature = "schemas")]
 mod json;
 #[cfg(feature = "schemas")]
@@ -24,6 +26,7 @@ mod typed;
 mod wire;
 
 pub use conversion::{compact_json, count_json_elements, vet_schema_json};
+pub use exact::{ExactOptions, JsonNumbers};
 pub use schema::{
     CompatibilityPolicy, InvalidSchema, JsonStyle, Mismatch, ReferencedText, Schema, SchemaType,
 };

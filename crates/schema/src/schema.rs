@@ -2,6 +2,7 @@
 
 use crate::avro::AvroSchema;
 use crate::conversion::{check_size, vet_json};
+use crate::exact::ExactOptions;
 use crate::typed::{DataType, DataValue};
 #[cfg(feature = "schemas")]
 use crate::{json::JsonSchema, protobuf::ProtobufSchema};
@@ -25,18 +26,22 @@ pub enum JsonStyle {
     /// The same, except that an Avro logical type is written as its underlying type. A date, for example, is a number
     /// of days. This suits programs that convert the JSON with serde.
     ReadableWithoutLogicalTypes,
+    /// The style for programs, from which the same value can be encoded again. It differs from the readable style only
+    /// where that loses something. A value in an Avro union names its type if it would otherwise get another one. In
+    /// Protobuf, 64-bit integers are numbers, maps keep their order, and unknown fields are in the member `@unknown`.
+    Exact,
 }
 
 impl JsonStyle {
     pub(crate) fn is_readable(self) -> bool {
         match self {
             JsonStyle::Standard => false,
-            JsonStyle::Readable | JsonStyle::ReadableWithoutLogicalTypes => true,
+            JsonStyle::Readable | JsonStyle::ReadableWithoutLogicalTypes | JsonStyle::Exact => true,
         }
     }
 
     pub(crate) fn converts_logical_types(self) -> bool {
-        self == JsonStyle::Readable
+        matches!(self, JsonStyle::Readable | JsonStyle::Exact)
     }
 }
 
@@ -283,14 +288,44 @@ impl Schema {
         json: &str,
         payload_bytes_max: usize,
     ) -> Result<Vec<u8>, Mismatch> {
+        let options = ExactOptions {
+            message,
+            ..ExactOptions::default()
+        };
+        self.encode_with(style, &options, json, payload_bytes_max)
+    }
+
+    /// The same in the [exact style](JsonStyle::Exact), for JSON that a program has made from other data.
+    pub fn encode_exact(
+        &self,
+        options: &ExactOptions<'_>,
+        json: &str,
+        payload_bytes_max: usize,
+    ) -> Result<Vec<u8>, Mismatch> {
+        self.encode_with(JsonStyle::Exact, options, json, payload_bytes_max)
+    }
+
+    fn encode_with(
+        &self,
+        style: JsonStyle,
+        options: &ExactOptions<'_>,
+        json: &str,
+        payload_bytes_max: usize,
+    ) -> Result<Vec<u8>, Mismatch> {
         vet_json(json.as_bytes()).map_err(Mismatch)?;
         let payload = match &self.0 {
             #[cfg(feature = "schemas")]
-            Language::Protobuf(schema) => schema.encode(message, json),
-            _ if message.is_some() => Err(Mismatch(
+            Language::Protobuf(schema) => schema.encode(style, options, json),
+            _ if options.message.is_some() => Err(Mismatch(
                 "a message type can be chosen only in a Protobuf schema".to_owned(),
             )),
-            Language::Avro(schema) => schema.encode(style, json, payload_bytes_max),
+            Language::Avro(schema) => {
+                let source = match options.source {
+                    Some(Schema(Language::Avro(source))) => Some(source),
+                    _ => None,
+                };
+                schema.encode(style, (options, source), json, payload_bytes_max)
+            }
             #[cfg(feature = "schemas")]
             Language::Json(schema) => schema.encode(json, payload_bytes_max),
         }?;
@@ -322,6 +357,32 @@ impl Schema {
         match &self.0 {
             #[cfg(feature = "schemas")]
             Language::Protobuf(schema) => schema.message_name(payload),
+            _ => None,
+        }
+    }
+
+    /// The full name of the Protobuf message with this name, which may lack the package.
+    #[cfg_attr(
+        not(feature = "schemas"),
+        expect(unused_variables, reason = "only Protobuf has messages")
+    )]
+    pub fn find_message(&self, name: &str) -> Option<&str> {
+        match &self.0 {
+            #[cfg(feature = "schemas")]
+            Language::Protobuf(schema) => schema.find_message(name),
+            _ => None,
+        }
+    }
+
+    /// The name of the Protobuf message that the payload holds, without the package.
+    #[cfg_attr(
+        not(feature = "schemas"),
+        expect(unused_variables, reason = "only Protobuf has messages")
+    )]
+    pub fn local_message_name(&self, payload: &[u8]) -> Option<&str> {
+        match &self.0 {
+            #[cfg(feature = "schemas")]
+            Language::Protobuf(schema) => schema.local_message_name(payload),
             _ => None,
         }
     }

@@ -5,5 +5,6 @@ mod avro;
 mod avro_java;
 mod confluent;
 mod conversion;
+mod exact;
 mod json;
 mod protobuf;

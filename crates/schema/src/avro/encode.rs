@@ -1,6 +1,10 @@
 //! From Avro's JSON encoding to bytes. A field that is left out has its default; one that the record lacks is rejected.
 //!
 //! In the [readable style](JsonStyle::Readable), a union's value has the first type that fits, unless it names its type.
+//! [`super::unions`] has the rules for the exact style.
+
+use std::fmt::LowerExp;
+use std::str::FromStr;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -8,15 +12,17 @@ use uuid::Uuid;
 
 use super::defaults::double_from_text;
 use super::json::{AvroJson, AvroMembers};
-use super::logical::LogicalType;
+use super::logical::{AvroDecimal, LogicalType};
 use super::name::shortened;
 use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
+use super::unions::Branches;
 use crate::conversion::{check_depth, check_size};
+use crate::exact::{ExactOptions, float_of, without_exponent};
 use crate::schema::JsonStyle;
 
 /// Defaults within defaults, and wide unions, make much work of little JSON. So the steps are limited by its size.
-const STEPS_MIN: usize = 100_000;
-const STEPS_PER_BYTE: usize = 64;
+pub(super) const STEPS_MIN: usize = 100_000;
+pub(super) const STEPS_PER_BYTE: usize = 64;
 
 /// A longer path loses its beginning.
 const PATH_PARTS_MAX: usize = 10;
@@ -25,23 +31,26 @@ pub(super) fn encode(
     types: &AvroTypes,
     root: AvroTypeId,
     style: JsonStyle,
+    (options, source): (&ExactOptions<'_>, Option<SourceType<'_>>),
     json: &str,
     bytes_max: usize,
 ) -> Result<Vec<u8>, String> {
-    let value = AvroJson::parse_data(json)?;
+    let value = match style {
+        JsonStyle::Exact => AvroJson::parse_exact(json)?,
+        _ => AvroJson::parse_data(json)?,
+    };
+    let steps = STEPS_MIN.saturating_add(json.len().saturating_mul(STEPS_PER_BYTE));
     let mut encoder = AvroEncoder {
-        types,
-        bytes: Vec::new(),
-        bytes_max,
-        steps_left: STEPS_MIN.saturating_add(json.len().saturating_mul(STEPS_PER_BYTE)),
-        style,
-        is_in_default: false,
-        path: Vec::new(),
+        source,
+        is_source_number: options.is_source_number,
+        ..AvroEncoder::new(types, style, bytes_max, steps)
     };
     // Confluent's serializers write these without a length
     if matches!(types[root].kind, AvroKind::Primitive(AvroPrimitive::Bytes)) {
         match (encoder.logical_type(root), &value) {
-            (Some(LogicalType::Decimal(decimal)), _) => return decimal.bytes(&value, None),
+            (Some(LogicalType::Decimal(decimal)), _) => {
+                return encoder.decimal(decimal, &value, None);
+            }
             (_, AvroJson::String(text)) => return encoder.bytes_of(text),
             _ => {}
         }
@@ -57,23 +66,71 @@ pub(super) fn encode(
     }
 }
 
-struct AvroEncoder<'a> {
-    types: &'a AvroTypes,
-    bytes: Vec<u8>,
+/// A type in the schema of the source.
+pub(super) type SourceType<'a> = (&'a AvroTypes, AvroTypeId);
+
+pub(super) struct AvroEncoder<'a> {
+    pub(super) types: &'a AvroTypes,
+    pub(super) bytes: Vec<u8>,
     bytes_max: usize,
-    steps_left: usize,
+    pub(super) steps_left: usize,
     style: JsonStyle,
     /// There, a union's value does not name its type.
     is_in_default: bool,
     /// Filled on the way out from an error.
-    path: Vec<String>,
+    pub(super) path: Vec<String>,
+    /// The type at the same place in the schema of the source, if that is another schema.
+    pub(super) source: Option<SourceType<'a>>,
+    is_source_number: Option<&'a dyn Fn(f64) -> bool>,
+    /// Not even a number that a program has computed may be rounded.
+    pub(super) keeps_all_numbers: bool,
 }
 
-impl AvroEncoder<'_> {
-    fn value(&mut self, id: AvroTypeId, value: &AvroJson, depth: usize) -> Result<(), String> {
+impl<'a> AvroEncoder<'a> {
+    pub(super) fn new(
+        types: &'a AvroTypes,
+        style: JsonStyle,
+        bytes_max: usize,
+        steps_left: usize,
+    ) -> Self {
+        AvroEncoder {
+            types,
+            bytes: Vec::new(),
+            bytes_max,
+            steps_left,
+            style,
+            is_in_default: false,
+            path: Vec::new(),
+            source: None,
+            is_source_number: None,
+            keeps_all_numbers: false,
+        }
+    }
+
+    pub(super) fn value(
+        &mut self,
+        id: AvroTypeId,
+        value: &AvroJson,
+        depth: usize,
+    ) -> Result<(), String> {
         self.spend(1 + value.as_str().map_or(0, str::len) / STEPS_PER_BYTE)?;
         check_depth(depth)?;
         check_size(self.bytes.len(), self.bytes_max)?;
+        if self.is_exact() {
+            let (ids, is_union) = match &self.types[id].kind {
+                AvroKind::Union(ids) => (&ids[..], true),
+                _ => (std::slice::from_ref(&id), false),
+            };
+            if is_union
+                || self
+                    .source
+                    .is_some_and(|it| matches!(it.0[it.1].kind, AvroKind::Union(_)))
+            {
+                return self
+                    .exact_branch(Branches { ids, is_union }, value, depth)
+                    .map(drop);
+            }
+        }
         if let Some(logical) = self.logical_type(id) {
             return self.logical(logical, id, value);
         }
@@ -114,6 +171,58 @@ impl AvroEncoder<'_> {
         self.style.is_readable() && !self.is_in_default
     }
 
+    fn is_exact(&self) -> bool {
+        self.style == JsonStyle::Exact && !self.is_in_default
+    }
+
+    /// Encodes a field, an item or the value of an entry. `field` is the name of the field.
+    fn part(
+        &mut self,
+        field: Option<&str>,
+        id: AvroTypeId,
+        value: &AvroJson,
+        depth: usize,
+    ) -> Result<(), String> {
+        let outer = self.source;
+        self.source = outer.and_then(|(types, id)| match &types[id].kind {
+            AvroKind::Record(record) => {
+                Some((types, record.fields[record.position(field?)?].type_id))
+            }
+            AvroKind::Array(inner) | AvroKind::Map(inner) => Some((types, *inner)),
+            _ => None,
+        });
+        let written = self.value(id, value, depth);
+        self.source = outer;
+        written
+    }
+
+    fn decimal(
+        &self,
+        decimal: AvroDecimal,
+        value: &AvroJson,
+        size: Option<usize>,
+    ) -> Result<Vec<u8>, String> {
+        match value {
+            AvroJson::Huge(text) if self.is_exact() => {
+                decimal.bytes(&AvroJson::Huge(without_exponent(text)), size)
+            }
+            _ => decimal.bytes(value, size),
+        }
+    }
+
+    fn exact_float<F: Copy + FromStr + Into<f64> + LowerExp>(
+        &self,
+        value: &AvroJson,
+    ) -> Result<F, String> {
+        let must_keep =
+            |number| self.keeps_all_numbers || self.is_source_number.is_some_and(|it| it(number));
+        match value {
+            AvroJson::Huge(text) => float_of(text, must_keep),
+            AvroJson::Integer(it) => float_of(&it.to_string(), must_keep),
+            _ => Err(expected("number")),
+        }
+    }
+
     fn logical_type(&self, id: AvroTypeId) -> Option<LogicalType> {
         (self.style.converts_logical_types() && !self.is_in_default)
             .then(|| LogicalType::of(&self.types[id]))?
@@ -127,9 +236,12 @@ impl AvroEncoder<'_> {
     ) -> Result<(), String> {
         match (logical, &self.types[id].kind) {
             (LogicalType::Decimal(decimal), AvroKind::Fixed(size)) => {
-                self.bytes.extend(decimal.bytes(value, Some(*size))?);
+                self.bytes
+                    .extend(self.decimal(decimal, value, Some(*size))?);
             }
-            (LogicalType::Decimal(decimal), _) => self.with_length(&decimal.bytes(value, None)?),
+            (LogicalType::Decimal(decimal), _) => {
+                self.with_length(&self.decimal(decimal, value, None)?)
+            }
             (LogicalType::Temporal(temporal), AvroKind::Primitive(primitive)) => match value {
                 AvroJson::String(text) => self.long(temporal.number(text)?),
                 _ => self.primitive(*primitive, value)?,
@@ -190,6 +302,19 @@ impl AvroEncoder<'_> {
                 self.long(*it);
             }
             (AvroPrimitive::Long, AvroJson::Integer(it)) => self.long(*it),
+            (AvroPrimitive::Int | AvroPrimitive::Long, AvroJson::Huge(text)) if text == "-0" => {
+                self.long(0)
+            }
+            (AvroPrimitive::Float, AvroJson::Integer(_) | AvroJson::Huge(_)) if self.is_exact() => {
+                self.bytes
+                    .extend(self.exact_float::<f32>(value)?.to_le_bytes());
+            }
+            (AvroPrimitive::Double, AvroJson::Integer(_) | AvroJson::Huge(_))
+                if self.is_exact() =>
+            {
+                self.bytes
+                    .extend(self.exact_float::<f64>(value)?.to_le_bytes());
+            }
             (AvroPrimitive::Float, _) => {
                 let float = double_of(value).ok_or_else(wrong)? as f32;
                 self.bytes.extend(float.to_le_bytes());
@@ -276,7 +401,7 @@ impl AvroEncoder<'_> {
         for (field, value) in record.fields.iter().zip(values) {
             self.is_in_default = was_in_default || value.is_none();
             let written = match value.or(field.default.as_ref()) {
-                Some(value) => self.value(field.type_id, value, depth),
+                Some(value) => self.part(Some(&field.name), field.type_id, value, depth),
                 None => Err("the field is missing and has no default".to_owned()),
             };
             self.is_in_default = was_in_default;
@@ -285,10 +410,10 @@ impl AvroEncoder<'_> {
         Ok(())
     }
 
-    fn block<'a>(
+    fn block<'j>(
         &mut self,
         inner: AvroTypeId,
-        entries: impl ExactSizeIterator<Item = (Option<&'a str>, &'a AvroJson)>,
+        entries: impl ExactSizeIterator<Item = (Option<&'j str>, &'j AvroJson)>,
         depth: usize,
     ) -> Result<(), String> {
         if entries.len() > 0 {
@@ -299,7 +424,7 @@ impl AvroEncoder<'_> {
                 self.spend(key.len() / STEPS_PER_BYTE)?;
                 self.with_length(key.as_bytes());
             }
-            self.value(inner, value, depth).inspect_err(|_| {
+            self.part(None, inner, value, depth).inspect_err(|_| {
                 let place = key.map_or_else(|| index.to_string(), shortened);
                 self.path.push(format!("[{place}]"));
             })?;
@@ -308,7 +433,7 @@ impl AvroEncoder<'_> {
         Ok(())
     }
 
-    fn spend(&mut self, steps: usize) -> Result<(), String> {
+    pub(super) fn spend(&mut self, steps: usize) -> Result<(), String> {
         self.steps_left = self.steps_left.saturating_sub(steps);
         match self.steps_left {
             0 => Err(
@@ -323,7 +448,7 @@ impl AvroEncoder<'_> {
         self.bytes.extend_from_slice(bytes);
     }
 
-    fn count(&mut self, count: usize) {
+    pub(super) fn count(&mut self, count: usize) {
         self.long(count as i64);
     }
 

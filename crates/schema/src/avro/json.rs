@@ -10,10 +10,10 @@ const JSON_DEPTH_MAX: usize = 256;
 const NUMBER_BYTES_MAX: usize = 1000;
 
 /// Of keys that repeat, the last value stands at the first place.
-pub(super) type AvroMembers = Vec<(String, AvroJson)>;
+pub(crate) type AvroMembers = Vec<(String, AvroJson)>;
 
 #[derive(Clone, Debug)]
-pub(super) enum AvroJson {
+pub(crate) enum AvroJson {
     Null,
     Boolean(bool),
     Integer(i64),
@@ -28,21 +28,22 @@ pub(super) enum AvroJson {
 impl AvroJson {
     /// Skips a byte-order mark.
     pub(super) fn parse(text: &str) -> Result<AvroJson, String> {
-        AvroJson::read(text, false)
+        AvroJson::read(text, KeptDigits::Integers)
     }
 
     /// The same, but a fraction keeps all its digits, because it may be a decimal.
     pub(super) fn parse_data(text: &str) -> Result<AvroJson, String> {
-        AvroJson::read(text, true)
+        AvroJson::read(text, KeptDigits::LongFractions)
     }
 
-    fn read(text: &str, keeps_digits: bool) -> Result<AvroJson, String> {
+    /// The same, but each number is either an integer of 64 bits or keeps its text.
+    pub(crate) fn parse_exact(text: &str) -> Result<AvroJson, String> {
+        AvroJson::read(text, KeptDigits::All)
+    }
+
+    fn read(text: &str, kept: KeptDigits) -> Result<AvroJson, String> {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let mut reader = AvroJsonReader {
-            text,
-            at: 0,
-            keeps_digits,
-        };
+        let mut reader = AvroJsonReader { text, at: 0, kept };
         let json = reader.value(0)?;
         // Java allows no comment here
         match reader.rest().bytes().position(|byte| byte > b' ') {
@@ -54,7 +55,7 @@ impl AvroJson {
         }
     }
 
-    pub(super) fn as_str(&self) -> Option<&str> {
+    pub(crate) fn as_str(&self) -> Option<&str> {
         match self {
             AvroJson::String(text) => Some(text),
             _ => None,
@@ -82,7 +83,15 @@ struct AvroJsonReader<'a> {
     text: &'a str,
     /// Always between two characters.
     at: usize,
-    keeps_digits: bool,
+    kept: KeptDigits,
+}
+
+/// Which numbers become [`AvroJson::Huge`].
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum KeptDigits {
+    Integers,
+    LongFractions,
+    All,
 }
 
 impl<'a> AvroJsonReader<'a> {
@@ -235,11 +244,14 @@ impl<'a> AvroJsonReader<'a> {
                 "the number is longer than {NUMBER_BYTES_MAX} bytes"
             )));
         }
+        if self.kept == KeptDigits::All && (self.at > end_of_whole || literal == "-0") {
+            return Ok(AvroJson::Huge(literal.to_owned()));
+        }
         if self.at == end_of_whole {
             let huge = |_| AvroJson::Huge(literal.to_owned());
             return Ok(literal.parse().map_or_else(huge, AvroJson::Integer));
         }
-        if self.keeps_digits
+        if self.kept == KeptDigits::LongFractions
             && literal.len() > f64::DIGITS as usize
             && !literal.contains(['e', 'E'])
         {

@@ -6,6 +6,7 @@
 //! - [`compare`], [`finding`]: whether one schema reads the data of another;
 //! - [`layout`], [`check`]: whether bytes are a value;
 //! - [`render`], [`encode`]: from bytes to JSON, and back; [`logical`]: decimals, dates and times in JSON;
+//! - [`unions`]: which type a value in a union gets when a program has written the JSON;
 //! - [`typed`]: from bytes to values for a table.
 
 mod check;
@@ -26,5 +27,8 @@ mod schema;
 mod text;
 mod typed;
 mod types;
+mod unions;
 
+#[cfg(feature = "schemas")]
+pub(crate) use json::AvroJson;
 pub(crate) use schema::AvroSchema;

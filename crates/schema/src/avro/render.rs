@@ -1,6 +1,7 @@
 //! From bytes that were checked to Avro's JSON encoding: a union's value stands under the name of its type unless it is
 //! null, bytes are the characters U+0000 to U+00FF, and logical types are their underlying ones. The
-//! [readable style](JsonStyle::Readable) differs in these three points.
+//! [readable style](JsonStyle::Readable) differs in these three points. So does the exact style, except that it names
+//! the type of a value that would otherwise get another one.
 //!
 //! Each value adds to the text, whose size is limited: so is the time, also for billions of items without bytes.
 
@@ -9,11 +10,14 @@ use base64::engine::general_purpose::STANDARD;
 use uuid::Uuid;
 
 use super::check::{AvroFlaw, AvroWalker};
+use super::encode::{STEPS_MIN, STEPS_PER_BYTE};
+use super::json::AvroJson;
 use super::json_text::{push_double, push_string};
 use super::layout::AvroLayout;
 use super::logical::LogicalType;
 use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
-use crate::conversion::{check_depth, check_size};
+use super::unions::{ChosenBranch, branch_of, is_null};
+use crate::conversion::{check_depth, check_size, vet_json};
 use crate::schema::JsonStyle;
 
 pub(super) fn render(
@@ -30,6 +34,7 @@ pub(super) fn render(
         reader: AvroWalker::new(layout, payload),
         json: String::new(),
         bytes_max,
+        steps_left: STEPS_MIN,
     };
     match types[root].kind {
         // Confluent's serializers write these without a length
@@ -55,6 +60,7 @@ pub(super) fn render_next<'a>(
         reader,
         json: String::new(),
         bytes_max,
+        steps_left: STEPS_MIN,
     };
     renderer.value(id, 0)?;
     Ok((renderer.json, renderer.reader))
@@ -66,6 +72,8 @@ struct AvroRenderer<'a> {
     reader: AvroWalker<'a>,
     json: String,
     bytes_max: usize,
+    /// For finding out which values need the name of their type.
+    steps_left: usize,
 }
 
 impl From<AvroFlaw> for String {
@@ -161,13 +169,22 @@ impl AvroRenderer<'_> {
     }
 
     fn union(&mut self, branches: &[AvroTypeId], depth: usize) -> Result<(), String> {
-        let branch = branches[self.reader.index(branches.len(), AvroFlaw::Branch)?];
+        let index = self.reader.index(branches.len(), AvroFlaw::Branch)?;
+        let branch = branches[index];
         if let AvroKind::Primitive(AvroPrimitive::Null) = self.types[branch].kind {
             return self.value(branch, depth);
         }
         check_depth(depth + 1)?;
         if self.style.is_readable() {
-            return self.value(branch, depth + 1);
+            let start = self.json.len();
+            self.value(branch, depth + 1)?;
+            if self.style == JsonStyle::Exact && !self.implies_branch(start, branches, index) {
+                let mut name = "{".to_owned();
+                push_string(&mut name, &self.types[branch].label());
+                self.json.insert_str(start, &(name + ":"));
+                self.json.push('}');
+            }
+            return Ok(());
         }
         self.json.push('{');
         self.string(&self.types[branch].label())?;
@@ -175,6 +192,31 @@ impl AvroRenderer<'_> {
         self.value(branch, depth + 1)?;
         self.json.push('}');
         Ok(())
+    }
+
+    /// Whether the JSON from `start` on gets this branch without naming it. If that is too hard to find out, it is named.
+    fn implies_branch(&mut self, start: usize, branches: &[AvroTypeId], index: usize) -> bool {
+        let (types, json) = (self.types, &self.json[start..]);
+        let may_be_named = json.strip_prefix("{\"").is_some_and(|rest| {
+            let name = rest.split('"').next().unwrap_or_default();
+            name.contains('\\') || branches.iter().any(|it| types[*it].label() == name)
+        });
+        // Most unions only add null to a type.
+        if !may_be_named && branches.iter().filter(|it| !is_null(&types[**it])).count() == 1 {
+            return true;
+        }
+        self.steps_left = self
+            .steps_left
+            .saturating_add(json.len().saturating_mul(STEPS_PER_BYTE));
+        let value = vet_json(json.as_bytes()).and_then(|()| AvroJson::parse_exact(json));
+        let chosen = value
+            .ok()
+            .and_then(|it| branch_of(types, branches, &it, &mut self.steps_left));
+        chosen
+            == Some(ChosenBranch {
+                index,
+                is_named: false,
+            })
     }
 
     fn record(&mut self, record: &AvroRecord, depth: usize) -> Result<(), String> {

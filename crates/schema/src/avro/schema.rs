@@ -6,6 +6,7 @@ use super::parse::AvroParser;
 use super::text::{self, AvroStyle};
 use super::types::{AvroKind, AvroTypeId, AvroTypes};
 use super::{check, compare, encode, render, typed};
+use crate::exact::ExactOptions;
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, SchemaRules};
 use crate::typed::{Budget, DataType, DataValue};
 
@@ -118,10 +119,21 @@ impl AvroSchema {
     pub(crate) fn encode(
         &self,
         style: JsonStyle,
+        (options, source): (&ExactOptions<'_>, Option<&AvroSchema>),
         json: &str,
         bytes_max: usize,
     ) -> Result<Vec<u8>, Mismatch> {
-        encode::encode(&self.types, self.root, style, json, bytes_max).map_err(Mismatch)
+        let source = source.filter(|it| !std::ptr::eq(*it, self));
+        let source = source.map(|it| (&it.types, it.root));
+        encode::encode(
+            &self.types,
+            self.root,
+            style,
+            (options, source),
+            json,
+            bytes_max,
+        )
+        .map_err(Mismatch)
     }
 
     pub(crate) fn data_type(&self, _: &[u8]) -> Result<DataType, String> {

@@ -11,12 +11,12 @@ use prost_reflect::Cardinality;
 use super::limits::{RECORD_DEPTH_MAX, excerpt};
 use super::model::{ProtobufField, ProtobufKind, ProtobufMessage, ProtobufModel};
 
-const VARINT: u32 = 0;
-const EIGHT_BYTES: u32 = 1;
+pub(super) const VARINT: u32 = 0;
+pub(super) const EIGHT_BYTES: u32 = 1;
 pub(super) const WITH_LENGTH: u32 = 2;
 pub(super) const GROUP_START: u32 = 3;
 pub(super) const GROUP_END: u32 = 4;
-const FOUR_BYTES: u32 = 5;
+pub(super) const FOUR_BYTES: u32 = 5;
 const VARINT_BYTES_MAX: usize = 10;
 
 pub(super) fn check(model: &ProtobufModel, mut payload: &[u8]) -> Result<(), String> {
@@ -220,7 +220,7 @@ fn take<'a>(bytes: &mut &'a [u8], count: usize) -> Result<&'a [u8], &'static str
     bytes.split_off(..count).ok_or("the data is truncated")
 }
 
-fn varint(bytes: &mut &[u8]) -> Result<u64, &'static str> {
+pub(super) fn varint(bytes: &mut &[u8]) -> Result<u64, &'static str> {
     let mut value = 0;
     for place in 0..VARINT_BYTES_MAX {
         let byte = take(bytes, 1)?[0];

@@ -5,13 +5,14 @@ use std::io;
 use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, SerializeOptions};
 
-use super::aliases;
 use super::check::indexed_message;
 use super::encode::encode_in_order;
 use super::limits::{excerpt, library_message};
 use super::model::{ProtobufMessage, ProtobufModel};
 use super::weight::ProtobufWeight;
+use super::{aliases, exact_encode, exact_render};
 use crate::conversion::{check_size, field_at};
+use crate::exact::ExactOptions;
 use crate::schema::JsonStyle;
 
 /// The message indexes that stand for the first message.
@@ -21,9 +22,13 @@ pub(super) fn render(
     model: &ProtobufModel,
     pool: &DescriptorPool,
     style: JsonStyle,
-    payload: &[u8],
+    mut payload: &[u8],
     bytes_max: usize,
 ) -> Result<String, String> {
+    if style == JsonStyle::Exact {
+        let message = descriptor(pool, indexed_message(model, &mut payload)?)?;
+        return exact_render::render(&message, payload, bytes_max);
+    }
     to_json(&decode(model, pool, payload)?, style, bytes_max)
 }
 
@@ -59,14 +64,20 @@ pub(super) fn to_json(
 pub(super) fn encode(
     model: &ProtobufModel,
     pool: &DescriptorPool,
-    message: Option<&str>,
+    style: JsonStyle,
+    options: &ExactOptions<'_>,
     json: &str,
 ) -> Result<Vec<u8>, String> {
-    let indexes = match message {
+    let indexes = match options.message {
         Some(name) => indexes_of(model, name)?,
         None => vec![FIRST_MESSAGE],
     };
     let descriptor = descriptor(pool, indexed_message(model, &mut &indexes[..])?)?;
+    let has_maps = model.messages.iter().any(|it| it.is_map_entry);
+    if style == JsonStyle::Exact {
+        let bytes = exact_encode::encode(&descriptor, json, options, options.is_key && has_maps)?;
+        return Ok([indexes, bytes].concat());
+    }
     let mut reader = serde_json::Deserializer::from_str(json);
     let message = DynamicMessage::deserialize(descriptor, &mut reader)
         .and_then(|message| reader.end().map(|()| message))
@@ -75,7 +86,7 @@ pub(super) fn encode(
             _ => library_message(&why),
         })?;
     // Equal keys of records need equal bytes, to get to one partition; without maps, those of Google's libraries.
-    let bytes = if model.messages.iter().any(|it| it.is_map_entry) {
+    let bytes = if has_maps {
         encode_in_order(message)
     } else {
         message.encode_to_vec()

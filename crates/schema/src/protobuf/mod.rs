@@ -7,6 +7,7 @@
 //! - [`options`], [`normalize`], [`text`], [`option_text`], [`encode`]: a descriptor to text and to bytes;
 //! - [`model`], [`compare`], [`check`]: messages and fields, for comparing schemas and checking bytes;
 //! - [`convert`], [`weight`]: from bytes to JSON, and back;
+//! - [`wire`], [`exact_render`], [`exact_encode`]: the same for the JSON of programs, which loses nothing;
 //! - [`typed`]: from bytes to values for a table.
 
 mod aliases;
@@ -16,6 +17,8 @@ mod compare;
 mod convert;
 mod editions;
 mod encode;
+mod exact_encode;
+mod exact_render;
 mod limits;
 mod link;
 mod maps;
@@ -29,5 +32,6 @@ mod text;
 mod tokens;
 mod typed;
 mod weight;
+mod wire;
 
 pub(crate) use schema::ProtobufSchema;

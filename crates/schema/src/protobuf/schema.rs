@@ -15,6 +15,7 @@ use super::options::decode_with_written_options;
 use super::parse::parse_file;
 use super::text::file_text;
 use super::{check, compare, convert, editions, limits, maps, normalize, typed};
+use crate::exact::ExactOptions;
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText};
 use crate::typed::{Budget, DataType, DataValue};
 
@@ -152,8 +153,28 @@ impl ProtobufSchema {
         convert::render(&self.model, self.pool()?, style, payload, bytes_max).map_err(Mismatch)
     }
 
-    pub(crate) fn encode(&self, message: Option<&str>, json: &str) -> Result<Vec<u8>, Mismatch> {
-        convert::encode(&self.model, self.pool()?, message, json).map_err(Mismatch)
+    pub(crate) fn encode(
+        &self,
+        style: JsonStyle,
+        options: &ExactOptions<'_>,
+        json: &str,
+    ) -> Result<Vec<u8>, Mismatch> {
+        convert::encode(&self.model, self.pool()?, style, options, json).map_err(Mismatch)
+    }
+
+    pub(crate) fn find_message(&self, name: &str) -> Option<&str> {
+        let mut own = self
+            .model
+            .messages
+            .iter()
+            .filter(|it| !it.is_imported && !it.is_map_entry);
+        let found = own.find(|it| it.name == name || it.name[it.package_bytes..] == *name)?;
+        Some(&found.name)
+    }
+
+    pub(crate) fn local_message_name(&self, mut payload: &[u8]) -> Option<&str> {
+        let message = check::indexed_message(&self.model, &mut payload).ok()?;
+        Some(&message.name[message.package_bytes..])
     }
 
     pub(crate) fn message_name(&self, mut payload: &[u8]) -> Option<&str> {

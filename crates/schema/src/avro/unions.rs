@@ -1,0 +1,227 @@
+//! Chooses the branch of a union in the [exact style](JsonStyle::Exact). The first of these rules that applies decides.
+//!
+//! 1. If the source has another schema, the value keeps the type that it has at the same place in that schema.
+//! 2. A value such as `{"shop.Deleted": {…}}` names its type.
+//! 3. The value has the first type that holds it without rounding, or else the first that holds it.
+//!
+//! The renderer asks the same code whether a value needs the name of its type, so the two cannot disagree.
+
+use super::encode::AvroEncoder;
+use super::json::AvroJson;
+use super::name::shortened;
+use super::types::{AvroKind, AvroPrimitive, AvroType, AvroTypeId, AvroTypes};
+use crate::schema::JsonStyle;
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) struct ChosenBranch {
+    pub(super) index: usize,
+    pub(super) is_named: bool,
+}
+
+/// What a value is according to the schema of the source.
+struct SourceValue<'s, 'v> {
+    types: &'s AvroTypes,
+    id: AvroTypeId,
+    /// It is without the name of its type.
+    value: &'v AvroJson,
+    /// The branches of its union, if the value had a choice between them.
+    alternatives: &'s [AvroTypeId],
+}
+
+/// The types that a value can get. A type that is not a union counts as a union with one branch, which has no index.
+#[derive(Clone, Copy)]
+pub(super) struct Branches<'b> {
+    pub(super) ids: &'b [AvroTypeId],
+    pub(super) is_union: bool,
+}
+
+/// Returns the branch that a value gets in a schema if none of its numbers may be rounded.
+pub(super) fn branch_of(
+    types: &AvroTypes,
+    ids: &[AvroTypeId],
+    value: &AvroJson,
+    steps_left: &mut usize,
+) -> Option<ChosenBranch> {
+    let mut trial = AvroEncoder::new(types, JsonStyle::Exact, usize::MAX, *steps_left);
+    trial.keeps_all_numbers = true;
+    let branches = Branches {
+        ids,
+        is_union: true,
+    };
+    let chosen = trial.exact_branch(branches, value, 0).ok();
+    *steps_left = trial.steps_left;
+    chosen
+}
+
+pub(super) fn is_null(avro_type: &AvroType) -> bool {
+    matches!(avro_type.kind, AvroKind::Primitive(AvroPrimitive::Null))
+}
+
+/// As in Avro's schema resolution, the namespace does not count.
+fn has_same_name(one: &AvroType, other: &AvroType) -> bool {
+    one.label().rsplit('.').next() == other.label().rsplit('.').next()
+}
+
+fn only_member(value: &AvroJson) -> Option<(&str, &AvroJson)> {
+    match value {
+        AvroJson::Object(members) if members.len() == 1 => Some((&members[0].0, &members[0].1)),
+        _ => None,
+    }
+}
+
+impl<'a> AvroEncoder<'a> {
+    pub(super) fn exact_branch(
+        &mut self,
+        branches: Branches<'_>,
+        value: &AvroJson,
+        depth: usize,
+    ) -> Result<ChosenBranch, String> {
+        self.spend(branches.ids.len())?;
+        let outer = self.source;
+        let source = self.source_value(value);
+        self.source = source.as_ref().map(|it| (it.types, it.id));
+        let chosen = self.choose(branches, value, source.as_ref(), depth);
+        self.source = outer;
+        chosen
+    }
+
+    fn source_value<'v>(&mut self, value: &'v AvroJson) -> Option<SourceValue<'a, 'v>> {
+        let (types, id) = self.source?;
+        let found = |id, value, alternatives| {
+            Some(SourceValue {
+                types,
+                id,
+                value,
+                alternatives,
+            })
+        };
+        let AvroKind::Union(ids) = &types[id].kind else {
+            return found(id, value, &[]);
+        };
+        self.spend(ids.len()).ok()?;
+        let mut others = ids.iter().filter(|it| !is_null(&types[**it]));
+        let only = others.next().filter(|_| others.next().is_none());
+        let may_be_named = only_member(value)
+            .is_some_and(|(name, _)| ids.iter().any(|it| types[*it].label() == name));
+        let chosen = match only {
+            Some(_) if !may_be_named => None,
+            _ => branch_of(types, ids, value, &mut self.steps_left),
+        };
+        let Some(chosen) = chosen else {
+            return found(*only?, value, &[]);
+        };
+        let inner = only_member(value).filter(|_| chosen.is_named);
+        found(ids[chosen.index], inner.map_or(value, |it| it.1), ids)
+    }
+
+    fn choose(
+        &mut self,
+        branches: Branches<'_>,
+        value: &AvroJson,
+        source: Option<&SourceValue<'_, '_>>,
+        depth: usize,
+    ) -> Result<ChosenBranch, String> {
+        let types = self.types;
+        let all = || branches.ids.iter().map(|it| &types[*it]).enumerate();
+        let is_nothing = matches!(value, AvroJson::Null);
+        let mut candidates = Vec::from_iter(
+            all()
+                .filter(|it| is_null(it.1) == is_nothing)
+                .map(|it| it.0),
+        );
+        if let Some(source) = source {
+            let own = &source.types[source.id];
+            let same = all().find(|it| it.1.label() == own.label());
+            if let Some((index, _)) = same.or_else(|| all().find(|it| has_same_name(it.1, own))) {
+                let written = self.branch(branches, index, source.value, depth);
+                // A value that is known to have this type must not become another one.
+                if written.is_ok()
+                    || !source.alternatives.is_empty()
+                    || candidates == [index] && only_member(value).is_none()
+                {
+                    return written.map(|()| ChosenBranch {
+                        index,
+                        is_named: false,
+                    });
+                }
+            }
+            self.spend(candidates.len() * source.alternatives.len())?;
+            let count = candidates.len();
+            candidates.retain(|index| {
+                let candidate = &types[branches.ids[*index]];
+                let mut others = source.alternatives.iter().map(|it| &source.types[*it]);
+                candidate.name().is_none() || !others.any(|it| has_same_name(it, candidate))
+            });
+            if candidates.is_empty() && count > 0 {
+                return Err(format!(
+                    "the value has type '{}', which the schema does not allow here",
+                    shortened(&own.label())
+                ));
+            }
+        }
+        let named = only_member(value).filter(|_| branches.is_union);
+        let named =
+            named.and_then(|(name, inner)| Some((all().find(|it| it.1.label() == name)?.0, inner)));
+        if let Some((index, inner)) = named
+            && self.branch(branches, index, inner, depth).is_ok()
+        {
+            return Ok(ChosenBranch {
+                index,
+                is_named: true,
+            });
+        }
+        let index = self.first_candidate(branches, &candidates, value, depth)?;
+        Ok(ChosenBranch {
+            index,
+            is_named: false,
+        })
+    }
+
+    fn first_candidate(
+        &mut self,
+        branches: Branches<'_>,
+        candidates: &[usize],
+        value: &AvroJson,
+        depth: usize,
+    ) -> Result<usize, String> {
+        // The error of the only type says more than that none fits.
+        if candidates.len() == 1 || branches.ids.len() == 1 {
+            let index = candidates.first().copied().unwrap_or(0);
+            return self.branch(branches, index, value, depth).map(|()| index);
+        }
+        let first = |encoder: &mut Self| {
+            let mut all = candidates.iter().copied();
+            all.find(|index| encoder.branch(branches, *index, value, depth).is_ok())
+        };
+        let keeps_all_numbers = std::mem::replace(&mut self.keeps_all_numbers, true);
+        let mut found = first(self);
+        self.keeps_all_numbers = keeps_all_numbers;
+        if found.is_none() && !keeps_all_numbers {
+            found = first(self);
+        }
+        self.path.clear();
+        self.spend(1)?;
+        found.ok_or_else(|| "the value does not match any type in the union".to_owned())
+    }
+
+    /// Writes nothing if the value does not fit.
+    fn branch(
+        &mut self,
+        branches: Branches<'_>,
+        index: usize,
+        value: &AvroJson,
+        depth: usize,
+    ) -> Result<(), String> {
+        let start = self.bytes.len();
+        self.path.clear();
+        if branches.is_union {
+            self.count(index);
+        }
+        self.value(
+            branches.ids[index],
+            value,
+            depth + usize::from(branches.is_union),
+        )
+        .inspect_err(|_| self.bytes.truncate(start))
+    }
+}
