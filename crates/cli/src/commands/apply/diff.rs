@@ -24,10 +24,20 @@ pub(super) enum PlannedChange {
     CreateTenant(String, ValueChanges<String>),
     AlterTenant(String, ValueChanges<String>),
     CreateTopic(String, TopicDefinition),
-    AddPartitions { topic: String, old: i32, new: i32 },
+    AddPartitions {
+        topic: String,
+        old: i32,
+        new: i32,
+    },
     AlterConfigs(String, ValueChanges<String>),
     AlterGroup(String, ValueChanges<String>),
     AlterQuotas(QuotaEntityParts, ValueChanges<f64>),
+    /// Makes a function use the latest versions of these subjects of its targets.
+    RenewSchemas {
+        group: String,
+        targets: String,
+        subjects: Vec<String>,
+    },
     CreateAcl(AclEntry),
     DeleteTopic(String),
     DeleteAcl(AclEntry),
@@ -264,6 +274,22 @@ impl PlannedChange {
             PlannedChange::DeleteTenant(name) => ("delete", format!("tenant {name}"), Vec::new()),
             PlannedChange::AlterGroup(name, configs) => {
                 ("alter", format!("group {name}"), configs.clone())
+            }
+            PlannedChange::RenewSchemas {
+                group, subjects, ..
+            } => {
+                let latest = |it| {
+                    (
+                        format!("version of subject {it}"),
+                        None,
+                        Some("latest".to_owned()),
+                    )
+                };
+                (
+                    "alter",
+                    format!("group {group}"),
+                    subjects.iter().map(latest).collect(),
+                )
             }
             PlannedChange::AlterQuotas(entity, values) => {
                 let text = |(name, old, new): &(String, Option<f64>, Option<f64>)| {

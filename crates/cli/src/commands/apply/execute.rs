@@ -6,7 +6,7 @@ use ottla_client::admin::{ConfigResource, NewPartitions, NewTopic, QuotaChange};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::acl::AclEntry;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::extensions::job_definition::{job_source, job_targets};
+use ottla_protocol::extensions::job_definition::{FUNCTION_TO, job_source, job_targets};
 use ottla_protocol::extensions::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, is_job_config};
 use ottla_protocol::extensions::tenants::parent_of;
 
@@ -166,6 +166,16 @@ async fn send(
             };
             admin
                 .alter_configs(&resource, &changes, validate_only)
+                .await
+        }
+        // Setting the targets makes the cluster look up their schemas again.
+        PlannedChange::RenewSchemas { group, targets, .. } => {
+            let (resource, change) = (
+                ConfigResource::Group(group.clone()),
+                alteration(FUNCTION_TO, Some(targets)),
+            );
+            admin
+                .alter_configs(&resource, &[change], validate_only)
                 .await
         }
         PlannedChange::AlterQuotas(entity, values) => {

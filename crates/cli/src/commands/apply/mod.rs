@@ -7,6 +7,7 @@
 //! - `dependents`: the topics that are not pruned;
 //! - `execute`: checking and making the changes;
 //! - `schemas`: the same for schemas, which are in the registry;
+//! - `function_schemas`: the functions that must take up new schemas of their targets;
 //! - `initial`: what a broker applies when a new cluster starts.
 
 mod definitions;
@@ -15,6 +16,7 @@ mod diff;
 mod execute;
 mod export;
 mod files;
+mod function_schemas;
 mod initial;
 mod run;
 mod schemas;

@@ -9,6 +9,7 @@ use ottla_client::Client;
 use super::definitions::{ClusterDefinitions, DefinitionKind};
 use super::dependents::dependent_topics;
 use super::diff::{PlannedChange, diff};
+use super::function_schemas::add_renewals;
 use super::schemas::{self, SchemaChange};
 use super::{execute, export, files, tenants};
 use crate::commands::schema::registry::{RegistryConnection, RegistryUrlArg};
@@ -118,12 +119,20 @@ impl ApplyArgs {
             let (name, owner) = (escaped(&name), escaped(&owner));
             eprintln!("topic {name} is not pruned, because it belongs to {owner}");
         }
-        let changes = diff(&present, &wanted, &self.prune)
+        let mut changes = diff(&present, &wanted, &self.prune)
             .map_err(|reasons| CommandError::rejected(&reasons))?;
         let (mut registry, mut schema_changes) = (None, Vec::new());
         if !wanted.schemas.is_empty() {
             let opened = Box::pin(self.registry.open(&self.connect, &client)).await?;
-            schema_changes = schemas::plan(registry.insert(opened), &wanted.schemas).await?;
+            let registry = &*registry.insert(opened);
+            schema_changes = schemas::plan(registry, &wanted.schemas).await?;
+            Box::pin(add_renewals(
+                (&client, registry),
+                &wanted,
+                &schema_changes,
+                &mut changes,
+            ))
+            .await?;
         }
         if changes.is_empty() && schema_changes.is_empty() {
             eprintln!("no changes: the cluster already matches the files");

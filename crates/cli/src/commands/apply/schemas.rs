@@ -42,7 +42,7 @@ pub(super) struct SchemaSection {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct SchemaDefinition {
-    subject: String,
+    pub(super) subject: String,
     schema: LocalSchema,
     /// `None` leaves the subject's level as it is.
     compatibility: Option<&'static str>,
@@ -136,11 +136,7 @@ pub(super) async fn plan<'a>(
                 changes.push(SchemaChange::SetLevel { subject, old, new });
             }
         }
-        let registers = |subject: &str| {
-            changes
-                .iter()
-                .any(|it| matches!(it, SchemaChange::Register { .. }) && it.subject() == subject)
-        };
+        let registers = |subject: &str| changes.iter().any(|it| it.registers(subject));
         let mut awaits_reference = false;
         for reference in schema.references.iter().filter(|it| registers(&it.subject)) {
             let path = version_path(&reference.subject, reference.version);
@@ -173,6 +169,10 @@ impl SchemaChange<'_> {
             SchemaChange::SetLevel { subject, .. } => subject,
             SchemaChange::Register { definition, .. } => &definition.subject,
         }
+    }
+
+    pub(super) fn registers(&self, subject: &str) -> bool {
+        matches!(self, SchemaChange::Register { .. }) && self.subject() == subject
     }
 
     /// Why the registry would reject it.
