@@ -1,5 +1,6 @@
 //! Functions and push subscriptions.
 
+mod function_formats;
 mod function_programs;
 mod function_seams;
 mod job_outputs;
@@ -12,6 +13,7 @@ pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
     jq_functions::add(&mut suite);
     function_programs::add(&mut suite);
+    function_formats::add(&mut suite);
     function_seams::add(&mut suite);
     job_outputs::add(&mut suite);
     push::add(&mut suite);

@@ -31,6 +31,28 @@ pub fn readable_schema_key(
     }
 }
 
+/// Whether the schema that has this name in the topic `source` is a version of the subject of `target`, with the same name.
+pub fn is_in_subject(
+    registry: &RegistryState,
+    (source, target): (&str, &str),
+    part: RecordPart,
+    name: SchemaName,
+) -> bool {
+    let subject = subject_of(registry, target, part);
+    let is_version = |key: &SchemaKey| {
+        let mut versions = registry.versions_with(key);
+        versions.any(|it| *it.0 == subject && !it.1.is_deleted)
+    };
+    match name {
+        SchemaName::Id(id) => is_version(&key_of_id(
+            registry,
+            &subject_of(registry, source, part),
+            id,
+        )),
+        SchemaName::Guid(guid) => registry.keys_with_guid(guid).any(is_version),
+    }
+}
+
 /// Each context counts its own ids. That of the topic's subject comes first, then one with a subject of the same name.
 fn key_of_id(registry: &RegistryState, subject: &SubjectName, id: i32) -> SchemaKey {
     let own = SchemaKey::new(subject.context(), id);

@@ -12,7 +12,7 @@ mod rights;
 mod service;
 mod validation;
 
-pub use lookup::{readable_schema_key, subject_of};
+pub use lookup::{is_in_subject, readable_schema_key, subject_of};
 pub use rights::{SubjectOperation, SubjectRights};
 pub use service::SchemaService;
 pub(crate) use service::run_in_turn;

@@ -39,6 +39,9 @@ fn apply(
     channel: &mut Channel,
 ) -> Result<(), String> {
     let record = channel.record().expect("the channel has advanced").clone();
+    if let Some(tombstone) = shape.kept.forwarded(&record) {
+        return channel.emit(tombstone);
+    }
     let input = shape.input((&channel.batch.topic, channel.batch.partition), &record)?;
     let context = Ctx::<Data>::new(&program.lut, Vars::new([env.clone()]));
     for output in program.id.run((context, input.clone())) {
@@ -47,7 +50,7 @@ fn apply(
             Ok(other) => other.to_string(),
             Err(_) => "the program has stopped".to_owned(),
         })?;
-        channel.emit(result_of((&record, &input), &output)?)?;
+        channel.emit(shape.kept.marked(result_of((&record, &input), &output)?))?;
     }
     Ok(())
 }

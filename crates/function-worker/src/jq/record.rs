@@ -9,12 +9,14 @@ use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::{Record, RecordHeader};
 
 use super::json::to_json;
+use super::kept_parts::KeptParts;
 use super::reader::JsonReader;
 use super::selection::selecting_members;
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 pub(super) struct RecordShape {
+    pub(super) kept: KeptParts,
     key_format: PartFormat,
     value_format: PartFormat,
     /// The members of the value that the program looks at, if it only selects records.
@@ -42,6 +44,7 @@ fn text(bytes: Option<&Bytes>) -> Val {
 impl RecordShape {
     pub(super) fn new(start: &WorkerStart) -> RecordShape {
         RecordShape {
+            kept: KeptParts::new(start),
             key_format: start.key_format,
             value_format: start.value_format,
             value_members: selecting_members(&String::from_utf8_lossy(&start.code)),

@@ -1,77 +1,79 @@
-//! Decodes records for a program, and turns its results into records. What the program leaves unchanged keeps its bytes.
+//! Decodes records for a program, and turns its results into records.
+//!
+//! The format of a target depends on the function and on the target's subject, and never on the data:
+//!
+//! | the target has | if the program never changes the part | otherwise |
+//! |---|---|---|
+//! | a subject | It is copied if its schema is a version of the subject, and else encoded. | It is encoded. |
+//! | no subject | It is copied. | It has the function's format, which is JSON for `schema`. |
+//!
+//! To encode is to use the version of the subject that the controller has chosen for the function.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use ottla_protocol::extensions::job_definition::{FunctionDefinition, FunctionProgram, PartFormat};
-use ottla_protocol::records::Record;
-use ottla_schema::{JsonStyle, RecordPart, Schema, SchemaName};
+use ottla_protocol::records::{Record, RecordHeader};
+use ottla_schema::{ExactOptions, JsonNumbers, RecordPart, Schema, SchemaName, SchemaType};
 
-use super::frames::{FunctionResult, RESULTS_BYTES_MAX, ResultPart};
+use super::decoding::{BYTE_ORDER_MARK, data_of, schema_header, schema_name};
+pub use super::decoding::{CodecError, SchemaLookup, as_json, webhook_body};
+use super::frames::{FunctionResult, RESULTS_BYTES_MAX, ResultPart, check_results, record_bytes};
 
-/// The limit for the JSON of one key or value.
-const DECODED_BYTES_MAX: usize = 16 << 20;
-
-/// Finds the schema with this name for a part of a topic's records, or says why it cannot be used.
-pub type SchemaLookup<'a> = &'a dyn Fn(&str, RecordPart, SchemaName) -> Result<Arc<Schema>, String>;
+/// Whether the schema that has this name in the source is a version of the subject for a part of this target.
+pub type SubjectCheck<'a> = &'a dyn Fn(&str, RecordPart, SchemaName) -> bool;
 
 /// The conversions for one function. They may block.
 pub struct FunctionCodec<'a> {
     pub function: &'a FunctionDefinition,
     pub source: &'a str,
     pub schemas: SchemaLookup<'a>,
+    pub is_in_subject: SubjectCheck<'a>,
 }
 
-/// Converts a key or a value that has a schema to JSON. Null stays null.
-///
-/// # Errors
-/// The schema is not known, or the data does not match it.
-pub fn as_json(
-    schemas: SchemaLookup<'_>,
-    topic: &str,
-    record: &Record,
+/// The key or the value of a record of the source.
+struct SourcePart<'a> {
+    record: &'a Record,
     part: RecordPart,
-) -> Result<Option<Bytes>, String> {
-    let Some(data) = data_of(record, part) else {
-        return Ok(None);
-    };
-    let header = record
-        .headers
-        .iter()
-        .rfind(|it| it.key == part.header().as_bytes());
-    let reference = SchemaName::of(data, header.and_then(|it| it.value.as_deref()));
-    let (name, payload) =
-        reference.ok_or_else(|| format!("the {} has no schema ID", part.name()))?;
-    let json =
-        schemas(topic, part, name)?.render_as(JsonStyle::Readable, &payload, DECODED_BYTES_MAX);
-    json.map(|it| Some(it.into()))
-        .map_err(|why| format!("the {} cannot be decoded with {name}: {why}", part.name()))
+    /// All results of the record share them, and few need them.
+    numbers: OnceCell<JsonNumbers>,
 }
 
-fn data_of(record: &Record, part: RecordPart) -> Option<&Bytes> {
-    match part {
-        RecordPart::Key => record.key.as_ref(),
-        RecordPart::Value => record.value.as_ref(),
-    }
+/// A schema, and the bytes that it describes.
+type TypedPayload = (Arc<Schema>, Vec<u8>);
+
+/// What becomes of a key or a value.
+enum Written {
+    Copied,
+    New(Option<Bytes>),
 }
 
 impl FunctionCodec<'_> {
     /// Whether the record goes to all targets without the program. A filter on the value would otherwise drop deletions.
-    pub fn bypasses_program(&self, record: &Record) -> bool {
+    pub fn is_forwarded(&self, record: &Record) -> bool {
         record.value.is_none() && !self.function.runs_on_tombstones
+    }
+
+    /// Whether the worker does not receive the record. It does receive a forwarded tombstone whose key has a schema,
+    /// because that key must get the same format as the others, and only the worker knows if the program changes keys.
+    pub fn bypasses_worker(&self, record: &Record) -> bool {
+        self.is_forwarded(record) && !(record.key.is_some() && self.decodes(RecordPart::Key))
     }
 
     /// Returns the record as the worker receives it.
     ///
     /// # Errors
     /// It cannot be decoded.
-    pub fn input(&self, record: &Record) -> Result<Record, String> {
-        let is_jq = matches!(self.function.program, FunctionProgram::Jq(_));
-        let decode = |part| match self.format_of(part) {
-            PartFormat::Schema if is_jq => as_json(self.schemas, self.source, record, part),
-            _ => Ok(data_of(record, part).cloned()),
+    pub fn input(&self, record: &Record) -> Result<Record, CodecError> {
+        let decode = |part| {
+            if self.decodes(part) {
+                as_json(self.schemas, self.source, record, part)
+            } else {
+                Ok(data_of(record, part).cloned())
+            }
         };
         Ok(Record {
             key: decode(RecordPart::Key)?,
@@ -81,81 +83,307 @@ impl FunctionCodec<'_> {
         })
     }
 
-    /// Returns the index of the result's target, and the record to write there.
+    /// Adds the records to write to `records`, each with the index of its target. `results` is empty for a record that
+    /// has bypassed the worker.
     ///
     /// # Errors
-    /// The topic is not a target, or the result cannot be encoded.
-    pub fn output(
+    /// A topic is not a target, or a result cannot be encoded. The results before that one have been added.
+    pub fn outputs(
         &self,
         original: &Record,
-        result: FunctionResult,
-    ) -> Result<(usize, Record), String> {
-        let targets = &self.function.targets;
-        let index = result.topic.map_or(Ok(0), |topic| {
-            let found = targets.iter().position(|it| *it == topic);
-            found.ok_or_else(|| {
-                format!("a result is for topic {topic}, which is not a target of the function")
-            })
-        })?;
-        let mut headers = result.headers.unwrap_or_else(|| original.headers.clone());
-        let mut encode = |part: RecordPart, content| match content {
-            ResultPart::Unchanged => Ok(data_of(original, part).cloned()),
-            ResultPart::Null => Ok(None),
-            ResultPart::Raw(bytes) => Ok(Some(bytes)),
-            ResultPart::Json(json) => {
-                // This header would name the schema of the original data.
-                headers.retain(|it| it.key != part.header().as_bytes());
-                self.encode(&targets[index], part, json).map(Some)
+        results: &[FunctionResult],
+        records: &mut Vec<(usize, Record)>,
+    ) -> Result<(), CodecError> {
+        let parts = [RecordPart::Key, RecordPart::Value].map(|part| SourcePart {
+            record: original,
+            part,
+            numbers: OnceCell::new(),
+        });
+        if self.is_forwarded(original) {
+            let tombstone = FunctionResult::unchanged(original);
+            for index in 0..self.function.targets.len() {
+                records.push((
+                    index,
+                    self.output(&parts, index, results.first().unwrap_or(&tombstone))?,
+                ));
             }
-        };
-        let (key, value) = (
-            encode(RecordPart::Key, result.key)?,
-            encode(RecordPart::Value, result.value)?,
-        );
-        Ok((
-            index,
-            Record {
-                offset: original.offset,
-                timestamp: result.timestamp,
-                key,
-                value,
-                headers,
-            },
-        ))
+            return Ok(());
+        }
+        let mut bytes = 0;
+        for (count, result) in (1..).zip(results) {
+            let index = self.target_of(result)?;
+            let record = self.output(&parts, index, result)?;
+            bytes += record_bytes(&record);
+            check_results(count, bytes).map_err(CodecError::Invalid)?;
+            records.push((index, record));
+        }
+        Ok(())
     }
 
-    fn encode(&self, target: &str, part: RecordPart, json: Bytes) -> Result<Bytes, String> {
+    fn target_of(&self, result: &FunctionResult) -> Result<usize, CodecError> {
+        let Some(topic) = &result.topic else {
+            return Ok(0);
+        };
+        let found = self.function.targets.iter().position(|it| it == topic);
+        found.ok_or_else(|| {
+            CodecError::Invalid(format!(
+                "a result is for topic {topic}, which is not a target of the function"
+            ))
+        })
+    }
+
+    fn output(
+        &self,
+        [key, value]: &[SourcePart<'_>; 2],
+        index: usize,
+        result: &FunctionResult,
+    ) -> Result<Record, CodecError> {
+        let (original, target) = (key.record, &self.function.targets[index]);
+        let mut headers = result.headers.as_ref().unwrap_or(&original.headers).clone();
+        let mut write = |source: &SourcePart<'_>, content: &ResultPart| {
+            let written = match content {
+                ResultPart::Null => return Ok(None),
+                ResultPart::Raw(bytes) => return Ok(Some(bytes.clone())),
+                ResultPart::Unchanged => self.unchanged(source, target, true)?,
+                ResultPart::Equal => self.unchanged(source, target, false)?,
+                ResultPart::Json(json) => Written::New(Some(self.changed(source, target, json)?)),
+            };
+            Ok::<_, CodecError>(source.finish(written, result.headers.is_some(), &mut headers))
+        };
+        let (key, value) = (write(key, &result.key)?, write(value, &result.value)?);
+        Ok(Record {
+            offset: original.offset,
+            timestamp: result.timestamp,
+            key,
+            value,
+            headers,
+        })
+    }
+
+    /// `is_always` says that the program changes this part in no record.
+    fn unchanged(
+        &self,
+        source: &SourcePart<'_>,
+        target: &str,
+        is_always: bool,
+    ) -> Result<Written, CodecError> {
+        let SourcePart { record, part, .. } = *source;
+        let Some(data) = data_of(record, part).filter(|_| self.is_jq()) else {
+            return Ok(Written::Copied);
+        };
+        let decoded = || as_json(self.schemas, self.source, record, part);
+        let Some(chosen) = self.chosen_schema(target, part)? else {
+            return Ok(if is_always {
+                Written::Copied
+            } else {
+                Written::New(decoded()?)
+            });
+        };
+        let name = schema_name(record, part);
+        if let Some(name) = name
+            && (is_always || name == chosen && schema_header(record, part).is_none())
+            && (self.is_in_subject)(target, part, name)
+            && self.has_named_message(source, target)?
+        {
+            return Ok(Written::Copied);
+        }
+        // A program that ignores the keys sees them as text, even if they have a schema.
+        let (json, has_schema) = match (self.format_of(part), name.map(|_| decoded())) {
+            (_, Some(Ok(Some(json)))) => (json, true),
+            (PartFormat::Bytes, _) => (json_string(&BASE64_STANDARD.encode(data)), false),
+            (_, Some(Err(error))) => return Err(error),
+            (PartFormat::Text, _) => (json_string(text_of(data, part)?), false),
+            _ => (
+                data.slice_ref(data.strip_prefix(BYTE_ORDER_MARK).unwrap_or(data)),
+                false,
+            ),
+        };
+        let origin = Origin {
+            has_schema,
+            is_copy: is_always,
+        };
+        self.encode(source, (target, chosen), &json, origin)
+            .map(|it| Written::New(Some(it)))
+    }
+
+    fn changed(
+        &self,
+        source: &SourcePart<'_>,
+        target: &str,
+        json: &Bytes,
+    ) -> Result<Bytes, CodecError> {
+        let part = source.part;
+        if let Some(chosen) = self.chosen_schema(target, part)? {
+            let origin = Origin {
+                has_schema: self.decodes(part),
+                is_copy: false,
+            };
+            return self.encode(source, (target, chosen), json, origin);
+        }
+        let string = || serde_json::from_slice::<String>(json).ok();
+        match self.format_of(part) {
+            PartFormat::Json | PartFormat::Schema => Ok(json.clone()),
+            PartFormat::Text => Ok(string().map_or_else(|| json.clone(), Bytes::from)),
+            PartFormat::Bytes => {
+                let bytes = string().and_then(|it| BASE64_STANDARD.decode(it).ok());
+                bytes.map(Bytes::from).ok_or_else(|| {
+                    CodecError::Invalid(format!(
+                        "the {} of a result must be a string in base64",
+                        part.name()
+                    ))
+                })
+            }
+        }
+    }
+
+    fn encode(
+        &self,
+        source: &SourcePart<'_>,
+        (target, name): (&str, SchemaName),
+        json: &[u8],
+        origin: Origin,
+    ) -> Result<Bytes, CodecError> {
+        let SourcePart { record, part, .. } = *source;
+        let schema = (self.schemas)(target, part, name).map_err(CodecError::MissingSchema)?;
+        let original = if origin.has_schema {
+            self.original(source)?
+        } else {
+            None
+        };
+        let mismatch = |why: String| {
+            CodecError::Invalid(format!(
+                "the {} of a result does not match {name} of topic {target}: {why}",
+                part.name()
+            ))
+        };
+        let is_source_number = |number| {
+            let numbers = source.numbers.get_or_init(|| {
+                let json = match self.format_of(part) {
+                    _ if origin.has_schema => as_json(self.schemas, self.source, record, part)
+                        .ok()
+                        .flatten(),
+                    PartFormat::Json => data_of(record, part).cloned(),
+                    _ => None,
+                };
+                JsonNumbers::of(&json.unwrap_or_default())
+            });
+            numbers.contains(number)
+        };
+        let options = ExactOptions {
+            message: self
+                .message_in(&schema, part, original.as_ref(), origin)
+                .map_err(mismatch)?,
+            is_key: part == RecordPart::Key,
+            source: original.as_ref().map(|it| &*it.0),
+            is_source_number: Some(&is_source_number),
+        };
+        let payload = schema.encode_exact(&options, text_of(json, part)?, RESULTS_BYTES_MAX);
+        let advice = "To use a newer version of the topic's subject, run `ottla function update`";
+        payload
+            .map(|it| name.prefix(&it).into())
+            .map_err(|why| mismatch(format!("{why}. {advice}")))
+    }
+
+    /// Chooses the Protobuf message type: the one that the user has named, else that of the source, else the first.
+    fn message_in<'s>(
+        &self,
+        schema: &'s Schema,
+        part: RecordPart,
+        original: Option<&TypedPayload>,
+        origin: Origin,
+    ) -> Result<Option<&'s str>, String> {
+        let is_protobuf = schema.schema_type() == SchemaType::Protobuf;
+        if let Some(name) = self
+            .named_message(part)
+            .filter(|_| is_protobuf || self.function.targets.len() == 1)
+        {
+            let missing = || {
+                format!(
+                    "it has no Protobuf message {name}: correct --{}-message",
+                    part.name()
+                )
+            };
+            return schema.find_message(name).map(Some).ok_or_else(missing);
+        }
+        let names = original.filter(|_| is_protobuf).and_then(|(own, payload)| {
+            Some((
+                own,
+                own.message_name(payload)?,
+                own.local_message_name(payload)?,
+            ))
+        });
+        let Some((own, full_name, local_name)) = names else {
+            return Ok(None);
+        };
+        let same = schema
+            .find_message(full_name)
+            .or_else(|| schema.find_message(local_name));
+        // The first message is selected by the index 0.
+        let is_other_type = || {
+            schema
+                .local_message_name(&[0])
+                .is_some_and(|it| own.find_message(it).is_some())
+        };
+        if same.is_none() && origin.is_copy && is_other_type() {
+            return Err(format!(
+                "it has no Protobuf message {full_name}: to convert the record to another type, name it with --{}-message",
+                part.name()
+            ));
+        }
+        Ok(same)
+    }
+
+    /// Whether the part is of the message type that the user has named, if any.
+    fn has_named_message(&self, source: &SourcePart<'_>, target: &str) -> Result<bool, CodecError> {
+        let Some(name) = self.named_message(source.part) else {
+            return Ok(true);
+        };
+        Ok(self.original(source)?.is_some_and(|(schema, payload)| {
+            let is_only_target = self.function.targets == [target];
+            schema
+                .message_name(&payload)
+                .map_or(!is_only_target, |it| schema.find_message(name) == Some(it))
+        }))
+    }
+
+    fn original(&self, source: &SourcePart<'_>) -> Result<Option<TypedPayload>, CodecError> {
+        let SourcePart { record, part, .. } = *source;
+        let header = schema_header(record, part).and_then(|it| it.value.as_deref());
+        let Some((name, payload)) = data_of(record, part).and_then(|it| SchemaName::of(it, header))
+        else {
+            return Ok(None);
+        };
+        let schema = (self.schemas)(self.source, part, name).map_err(CodecError::MissingSchema)?;
+        Ok(Some((schema, payload.into_owned())))
+    }
+
+    /// The version of the target's subject that the controller has chosen.
+    fn chosen_schema(
+        &self,
+        target: &str,
+        part: RecordPart,
+    ) -> Result<Option<SchemaName>, CodecError> {
         let schemas = &self.function.target_schemas;
         let id = if schemas.is_empty() {
             None
         } else {
             schemas.get(&[target, part.name()].join("-"))
         };
-        if let Some(name) = id.copied().map(SchemaName::Id) {
-            let (schema, json) = (
-                (self.schemas)(target, part, name)?,
-                String::from_utf8_lossy(&json),
-            );
-            let payload = schema.encode_as(JsonStyle::Readable, None, &json, RESULTS_BYTES_MAX);
-            let mismatch = |why| {
-                format!(
-                    "the {} of a result does not match {name} of topic {target}: {why}",
-                    part.name()
-                )
-            };
-            return payload.map(|it| name.prefix(&it).into()).map_err(mismatch);
+        if id.is_none() && self.named_message(part).is_some() && self.function.targets.len() == 1 {
+            return Err(CodecError::Invalid(format!(
+                "the function names a Protobuf message, but there is no subject {target}-{}: register it, and run `ottla function update`",
+                part.name()
+            )));
         }
-        let string = || serde_json::from_slice::<String>(&json).ok();
-        match self.format_of(part) {
-            PartFormat::Json | PartFormat::Schema => Ok(json),
-            PartFormat::Text => Ok(string().map_or_else(|| json.clone(), Bytes::from)),
-            PartFormat::Bytes => {
-                let bytes = string().and_then(|it| BASE64_STANDARD.decode(it).ok());
-                bytes.map(Bytes::from).ok_or_else(|| {
-                    format!("the {} of a result must be a string in base64", part.name())
-                })
-            }
-        }
+        Ok(id.copied().map(SchemaName::Id))
+    }
+
+    fn is_jq(&self) -> bool {
+        matches!(self.function.program, FunctionProgram::Jq(_))
+    }
+
+    fn decodes(&self, part: RecordPart) -> bool {
+        self.format_of(part) == PartFormat::Schema && self.is_jq()
     }
 
     fn format_of(&self, part: RecordPart) -> PartFormat {
@@ -164,94 +392,69 @@ impl FunctionCodec<'_> {
             RecordPart::Value => self.function.value_format,
         }
     }
+
+    fn named_message(&self, part: RecordPart) -> Option<&str> {
+        match part {
+            RecordPart::Key => self.function.key_message.as_deref(),
+            RecordPart::Value => self.function.value_message.as_deref(),
+        }
+    }
+}
+
+/// Where the JSON that is to be encoded comes from.
+#[derive(Clone, Copy)]
+struct Origin {
+    /// The part of the source was decoded with a schema.
+    has_schema: bool,
+    /// The program changes this part in no record.
+    is_copy: bool,
+}
+
+impl SourcePart<'_> {
+    /// Returns the data. The header that names the schema of the original goes with the original, and only with it.
+    fn finish(
+        &self,
+        written: Written,
+        has_new_headers: bool,
+        headers: &mut Vec<RecordHeader>,
+    ) -> Option<Bytes> {
+        let is_other = |it: &RecordHeader| it.key != self.part.header().as_bytes();
+        match written {
+            Written::New(data) => {
+                headers.retain(is_other);
+                data
+            }
+            Written::Copied => {
+                let data = data_of(self.record, self.part);
+                if has_new_headers
+                    && data.is_some()
+                    && let Some(header) = schema_header(self.record, self.part)
+                {
+                    // Protobuf's message indexes are binary, so a program can damage the header by copying it.
+                    if headers.iter().rfind(|it| !is_other(it)) != Some(header) {
+                        headers.retain(is_other);
+                        headers.push(header.clone());
+                    }
+                }
+                data.cloned()
+            }
+        }
+    }
+}
+
+fn text_of(data: &[u8], part: RecordPart) -> Result<&str, CodecError> {
+    str::from_utf8(data).map_err(|_| {
+        CodecError::Invalid(format!(
+            "the {} cannot be encoded with the schema of its target, because it is not valid UTF-8: use the format bytes",
+            part.name()
+        ))
+    })
+}
+
+fn json_string(text: &str) -> Bytes {
+    serde_json::Value::from(text).to_string().into()
 }
 
 #[cfg(test)]
-mod tests {
-    use ottla_protocol::Offset;
-    use ottla_protocol::records::RecordHeader;
-    use ottla_schema::SchemaType;
-
-    use super::*;
-
-    fn with_codec(check: impl FnOnce(&FunctionCodec<'_>, &Record)) {
-        let function = FunctionDefinition {
-            targets: vec!["plain".to_owned(), "typed".to_owned()],
-            program: FunctionProgram::Jq(".".to_owned()),
-            env: [].into(),
-            key_format: PartFormat::Text,
-            value_format: PartFormat::Schema,
-            runs_on_tombstones: false,
-            target_schemas: [("typed-value".to_owned(), 2)].into(),
-        };
-        let schemas = |_: &str, _, _| {
-            Ok(Arc::new(
-                Schema::parse_stored(SchemaType::Avro, r#""long""#, &[]).unwrap(),
-            ))
-        };
-        let header = RecordHeader {
-            key: "__value_schema_id".into(),
-            value: Some(SchemaName::Id(1).prefix(&[]).into()),
-        };
-        let (key, value) = (Some(vec![0xff].into()), Some(vec![6].into()));
-        let record = Record {
-            offset: Offset(4),
-            timestamp: 5,
-            key,
-            value,
-            headers: vec![header],
-        };
-        check(
-            &FunctionCodec {
-                function: &function,
-                source: "in",
-                schemas: &schemas,
-            },
-            &record,
-        );
-    }
-
-    fn result(topic: &str, key: ResultPart, value: ResultPart) -> FunctionResult {
-        FunctionResult {
-            topic: Some(topic.to_owned()),
-            timestamp: 5,
-            key,
-            value,
-            headers: None,
-        }
-    }
-
-    #[test]
-    fn what_is_unchanged_keeps_its_bytes_even_if_the_target_has_a_schema() {
-        with_codec(|codec, record| {
-            assert_eq!(codec.input(record).unwrap().value.unwrap(), "3");
-            let unchanged = result("typed", ResultPart::Unchanged, ResultPart::Unchanged);
-            assert_eq!(codec.output(record, unchanged), Ok((1, record.clone())));
-        });
-    }
-
-    #[test]
-    fn a_changed_part_gets_the_schema_of_its_target_or_the_format_of_the_function() {
-        with_codec(|codec, record| {
-            let json = |text: &'static str| ResultPart::Json(text.into());
-            let output = |topic, value| {
-                codec
-                    .output(record, result(topic, json(r#""k""#), json(value)))
-                    .map(|it| it.1)
-            };
-            let typed = output("typed", "4").unwrap();
-            assert_eq!(
-                (typed.key.unwrap(), typed.value.unwrap()),
-                ("k".into(), vec![0, 0, 0, 0, 2, 8].into())
-            );
-            assert_eq!(typed.headers, []);
-            assert_eq!(output("plain", "4").unwrap().value.unwrap(), "4");
-            assert!(
-                output("typed", "true")
-                    .unwrap_err()
-                    .contains("does not match schema 2 of topic typed")
-            );
-            assert!(output("other", "4").unwrap_err().contains("not a target"));
-        });
-    }
-}
+#[path = "codec_tests.rs"]
+mod tests;

@@ -40,6 +40,8 @@ pub struct WorkerStart {
     /// The broker has already converted data with a schema to JSON.
     pub key_format: PartFormat,
     pub value_format: PartFormat,
+    /// Otherwise the result of a tombstone is the tombstone itself.
+    pub runs_on_tombstones: bool,
     pub memory_bytes: u64,
     pub record_cpu_ms: u64,
 }
@@ -67,8 +69,10 @@ pub struct FunctionResult {
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum ResultPart {
-    /// It has the bytes of the original record.
+    /// It has the value of the original record.
     Unchanged,
+    /// The same for a part with a schema, if the program may change it in other records. It must get their format.
+    Equal,
     Null,
     /// The broker encodes it for the target.
     Json(Bytes),
@@ -178,6 +182,17 @@ pub fn put_payload(to: &mut Vec<u8>, record: &Record) {
 }
 
 impl FunctionResult {
+    /// The record itself, for the first target.
+    pub fn unchanged(record: &Record) -> FunctionResult {
+        FunctionResult {
+            topic: None,
+            timestamp: record.timestamp,
+            key: ResultPart::Unchanged,
+            value: ResultPart::Unchanged,
+            headers: None,
+        }
+    }
+
     /// Parts that are unchanged do not count.
     pub fn size_bytes(&self) -> usize {
         let parts = [&self.key, &self.value].map(|it| it.tag_and_data().1.map_or(0, <[u8]>::len));
@@ -223,6 +238,7 @@ impl ResultPart {
             ResultPart::Null => (1, None),
             ResultPart::Json(json) => (2, Some(json)),
             ResultPart::Raw(bytes) => (3, Some(bytes)),
+            ResultPart::Equal => (4, None),
         }
     }
 
@@ -232,6 +248,7 @@ impl ResultPart {
             1 => Some(ResultPart::Null),
             2 => from.bytes().map(ResultPart::Json),
             3 => from.bytes().map(ResultPart::Raw),
+            4 => Some(ResultPart::Equal),
             _ => None,
         }
     }

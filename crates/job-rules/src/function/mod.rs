@@ -1,12 +1,13 @@
 //! The rules of functions. A function turns each record into any number of results, and runs in a worker process.
 //!
 //! - [`frames`] defines what a broker and a worker send to each other, in the encoding of [`fields`].
-//! - [`codec`] decodes records for the program, and turns its results into records.
+//! - [`codec`] decodes records for the program, and turns its results into records. Push shares [`decoding`] with it.
 //! - [`failures`] decides what happens to a record that fails.
 //! - [`batches`] collects the output of one transaction.
 
 pub mod batches;
 pub mod codec;
+mod decoding;
 pub mod failures;
 pub mod fields;
 pub mod frames;

@@ -1,16 +1,21 @@
 //! Turns fetched records into the input of a worker, and its outcomes into the output of a transaction. All calls block.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use ottla_broker_state::schemas::is_in_subject;
 use ottla_client::consumer::FetchedRecords;
 use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes};
-use ottla_job_rules::function::codec::{FunctionCodec, SchemaLookup};
+use ottla_job_rules::function::codec::{CodecError, FunctionCodec, SchemaLookup, SubjectCheck};
 use ottla_job_rules::function::failures::{FailureAction, FailureStreak};
-use ottla_job_rules::function::frames::{RECORDS_MAX, RecordOutcome, check_results, record_bytes};
+use ottla_job_rules::function::frames::{RECORDS_MAX, RecordOutcome, record_bytes, shortened};
+use ottla_metadata::image::MetadataImage;
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::FunctionDefinition;
 use ottla_protocol::records::{Compression, Record};
+use ottla_schema::{RecordPart, SchemaName};
 
 /// A step ends with the record that reaches one of these sizes.
 const INPUT_BYTES: usize = 3 << 20;
@@ -19,6 +24,7 @@ const OUTPUT_BYTES: usize = 4 << 20;
 /// What a step depends on.
 pub(super) struct StepPlan {
     pub(super) function: FunctionDefinition,
+    pub(super) image: Arc<MetadataImage>,
     pub(super) routes: FunctionRoutes,
     pub(super) skipped: BTreeSet<Offset>,
     pub(super) rejections: BTreeMap<Offset, Rejection>,
@@ -45,7 +51,32 @@ pub(super) struct StepInput {
 enum Treatment {
     Run,
     Bypass,
-    Fail(String),
+    Fail(RecordFailure),
+}
+
+#[derive(Clone)]
+enum RecordFailure {
+    Codec(CodecError),
+    Program(String),
+    /// A topic has rejected a result or the dead letter. Its configs can change.
+    Rejected(String),
+}
+
+impl RecordFailure {
+    fn may_pass(&self) -> bool {
+        match self {
+            RecordFailure::Codec(error) => error.may_pass(),
+            RecordFailure::Program(_) => false,
+            RecordFailure::Rejected(_) => true,
+        }
+    }
+
+    fn into_reason(self) -> String {
+        match self {
+            RecordFailure::Codec(error) => shortened(&error.to_string()),
+            RecordFailure::Program(reason) | RecordFailure::Rejected(reason) => reason,
+        }
+    }
 }
 
 pub(super) struct StepOutput {
@@ -70,11 +101,16 @@ pub(super) struct BlockedRecord {
 }
 
 impl StepPlan {
-    fn codec<'a>(&'a self, schemas: SchemaLookup<'a>) -> FunctionCodec<'a> {
+    fn codec<'a>(
+        &'a self,
+        schemas: SchemaLookup<'a>,
+        is_in_subject: SubjectCheck<'a>,
+    ) -> FunctionCodec<'a> {
         FunctionCodec {
             function: &self.function,
             source: &self.routes.source,
             schemas,
+            is_in_subject,
         }
     }
 
@@ -90,7 +126,8 @@ impl StepPlan {
             for_worker: Vec::new(),
             end: fetched.next_offset,
         };
-        let (codec, mut bytes) = (self.codec(schemas), 0);
+        // Only results depend on the subjects of the targets.
+        let (codec, mut bytes) = (self.codec(schemas, &|_, _, _| false), 0);
         for record in fetched.records() {
             let record = record.map_err(|it| it.to_string())?;
             if bytes >= INPUT_BYTES
@@ -100,10 +137,13 @@ impl StepPlan {
                 break;
             }
             let treatment = match self.rejections.get(&record.offset) {
-                Some(rejection) => Treatment::Fail(rejection.reason.clone()),
-                None if codec.bypasses_program(&record) => Treatment::Bypass,
+                Some(rejection) => {
+                    Treatment::Fail(RecordFailure::Rejected(rejection.reason.clone()))
+                }
+                None if codec.bypasses_worker(&record) => Treatment::Bypass,
                 None => codec
                     .input(&record)
+                    .map_err(RecordFailure::Codec)
                     .map_or_else(Treatment::Fail, |decoded| {
                         bytes += record_bytes(&decoded);
                         input.for_worker.push(decoded);
@@ -134,19 +174,30 @@ impl StepPlan {
             dead_letters: 0,
             skipped: Vec::new(),
         };
-        let (codec, mut outcomes, mut results) = (self.codec(schemas), outcomes.iter(), Vec::new());
+        let versions = SubjectVersions {
+            plan: self,
+            known: RefCell::default(),
+        };
+        let is_in_subject = |target: &str, part, name| versions.has(target, part, name);
+        let (codec, mut outcomes, mut results) = (
+            self.codec(schemas, &is_in_subject),
+            outcomes.iter(),
+            Vec::new(),
+        );
         for (original, treatment) in &input.originals {
             results.clear();
+            let mut convert = |given| {
+                let converted = codec.outputs(original, given, &mut results);
+                converted.err().map(RecordFailure::Codec)
+            };
             let failure = match treatment {
                 _ if step.output.bytes >= OUTPUT_BYTES => None,
-                Treatment::Run => outcomes
-                    .next()
-                    .map(|it| convert(&codec, original, it, &mut results).err()),
-                Treatment::Fail(reason) => Some(Some(reason.clone())),
-                Treatment::Bypass => {
-                    results.extend((0..self.routes.targets.len()).map(|it| (it, original.clone())));
-                    Some(None)
-                }
+                Treatment::Run => outcomes.next().map(|outcome| match outcome {
+                    Ok(given) => convert(given),
+                    Err(reason) => Some(RecordFailure::Program(reason.clone())),
+                }),
+                Treatment::Fail(failure) => Some(Some(failure.clone())),
+                Treatment::Bypass => Some(convert(&[])),
             };
             let Some(failure) = failure else {
                 step.next = original.offset;
@@ -159,14 +210,15 @@ impl StepPlan {
                         .add_result(&self.routes, original, (it.0, &it.1))
                 });
             }
-            let Some(error) = failure else {
+            let Some(failed) = failure else {
                 step.processed += 1;
                 // A tombstone says nothing about the program.
-                if matches!(treatment, Treatment::Run) {
+                if !codec.is_forwarded(original) {
                     step.streak.end();
                 }
                 continue;
             };
+            let (may_pass, error) = (failed.may_pass(), failed.into_reason());
             let can_be_dead_letter = self.routes.dead.is_some()
                 && self
                     .rejections
@@ -183,7 +235,6 @@ impl StepPlan {
                         .add_dead_letter(&self.routes, original, &error, self.now_ms);
                 }
                 action @ (FailureAction::Wait | FailureAction::WaitAfterStreak) => {
-                    let may_pass = matches!(treatment, Treatment::Fail(_));
                     (step.next, step.blocked) = (
                         original.offset,
                         Some(BlockedRecord {
@@ -201,21 +252,27 @@ impl StepPlan {
     }
 }
 
-/// After an error, `records` has the results before the one that has caused it.
-fn convert(
-    codec: &FunctionCodec<'_>,
-    original: &Record,
-    outcome: &RecordOutcome,
-    records: &mut Vec<(usize, Record)>,
-) -> Result<(), String> {
-    let mut bytes = 0;
-    for result in outcome.as_ref().map_err(Clone::clone)? {
-        let converted = codec
-            .output(original, result.clone())
-            .map_err(|it| ottla_job_rules::function::frames::shortened(&it))?;
-        bytes += record_bytes(&converted.1);
-        check_results(records.len() + 1, bytes)?;
-        records.push(converted);
+/// Remembers the last few answers of the registry, because most records of a step have the same schema.
+struct SubjectVersions<'a> {
+    plan: &'a StepPlan,
+    known: RefCell<Vec<(String, RecordPart, SchemaName, bool)>>,
+}
+
+impl SubjectVersions<'_> {
+    const KNOWN_MAX: usize = 16;
+
+    fn has(&self, target: &str, part: RecordPart, name: SchemaName) -> bool {
+        let mut known = self.known.borrow_mut();
+        if let Some(found) = known
+            .iter()
+            .find(|it| (it.1, it.2, &*it.0) == (part, name, target))
+        {
+            return found.3;
+        }
+        let topics = (&*self.plan.routes.source, target);
+        let is_version = is_in_subject(self.plan.image.registry(), topics, part, name);
+        known.truncate(Self::KNOWN_MAX);
+        known.insert(0, (target.to_owned(), part, name, is_version));
+        is_version
     }
-    Ok(())
 }

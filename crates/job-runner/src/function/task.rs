@@ -283,6 +283,7 @@ fn plan(
     };
     Ok(StepPlan {
         function: work.function.clone(),
+        image: Arc::clone(&image),
         routes,
         skipped: skipped_offsets(
             Some(work.configs).filter(|_| !job.is_redrive),

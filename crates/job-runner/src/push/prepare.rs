@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ottla_job_rules::function::codec::{SchemaLookup, as_json};
+use ottla_job_rules::function::codec::{SchemaLookup, webhook_body};
 use ottla_job_rules::push::request::record_headers;
 use ottla_job_rules::redriven::RecordOrigin;
 use ottla_protocol::TopicId;
 use ottla_protocol::extensions::job_definition::{PartFormat, PushDefinition};
 use ottla_protocol::records::Record;
 use ottla_record_formats::decode::schema_reference;
-use ottla_record_formats::json::check_json;
 use ottla_record_formats::{
     DataFormat, DecodeError, DecodedRecord, FoundSchema, RecordFilter, RecordFormats, SchemaSource,
 };
@@ -126,44 +125,26 @@ impl RequestRules {
         })
     }
 
-    /// The body is a copy, so that a record that waits does not keep its whole batch in memory.
+    /// A subscription that has JSON only as its default also sends other values, but does not call them JSON.
     fn body(
         &self,
         schemas: SchemaLookup<'_>,
         record: &Record,
     ) -> Result<(Bytes, PartFormat), String> {
-        let Some(value) = record.value.as_deref() else {
-            return Ok((Bytes::new(), self.format));
+        let in_format = |format| {
+            let body = webhook_body(schemas, &self.source, record, format);
+            body.map(|it| (it.unwrap_or_default(), format))
         };
-        let format = match self.format {
-            PartFormat::Schema => {
-                let json = as_json(schemas, &self.source, record, RecordPart::Value)?;
-                return Ok((json.unwrap_or_default(), self.format));
-            }
-            PartFormat::Text if str::from_utf8(value).is_err() => {
-                return Err(
-                    "the value is not valid UTF-8: use --value bytes or --value schema".to_owned(),
-                );
-            }
-            PartFormat::Text | PartFormat::Bytes => self.format,
-            PartFormat::Json => self.actual_format(record, value)?,
-        };
-        Ok((Bytes::copy_from_slice(value), format))
-    }
-
-    /// A subscription that has JSON only as its default also sends other values, but does not call them JSON.
-    fn actual_format(&self, record: &Record, value: &[u8]) -> Result<PartFormat, String> {
-        let text = str::from_utf8(value);
-        let problem = text.map_or(Err("it is not valid UTF-8".to_owned()), check_json);
-        match (problem, schema_reference(record, RecordPart::Value)) {
-            (Ok(()), _) => Ok(PartFormat::Json),
-            (Err(_), Some((name, _))) => Err(format!(
-                "the value is not JSON, but seems to use {name}: update the subscription with --value schema or --value bytes"
-            )),
-            (Err(why), None) if self.requires_json => Err(format!("the value is not JSON: {why}")),
-            (Err(_), None) if text.is_ok() => Ok(PartFormat::Text),
-            (Err(_), None) => Ok(PartFormat::Bytes),
+        let is_lenient = self.format == PartFormat::Json
+            && !self.requires_json
+            && schema_reference(record, RecordPart::Value).is_none();
+        let mut body = in_format(self.format);
+        if is_lenient {
+            body = body
+                .or_else(|_| in_format(PartFormat::Text))
+                .or_else(|_| in_format(PartFormat::Bytes));
         }
+        body.map_err(|why| why.to_string())
     }
 }
 
@@ -224,7 +205,8 @@ mod tests {
         assert!(content_type("not json").starts_with("text/plain"));
         assert!(request(|it| it.requires_json = true, false, "not json").is_err());
         assert!(
-            request(|_| {}, false, "\0\0\0\0\x01a").is_err_and(|it| it.contains("--value schema"))
+            request(|_| {}, false, "\0\0\0\0\x01a")
+                .is_err_and(|it| it.contains("the format schema"))
         );
     }
 

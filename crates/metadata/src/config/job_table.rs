@@ -3,12 +3,12 @@
 use ottla_protocol::extensions::job_definition::{
     CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HOLD, CAPTURE_INTERVAL, CAPTURE_PARTITION_BY,
     CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS, DEFAULT_FORMAT, FLUSH, FUNCTION_ENV,
-    FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOMBSTONES,
-    FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT, FUNCTION_WASM, PLACEMENT, PUSH_CLIENT_ID,
-    PUSH_CLIENT_SECRET, PUSH_CONCURRENCY, PUSH_FILTER, PUSH_HEADERS, PUSH_OAUTH_PREFIX,
-    PUSH_PREVIOUS_SECRET, PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOKEN_URL, PUSH_TOPIC,
-    PUSH_URL, PUSH_VALUE_FORMAT, PartFormat, REDRIVE_TOPIC, RESTART, TARGET_SCHEMAS,
-    TimePartitioning,
+    FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE, FUNCTION_PARTITIONER, FUNCTION_TO,
+    FUNCTION_TOMBSTONES, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT, FUNCTION_VALUE_MESSAGE,
+    FUNCTION_WASM, PLACEMENT, PUSH_CLIENT_ID, PUSH_CLIENT_SECRET, PUSH_CONCURRENCY, PUSH_FILTER,
+    PUSH_HEADERS, PUSH_OAUTH_PREFIX, PUSH_PREVIOUS_SECRET, PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT,
+    PUSH_TOKEN_URL, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat, REDRIVE_TOPIC, RESTART,
+    TARGET_SCHEMAS, TimePartitioning,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{PAUSED, SKIP};
@@ -54,6 +54,8 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     text(FUNCTION_JQ, "The jq program of the function, of at most 32,000 bytes."),
     key((FUNCTION_KEY_FORMAT, ConfigType::String, "text", FORMAT), "How a jq program sees keys: json, text, bytes (in \
         base64) or schema."),
+    text(FUNCTION_KEY_MESSAGE, "The message type of keys in a target with a Protobuf schema. The default is the type that \
+        the key has in the source, or else the first message of the schema."),
     key((FUNCTION_PARTITIONER, ConfigType::String, "source", GroupValueRule::OneOf(&["source", "murmur2"])), "How results \
         with a key are placed. With source, an unchanged key keeps its partition if the topics have the same number of \
         partitions. With murmur2, every key is placed as the Java client would place it."),
@@ -64,6 +66,8 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
     text(FUNCTION_TOPIC, "The topic that the function reads. It cannot be changed."),
     key((FUNCTION_VALUE_FORMAT, ConfigType::String, "", FORMAT), "How a jq program sees values: json, text, bytes (in \
         base64) or schema. The default is schema if the topic had a subject when the job was created, and otherwise json."),
+    text(FUNCTION_VALUE_MESSAGE, "The message type of values in a target with a Protobuf schema. The default is the type \
+        that the value has in the source, or else the first message of the schema."),
     text(FUNCTION_WASM, "The SHA-256 hash of the function's WebAssembly module."),
     text(FLUSH, "Any change of this config makes a capture commit at once. ottla capture flush sets it."),
     key((PAUSED, ConfigType::Boolean, "false", GroupValueRule::ByType), "Whether the job that uses this group is paused. \
@@ -133,7 +137,14 @@ const fn secret(name: &'static str, documentation: &'static str) -> GroupKey {
 
 /// Whether a config of a job needs brokers of [`JOB_OPTIONS_LEVEL`](crate::record::JOB_OPTIONS_LEVEL).
 pub(crate) fn is_job_option(name: &str) -> bool {
-    [FUNCTION_PARTITIONER, PUSH_FILTER].contains(&name) || name.starts_with(PUSH_OAUTH_PREFIX)
+    [
+        FUNCTION_KEY_MESSAGE,
+        FUNCTION_PARTITIONER,
+        FUNCTION_VALUE_MESSAGE,
+        PUSH_FILTER,
+    ]
+    .contains(&name)
+        || name.starts_with(PUSH_OAUTH_PREFIX)
 }
 
 /// The default of a key, if these are the configs of a push subscription and it has its own.

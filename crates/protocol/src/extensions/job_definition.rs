@@ -17,6 +17,8 @@ pub const FUNCTION_WASM: &str = "ottla.function.wasm";
 pub const FUNCTION_ENV: &str = "ottla.function.env";
 pub const FUNCTION_KEY_FORMAT: &str = "ottla.function.key.format";
 pub const FUNCTION_VALUE_FORMAT: &str = "ottla.function.value.format";
+pub const FUNCTION_KEY_MESSAGE: &str = "ottla.function.key.message";
+pub const FUNCTION_VALUE_MESSAGE: &str = "ottla.function.value.message";
 pub const FUNCTION_TOMBSTONES: &str = "ottla.function.tombstones";
 pub const FUNCTION_PARTITIONER: &str = "ottla.function.partitioner";
 
@@ -141,6 +143,9 @@ pub struct FunctionDefinition {
     pub env: BTreeMap<String, String>,
     pub key_format: PartFormat,
     pub value_format: PartFormat,
+    /// The Protobuf message types of the results, if the user has named them.
+    pub key_message: Option<String>,
+    pub value_message: Option<String>,
     /// Otherwise, tombstones go to all targets unchanged.
     pub runs_on_tombstones: bool,
     /// The IDs by `TOPIC-key` and `TOPIC-value`.
@@ -304,7 +309,12 @@ fn parse_function(configs: &Configs) -> Result<FunctionDefinition, String> {
             ));
         }
     };
-    let formats = [FUNCTION_KEY_FORMAT, FUNCTION_VALUE_FORMAT];
+    let formats = [
+        FUNCTION_KEY_FORMAT,
+        FUNCTION_VALUE_FORMAT,
+        FUNCTION_KEY_MESSAGE,
+        FUNCTION_VALUE_MESSAGE,
+    ];
     if let (FunctionProgram::Wasm(_), Some(unused)) = (
         &program,
         formats.iter().find(|it| configs.contains_key(**it)),
@@ -324,6 +334,8 @@ fn parse_function(configs: &Configs) -> Result<FunctionDefinition, String> {
         env: env.unwrap_or_default(),
         key_format: parsed(configs, FUNCTION_KEY_FORMAT)?.unwrap_or(PartFormat::Text),
         value_format: value_format(configs, FUNCTION_VALUE_FORMAT)?,
+        key_message: text(configs, FUNCTION_KEY_MESSAGE).map(str::to_owned),
+        value_message: text(configs, FUNCTION_VALUE_MESSAGE).map(str::to_owned),
         runs_on_tombstones: text(configs, FUNCTION_TOMBSTONES) == Some("run"),
         target_schemas: chosen_schemas(configs),
     })

@@ -9,6 +9,7 @@ mod modules;
 mod program;
 mod run;
 pub(super) mod samples;
+mod targets;
 pub(super) mod trial;
 
 pub(crate) use run::FunctionCommand;

@@ -8,8 +8,9 @@ use clap::Args;
 use ottla_job_runner::function::modules::module_hash;
 use ottla_platform::files::read_limited;
 use ottla_protocol::extensions::job_definition::{
-    FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TOMBSTONES, FUNCTION_VALUE_FORMAT,
-    FUNCTION_WASM, MODULE_BYTES_MAX, PartFormat, is_module_hash,
+    FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE, FUNCTION_TOMBSTONES,
+    FUNCTION_VALUE_FORMAT, FUNCTION_VALUE_MESSAGE, FUNCTION_WASM, MODULE_BYTES_MAX, PartFormat,
+    is_module_hash,
 };
 
 use crate::commands::job::definition::{JobChanges, read_text};
@@ -31,7 +32,7 @@ pub(super) struct ProgramArgs {
     jq_file: Option<PathBuf>,
 
     /// A WebAssembly module that is built with Redpanda's transform SDK, or the hash of an uploaded one
-    #[arg(long, value_name = "FILE", group = "code", conflicts_with_all = ["key", "value"])]
+    #[arg(long, value_name = "FILE", group = "code", conflicts_with_all = ["key", "value", "key_message", "value_message"])]
     wasm: Option<PathBuf>,
 
     /// An environment variable of the program; repeat the option for each variable
@@ -45,6 +46,14 @@ pub(super) struct ProgramArgs {
     /// How a jq program sees values [default: schema if the topic has a subject, otherwise json]
     #[arg(long, value_name = "FORMAT")]
     value: Option<PartFormat>,
+
+    /// The message type of keys in a target with a Protobuf schema [default: the type in the source, or else the first]
+    #[arg(long, value_name = "NAME")]
+    key_message: Option<String>,
+
+    /// The message type of values in a target with a Protobuf schema [default: the type in the source, or else the first]
+    #[arg(long, value_name = "NAME")]
+    value_message: Option<String>,
 
     /// Whether a record with a null value goes to all targets unchanged, or to the program [default: forward]
     #[arg(long, value_name = "ACTION", value_parser = ["forward", "run"])]
@@ -109,6 +118,8 @@ impl ProgramArgs {
                 FUNCTION_VALUE_FORMAT,
                 self.value.map(|it| it.name().to_owned()),
             ),
+            (FUNCTION_KEY_MESSAGE, self.key_message.clone()),
+            (FUNCTION_VALUE_MESSAGE, self.value_message.clone()),
             (FUNCTION_TOMBSTONES, self.tombstones.clone()),
         ];
         if configs[0].1.as_ref().is_some_and(|it| it.trim().is_empty()) {

@@ -2,8 +2,8 @@
 
 use clap::{Args, Subcommand};
 use ottla_protocol::extensions::job_definition::{
-    DEAD_LETTER_TOPIC, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_TO, FUNCTION_TOPIC,
-    FUNCTION_VALUE_FORMAT, FUNCTION_WASM,
+    DEAD_LETTER_TOPIC, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE,
+    FUNCTION_TO, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT, FUNCTION_VALUE_MESSAGE, FUNCTION_WASM,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 
@@ -119,7 +119,14 @@ impl UpdateFunctionArgs {
         }
         if changes.contains_key(FUNCTION_WASM) {
             changes.extend(
-                [FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_VALUE_FORMAT].map(|it| (it, None)),
+                [
+                    FUNCTION_JQ,
+                    FUNCTION_KEY_FORMAT,
+                    FUNCTION_VALUE_FORMAT,
+                    FUNCTION_KEY_MESSAGE,
+                    FUNCTION_VALUE_MESSAGE,
+                ]
+                .map(|it| (it, None)),
             );
         } else if changes.contains_key(FUNCTION_JQ) {
             changes.insert(FUNCTION_WASM, None);

@@ -27,6 +27,7 @@ use serde_json::{Value, json};
 
 use super::program::ProgramArgs;
 use super::samples::{last_records, parse_record};
+use super::targets::TrialTargets;
 use crate::commands::produce::json_values;
 use crate::commands::schema::cache::SchemaCache;
 use crate::commands::schema::registry::RegistryUrlArg;
@@ -41,7 +42,7 @@ const MEMORY_BYTES: u64 = 128 << 20;
 const RECORD_CPU: Duration = Duration::from_secs(1);
 /// It stands for a topic that the options do not name.
 const NO_TOPIC: &str = "-";
-const PARTS: [RecordPart; 2] = [RecordPart::Key, RecordPart::Value];
+pub(super) const PARTS: [RecordPart; 2] = [RecordPart::Key, RecordPart::Value];
 
 /// Run a program on sample records and print its results, without writing to a topic
 ///
@@ -64,7 +65,7 @@ pub(crate) struct TestFunctionArgs {
     #[arg(long, value_name = "COUNT", requires = "topic", value_parser = clap::value_parser!(u32).range(1..))]
     last: Option<u32>,
 
-    /// Check that each result is for one of these topics, and with --topic, that it matches that topic's schema
+    /// Check that each result is for one of these topics, and with --topic, encode and validate it as the function would
     #[arg(long, value_name = "TOPIC,…", value_delimiter = ',')]
     to: Vec<String>,
 
@@ -80,6 +81,7 @@ struct FunctionTrial {
     source: String,
     /// Without --to, a result can name any topic.
     has_targets: bool,
+    targets: TrialTargets,
     schemas: Option<SchemaCache>,
     worker: FunctionWorker,
     output: Output,
@@ -155,14 +157,10 @@ impl TestFunctionArgs {
             (FUNCTION_TOPIC.to_owned(), source.to_owned()),
             (FUNCTION_TO.to_owned(), targets),
         ]);
-        let (mut client, mut schemas, mut target_schemas) = (None, None, BTreeMap::new());
+        let (mut client, mut schemas, mut known) = (None, None, TrialTargets::default());
         if self.topic.is_some() {
-            let cache = SchemaCache::new(
-                client.insert(self.connect.client_without_settings().await?),
-                &self.connect,
-                &self.registry,
-            );
-            let cache = schemas.insert(cache);
+            let client = &*client.insert(self.connect.client_without_settings().await?);
+            let cache = schemas.insert(SchemaCache::new(client, &self.connect, &self.registry));
             if latest_id(cache, &format!("{source}-value"))
                 .await?
                 .is_some()
@@ -172,13 +170,7 @@ impl TestFunctionArgs {
                     PartFormat::Schema.name().to_owned(),
                 );
             }
-            for subject in self
-                .to
-                .iter()
-                .flat_map(|topic| PARTS.map(|it| format!("{}-{}", topic.trim(), it.name())))
-            {
-                target_schemas.extend(latest_id(cache, &subject).await?.map(|it| (subject, it)));
-            }
+            known = TrialTargets::read(client, cache, &self.to).await?;
         }
         let Some(JobDefinition::Function(function)) =
             JobDefinition::parse(&configs).map_err(CommandError::Usage)?
@@ -186,7 +178,7 @@ impl TestFunctionArgs {
             unreachable!("the configs are those of a function");
         };
         let function = FunctionDefinition {
-            target_schemas,
+            target_schemas: known.latest.clone(),
             ..function
         };
         if let (FunctionProgram::Wasm(hash), None) = (&function.program, &module) {
@@ -209,6 +201,7 @@ impl TestFunctionArgs {
                 function,
                 source,
                 has_targets,
+                targets: known,
                 schemas,
                 worker,
                 output,
@@ -275,46 +268,40 @@ impl FunctionTrial {
                 .map(|it| it.schema)
                 .map_err(|it| it.to_string())
         };
-        let mut function = self.function.clone();
+        let (targets, mut function) = (&self.targets, self.function.clone());
         let codec = FunctionCodec {
-            function: &function,
+            function: &self.function,
             source,
             schemas: &schemas,
+            is_in_subject: &|topic, part, name| targets.is_in_subject(topic, part, name),
         };
-        if codec.bypasses_program(&record) {
-            return Ok(function
+        let mut results = Vec::new();
+        if !codec.bypasses_worker(&record) {
+            let input = [codec.input(&record).map_err(|it| it.to_string())?];
+            let outcomes = self.worker.run((source, partition), &input).await;
+            results = outcomes.map_err(|it| it.to_string())?.swap_remove(0)?;
+        }
+        if !self.has_targets {
+            function
                 .targets
-                .iter()
-                .map(|it| shown(&function, &schemas, it, &record))
-                .collect());
+                .extend(results.iter().filter_map(|it| it.topic.clone()));
         }
-        let input = [codec.input(&record)?];
-        let mut lines = Vec::new();
-        for result in self
-            .worker
-            .run((source, partition), &input)
-            .await
-            .map_err(|it| it.to_string())?
-            .swap_remove(0)?
-        {
-            if !self.has_targets {
-                function.targets =
-                    vec![result.topic.clone().unwrap_or_else(|| NO_TOPIC.to_owned())];
-            }
-            let (target, written) = FunctionCodec {
+        let (codec, mut records) = (
+            FunctionCodec {
                 function: &function,
-                source,
-                schemas: &schemas,
-            }
-            .output(&record, result)?;
-            lines.push(shown(
-                &function,
-                &schemas,
-                &function.targets[target],
-                &written,
-            ));
-        }
-        Ok(lines)
+                ..codec
+            },
+            Vec::new(),
+        );
+        codec
+            .outputs(&record, &results, &mut records)
+            .map_err(|it| it.to_string())?;
+        let lines = records.iter().map(|(index, written)| {
+            let target = &function.targets[*index];
+            targets.check(target, written)?;
+            Ok(shown(&function, &schemas, target, written))
+        });
+        lines.collect()
     }
 
     async fn load_schemas(&mut self, record: &Record) {
@@ -326,9 +313,10 @@ impl FunctionTrial {
             .into_iter()
             .zip([self.function.key_format, self.function.value_format])
         {
-            if let Some((name, _)) =
-                schema_reference(record, part).filter(|_| format == PartFormat::Schema)
-            {
+            // A part in any format is decoded if a target needs it in another schema.
+            let is_needed =
+                format == PartFormat::Schema || !self.function.target_schemas.is_empty();
+            if let Some((name, _)) = schema_reference(record, part).filter(|_| is_needed) {
                 cache.load(&self.source, part, name).await;
             }
             for target in &self.function.targets {

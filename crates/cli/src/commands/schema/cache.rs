@@ -131,6 +131,29 @@ impl SchemaCache {
         }))
     }
 
+    /// The IDs and the GUIDs of all versions of a subject.
+    pub(in crate::commands) async fn versions(
+        &mut self,
+        subject: &str,
+    ) -> Result<BTreeSet<SchemaName>, CommandError> {
+        let (registry, mut names) = (self.registry().await?, BTreeSet::new());
+        let path = format!("/subjects/{}/versions", segment(subject));
+        let versions = registry.call(Method::GET, &path, None).await?;
+        for version in serde_json::from_value::<Vec<i32>>(versions).map_err(CommandError::failed)? {
+            let found = registry
+                .call(Method::GET, &version_path(subject, Some(version)), None)
+                .await?;
+            names.extend(serde_json::from_value(found["id"].clone()).map(SchemaName::Id));
+            names.extend(
+                found["guid"]
+                    .as_str()
+                    .and_then(|it| it.parse().ok())
+                    .map(SchemaName::Guid),
+            );
+        }
+        Ok(names)
+    }
+
     /// Whether the user has named a registry.
     pub(in crate::commands) fn has_url(&self) -> bool {
         matches!(

@@ -5,7 +5,7 @@ or mode.
 """
 
 from . import client_cases, avro_cases, json_cases, protobuf_cases, validation_cases, gateway_cases
-from . import command_line_cases, lookup_cases
+from . import command_line_cases, function_cases, lookup_cases
 from .lab import REGISTRY_CASES, RegistryLab
 
 # In the order in which the cases are listed.
@@ -18,6 +18,7 @@ MODULES = [
     validation_cases,
     gateway_cases,
     command_line_cases,
+    function_cases,
 ]
 
 __all__ = ["REGISTRY_CASES", "RegistryLab"]

@@ -1,0 +1,176 @@
+//! Converts keys and values to the JSON that functions and webhooks receive, which is in the [exact style](JsonStyle::Exact).
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ottla_protocol::extensions::job_definition::PartFormat;
+use ottla_protocol::records::{Record, RecordHeader};
+use ottla_schema::{JsonStyle, RecordPart, Schema, SchemaName};
+use serde::de::IgnoredAny;
+
+/// The limit for the JSON of one key or value.
+const DECODED_BYTES_MAX: usize = 16 << 20;
+pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// Finds the schema with this name for a part of a topic's records, or says why it cannot be used.
+pub type SchemaLookup<'a> = &'a dyn Fn(&str, RecordPart, SchemaName) -> Result<Arc<Schema>, String>;
+
+/// Why a record cannot be decoded, or a result cannot be encoded. The text can quote the record.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum CodecError {
+    /// A schema is not available. The same record can succeed once it is registered.
+    MissingSchema(String),
+    /// The record fails again unless the job is changed.
+    Invalid(String),
+}
+
+impl CodecError {
+    pub fn may_pass(&self) -> bool {
+        matches!(self, CodecError::MissingSchema(_))
+    }
+}
+
+impl fmt::Display for CodecError {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (CodecError::MissingSchema(text) | CodecError::Invalid(text)) = self;
+        formatter.write_str(text)
+    }
+}
+
+impl std::error::Error for CodecError {}
+
+/// Converts a key or a value that has a schema to JSON. Null stays null.
+///
+/// # Errors
+/// The schema is not known, or the data does not match it.
+pub fn as_json(
+    schemas: SchemaLookup<'_>,
+    topic: &str,
+    record: &Record,
+    part: RecordPart,
+) -> Result<Option<Bytes>, CodecError> {
+    let Some(data) = data_of(record, part) else {
+        return Ok(None);
+    };
+    let header = schema_header(record, part).and_then(|it| it.value.as_deref());
+    let (name, payload) = SchemaName::of(data, header)
+        .ok_or_else(|| CodecError::Invalid(format!("the {} has no schema ID", part.name())))?;
+    let schema = schemas(topic, part, name).map_err(CodecError::MissingSchema)?;
+    let json = schema.render_as(JsonStyle::Exact, &payload, DECODED_BYTES_MAX);
+    json.map(|it| Some(it.into())).map_err(|why| {
+        CodecError::Invalid(format!(
+            "the {} cannot be decoded with {name}: {why}",
+            part.name()
+        ))
+    })
+}
+
+/// Returns the body of the request for a record, or `None` for a tombstone. The body is a copy, so that a record that
+/// waits does not keep its whole batch in memory.
+///
+/// # Errors
+/// The value does not have the format, which the request would name as its content type.
+pub fn webhook_body(
+    schemas: SchemaLookup<'_>,
+    topic: &str,
+    record: &Record,
+    format: PartFormat,
+) -> Result<Option<Bytes>, CodecError> {
+    let Some(data) = record.value.as_deref() else {
+        return Ok(None);
+    };
+    let text = |data| str::from_utf8(data).map_err(|_| "it is not valid UTF-8".to_owned());
+    let (name, checked) = match format {
+        PartFormat::Schema => return as_json(schemas, topic, record, RecordPart::Value),
+        PartFormat::Bytes => return Ok(Some(Bytes::copy_from_slice(data))),
+        PartFormat::Text => ("text", text(data).map(drop)),
+        PartFormat::Json => {
+            let json = text(data.strip_prefix(BYTE_ORDER_MARK).unwrap_or(data));
+            let parse = |it| serde_json::from_str::<IgnoredAny>(it).map_err(|why| why.to_string());
+            ("valid JSON", json.and_then(parse).map(drop))
+        }
+    };
+    checked.map_err(|why| {
+        let advice = match schema_name(record, RecordPart::Value) {
+            Some(_) => "It seems to have a schema ID: use the format schema",
+            None => "To send such values, use the format bytes",
+        };
+        CodecError::Invalid(format!("the value is not {name}: {why}. {advice}"))
+    })?;
+    Ok(Some(Bytes::copy_from_slice(data)))
+}
+
+pub(super) fn data_of(record: &Record, part: RecordPart) -> Option<&Bytes> {
+    match part {
+        RecordPart::Key => record.key.as_ref(),
+        RecordPart::Value => record.value.as_ref(),
+    }
+}
+
+pub(super) fn schema_header(record: &Record, part: RecordPart) -> Option<&RecordHeader> {
+    record
+        .headers
+        .iter()
+        .rfind(|it| it.key == part.header().as_bytes())
+}
+
+/// The schema that the part seems to refer to.
+pub(super) fn schema_name(record: &Record, part: RecordPart) -> Option<SchemaName> {
+    let header = schema_header(record, part).and_then(|it| it.value.as_ref());
+    SchemaName::read(header.or(data_of(record, part))?).map(|it| it.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_protocol::Offset;
+    use ottla_schema::SchemaType;
+
+    use super::*;
+
+    fn body(value: &'static [u8], format: PartFormat) -> Result<Option<Bytes>, CodecError> {
+        let schemas = |_: &str, _, name| match name {
+            SchemaName::Id(1) => Ok(Arc::new(
+                Schema::parse(SchemaType::Avro, r#"["string","bytes"]"#, &[]).unwrap(),
+            )),
+            _ => Err("it is not registered".to_owned()),
+        };
+        let record = Record {
+            offset: Offset(0),
+            timestamp: 0,
+            key: None,
+            value: Some(value.into()),
+            headers: Vec::new(),
+        };
+        webhook_body(&schemas, "in", &record, format)
+    }
+
+    #[test]
+    fn a_webhook_gets_only_values_that_have_its_format() {
+        use PartFormat::{Bytes, Json, Schema, Text};
+        assert_eq!(
+            body(b"\0\0\0\0\x01\x02\x06abc", Schema),
+            Ok(Some(r#"{"bytes":"YWJj"}"#.into()))
+        );
+        assert_eq!(body(b" [1e999] ", Json), Ok(Some(" [1e999] ".into())));
+        assert_eq!(body(b"\xff", Bytes), Ok(Some(vec![0xff].into())));
+        for (value, format, words, may_pass) in [
+            (&b"not json"[..], Json, "the value is not valid JSON", false),
+            (b"\"\xff\"", Json, "UTF-8", false),
+            (b"\xff", Text, "use the format bytes", false),
+            (b"\0\0\0\0\x01\0\0", Json, "use the format schema", false),
+            (b"{}", Schema, "has no schema ID", false),
+            (
+                b"\0\0\0\0\x01\x08",
+                Schema,
+                "cannot be decoded with schema 1",
+                false,
+            ),
+            (b"\0\0\0\0\x02\0", Schema, "not registered", true),
+        ] {
+            let error = body(value, format).unwrap_err();
+            assert!(error.to_string().contains(words), "{error}");
+            assert_eq!(error.may_pass(), may_pass, "{error}");
+        }
+    }
+}
