@@ -1,6 +1,6 @@
 //! Lets the cluster check changes, and makes them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_client::admin::{ConfigResource, NewPartitions, NewTopic, QuotaChange};
 use ottla_client::{Client, ClientError};
@@ -12,7 +12,9 @@ use ottla_protocol::extensions::tenants::parent_of;
 
 use super::diff::PlannedChange;
 use crate::commands::acl::change as acl_change;
+use crate::commands::function::trial::program_error;
 use crate::countdown::Countdown;
+use crate::escape::escaped;
 use crate::topic_configs::alteration;
 
 /// What the cluster would reject. It cannot check ACLs and deletions in advance.
@@ -32,7 +34,10 @@ pub(super) async fn check(client: &Client, changes: &[PlannedChange]) -> Vec<Str
             }
             _ => {}
         }
-        if !needs_new_topic(change, &created) && !is_in_changed_tenant {
+        if let Some((job, configs)) = job_with_new_topic(change, &created) {
+            let error = program_error(&configs).await;
+            rejections.extend(error.map(|why| format!("function {}: {why}", escaped(job))));
+        } else if !is_in_changed_tenant {
             let error = send(client, &checkable(change, &created), true).await.err();
             let error = error
                 .filter(|it| tenants.is_empty() || it.code() != Some(ErrorCode::PolicyViolation));
@@ -43,20 +48,24 @@ pub(super) async fn check(client: &Client, changes: &[PlannedChange]) -> Vec<Str
     rejections
 }
 
-/// The cluster cannot check a function or a push subscription before its topics exist.
-fn needs_new_topic(change: &PlannedChange, created: &BTreeSet<&str>) -> bool {
+/// The cluster cannot check a function or a push subscription before its topics exist. Returns its name and new configs.
+fn job_with_new_topic<'a>(
+    change: &'a PlannedChange,
+    created: &BTreeSet<&str>,
+) -> Option<(&'a str, BTreeMap<String, String>)> {
     let PlannedChange::AlterGroup(group, configs) = change else {
-        return false;
+        return None;
     };
+    let name = group.strip_prefix(ID_PREFIX)?;
     let new = configs
         .iter()
         .filter_map(|it| Some((it.0.clone(), it.2.clone()?)))
         .collect();
-    group.starts_with(ID_PREFIX)
-        && job_source(&new)
-            .into_iter()
-            .chain(job_targets(&new))
-            .any(|it| created.contains(it))
+    let has_new_topic = job_source(&new)
+        .into_iter()
+        .chain(job_targets(&new))
+        .any(|it| created.contains(it));
+    has_new_topic.then_some((name, new))
 }
 
 /// The cluster cannot check the configs of a job whose target is still to be created, so they are left out.

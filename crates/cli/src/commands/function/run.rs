@@ -3,7 +3,8 @@
 use clap::{Args, Subcommand};
 use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE,
-    FUNCTION_TO, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT, FUNCTION_VALUE_MESSAGE, FUNCTION_WASM,
+    FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT,
+    FUNCTION_VALUE_MESSAGE, FUNCTION_WASM,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 
@@ -44,6 +45,11 @@ pub(crate) struct CreateFunctionArgs {
     #[command(flatten)]
     program: ProgramArgs,
 
+    /// How results with a key are placed: source keeps the partition of an unchanged key, and murmur2 places every key as
+    /// the Java client would [default: source]
+    #[arg(long, value_name = "RULE", value_parser = ["source", "murmur2"])]
+    partitioner: Option<String>,
+
     /// Copy records that fail to this topic, which is created if necessary [default: the partition waits]
     #[arg(long, value_name = "TOPIC")]
     dead_letters: Option<String>,
@@ -67,6 +73,11 @@ pub(crate) struct UpdateFunctionArgs {
 
     #[command(flatten)]
     program: ProgramArgs,
+
+    /// How results with a key are placed: source keeps the partition of an unchanged key, and murmur2 places every key as
+    /// the Java client would
+    #[arg(long, value_name = "RULE", value_parser = ["source", "murmur2"])]
+    partitioner: Option<String>,
 
     /// Remove all environment variables
     #[arg(long, conflicts_with = "env")]
@@ -104,6 +115,7 @@ impl CreateFunctionArgs {
             (FUNCTION_TO, Some(self.to.join(","))),
             (DEAD_LETTER_TOPIC, self.dead_letters),
         ]);
+        configs.extend(self.partitioner.map(|it| (FUNCTION_PARTITIONER, Some(it))));
         self.job.create(&client, JobKind::Function, configs).await?;
         eprintln!("created function {}", self.job.name);
         Ok(())
@@ -141,6 +153,7 @@ impl UpdateFunctionArgs {
             }),
         );
         changes.extend(self.no_env.then_some((FUNCTION_ENV, None)));
+        changes.extend(self.partitioner.map(|it| (FUNCTION_PARTITIONER, Some(it))));
         if self.no_dead_letters || self.dead_letters.is_some() {
             changes.insert(DEAD_LETTER_TOPIC, self.dead_letters);
         }

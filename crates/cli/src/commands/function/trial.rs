@@ -12,7 +12,7 @@ use ottla_client::Client;
 use ottla_job_rules::function::codec::{FunctionCodec, SchemaLookup, as_json};
 use ottla_job_runner::SystemHost;
 use ottla_job_runner::function::modules::read_module;
-use ottla_job_runner::function::{FunctionWorker, WorkerEvents, worker_start};
+use ottla_job_runner::function::{FunctionWorker, WorkerError, WorkerEvents, worker_start};
 use ottla_platform::clock;
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::{
@@ -212,6 +212,26 @@ impl TestFunctionArgs {
             client,
         ))
     }
+}
+
+/// Says why the jq program in these configs of a job does not compile. It needs no cluster.
+pub(in crate::commands) async fn program_error(
+    configs: &BTreeMap<String, String>,
+) -> Option<String> {
+    let Ok(Some(JobDefinition::Function(function))) = JobDefinition::parse(configs) else {
+        return None;
+    };
+    if !matches!(function.program, FunctionProgram::Jq(_)) {
+        return None;
+    }
+    let start = worker_start(&function, None, MEMORY_BYTES, RECORD_CPU);
+    let mut worker =
+        FunctionWorker::new(Arc::new(SystemHost), "test", start, Arc::new(ProgramOutput));
+    // If no worker can run on this machine, the broker still checks the program when the function is created.
+    let error = worker.start().await.err();
+    error
+        .filter(|it| matches!(it, WorkerError::Invalid(_)))
+        .map(|it| escaped(&it.to_string()))
 }
 
 /// A cluster without a registry has no subjects.
