@@ -1,80 +1,103 @@
-//! Writes values as standard JSON. jaq's own output can have binary strings, NaN, and names that are not strings.
+//! Writes values as JSON, as jq does: NaN becomes null, and infinity becomes the largest number.
+
+use std::io::Write as _;
 
 use bytes::Bytes;
-use jaq_json::{Num, Val};
 use ottla_job_rules::function::frames::{RESULTS_BYTES_MAX, check_results};
 
-/// Up to this size, a floating-point number can hold each integer.
-const EXACT_INTEGER_MAX: f64 = (1_u64 << 53) as f64;
+use super::number::Number;
+use super::value::Value;
 
-pub(super) fn to_json(value: &Val) -> Result<Bytes, String> {
-    let mut json = Vec::with_capacity(128);
-    write(&mut json, value)?;
-    Ok(json.into())
+struct JsonWriter {
+    text: Vec<u8>,
+    /// Values share their parts, so a small one can stand for a huge text. The writer stops soon after this length.
+    length_max: usize,
+    /// Whether `1e3` stays as it is. jq prints it as `1E+3`.
+    keeps_spelling: bool,
 }
 
-fn write(to: &mut Vec<u8>, value: &Val) -> Result<(), String> {
-    // Values share their parts, so a small one can stand for a huge text.
-    if to.len() > RESULTS_BYTES_MAX {
-        return check_results(1, to.len());
+/// For a result, in which a number that the program has not computed is exactly as it came.
+pub(super) fn to_json(value: &Value) -> Result<Bytes, String> {
+    let text = written(value, RESULTS_BYTES_MAX, true);
+    if text.len() > RESULTS_BYTES_MAX {
+        check_results(1, text.len())?;
     }
-    match value {
-        Val::Null => to.extend(b"null"),
-        Val::Bool(it) => write_standard(to, it),
-        Val::Num(number) => write_number(to, number),
-        Val::TStr(bytes) | Val::BStr(bytes) => {
-            let text = str::from_utf8(bytes)
-                .map_err(|_| "a string in a result is not valid UTF-8: use the format bytes")?;
-            serde_json::to_writer(to, text).map_err(|it| it.to_string())?;
-        }
-        Val::Arr(items) => {
-            to.push(b'[');
-            for (index, item) in items.iter().enumerate() {
-                to.extend((index > 0).then_some(b','));
-                write(to, item)?;
-            }
-            to.push(b']');
-        }
-        Val::Obj(members) => {
-            to.push(b'{');
-            for (index, (name, member)) in members.iter().enumerate() {
-                if !matches!(name, Val::TStr(_)) {
-                    return Err(format!(
-                        "the keys of an object must be strings, but a result has the key {name}"
-                    ));
-                }
-                to.extend((index > 0).then_some(b','));
-                write(to, name)?;
-                to.push(b':');
-                write(to, member)?;
-            }
-            to.push(b'}');
-        }
-    }
-    Ok(())
+    str::from_utf8(&text)
+        .map_err(|_| "a string in a result is not valid UTF-8: use the format bytes")?;
+    Ok(text.into())
 }
 
-/// A number that the program has not computed keeps all its digits.
-fn write_number(to: &mut Vec<u8>, number: &Num) {
-    let float = match number {
-        Num::Int(_) | Num::BigInt(_) => return write_standard(to, number),
-        Num::Dec(text) if serde_json::from_str::<f64>(text).is_ok() => {
-            return to.extend(text.bytes());
-        }
-        Num::Dec(text) => text.parse().unwrap_or(f64::NAN),
-        Num::Float(float) => *float,
+/// For `tojson` and `tostring`.
+pub(super) fn to_text(value: &Value) -> Bytes {
+    written(value, usize::MAX, false).into()
+}
+
+/// Returns the whole text, or more than `length` bytes of it.
+pub(super) fn beginning(value: &Value, length: usize) -> String {
+    String::from_utf8_lossy(&written(value, length, false)).into_owned()
+}
+
+fn written(value: &Value, length_max: usize, keeps_spelling: bool) -> Vec<u8> {
+    let mut writer = JsonWriter {
+        text: Vec::with_capacity(128),
+        length_max,
+        keeps_spelling,
     };
-    if float.fract() == 0.0 && float.abs() <= EXACT_INTEGER_MAX {
-        write_standard(to, &(float as i64));
-    } else {
-        // As in jq, NaN becomes null, and infinity becomes the largest number.
-        write_standard(
-            to,
-            &serde_json::Value::from(float.clamp(f64::MIN, f64::MAX)),
-        );
-    }
+    writer.value(value);
+    writer.text
 }
 
-fn write_standard(to: &mut Vec<u8>, value: &dyn std::fmt::Display) {
-    std::io::Write::write_fmt(to, format_args!("{value}")).expect("a vector takes all");
+impl JsonWriter {
+    /// Returns `None` if it has stopped.
+    fn value(&mut self, value: &Value) -> Option<()> {
+        match value {
+            Value::Null => self.text.extend(b"null"),
+            Value::Boolean(it) => self.print(format_args!("{it}")),
+            Value::Number(Number::Literal(text)) if self.keeps_spelling => {
+                self.text.extend(text.as_bytes());
+            }
+            Value::Number(it) => self.print(format_args!("{it}")),
+            Value::String(bytes) => self.string(bytes),
+            Value::Array(items) => {
+                self.text.push(b'[');
+                for (index, item) in items.iter().enumerate() {
+                    self.text.extend((index > 0).then_some(b','));
+                    self.value(item)?;
+                }
+                self.text.push(b']');
+            }
+            Value::Object(members) => {
+                self.text.push(b'{');
+                for (index, (name, member)) in members.iter().enumerate() {
+                    self.text.extend((index > 0).then_some(b','));
+                    self.string(name);
+                    self.text.push(b':');
+                    self.value(member)?;
+                }
+                self.text.push(b'}');
+            }
+        }
+        (self.text.len() <= self.length_max).then_some(())
+    }
+
+    fn string(&mut self, mut rest: &[u8]) {
+        self.text.push(b'"');
+        while let Some(at) = rest
+            .iter()
+            .position(|it| matches!(it, b'"' | b'\\' | ..0x20 | 0x7f))
+        {
+            self.text.extend(&rest[..at]);
+            match b"\"\\\x08\x0c\n\r\t".iter().position(|it| *it == rest[at]) {
+                Some(index) => self.text.extend([b'\\', b"\"\\bfnrt"[index]]),
+                None => self.print(format_args!("\\u{:04x}", rest[at])),
+            }
+            rest = &rest[at + 1..];
+        }
+        self.text.extend(rest);
+        self.text.push(b'"');
+    }
+
+    fn print(&mut self, text: std::fmt::Arguments<'_>) {
+        self.text.write_fmt(text).expect("a vector takes all");
+    }
 }

@@ -1,34 +1,88 @@
-//! Reads JSON faster than jaq does: strings share the bytes of the record, and each collection is allocated once.
+//! Reads JSON. Strings share the bytes of the record, and each collection is allocated once.
 //!
-//! It handles only standard JSON. For any other text, jaq's parser decides on the value or the error.
+//! Like jq, it also accepts a byte order mark, and numbers such as `NaN`, `+1` and `.5`.
+
+use std::fmt;
 
 use bytes::Bytes;
-use jaq_json::read::{Error, parse_single, parse_single_num};
-use jaq_json::{Num, Val};
 
-/// Deeper values are left to jaq.
-const DEPTH_MAX: usize = 64;
+use super::number::Number;
+use super::value::{Members, Value};
+
+const DEPTH_MAX: usize = 1000;
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+#[derive(Debug, PartialEq)]
+pub(super) struct JsonError {
+    at: usize,
+    kind: JsonErrorKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum JsonErrorKind {
+    Unexpected,
+    Unfinished,
+    TooDeep,
+    /// An escape from `\udc00` to `\udfff` has no first half.
+    HalfCharacter,
+}
+
+impl JsonError {
+    pub(super) fn is_accepted_by_jq(&self) -> bool {
+        matches!(
+            self.kind,
+            JsonErrorKind::TooDeep | JsonErrorKind::HalfCharacter
+        )
+    }
+}
+
+impl fmt::Display for JsonError {
+    fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let at = self.at;
+        match self.kind {
+            JsonErrorKind::Unexpected => write!(to, "it has unexpected text near byte {at}"),
+            JsonErrorKind::Unfinished => write!(to, "it is incomplete or wrong at its end"),
+            JsonErrorKind::TooDeep => write!(to, "it has more than {DEPTH_MAX} levels"),
+            JsonErrorKind::HalfCharacter => {
+                write!(to, "it has half of a surrogate pair near byte {at}")
+            }
+        }
+    }
+}
 
 #[derive(Default)]
 pub(super) struct JsonReader {
     /// The finished parts of the open collections, innermost last. Between two texts, they only keep their capacity.
-    items: Vec<Val>,
-    members: Vec<(Val, Val)>,
+    items: Vec<Value>,
+    members: Vec<(Bytes, Value)>,
 }
 
 impl JsonReader {
     /// If `names` is given and the text is an object, its other members may be left out. They are still checked.
-    pub(super) fn read(&mut self, text: &Bytes, names: Option<&[String]>) -> Result<Val, Error> {
-        self.read_standard(text, names)
-            .map_or_else(|| parse_single(text), Ok)
-    }
-
-    fn read_standard(&mut self, text: &Bytes, names: Option<&[String]>) -> Option<Val> {
+    pub(super) fn read(
+        &mut self,
+        text: &Bytes,
+        names: Option<&[String]>,
+    ) -> Result<Value, JsonError> {
         self.items.clear();
         self.members.clear();
-        let mut cursor = Cursor { text, at: 0 };
-        let value = self.value(&mut cursor, DEPTH_MAX, names)?;
-        cursor.peek().is_none().then_some(value)
+        let mut cursor = Cursor {
+            text,
+            at: if text.starts_with(BYTE_ORDER_MARK) {
+                BYTE_ORDER_MARK.len()
+            } else {
+                0
+            },
+            error: JsonErrorKind::Unexpected,
+        };
+        let value = self.value(&mut cursor, DEPTH_MAX, names);
+        value.filter(|_| cursor.peek().is_none()).ok_or(JsonError {
+            at: cursor.at,
+            kind: match cursor.error {
+                JsonErrorKind::Unexpected if cursor.at >= text.len() => JsonErrorKind::Unfinished,
+                kind => kind,
+            },
+        })
     }
 
     fn value(
@@ -36,12 +90,11 @@ impl JsonReader {
         cursor: &mut Cursor<'_>,
         depth: usize,
         names: Option<&[String]>,
-    ) -> Option<Val> {
-        let (first, start) = (cursor.peek()?, cursor.at);
-        match first {
-            b'"' => cursor.string().map(Val::utf8_str),
+    ) -> Option<Value> {
+        match cursor.peek()? {
+            b'"' => cursor.string().map(Value::String),
             b'[' => {
-                let (first, depth) = (self.items.len(), depth.checked_sub(1)?);
+                let (first, depth) = (self.items.len(), cursor.descend(depth)?);
                 cursor.sequence(b']', |cursor| {
                     let item = self.value(cursor, depth, None)?;
                     self.items.push(item);
@@ -50,7 +103,7 @@ impl JsonReader {
                 Some(self.items.drain(first..).collect())
             }
             b'{' => {
-                let (first, depth) = (self.members.len(), depth.checked_sub(1)?);
+                let (first, depth) = (self.members.len(), cursor.descend(depth)?);
                 cursor.sequence(b'}', |cursor| {
                     let name = cursor.string()?;
                     cursor.take(b':')?;
@@ -58,41 +111,49 @@ impl JsonReader {
                         return cursor.skip_value(depth);
                     }
                     let member = self.value(cursor, depth, None)?;
-                    self.members.push((Val::utf8_str(name), member));
+                    self.members.push((name, member));
                     Some(())
                 })?;
-                Some(Val::obj(self.members.drain(first..).collect()))
+                Some(Members::from_iter(self.members.drain(first..)).into())
             }
             _ => {
-                cursor.skip_value(0)?;
-                scalar(&cursor.text[start..cursor.at])
+                let start = cursor.at;
+                let is_standard = cursor.skip_standard_scalar();
+                scalar(cursor.finish_word(start), is_standard)
             }
         }
     }
 }
 
-/// Converts a valid word or number.
-fn scalar(text: &[u8]) -> Option<Val> {
+fn scalar(text: &[u8], is_standard: bool) -> Option<Value> {
     let number = match text {
-        b"null" => return Some(Val::Null),
-        b"true" | b"false" => return Some(Val::Bool(text == b"true")),
-        // Nine digits fit on every platform.
-        _ if text.len() <= 9 && text.iter().all(u8::is_ascii_digit) => {
-            let digits = text.iter().map(|it| isize::from(it - b'0'));
-            Num::Int(digits.fold(0, |sum, digit| sum * 10 + digit))
-        }
-        _ => parse_single_num(text)?,
+        b"null" => return Some(Value::Null),
+        b"true" | b"false" => return Some(Value::Boolean(text == b"true")),
+        _ if is_standard => Number::from_json(str::from_utf8(text).ok()?),
+        _ => Number::parse(str::from_utf8(text).ok()?)?,
     };
-    Some(Val::Num(number))
+    Some(number.into())
 }
 
-/// Its methods return `None` if the text is not standard JSON.
+fn is_in_word(byte: &u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.')
+}
+
+/// Its methods return `None` if the text is invalid.
 struct Cursor<'a> {
     text: &'a Bytes,
     at: usize,
+    error: JsonErrorKind,
 }
 
 impl Cursor<'_> {
+    fn descend(&mut self, depth: usize) -> Option<usize> {
+        if depth == 0 {
+            self.error = JsonErrorKind::TooDeep;
+        }
+        depth.checked_sub(1)
+    }
+
     /// Skips white space first.
     fn peek(&mut self) -> Option<u8> {
         loop {
@@ -131,42 +192,100 @@ impl Cursor<'_> {
     }
 
     /// Returns the string only if it has escapes, because checking them takes decoding them.
-    fn skip_string(&mut self) -> Option<Option<String>> {
+    fn skip_string(&mut self) -> Option<Option<Vec<u8>>> {
         self.take(b'"')?;
-        let (start, mut has_escapes) = (self.at - 1, false);
+        let mut unescaped: Option<Vec<u8>> = None;
         loop {
-            self.at += plain_length(self.text.get(self.at..)?) + 1;
-            match self.text.get(self.at - 1)? {
-                b'"' if has_escapes => {
-                    return serde_json::from_slice(&self.text[start..self.at]).ok();
+            let (text, start) = (self.text, self.at);
+            self.at += plain_length(&text[start..]) + 1;
+            match (text.get(self.at - 1)?, &mut unescaped) {
+                (b'"', None) => return Some(None),
+                (b'"', Some(bytes)) => {
+                    bytes.extend(&text[start..self.at - 1]);
+                    return Some(unescaped);
                 }
-                b'"' => return Some(None),
-                b'\\' => (self.at, has_escapes) = (self.at + 1, true),
+                (b'\\', bytes) => {
+                    let bytes = bytes.get_or_insert_default();
+                    bytes.extend(&text[start..self.at - 1]);
+                    bytes.extend(self.escape()?.encode_utf8(&mut [0; 4]).as_bytes());
+                }
                 _ => return None,
             }
         }
+    }
+
+    /// Reads what follows a backslash.
+    fn escape(&mut self) -> Option<char> {
+        let letter = self.text.get(self.at)?;
+        if let Some(index) = b"\"\\/bfnrt".iter().position(|it| it == letter) {
+            self.at += 1;
+            return Some(b"\"\\/\x08\x0c\n\r\t"[index].into());
+        }
+        let first = self.code_unit(b"u")?;
+        let second = match first {
+            0xd800..0xdc00 => Some(self.code_unit(b"\\u")?),
+            0xdc00..0xe000 => {
+                self.error = JsonErrorKind::HalfCharacter;
+                return None;
+            }
+            _ => None,
+        };
+        char::decode_utf16([first].into_iter().chain(second))
+            .next()?
+            .ok()
+    }
+
+    fn code_unit(&mut self, prefix: &[u8]) -> Option<u16> {
+        self.skip_word(prefix)?;
+        let mut digits = self.text.get(self.at..self.at + 4)?.iter();
+        self.at += 4;
+        digits.try_fold(0, |sum, it| {
+            Some(sum << 4 | char::from(*it).to_digit(16)? as u16)
+        })
     }
 
     fn skip_value(&mut self, depth: usize) -> Option<()> {
         match self.peek()? {
             b'"' => self.skip_string().map(drop),
             b'[' => {
-                let depth = depth.checked_sub(1)?;
+                let depth = self.descend(depth)?;
                 self.sequence(b']', |cursor| cursor.skip_value(depth))
             }
             b'{' => {
-                let depth = depth.checked_sub(1)?;
+                let depth = self.descend(depth)?;
                 self.sequence(b'}', |cursor| {
                     cursor.skip_string()?;
                     cursor.take(b':')?;
                     cursor.skip_value(depth)
                 })
             }
+            _ => {
+                let start = self.at;
+                if self.skip_standard_scalar() {
+                    return Some(());
+                }
+                scalar(self.finish_word(start), false).map(drop)
+            }
+        }
+    }
+
+    /// Returns whether the whole word at the cursor is standard JSON.
+    fn skip_standard_scalar(&mut self) -> bool {
+        let skipped = match self.text[self.at] {
             b'n' => self.skip_word(b"null"),
             b't' => self.skip_word(b"true"),
             b'f' => self.skip_word(b"false"),
             _ => self.skip_number(),
-        }
+        };
+        skipped.is_some() && !self.text.get(self.at).is_some_and(is_in_word)
+    }
+
+    fn finish_word(&mut self, start: usize) -> &[u8] {
+        self.at += self.text[self.at..]
+            .iter()
+            .take_while(|it| is_in_word(it))
+            .count();
+        &self.text[start..self.at]
     }
 
     fn skip_word(&mut self, word: &[u8]) -> Option<()> {
@@ -223,50 +342,80 @@ fn plain_length(text: &[u8]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::jq::json::to_json;
 
     const SAMPLE: &str = r#" {"a":[0,-0,12,-3,1234567890,123456789012345678901,1.50,-2e+3,1E9],"b":{"a":null,"c":[{},[]]},
         "text":"a long text with ü in it, and more","\u0061":"\"\\\/\n\ud83d\ude00", "t" : true,"f":false,"":""} "#;
 
-    /// `Debug` also shows the order of members and the digits of numbers.
-    fn check_against_jaq(text: &[u8]) {
+    fn check_against_serde(text: &[u8]) {
         let (text, names) = (Bytes::copy_from_slice(text), ["a".to_owned()]);
-        let (mut reader, expected) = (JsonReader::default(), parse_single(&text));
+        let mut reader = JsonReader::default();
+        let parse = |it: &[u8]| serde_json::from_slice::<serde_json::Value>(it).ok();
         let whole = reader.read(&text, None);
-        assert_eq!(format!("{whole:?}"), format!("{expected:?}"), "{text:?}");
-        let member = |value: Result<Val, Error>| match value {
-            Ok(Val::Obj(members)) => format!("{:?}", members.get(&Val::utf8_str("a"))),
+        match (parse(&text), &whole) {
+            (Some(expected), _) => {
+                let written = to_json(whole.as_ref().unwrap()).unwrap();
+                assert_eq!(parse(&written), Some(expected), "{text:?}");
+            }
+            // What we accept beyond serde is a lenient or huge number, or a string that is not UTF-8.
+            (None, Ok(_)) => {
+                let why = serde_json::from_slice::<serde_json::Value>(&text)
+                    .unwrap_err()
+                    .to_string();
+                let is_number = text
+                    .windows(2)
+                    .any(|it| matches!(it, [b'[' | b',' | b' ', b'+' | b'.'] | b"-."));
+                assert!(
+                    is_number || why.contains("number") || why.contains("unicode"),
+                    "{text:?}: {why}"
+                );
+            }
+            (None, Err(_)) => {}
+        }
+        let member = |value: Result<Value, JsonError>| match value {
+            Ok(Value::Object(members)) => format!("{:?}", members.get(&b"a"[..])),
             other => format!("{other:?}"),
         };
-        let partial = reader.read(&text, Some(&names));
-        assert_eq!(member(partial), member(expected), "{text:?}");
+        assert_eq!(
+            member(reader.read(&text, Some(&names))),
+            member(whole),
+            "{text:?}"
+        );
     }
 
     #[test]
-    fn values_and_errors_equal_those_of_jaq_after_any_damage() {
+    fn values_and_errors_equal_those_of_serde_after_any_damage() {
         let sample = SAMPLE.as_bytes();
         for at in 0..sample.len() {
-            check_against_jaq(&sample[..at]);
-            check_against_jaq(&sample[at..]);
-            check_against_jaq(&[&sample[..at], &sample[at + 1..]].concat());
+            check_against_serde(&sample[..at]);
+            check_against_serde(&sample[at..]);
+            check_against_serde(&[&sample[..at], &sample[at + 1..]].concat());
             for byte in b"\"\\,:[]{}01-+.eu #\x1f\x7f\xff" {
-                check_against_jaq(&[&sample[..at], &[*byte], &sample[at..]].concat());
-                check_against_jaq(&[&sample[..at], &[*byte], &sample[at + 1..]].concat());
+                check_against_serde(&[&sample[..at], &[*byte], &sample[at..]].concat());
+                check_against_serde(&[&sample[..at], &[*byte], &sample[at + 1..]].concat());
             }
-        }
-        let deep = format!(r#"{{"b":{}{}}}"#, "[".repeat(99), "]".repeat(99));
-        for text in [&deep, "7", "-", "NaN", r#"{"b":"\ud83d"}"#, "{1:2}"] {
-            check_against_jaq(text.as_bytes());
         }
     }
 
     #[test]
-    fn standard_json_is_read_without_jaq_and_only_named_members_are_built() {
-        let (mut reader, text) = (JsonReader::default(), Bytes::from(SAMPLE));
-        assert_eq!(reader.read_standard(&text, None), parse_single(&text).ok());
-        let partial = reader.read_standard(&text, Some(&["b".to_owned()]));
+    fn only_named_members_are_built() {
+        let partial = JsonReader::default().read(&Bytes::from(SAMPLE), Some(&["b".to_owned()]));
         assert_eq!(
             partial.unwrap().to_string(),
             r#"{"b":{"a":null,"c":[{},[]]}}"#
         );
+    }
+
+    #[test]
+    fn an_error_says_what_is_wrong() {
+        for (text, message) in [
+            ("[1,]", "it has unexpected text near byte 3"),
+            ("[1,", "it is incomplete or wrong at its end"),
+            (r#""\ude00""#, "it has half of a surrogate pair near byte 7"),
+            (&"[".repeat(DEPTH_MAX + 1), "it has more than 1000 levels"),
+        ] {
+            let read = JsonReader::default().read(&text.to_owned().into(), None);
+            assert_eq!(read.unwrap_err().to_string(), message);
+        }
     }
 }

@@ -1,19 +1,19 @@
 //! A record as a jq program sees it: `{key, value, headers, timestamp, source: {topic, partition, offset}}`.
 
+use std::rc::Rc;
+
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use jaq_json::{Map, Num, Val};
 use ottla_job_rules::function::frames::{FunctionResult, ResultPart, WorkerStart};
 use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::{Record, RecordHeader};
 
 use super::json::to_json;
 use super::kept_parts::KeptParts;
+use super::number::Number;
 use super::reader::JsonReader;
-use super::selection::selecting_members;
-
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+use super::value::{Members, Value};
 
 pub(super) struct RecordShape {
     pub(super) kept: KeptParts,
@@ -24,30 +24,17 @@ pub(super) struct RecordShape {
     reader: JsonReader,
 }
 
-fn object<const MEMBERS: usize>(members: [(&'static str, Val); MEMBERS]) -> Val {
-    Val::obj(
-        members
-            .into_iter()
-            .map(|(name, value)| (Val::utf8_str(name), value))
-            .collect(),
-    )
-}
-
-fn integer(number: i64) -> Val {
-    Val::Num(Num::from_integral(number))
-}
-
-fn text(bytes: Option<&Bytes>) -> Val {
-    bytes.map_or(Val::Null, |it| Val::utf8_str(it.clone()))
+fn text(bytes: Option<&Bytes>) -> Value {
+    bytes.map_or(Value::Null, |it| Value::String(it.clone()))
 }
 
 impl RecordShape {
-    pub(super) fn new(start: &WorkerStart) -> RecordShape {
+    pub(super) fn new(start: &WorkerStart, value_members: Option<Vec<String>>) -> RecordShape {
         RecordShape {
             kept: KeptParts::new(start),
             key_format: start.key_format,
             value_format: start.value_format,
-            value_members: selecting_members(&String::from_utf8_lossy(&start.code)),
+            value_members,
             reader: JsonReader::default(),
         }
     }
@@ -56,15 +43,15 @@ impl RecordShape {
         &mut self,
         (topic, partition): (&str, i32),
         record: &Record,
-    ) -> Result<Val, String> {
+    ) -> Result<Value, String> {
         let headers = record
             .headers
             .iter()
-            .map(|it| (text(Some(&it.key)), text(it.value.as_ref())));
+            .map(|it| (it.key.clone(), text(it.value.as_ref())));
         let source = [
             ("topic", topic.to_owned().into()),
-            ("partition", integer(partition.into())),
-            ("offset", integer(record.offset.0)),
+            ("partition", i64::from(partition).into()),
+            ("offset", record.offset.0.into()),
         ];
         let (reader, names) = (&mut self.reader, self.value_members.as_deref());
         let key = decoded(reader, ("key", self.key_format), record.key.as_ref(), None)?;
@@ -74,22 +61,22 @@ impl RecordShape {
             record.value.as_ref(),
             names,
         )?;
-        Ok(object([
+        Ok(Value::object([
             ("key", key),
             ("value", value),
-            ("headers", Val::obj(headers.collect())),
-            ("timestamp", integer(record.timestamp)),
-            ("source", object(source)),
+            ("headers", Members::from_iter(headers).into()),
+            ("timestamp", record.timestamp.into()),
+            ("source", Value::object(source)),
         ]))
     }
 }
 
 /// Converts an output of the program. A key, a value or headers that it lacks are removed.
 pub(super) fn result_of(
-    (record, input): (&Record, &Val),
-    output: &Val,
+    (record, input): (&Record, &Value),
+    output: &Value,
 ) -> Result<FunctionResult, String> {
-    let (Val::Obj(before), Val::Obj(members)) = (input, output) else {
+    let (Value::Object(before), Value::Object(members)) = (input, output) else {
         return Err("a result must be a record, which is an object: to change only the value, write .value |= ...".to_owned());
     };
     let mut result = FunctionResult {
@@ -104,25 +91,26 @@ pub(super) fn result_of(
         let is_unchanged = || old.is_some_and(|it| is_same(it, member));
         let part = || match member {
             _ if is_unchanged() => Ok(ResultPart::Unchanged),
-            Val::Null => Ok(ResultPart::Null),
+            Value::Null => Ok(ResultPart::Null),
             changed => to_json(changed).map(ResultPart::Json),
         };
-        match (jaq_std::ValT::as_bytes(name).unwrap_or_default(), member) {
+        match (&name[..], member) {
             (b"key", _) => result.key = part()?,
             (b"value", _) => result.value = part()?,
-            (b"source", _) | (b"headers" | b"timestamp" | b"topic", Val::Null) => {}
+            (b"source", _) | (b"headers" | b"timestamp" | b"topic", Value::Null) => {}
             (b"headers", _) if is_unchanged() => result.headers = None,
-            (b"headers", Val::Obj(new)) => {
+            (b"headers", Value::Object(new)) => {
                 result.headers = Some(changed_headers(record, old, new)?)
             }
             (b"headers", _) => return Err("the headers of a result must be an object".to_owned()),
             (b"timestamp", _) if is_unchanged() => {}
             (b"timestamp", _) => result.timestamp = timestamp_of(member)?,
-            (b"topic", Val::TStr(topic)) => {
+            (b"topic", Value::String(topic)) => {
                 result.topic = Some(String::from_utf8_lossy(topic).into_owned())
             }
             (b"topic", _) => return Err("the topic of a result must be a string".to_owned()),
             _ => {
+                let name = Value::String(name.clone());
                 return Err(format!(
                     "a result has the member {name}, but a record has only key, value, headers, timestamp and topic: to \
                          change only the value, write .value |= ..."
@@ -133,9 +121,27 @@ pub(super) fn result_of(
     Ok(result)
 }
 
-fn is_same(old: &Val, new: &Val) -> bool {
-    matches!((old, new), (Val::Obj(old), Val::Obj(new)) if jaq_json::Rc::ptr_eq(old, new))
-        || old == new
+/// Unlike `==`, it regards the order of members and the digits of numbers.
+fn is_same(old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Object(old), Value::Object(new)) => {
+            let mut pairs = old.iter().zip(new.iter());
+            Rc::ptr_eq(old, new)
+                || old.len() == new.len()
+                    && pairs.all(|(old, new)| old.0 == new.0 && is_same(old.1, new.1))
+        }
+        (Value::Array(old), Value::Array(new)) => {
+            let mut pairs = old.iter().zip(new.iter());
+            Rc::ptr_eq(old, new)
+                || old.len() == new.len() && pairs.all(|(old, new)| is_same(old, new))
+        }
+        (Value::Number(Number::Integer(old)), Value::Number(Number::Integer(new))) => old == new,
+        (Value::Number(Number::Float(old)), Value::Number(Number::Float(new))) => {
+            old.to_bits() == new.to_bits()
+        }
+        (Value::Number(old), Value::Number(new)) => old.to_string() == new.to_string(),
+        _ => old == new,
+    }
 }
 
 fn decoded(
@@ -143,25 +149,24 @@ fn decoded(
     (part, format): (&str, PartFormat),
     data: Option<&Bytes>,
     names: Option<&[String]>,
-) -> Result<Val, String> {
+) -> Result<Value, String> {
     match (data, format) {
         (None, _) | (_, PartFormat::Text) => Ok(text(data)),
         (Some(data), PartFormat::Bytes) => Ok(BASE64_STANDARD.encode(data).into()),
         (Some(data), PartFormat::Json | PartFormat::Schema) => {
-            let json = data.slice_ref(data.strip_prefix(BYTE_ORDER_MARK).unwrap_or(data));
             let advice = if data.first() == Some(&0) {
                 ". It seems to have a schema ID: use the format schema"
             } else {
                 ""
             };
-            let parsed = reader.read(&json, names);
+            let parsed = reader.read(data, names);
             parsed.map_err(|why| format!("the {part} is not valid JSON: {why}{advice}"))
         }
     }
 }
 
-fn timestamp_of(member: &Val) -> Result<i64, String> {
-    let ms = jaq_std::ValT::as_f64(member).filter(|it| (0.0..9e15).contains(it));
+fn timestamp_of(member: &Value) -> Result<i64, String> {
+    let ms = member.as_f64().filter(|it| (0.0..9e15).contains(it));
     ms.map(|it| it as i64).ok_or_else(|| {
         "the timestamp of a result must be a number of milliseconds since 1970".to_owned()
     })
@@ -170,30 +175,20 @@ fn timestamp_of(member: &Val) -> Result<i64, String> {
 /// Headers that are unchanged keep their order, including those with the same name. The others follow them.
 fn changed_headers(
     record: &Record,
-    old: Option<&Val>,
-    new: &Map,
+    old: Option<&Value>,
+    new: &Members,
 ) -> Result<Vec<RecordHeader>, String> {
-    let is_kept = |name: &Val| matches!(old, Some(Val::Obj(old)) if old.get(name) == new.get(name));
-    let mut headers = Vec::from_iter(
-        record
-            .headers
-            .iter()
-            .filter(|it| is_kept(&text(Some(&it.key))))
-            .cloned(),
-    );
+    let is_kept =
+        |name: &Bytes| matches!(old, Some(Value::Object(old)) if old.get(name) == new.get(name));
+    let mut headers = Vec::from_iter(record.headers.iter().filter(|it| is_kept(&it.key)).cloned());
     for (name, value) in new.iter().filter(|it| !is_kept(it.0)) {
-        let Val::TStr(key) = name else {
-            return Err(format!(
-                "the name of a header must be a string, but a result has {name}"
-            ));
-        };
         let value = match value {
-            Val::Null => None,
-            Val::TStr(bytes) | Val::BStr(bytes) => Some((**bytes).clone()),
+            Value::Null => None,
+            Value::String(bytes) => Some(bytes.clone()),
             other => Some(to_json(other)?),
         };
         headers.push(RecordHeader {
-            key: (**key).clone(),
+            key: name.clone(),
             value,
         });
     }

@@ -3,15 +3,14 @@
 //! Such a program returns its input unchanged, so the value keeps its bytes and the other members need not be built.
 //! Any syntax that is not listed here makes the program get the whole value.
 
-use jaq_core::load;
 use jaq_core::load::lex::StrPart;
-use jaq_core::load::parse::{BinaryOp, Term};
+use jaq_core::load::parse::{BinaryOp, Pattern, Term};
 use jaq_core::path::Part;
 
 /// Returns `None` if the program may need the whole value.
-pub(super) fn selecting_members(code: &str) -> Option<Vec<String>> {
+pub(super) fn selecting_members(program: &Term<&str>) -> Option<Vec<String>> {
     let mut names = Vec::new();
-    selection(&load::parse(code, |it| it.term())?, &mut names)?;
+    selection(program, &mut names)?;
     Some(names)
 }
 
@@ -29,8 +28,10 @@ fn selection(term: &Term<&str>, names: &mut Vec<String>) -> Option<()> {
 /// The input of the term is the record. Its outputs contain neither the record nor its whole value.
 fn condition(term: &Term<&str>, names: &mut Vec<String>) -> Option<()> {
     match term {
-        Term::Num(_) | Term::Var("$ENV") | Term::Arr(None) => Some(()),
-        Term::Call("true" | "false" | "null" | "env" | "now", arguments) => {
+        // A variable is `$ENV`, or an output of another such term.
+        Term::Num(_) | Term::Var(_) | Term::Arr(None) => Some(()),
+        Term::Call("!truthy", arguments) => condition(arguments.first()?, names),
+        Term::Call("!true" | "!false" | "!null" | "env" | "now", arguments) => {
             arguments.is_empty().then_some(())
         }
         Term::Str(None, parts) => parts.iter().try_for_each(|it| match it {
@@ -44,6 +45,7 @@ fn condition(term: &Term<&str>, names: &mut Vec<String>) -> Option<()> {
         Term::BinOp(
             left,
             BinaryOp::Comma
+            | BinaryOp::Pipe(Some(Pattern::Var(_)))
             | BinaryOp::Alt
             | BinaryOp::Or
             | BinaryOp::And
@@ -83,7 +85,14 @@ fn literal_name<'a>(part: &Part<Term<&'a str>>) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use crate::jq::{syntax, terms::Numerals};
+
+    fn selecting_members(code: &str) -> Option<Vec<String>> {
+        let mut names =
+            super::selecting_members(&syntax::parse(code, &Numerals::for_code(code)).unwrap())?;
+        names.sort();
+        Some(names)
+    }
 
     #[test]
     fn a_selection_needs_only_the_members_that_it_names() {
@@ -106,13 +115,14 @@ mod tests {
             "select(.value.a) | debug",
             "select(.value | length > 1)",
             "select(. | .value.a)",
-            "select((.value).a)",
+            "select([.value][0].a)",
             "select(.value[.key])",
             r#"select(.value."\u0061")"#,
             "select(.value[] == 1)",
             "select(.[].a?)",
             "select(.value.a[length])",
             "select(.value.a as $a | length)",
+            "select(.value as $all | $all.a)",
             "select(.value.a == tojson)",
             "select(.value.a | . == 1 | not), {value: .value}",
             r#"select("\(.)" == "")"#,
