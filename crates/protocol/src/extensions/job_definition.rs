@@ -140,6 +140,7 @@ pub struct FunctionDefinition {
     /// The first is the default.
     pub targets: Vec<String>,
     pub program: FunctionProgram,
+    /// For a module, it also has the variables that name the source and the targets.
     pub env: BTreeMap<String, String>,
     pub key_format: PartFormat,
     pub value_format: PartFormat,
@@ -328,10 +329,21 @@ fn parse_function(configs: &Configs) -> Result<FunctionDefinition, String> {
         .transpose();
     let env =
         env.map_err(|_| format!("{FUNCTION_ENV} must be a JSON object whose values are strings"))?;
+    let mut env: BTreeMap<String, String> = env.unwrap_or_default();
+    if matches!(program, FunctionProgram::Wasm(_)) {
+        // Modules that are written for Redpanda find their topics in these variables.
+        let source = required(configs, FUNCTION_TOPIC)?;
+        env.entry("REDPANDA_INPUT_TOPIC".to_owned())
+            .or_insert_with(|| source.to_owned());
+        for (index, target) in targets.iter().enumerate() {
+            env.entry(format!("REDPANDA_OUTPUT_TOPIC_{index}"))
+                .or_insert_with(|| target.clone());
+        }
+    }
     Ok(FunctionDefinition {
         targets,
         program,
-        env: env.unwrap_or_default(),
+        env,
         key_format: parsed(configs, FUNCTION_KEY_FORMAT)?.unwrap_or(PartFormat::Text),
         value_format: value_format(configs, FUNCTION_VALUE_FORMAT)?,
         key_message: text(configs, FUNCTION_KEY_MESSAGE).map(str::to_owned),
@@ -505,6 +517,29 @@ mod tests {
         );
         assert_eq!(function.target_schemas, [("b-value".to_owned(), 7)].into());
         assert_eq!(parse("job.paused=true"), Ok(None));
+    }
+
+    #[test]
+    fn only_a_module_gets_the_variables_that_name_its_topics() {
+        let env =
+            |program: &str| match parse(&format!("function.topic=a function.to=b,c {program}")) {
+                Ok(Some(JobDefinition::Function(function))) => Vec::from_iter(
+                    function
+                        .env
+                        .iter()
+                        .map(|(name, value)| format!("{name}={value}")),
+                ),
+                other => panic!("{other:?}"),
+            };
+        assert_eq!(
+            env(&format!("function.wasm={}", "0".repeat(64))),
+            [
+                "REDPANDA_INPUT_TOPIC=a",
+                "REDPANDA_OUTPUT_TOPIC_0=b",
+                "REDPANDA_OUTPUT_TOPIC_1=c"
+            ]
+        );
+        assert!(env("function.jq=.").is_empty());
     }
 
     #[test]
