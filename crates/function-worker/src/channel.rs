@@ -13,10 +13,18 @@ use ottla_protocol::records::Record;
 
 /// A slow program responds to a part of the batch, so that its results are not held back and others get their turn.
 const BATCH_TIME_MAX: Duration = Duration::from_millis(200);
+/// A record gets the configured CPU time for each piece of this size. A module in Go needs up to half a second to
+/// parse and print that much JSON.
+const CPU_PIECE_BYTES: usize = 32 << 10;
+/// The broker stops waiting for a worker after 40 times the configured time.
+const CPU_PIECES_MAX: usize = 32;
 
 pub(crate) struct Channel {
     input: Box<dyn Read + Send>,
     output: Box<dyn Write + Send>,
+    record_cpu: Duration,
+    /// How many times `record_cpu` the limit `cpu` allows.
+    cpu_pieces: u32,
     cpu: CpuLimit,
     is_ready: bool,
     pub(crate) batch: WorkerBatch,
@@ -49,6 +57,8 @@ impl Channel {
         Channel {
             input,
             output,
+            record_cpu,
+            cpu_pieces: 1,
             cpu: CpuLimit::new(record_cpu),
             is_ready: false,
             batch: WorkerBatch::default(),
@@ -96,9 +106,13 @@ impl Channel {
             self.batch = batch.ok_or_else(|| io::Error::other("the batch is malformed"))?;
             self.begun = Stopwatch::start();
             crate::log::begin_batch();
-            self.cpu.restart();
         }
         self.outcomes.push(Ok(Vec::new()));
+        let pieces = self.record().map_or(1, cpu_pieces);
+        if pieces != self.cpu_pieces {
+            (self.cpu_pieces, self.cpu) = (pieces, CpuLimit::new(self.record_cpu * pieces));
+        }
+        self.cpu.restart();
         Ok(true)
     }
 
@@ -141,5 +155,38 @@ impl Channel {
     fn send(&mut self, frame: &[u8]) -> io::Result<()> {
         self.output.write_all(frame)?;
         self.output.flush()
+    }
+}
+
+fn cpu_pieces(record: &Record) -> u32 {
+    let parts = [&record.key, &record.value].into_iter().flatten();
+    let bytes: usize = parts.map(Bytes::len).sum();
+    bytes.div_ceil(CPU_PIECE_BYTES).clamp(1, CPU_PIECES_MAX) as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_protocol::Offset;
+
+    use super::*;
+
+    #[test]
+    fn a_large_record_gets_more_cpu_time_up_to_a_limit() {
+        for (key_bytes, value_bytes, expected) in [
+            (0, 0, 1),
+            (0, 32 << 10, 1),
+            (1, 32 << 10, 2),
+            (0, 1_000_000, 31),
+            (0, 8 << 20, 32),
+        ] {
+            let record = Record {
+                offset: Offset(0),
+                timestamp: 0,
+                key: Some(vec![0; key_bytes].into()),
+                value: Some(vec![0; value_bytes].into()),
+                headers: Vec::new(),
+            };
+            assert_eq!(cpu_pieces(&record), expected);
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ottla_job_rules::function::frames::WorkerStart;
 use ottla_platform::child::{CpuLimit, confine};
+use ottla_platform::seed;
 
 use crate::channel::{Channel, read_frame};
 use crate::{jq, wasm};
@@ -21,6 +22,8 @@ const CPU_LIMIT_FACTOR: u32 = if cfg!(debug_assertions) { 10 } else { 1 };
 pub fn run() -> io::Result<()> {
     let start = read_frame(&mut io::stdin())?.and_then(WorkerStart::decode);
     let start = start.ok_or_else(|| io::Error::other("only a broker can run this command"))?;
+    // A statically linked program opens its source of random numbers at the first use, which a confined process cannot do.
+    seed::secret_bytes::<1>();
     confine(start.memory_bytes)?;
     let record_cpu = Duration::from_millis(start.record_cpu_ms) * CPU_LIMIT_FACTOR;
     CpuLimit::new(record_cpu * START_RECORDS).restart();

@@ -1,5 +1,8 @@
-//! `ottla function test`, the jq programs of the manual, and a WebAssembly module that is built with Redpanda's SDK.
+//! `ottla function test`, the jq programs of the manual, and WebAssembly modules that are built with Redpanda's SDKs.
 
+use std::time::Duration;
+
+use ottla_tests::wait::until;
 use ottla_tests::{Requirement, Suite, Tool, folders};
 use serde_json::{Value, json};
 
@@ -17,6 +20,11 @@ pub(crate) fn add(suite: &mut Suite) {
         trial,
     );
     suite.standalone("function_runs_a_module_of_redpandas_sdk", module);
+    suite.standalone_needing(
+        &[Requirement::Program("go")],
+        "function_modules_in_rust_and_go_parse_json_and_find_their_topics",
+        json_modules,
+    );
 }
 
 fn manual_programs() {
@@ -187,4 +195,63 @@ fn module() {
         &format!("function update f --wasm {hash}"),
         "is not in topic _ottla_modules",
     );
+}
+
+fn json_modules() {
+    let within = Duration::from_secs(300);
+    let sources = folders::workspace().join("tests/compat/transform");
+    let directory = tempfile::tempdir().unwrap();
+    let go_module = directory.path().join("go.wasm");
+    Tool::program("go")
+        .args(["build", "-C"])
+        .arg(sources.join("go"))
+        .args(["-buildvcs=false", "-o"])
+        .arg(&go_module)
+        .env("GOOS", "wasip1")
+        .env("GOARCH", "wasm")
+        .within(within)
+        .succeed();
+    let order = |items: usize| {
+        let item = json!({"name": format!("\u{fc}{:-<90}", ""), "quantity": 2});
+        json!({"items": vec![item; items]})
+    };
+
+    let tried = offline(&["function", "test", "--to", "a,b", "--wasm"])
+        .arg(&go_module)
+        .stdin(json!({"value": order(1)}).to_string())
+        .within(within)
+        .succeed();
+    let topics = Vec::from_iter(json_lines(&tried).iter().map(|it| it["topic"].clone()));
+    assert_eq!(topics, [json!("a"), json!("b")]);
+
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create go.a go.b");
+    for (line, module) in [
+        ("rust --topic in --to out", sources.join("total.wasm")),
+        ("go --topic in --to go.a,go.b", go_module),
+    ] {
+        let create = broker.tool(&format!("function create {line} --wasm"));
+        create.arg(module).within(within).succeed();
+    }
+    // 8,000 items are almost 1 MB, for which an unoptimized interpreter needs minutes.
+    let is_optimized = !broker.0.log().contains("is not optimized");
+    let lengths = [0, if is_optimized { 8_000 } else { 20 }, 1];
+    broker.feed(&lengths.map(|it| format!("{}\n", order(it))).concat());
+    for topic in ["out", "go.a", "go.b"] {
+        let values = until(&format!("{topic} has all results"), within, || {
+            Some(broker.values(topic)).filter(|it| it.len() >= lengths.len())
+        });
+        assert_eq!(values.len(), lengths.len());
+        for (value, length) in values.iter().zip(lengths) {
+            let mut expected = order(length);
+            expected["total"] = json!(2 * length);
+            if topic != "out" {
+                expected["source"] = json!("in");
+            }
+            assert!(
+                serde_json::from_str::<Value>(value).unwrap() == expected,
+                "{topic} has {value:.200}"
+            );
+        }
+    }
 }

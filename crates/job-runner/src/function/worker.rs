@@ -258,7 +258,7 @@ impl FunctionWorker {
         };
         let unavailable = |reason: &str| Err(WorkerError::Unavailable(reason.to_owned()));
         let end = match timeout(
-            SILENCE_MAX + Duration::from_millis(self.start.record_cpu_ms) * 20,
+            SILENCE_MAX + Duration::from_millis(self.start.record_cpu_ms) * 40,
             exchanging,
         )
         .await
