@@ -128,6 +128,10 @@ fn applied() {
     let text = "[[topic]]\nname = 'in'\n[[topic]]\nname = 'new'\n[[group]]\nname = 'ottla.job.f'\n[group.config]\n\
         ottla.function.topic = 'in'\nottla.function.to = ['new']\nottla.function.jq = '.value += 1'\n";
     broker.feed("1\n");
+    apply(&text.replace("+= 1", "+="), "--yes")
+        .fail()
+        .expect_error_text("the program is invalid");
+    broker.expect_error("topic describe new", "new");
     apply(text, "--yes").succeed();
     broker.expect_values("new", &["2"]);
     broker.run("job pause f");

@@ -31,7 +31,8 @@ pub(super) struct Program {
 }
 
 pub(crate) fn run(start: &WorkerStart, mut channel: Channel) -> io::Result<()> {
-    let mut program = match Program::compile(&String::from_utf8_lossy(&start.code), &start.env) {
+    let code = String::from_utf8_lossy(&start.code);
+    let mut program = match Program::compile(&code, &start.env, start.is_stored) {
         Ok(program) => program,
         Err(reason) => return channel.reject_program(&reason),
     };
@@ -57,15 +58,21 @@ fn apply(program: &Program, shape: &mut RecordShape, channel: &mut Channel) -> R
 
 impl Program {
     /// The error names the line and the column of the first mistake.
-    pub(super) fn compile(code: &str, env: &BTreeMap<String, String>) -> Result<Program, String> {
+    pub(super) fn compile(
+        code: &str,
+        env: &BTreeMap<String, String>,
+        is_stored: bool,
+    ) -> Result<Program, String> {
         let located = |part: &str, message: &str| {
             let (line, column) = syntax::line_and_column(code, part);
             format!("line {line}, column {column}: {message}")
         };
         let (numerals, arena) = (Numerals::for_code(code), Arena::default());
-        let body = syntax::parse(code, &numerals).map_err(|it| located(it.at, &it.message))?;
+        let body =
+            syntax::parse(code, &numerals, is_stored).map_err(|it| located(it.at, &it.message))?;
         let value_members = selecting_members(&body);
-        let Ok(Term::Def(mut definitions, _)) = syntax::parse(builtins::DEFINITIONS, &numerals)
+        let Ok(Term::Def(mut definitions, _)) =
+            syntax::parse(builtins::DEFINITIONS, &numerals, false)
         else {
             unreachable!("the built-in definitions are valid");
         };

@@ -88,8 +88,9 @@ mod tests {
     use crate::jq::{syntax, terms::Numerals};
 
     fn selecting_members(code: &str) -> Option<Vec<String>> {
-        let mut names =
-            super::selecting_members(&syntax::parse(code, &Numerals::for_code(code)).unwrap())?;
+        let mut names = super::selecting_members(
+            &syntax::parse(code, &Numerals::for_code(code), false).unwrap(),
+        )?;
         names.sort();
         Some(names)
     }

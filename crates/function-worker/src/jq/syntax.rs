@@ -35,9 +35,11 @@ struct Parser<'s, 't> {
     calls: Vec<&'s str>,
     /// The names of the functions that have been defined so far, and their numbers of parameters.
     defined: Vec<(&'s str, usize)>,
+    is_stored: bool,
 }
 
-pub(super) fn parse<'s>(code: &'s str, numerals: &'s Numerals) -> Parsed<'s> {
+/// A stored program can be from release 0.2.0, which accepted `.a = .b // 0` and read it as `.a = (.b // 0)`.
+pub(super) fn parse<'s>(code: &'s str, numerals: &'s Numerals, is_stored: bool) -> Parsed<'s> {
     let tokens = Lexer::new(code).lex().map_err(|errors| SyntaxError {
         at: errors[0].1,
         message: format!("expected {}", errors[0].0.as_str()),
@@ -48,6 +50,7 @@ pub(super) fn parse<'s>(code: &'s str, numerals: &'s Numerals) -> Parsed<'s> {
         tokens: &tokens,
         calls: Vec::new(),
         defined: Vec::new(),
+        is_stored,
     };
     let term = parser.query()?;
     match parser.tokens {
@@ -155,7 +158,11 @@ impl<'s, 't> Parser<'s, 't> {
                 }
                 _ => self.advance(),
             };
-            let right = self.expression(level + u8::from(level != ALTERNATIVE))?;
+            let right = self.expression(match level {
+                ASSIGNMENT if self.is_stored => ALTERNATIVE,
+                ALTERNATIVE => ALTERNATIVE,
+                _ => level + 1,
+            })?;
             (term, previous) = (self.numerals.binary(term, operator, right), level);
         }
         Ok(term)

@@ -42,6 +42,8 @@ pub struct WorkerStart {
     pub value_format: PartFormat,
     /// Otherwise the result of a tombstone is the tombstone itself.
     pub runs_on_tombstones: bool,
+    /// The program belongs to an existing job, so it may have a form that is rejected in a new program.
+    pub is_stored: bool,
     pub memory_bytes: u64,
     pub record_cpu_ms: u64,
 }

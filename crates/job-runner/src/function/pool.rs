@@ -94,7 +94,7 @@ impl WorkerPool {
         let mut slot = slot.lock_owned().await;
         if slot.as_ref().is_none_or(|it| it.definition != *function.0) {
             *slot = None;
-            *slot = Some(self.place(runner, group, function).await?);
+            *slot = Some(self.place(runner, (group, true), function).await?);
         }
         Ok(WorkerTurn { pool: self, slot })
     }
@@ -106,7 +106,7 @@ impl WorkerPool {
         group: &str,
         function: (&FunctionDefinition, &JobPrincipal),
     ) -> Result<(), WorkerError> {
-        self.place(runner, group, function)
+        self.place(runner, (group, false), function)
             .await?
             .worker
             .start()
@@ -116,7 +116,7 @@ impl WorkerPool {
     async fn place(
         &self,
         runner: &Arc<JobRunner>,
-        group: &str,
+        (group, is_stored): (&str, bool),
         (definition, principal): (&FunctionDefinition, &JobPrincipal),
     ) -> Result<PlacedWorker, WorkerError> {
         let place = self.wait_for_place().await?;
@@ -130,12 +130,13 @@ impl WorkerPool {
             }
         };
         let limits = &runner.broker.config.jobs;
-        let start = worker_start(
+        let mut start = worker_start(
             definition,
             module,
             limits.worker_memory_bytes,
             limits.record_cpu,
         );
+        start.is_stored = is_stored;
         let events = Arc::new(BrokerEvents {
             runner: Arc::downgrade(runner),
             group: group.to_owned(),

@@ -77,6 +77,7 @@ pub fn worker_start(
         key_format: function.key_format,
         value_format: function.value_format,
         runs_on_tombstones: function.runs_on_tombstones,
+        is_stored: false,
         memory_bytes,
         record_cpu_ms: record_cpu.as_millis() as u64,
     }

@@ -126,10 +126,6 @@ def @uri: format("uri");
 def @urid: format("urid");
 def @base64: format("base64");
 def @base64d: format("base64d");
-def todate: strftime("%Y-%m-%dT%H:%M:%SZ");
-def fromdate: strptime("%Y-%m-%dT%H:%M:%SZ") | mktime;
-def todateiso8601: todate;
-def fromdateiso8601: fromdate;
 
 # Regular expressions. A single argument is a pattern, or an array of a pattern and its flags.
 def _pattern_and_flags: if isstring then [.] elif isarray and . != [] then . else error("\(type) not a string or array") end;
@@ -149,6 +145,16 @@ def sub($pattern; replacement; $flags):
 def sub($pattern; replacement): sub($pattern; replacement; "");
 def gsub($pattern; replacement; flags): sub($pattern; replacement; flags + "g");
 def gsub($pattern; replacement): sub($pattern; replacement; "g");
+
+# Dates. Unlike that of jq, `fromdate` accepts fractions of a second and offsets, as it did in release 0.2.0.
+def todate: strftime("%Y-%m-%dT%H:%M:%SZ");
+def fromdate:
+  def whole: strptime("%Y-%m-%dT%H:%M:%SZ") | mktime;
+  def parts: capture("^(?<time>[0-9T:-]{19})(?<fraction>[.][0-9]+)?(?:Z|(?<sign>[+-])(?<hours>[0-9]{2}):?(?<minutes>[0-9]{2}))$");
+  def offset: if .sign then (.sign + "60" | tonumber) * ((.hours | tonumber) * 60 + (.minutes | tonumber)) else 0 end;
+  (strings | select(length > 20) | parts | (.time + "Z" | whole) - offset + ("0" + .fraction | tonumber)) // whole;
+def todateiso8601: todate;
+def fromdateiso8601: fromdate;
 
 # Mathematics
 def abs: if 0 > . then -. end;

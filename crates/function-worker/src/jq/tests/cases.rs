@@ -11,7 +11,7 @@ use crate::jq::record::result_of;
 use crate::jq::value::Value;
 
 fn compile(code: &str) -> Result<Program, String> {
-    Program::compile(code, &[("A".to_owned(), "b".to_owned())].into())
+    Program::compile(code, &[("A".to_owned(), "b".to_owned())].into(), false)
 }
 
 fn read(json: &[u8]) -> Result<Value, String> {
@@ -96,7 +96,7 @@ fn a_damaged_program_is_rejected_without_a_panic() {
     for start in 0..code.len() {
         for end in start..code.len() {
             let damaged = [&code[..start], &code[end..]].concat();
-            if let Err(error) = crate::jq::syntax::parse(&damaged, &numerals) {
+            if let Err(error) = crate::jq::syntax::parse(&damaged, &numerals, false) {
                 assert!(damaged.contains(error.at) && !error.message.is_empty());
             }
         }
@@ -143,6 +143,27 @@ fn numbers_are_computed_and_printed_as_in_jq() {
     check_errors(
         "1 / 0 => cannot be divided because the divisor is zero
         1 % 0.5 => the divisor is zero",
+    );
+}
+
+#[test]
+fn a_stored_program_assigns_its_default() {
+    let code = ".a = .b // .c // 0 | .d |= . // 1";
+    let program = Program::compile(code, &[].into(), true).unwrap();
+    assert_eq!(outputs(&program, "{}").unwrap(), r#"{"a":0,"d":1}"#);
+}
+
+/// jq would fail.
+#[test]
+fn a_date_can_have_a_fraction_and_an_offset() {
+    check(
+        r#""1970-01-02T00:00:00.25Z" | fromdate => 86400.25
+        "1970-01-02T01:30:00+01:30", "1970-01-01T23:00:00-01:00" | fromdateiso8601 => 86400 86400"#,
+    );
+    check_errors(
+        r#""1970-01-02" | fromdate => does not match
+        "1970-13-02T00:00:00.25Z" | fromdate => does not match
+        1 | fromdate => requires string"#,
     );
 }
 

@@ -51,7 +51,11 @@ fn observed(program: &str) -> String {
 }
 
 fn compile(code: &str) -> Result<Program, String> {
-    Program::compile(code, &[("PAGER".to_owned(), "less".to_owned())].into())
+    Program::compile(
+        code,
+        &[("PAGER".to_owned(), "less".to_owned())].into(),
+        false,
+    )
 }
 
 /// At most this share of the runs may be refused as not supported.
