@@ -172,7 +172,7 @@ fn module() {
     );
     broker
         .run("job logs f")
-        .expect_text("1 variables, file: false");
+        .expect_text("4 variables, file: false");
     broker.0.restart().unwrap();
     broker.feed("1234\n");
     broker.expect_values("out", &["pin=***", "look around", "***"]);
@@ -230,8 +230,8 @@ fn json_modules() {
         ("rust --topic in --to out", sources.join("total.wasm")),
         ("go --topic in --to go.a,go.b", go_module),
     ] {
-        let create = broker.tool(&format!("function create {line} --wasm"));
-        create.arg(module).within(within).succeed();
+        let create = broker.tool(&format!("function create {line}"));
+        create.arg("--wasm").arg(module).within(within).succeed();
     }
     // 8,000 items are almost 1 MB, for which an unoptimized interpreter needs minutes.
     let is_optimized = !broker.0.log().contains("is not optimized");
