@@ -63,7 +63,12 @@ impl LogMaintenance {
         ];
         for directory in broker.storage.directories.iter() {
             let every = broker.config.producers.expiration_check_interval;
-            tasks.push(tokio::spawn(maintain_directory(directory.clone())));
+            let producer_bytes_max =
+                broker.config.producers.memory_bytes / broker.storage.directories.iter().count();
+            tasks.push(tokio::spawn(maintain_directory(
+                directory.clone(),
+                producer_bytes_max,
+            )));
             tasks.push(tokio::spawn(expire_producers(directory.clone(), every)));
         }
         if broker.config.lags.listed_max > 0 {
@@ -191,13 +196,17 @@ async fn expire_producers(directory: LogDir, every: Duration) {
     }
 }
 
-async fn maintain_directory(directory: LogDir) {
+async fn maintain_directory(directory: LogDir, producer_bytes_max: usize) {
     let mut ticks = interval(LOG_DIR_MAINTENANCE_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     while !directory.has_failed() {
         ticks.tick().await;
         let log_dir = directory.clone();
-        let outcome = blocking(move || log_dir.maintain()).await;
+        let outcome = blocking(move || {
+            log_dir.limit_producer_memory(producer_bytes_max);
+            log_dir.maintain()
+        })
+        .await;
         if let Ok(Err(error)) = outcome
             && !directory.has_failed()
         {

@@ -31,8 +31,9 @@ struct PartUsage {
     advice: &'static str,
 }
 
-fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; 6] {
-    let budgets = Vec::from_iter(broker.storage.directories.iter().map(|it| it.memory()));
+fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; 7] {
+    let directories = || broker.storage.directories.iter();
+    let budgets = Vec::from_iter(directories().map(|it| it.memory()));
     let sum = |name,
                budgets: &[&MemoryBudget],
                part: fn(&MemoryBudget) -> &MemoryAccount,
@@ -86,6 +87,14 @@ fn parts(broker: &BrokerContext, network: &SocketServer) -> [PartUsage; 6] {
             effect: "groups cannot commit offsets for new partitions",
             advice: "delete unused groups, or raise ottla.offsets.memory.bytes",
         },
+        PartUsage {
+            name: "producers",
+            used_bytes: directories().map(|it| it.producer_memory_bytes()).sum(),
+            limit_bytes: broker.config.producers.memory_bytes,
+            shortages: directories().map(|it| it.stats().evicted_producers).sum(),
+            effect: "idle producers are evicted, and their retries can create duplicates",
+            advice: "have clients reuse their producers, lower producer.id.expiration.ms, or raise ottla.producers.memory.bytes",
+        },
     ]
 }
 
@@ -136,7 +145,7 @@ impl ShortageHistory {
 }
 
 pub(crate) async fn run(broker: Weak<BrokerContext>, network: Arc<SocketServer>) {
-    let (mut histories, mut trimmer) = ([ShortageHistory::default(); 6], HeapTrimmer::default());
+    let (mut histories, mut trimmer) = ([ShortageHistory::default(); 7], HeapTrimmer::default());
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     for check in (0..CHECKS_PER_TRIM).cycle() {

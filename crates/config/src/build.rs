@@ -18,7 +18,7 @@ use super::groups::groups;
 use super::internal_topics::{InternalTopicSettings, internal_topic};
 use super::listeners::{self, ControllerListener};
 use super::log_dirs;
-use super::memory::{BUDGET, CLEANER_BATCH, OFFSETS, REPLICAS};
+use super::memory::{BUDGET, CLEANER_BATCH, OFFSETS, PRODUCERS, REPLICAS};
 use super::node;
 use super::node_setup::NodeSetup;
 use super::numbers::{int, size, time};
@@ -352,6 +352,7 @@ fn cleaner(settings: &MergedSettings) -> CleanerConfig {
 
 pub(super) fn producers(settings: &MergedSettings) -> ProducerLimits {
     ProducerLimits {
+        memory_bytes: size(settings.number(PRODUCERS)),
         expiration: time(settings.number("producer.id.expiration.ms")),
         expiration_check_interval: time(
             settings.number("producer.id.expiration.check.interval.ms"),

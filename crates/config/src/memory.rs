@@ -24,10 +24,17 @@ const BUDGETS: [&str; 5] = [
 ];
 pub(super) const REPLICAS: &str = "ottla.replicas.max";
 pub(super) const OFFSETS: &str = "ottla.offsets.memory.bytes";
+pub(super) const PRODUCERS: &str = "ottla.producers.memory.bytes";
 pub(super) const CLEANER_BATCH: &str = "ottla.cleaner.batch.bytes.max";
 /// Each of these defaults is at most the memory limit divided by this, however high the limit is. A replica takes about
 /// half of its divisor, and the rest is left for the budget.
-const CAPS: [(&str, u64); 3] = [(REPLICAS, 200 << 10), (OFFSETS, 4), (CLEANER_BATCH, 4)];
+const CAPS: [(&str, u64); 5] = [
+    (REPLICAS, 200 << 10),
+    (OFFSETS, 4),
+    (CLEANER_BATCH, 4),
+    (PRODUCERS, 8),
+    ("ottla.schemas.bytes.max", 4),
+];
 
 /// The limit to which budgets are fitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

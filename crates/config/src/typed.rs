@@ -217,6 +217,8 @@ pub enum FlushSetting {
 /// Settings for the expiration of idle producers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProducerLimits {
+    /// `ottla.producers.memory.bytes`.
+    pub memory_bytes: usize,
     /// `producer.id.expiration.ms`.
     pub expiration: Duration,
     /// `producer.id.expiration.check.interval.ms`.

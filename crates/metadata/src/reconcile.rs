@@ -155,6 +155,14 @@ pub fn strays(
     found.into_iter().filter(is_stray).collect()
 }
 
+/// Whether a recorded decision has taken away the stray replica of this Raft group, so that its log may be deleted.
+///
+/// That is so if the image has seen the group's creation. After a recovery it is never certain, because the cluster may
+/// have lost metadata, and the stray log may have records that no other replica has.
+pub fn is_removal_recorded(image: &MetadataImage, group_id: u64) -> bool {
+    group_id < image.next_group_id() && !image.has_been_recovered()
+}
+
 fn replicas(topic: &TopicImage, node: NodeId) -> impl Iterator<Item = LocalReplica> {
     topic
         .partitions

@@ -293,3 +293,18 @@ fn only_replicas_not_assigned_to_the_node_are_strays() {
     assert_eq!(strays(&image, NODE, found.clone()), [id(1, 1), id(2, 0)]);
     assert_eq!(strays(&image, NodeId(2), found.clone()), found);
 }
+
+#[test]
+fn a_stray_is_deleted_only_if_the_metadata_cannot_have_lost_its_partition() {
+    use ottla_metadata::reconcile::is_removal_recorded;
+    use ottla_metadata::record::{MetadataRecord, RecoveryRecord};
+
+    let created = [topic(1, "t"), partition(1, 0, 1, 0)];
+    let image = applied(&created);
+    let next = image.next_group_id();
+    assert!(is_removal_recorded(&image, next - 1));
+    assert!(!is_removal_recorded(&image, next));
+    let recovery = MetadataRecord::Recovery(RecoveryRecord::default());
+    let recovered = applied(&[&created[..], &[recovery]].concat());
+    assert!(!is_removal_recorded(&recovered, next - 1));
+}

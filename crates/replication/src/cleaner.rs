@@ -273,7 +273,7 @@ impl Cleaner {
         }
         let partition = partition.log().name();
         if is_resource_exhausted(error) {
-            tracing::warn!(%partition, "The disk is full: the log cannot be compacted, because the live records of its oldest segment do not fit into the free space; enlarge the volume, or delete data of other topics");
+            tracing::warn!(%partition, "The disk is full: the log cannot be compacted completely, because the live records of a segment do not fit into the free space; if the disk stays full, enlarge the volume, or delete data of other topics");
         } else if error.kind() == io::ErrorKind::FileTooLarge {
             tracing::warn!(%partition, %error, "The log cannot be compacted, because it has a batch that is too large when decompressed; raise ottla.cleaner.batch.bytes.max, and the broker's memory limit if it has one");
         } else {

@@ -12,7 +12,7 @@ use ottla_protocol::records::CheckedBatch;
 use ottla_protocol::types::NodeId;
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_storage::{
-    AppendCondition, EpochEnd, Log, LogConfig, LogState, MirrorChange, RaftOnly, ReadError,
+    AppendCondition, EpochEnd, Log, LogConfig, LogState, MirrorChange, NoRoom, RaftOnly, ReadError,
     ReadSlices, RemoteChange,
 };
 use tokio::task::coop::unconstrained;
@@ -210,7 +210,11 @@ impl Partition {
             return AppendTicket::ready(Err(AppendError::NotLeader));
         }
         let header = &batch.batch().header;
-        if let Err(full) = self.check_room(batch.batch().size_bytes()) {
+        if let Err(full) = self.check_room(batch.batch().size_bytes())
+            && !(full == NoRoom::DiskFull
+                && header.attributes.is_control()
+                && self.has_room_for_marker())
+        {
             return AppendTicket::ready(Err(full.into()));
         }
         // A mirror copies the duplicates of its source too.

@@ -85,6 +85,15 @@ impl Partition {
         self.log().check_room(size_bytes)
     }
 
+    /// Whether this leader may propose a transaction marker although [`check_room`](Self::check_room) fails. Followers
+    /// that are merely full still accept it.
+    pub(crate) fn has_room_for_marker(&self) -> bool {
+        let members = &self.state.full_members;
+        let cannot_commit = members.lacks_majority.load(Ordering::Relaxed)
+            && members.has_exhausted.load(Ordering::Relaxed);
+        !cannot_commit && self.log().has_space_for_marker()
+    }
+
     /// Whether this follower has room for entries from its leader. Only records that it does not have yet need any.
     pub(crate) fn has_room_for(&self, entries: &[LogEntry]) -> bool {
         let is_records = |it: &&LogEntry| matches!(&it.payload, Payload::Received(frame) if frame.raft_only().is_none());

@@ -290,21 +290,27 @@ impl ProducerStates {
     /// If a new producer would exceed the limit, evicts a sixteenth of all, those idle longest, so
     /// that this search is rare.
     fn evict_idle(&mut self, producer_id: i64, limit: usize) {
-        if self.by_id.len() < limit || self.by_id.contains_key(&producer_id) {
-            return;
+        if self.by_id.len() >= limit && !self.by_id.contains_key(&producer_id) {
+            self.evict(limit / 16);
         }
+    }
+
+    /// Evicts the producers that were idle longest, except those with an open transaction. Returns their number.
+    pub(crate) fn evict(&mut self, count: usize) -> usize {
         let idle = self
             .by_id
             .values()
             .filter(|p| p.transaction_start.is_none());
         let mut idle: Vec<(i64, i64)> = idle.map(|p| (p.last_timestamp, p.producer_id)).collect();
-        let count = (limit / 16).min(idle.len());
+        let count = count.min(idle.len());
         if count < idle.len() {
             idle.select_nth_unstable(count);
         }
         for (_, producer_id) in &idle[..count] {
             self.by_id.remove(producer_id);
         }
+        self.by_id.shrink_to(self.by_id.len() * 2);
+        count
     }
 }
 

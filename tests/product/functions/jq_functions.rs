@@ -3,10 +3,11 @@
 use std::thread::sleep;
 
 use ottla_tests::Suite;
+use ottla_tests::wait::until;
 use serde_json::json;
 
 use crate::product::common::job_broker::{JobBroker, QUIET};
-use crate::product::common::run::expect_usage_error;
+use crate::product::common::run::{SETTLED_WITHIN, expect_usage_error};
 
 const CREATE: &str = "create f --topic in --to out";
 const CREATE_WITH_DEAD_LETTERS: &str = "create f --topic in --to out --dead-letters dlq.f";
@@ -232,6 +233,11 @@ fn long_step() {
         broker.feed("1\n");
         assert_eq!(broker.job("f")["pending_records"], count);
     }
+    // A worker outlives a killed broker until its CPU time is used up, and would slow the other cases.
+    broker.run("job delete f --yes");
+    until("the worker ends", SETTLED_WITHIN, || {
+        broker.0.children().is_empty().then_some(())
+    });
 }
 
 fn limits() {

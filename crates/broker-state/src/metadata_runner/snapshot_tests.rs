@@ -112,7 +112,8 @@ impl SoleController {
     async fn write_snapshot(&self, time_ms: i64, broker: i32, has_end: bool) -> Offset {
         let begun = self.append(SnapshotRecord::Begin { time_ms }).await;
         self.register(broker).await;
-        let mut records = snapshot_records(&begun.image, begun.offset, time_ms).unwrap();
+        let mut records =
+            Vec::from_iter(snapshot_records(&begun.image, begun.offset, time_ms).unwrap());
         records.truncate(records.len() - usize::from(!has_end));
         for record in records {
             self.append(record).await;

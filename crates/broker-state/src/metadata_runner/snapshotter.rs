@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use ottla_metadata::image::MetadataImage;
 use ottla_metadata::machine::{MetadataInput, MetadataReply, MetadataStateMachine};
 use ottla_metadata::operations::{
     ImageAtOffset, MetadataError, SnapshotStep, check_brokers_read_snapshots,
@@ -183,7 +184,8 @@ impl Snapshotter {
             return Ok(());
         };
         let end = watermarks.high_watermark;
-        let read = move |log: &Log| Ok(stored_snapshots::read(log, start, end)?.map(drop));
+        let known = MetadataImage::clone(&self.metadata_cache.current());
+        let read = move |log: &Log| Ok(stored_snapshots::read(log, (start, end), known)?.map(drop));
         if self.read_log(read).await?.is_none() {
             times.insert(start, None);
             return Ok(());

@@ -24,23 +24,24 @@ pub(super) fn read_newest(
     // The snapshot at the log start is committed, even if a crash has made this replica forget that.
     let first = (state.log_start_offset, state.log_end_offset);
     for (begin, end) in later.rev().map(|begin| (begin, end)).chain([first]) {
-        if let Some(image) = read(log, begin, end)? {
+        if let Some(image) = read(log, (begin, end), MetadataImage::default())? {
             return Ok(Some(Replay::new(image, begin)));
         }
     }
     Ok(None)
 }
 
-/// The image in the snapshot that begins at this offset, if one does and it is complete below `end`.
+/// The image in the snapshot that begins at this offset, if one does and it is complete below `end`. It shares its
+/// schemas with `known`.
 pub(super) fn read(
     log: &Log,
-    begin: Offset,
-    end: Offset,
+    (begin, end): (Offset, Offset),
+    known: MetadataImage,
 ) -> Result<Option<MetadataImage>, ShardLogError> {
     if begin >= end || begin_time_ms(log, begin)?.is_none() {
         return Ok(None);
     }
-    let mut reader = SnapshotReader::new(begin);
+    let mut reader = SnapshotReader::new(begin, known);
     let found = visit_records(log, (begin.next(), end), READ_BYTES, |record| {
         Ok(match reader.read(record)? {
             SnapshotProgress::Incomplete => ControlFlow::Continue(()),

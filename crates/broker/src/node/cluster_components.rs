@@ -141,7 +141,7 @@ impl ClusterComponents {
         .await?;
         let interrupted = blocking(move || directories.enroll()).await??;
         for directory in storage.directories.usable() {
-            strays::rename_stray_logs(directory, &metadata_cache.current(), node_id).await?;
+            strays::remove_stray_logs(directory, &metadata_cache.current(), node_id).await?;
         }
         planner.start(&metadata_cache).await;
         wait_for_partitions(&metadata_cache, &partitions, node_id).await;

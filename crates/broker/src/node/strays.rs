@@ -1,7 +1,7 @@
-//! Stray logs: their partitions are not assigned to this broker any more, but a crash interrupted their deletion.
+//! Stray logs: their partitions were deleted or moved while this broker was down, or a crash interrupted their deletion.
 //!
-//! They are renamed before any log is opened, so that a topic with the same name can be created again. Those with records
-//! are never deleted automatically: that is left to an operator.
+//! They are removed before any log is opened, so that a topic with the same name can be created again. If the metadata
+//! does not prove that their removal was decided, they are only renamed, and the rest is left to an operator.
 
 use std::io;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use ottla_metadata::image::MetadataImage;
 use ottla_metadata::reconcile::{self, ReplicaId};
 use ottla_platform::work::blocking;
 use ottla_protocol::{NodeId, TopicId};
-use ottla_storage::{LogDir, PartitionDirectory};
+use ottla_storage::{LogDir, PartitionDirectory, PartitionIdentity};
 
-/// Renames the directories of stray logs, and logs each.
-pub(super) async fn rename_stray_logs(
+/// Deletes or renames the directories of stray logs, and logs each.
+pub(super) async fn remove_stray_logs(
     directory: &LogDir,
     image: &MetadataImage,
     node: NodeId,
@@ -25,9 +25,17 @@ pub(super) async fn rename_stray_logs(
             if !is_stray(&folder, &image, node) {
                 continue;
             }
+            let is_decided =
+                |it: PartitionIdentity| reconcile::is_removal_recorded(&image, it.group_id);
             // A witness has no records that anybody could need.
             if folder.identity.is_some_and(|it| it.is_witness()) {
                 directory.delete_stray(&folder)?;
+            } else if folder.identity.is_some_and(is_decided) {
+                directory.delete_stray(&folder)?;
+                tracing::info!(
+                    folder = folder.name,
+                    "Deleted a log, because its partition was deleted or moved while this broker was down",
+                );
             } else if let Some(aside) = directory.mark_stray(&folder)? {
                 tracing::warn!(
                     folder = folder.name,
@@ -62,7 +70,7 @@ fn is_stray(directory: &PartitionDirectory, image: &MetadataImage, node: NodeId)
         topic: Arc::from(topic),
     };
     // A mirror that was deleted and created again has the same topic ID.
-    let group_id = identity.group_id & !ottla_storage::PartitionIdentity::WITNESS_BIT;
+    let group_id = identity.group_id & !PartitionIdentity::WITNESS_BIT;
     if image
         .partition(found.topic_id, found.partition)
         .is_some_and(|it| it.group_id > group_id && image.uses_links())

@@ -102,7 +102,7 @@ async fn restarts_lose_no_acknowledged_records() {
 }
 
 #[tokio::test]
-async fn a_stray_log_does_not_prevent_the_topic_from_being_created_again() {
+async fn the_log_of_a_deleted_topic_is_removed_at_the_start() {
     let node = TestNode::start(&[]).await;
     let mut client = node.client().await;
     client.create("t", 1, &[]).await;
@@ -128,8 +128,8 @@ async fn a_stray_log_does_not_prevent_the_topic_from_being_created_again() {
             let names = std::fs::read_dir(data)
                 .unwrap()
                 .map(|entry| entry.unwrap().file_name().into_string().unwrap());
-            let kept: Vec<_> = names.filter(|name| name.ends_with("-stray")).collect();
-            assert_eq!(kept.len(), 1, "{kept:?}");
+            let kept: Vec<_> = names.filter(|name| name.starts_with("t-0")).collect();
+            assert_eq!(kept, ["t-0"]);
         })
         .await;
     let answer = node.client().await.produce("t", 0, batch(&["newer"])).await;

@@ -93,6 +93,15 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          Under a memory limit, the default is at most a quarter of the limit.",
     ),
     SettingDefinition::new(
+        "ottla.producers.memory.bytes",
+        SettingType::Long,
+        Some("2147483648"),
+        SettingValidator::AtLeast(1 << 20),
+        "The memory for the state of idempotent producers in all partitions. When it is used up, the partitions with \
+         the most producers evict those that have been idle longest. Under a memory limit, the default is at most an \
+         eighth of the limit.",
+    ),
+    SettingDefinition::new(
         "ottla.cleaner.batch.bytes.max",
         SettingType::Long,
         Some("1073741824"),

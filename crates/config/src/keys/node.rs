@@ -190,7 +190,7 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingValidator::AtLeast(0),
         "The maximum total size of the schemas, versions and settings in the registry. Every broker keeps all of them \
          in memory. A user without the ALTER_CONFIGS permission on the cluster can fill at most three quarters of \
-         the space that the other users leave.",
+         the space that the other users leave. Under a memory limit, the default is at most a quarter of the limit.",
     ),
     SettingDefinition::new(
         "ottla.http.authentication",

@@ -82,6 +82,7 @@ fn the_default_configuration_is_a_broker_for_this_machine() {
     assert_eq!(
         config.producers,
         ProducerLimits {
+            memory_bytes: 2 << 30,
             expiration: Duration::from_secs(86_400),
             expiration_check_interval: Duration::from_secs(600),
         }

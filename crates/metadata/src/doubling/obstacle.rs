@@ -110,7 +110,7 @@ mod tests {
                 Some(GrowthObstacle::Compacted),
             ),
             (
-                "ottla.expected.offsets",
+                "ottla.expected.offsets=strict",
                 Some(GrowthObstacle::ExpectedOffsets),
             ),
             ("ottla.forward.to=other", Some(GrowthObstacle::Waiting)),

@@ -440,6 +440,11 @@ impl MetadataImage {
                 || origins.any(|origin| origin.sources.contains(&id)))
     }
 
+    /// Whether the cluster has ever been through a disaster recovery, or is a copy of another.
+    pub fn has_been_recovered(&self) -> bool {
+        self.recovery.is_some()
+    }
+
     /// The schema registry.
     pub fn registry(&self) -> &RegistryState {
         &self.registry

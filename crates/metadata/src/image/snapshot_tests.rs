@@ -60,7 +60,7 @@ fn a_snapshot_and_the_rest_of_the_log_equal_the_whole_log() {
 }
 
 fn through_snapshot(image: &MetadataImage, offset: Offset) -> MetadataImage {
-    let mut reader = SnapshotReader::new(offset);
+    let mut reader = SnapshotReader::new(offset, MetadataImage::default());
     for written in snapshot_records(image, offset, 0).unwrap() {
         let encoded = record::encode(&MetadataRecord::Snapshot(written));
         let Ok(MetadataRecord::Snapshot(read)) = record::decode(&encoded) else {

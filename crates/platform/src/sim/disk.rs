@@ -215,6 +215,7 @@ impl SimDiskState {
         self.faults = SimFaults {
             file_system_sync: self.faults.file_system_sync,
             capacity_bytes: self.faults.capacity_bytes,
+            inodes_max: self.faults.inodes_max,
             ..SimFaults::default()
         };
     }

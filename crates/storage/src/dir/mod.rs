@@ -2,7 +2,7 @@
 //! the threads that write and sync.
 //!
 //! In reading order: identity, options and counters, the directory, names of its directories, its
-//! shared state, its free space, the state journal, queues, writer, flusher, how several files are synced, syncs
+//! shared state, its free space, the memory of producers, the state journal, queues, writer, flusher, how several files are synced, syncs
 //! shared by blocking calls, delayed deletion, stray partition directories; the directories of a
 //! broker, the list of them that it keeps, and the copies of logs that move between them; the
 //! condition of a disk, the record of a failure, opening the further directories, and offline ones.
@@ -21,6 +21,7 @@ mod lookup;
 mod meta;
 mod offline;
 mod options;
+mod producer_memory;
 mod roster;
 mod set;
 mod shared;

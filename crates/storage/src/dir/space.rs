@@ -7,7 +7,7 @@
 //! |---|---|
 //! | records from clients, and preallocation | the reserve |
 //! | records from a leader, which has accepted them already | half of the reserve |
-//! | records of internal topics, and new logs | an eighth of the reserve |
+//! | records of internal topics, transaction markers, and new logs | an eighth of the reserve |
 //! | segments that compaction or a repair rewrites | a sixteenth of the reserve |
 //! | metadata, votes and frames without records | nothing |
 //!

@@ -40,6 +40,14 @@ impl LogDir {
     /// # Errors
     /// The disk fails.
     pub fn mark_stray(&self, directory: &PartitionDirectory) -> io::Result<Option<String>> {
+        self.set_aside(directory, STRAY_DIRECTORY)
+    }
+
+    fn set_aside(
+        &self,
+        directory: &PartitionDirectory,
+        suffix: &str,
+    ) -> io::Result<Option<String>> {
         let shared = &self.shared;
         if let Some(identity) = directory.identity {
             shared.release_from_wal(identity, LogIndex::MAX)?;
@@ -49,7 +57,7 @@ impl LogDir {
             Some(identity) => identity.fingerprint(),
             None => u128::from(now),
         };
-        let stray = marked_directory_name(&directory.name, id, STRAY_DIRECTORY);
+        let stray = marked_directory_name(&directory.name, id, suffix);
         let (from, to) = (shared.path.join(&directory.name), shared.path.join(&stray));
         match shared.disk.rename(&from, &to) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -69,7 +77,7 @@ impl LogDir {
     /// The disk fails.
     pub fn delete_stray(&self, directory: &PartitionDirectory) -> io::Result<()> {
         let stray = self
-            .mark_stray(directory)?
+            .set_aside(directory, DELETED_DIRECTORY)?
             .map(|name| self.shared.path.join(name));
         stray.map_or(Ok(()), |path| self.shared.disk.remove_dir_all(&path))
     }

@@ -86,13 +86,16 @@ struct SegmentRewrites {
     filter: CompactionFilter,
     groups: VecDeque<Range<usize>>,
     group: Option<SegmentGroup>,
+    /// A group has stayed as it was, because its copy did not fit on the disk. The later groups may still free space.
+    has_skipped: bool,
 }
 
 struct SegmentGroup {
     segments: Range<usize>,
     /// Segments of the group still to be read.
     remaining: Range<usize>,
-    rewrite: SegmentRewriter,
+    /// `None` if the group is skipped. It is still read, because later markers depend on its transactions.
+    rewrite: Option<SegmentRewriter>,
     source: Option<SegmentReader>,
 }
 
@@ -372,6 +375,7 @@ impl CleaningPass {
             filter,
             groups: group_segments(&candidates, segment_bytes).into(),
             group: None,
+            has_skipped: false,
         }));
         Ok(())
     }
@@ -406,7 +410,18 @@ impl CleaningPass {
                 None => group.source = None,
                 Some((index, frame)) => {
                     read += frame.size_bytes() as u64;
-                    put(&mut group.rewrite, &mut writing.filter, index, frame)?;
+                    let Some(rewrite) = &mut group.rewrite else {
+                        pass_over(&mut writing.filter.transactions, frame);
+                        continue;
+                    };
+                    match put(rewrite, &mut writing.filter, index, frame) {
+                        Err(error) if error.kind() == io::ErrorKind::StorageFull => {
+                            (group.rewrite, writing.has_skipped) = (None, true);
+                            let first = &self.segments[group.segments.start];
+                            self.log.remove_rewritten(first.header.base_offset);
+                        }
+                        result => result?,
+                    }
                 }
             }
         }
@@ -421,6 +436,10 @@ impl CleaningPass {
             return Ok(false);
         };
         let Some(segments) = writing.groups.pop_front() else {
+            // The log must not count as compacted, or tombstones could go before the records that they delete.
+            if writing.has_skipped {
+                return Err(io::ErrorKind::StorageFull.into());
+            }
             let (is_by_key, delivered) = (writing.filter.is_by_key, writing.filter.delivered);
             self.stage = CleaningStage::Done;
             if is_by_key {
@@ -439,7 +458,7 @@ impl CleaningPass {
         writing.group = Some(SegmentGroup {
             remaining: segments.clone(),
             segments,
-            rewrite: SegmentRewriter::new(&self.log, head, interval_bytes)?,
+            rewrite: Some(SegmentRewriter::new(&self.log, head, interval_bytes)?),
             source: None,
         });
         Ok(true)
@@ -450,16 +469,23 @@ impl CleaningPass {
         let CleaningStage::SegmentRewrites(writing) = &mut self.stage else {
             return Ok(0);
         };
-        let Some(group) = writing.group.take() else {
+        let Some(SegmentGroup {
+            segments,
+            rewrite: Some(rewrite),
+            ..
+        }) = writing.group.take()
+        else {
             return Ok(0);
         };
-        let old = &self.segments[group.segments];
+        let old = &self.segments[segments];
         let base_offset = old[0].header.base_offset;
-        let new = match group.rewrite.finish() {
+        let new = match rewrite.finish() {
             Ok(new) => new,
             Err(error) => {
                 self.log.remove_rewritten(base_offset);
-                return Err(error);
+                writing.has_skipped = true;
+                let is_full = error.kind() == io::ErrorKind::StorageFull;
+                return if is_full { Ok(0) } else { Err(error) };
             }
         };
         let len = new.segment.len;
@@ -543,6 +569,17 @@ fn put(
         FilteredBatch::Unchanged => rewrite.keep(index, &batch.into(), aborted),
         FilteredBatch::Rewritten(batch) => rewrite.keep(index, &batch.into(), aborted),
         FilteredBatch::Removed => skip(rewrite, index, &header, 1),
+    }
+}
+
+/// Notes the transaction of a frame that stays where it is.
+fn pass_over(transactions: &mut CleanedTransactions, frame: Frame) {
+    if frame.is_raft_only() {
+        // gaps and rejected entries contain no records
+    } else if frame.header.attributes.is_control() {
+        transactions.on_marker_read(&frame.into());
+    } else {
+        transactions.on_batch_read(&frame.header);
     }
 }
 

@@ -39,6 +39,12 @@ impl Log {
         Ok(())
     }
 
+    /// Whether there is space for a transaction marker. It may use the reserve, because compaction cannot free anything
+    /// after the beginning of an open transaction.
+    pub fn has_space_for_marker(&self) -> bool {
+        self.shared.dir.has_room(SpaceUse::Internal)
+    }
+
     /// Checks whether a follower has room for records from its leader.
     ///
     /// # Errors

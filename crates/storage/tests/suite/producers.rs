@@ -77,6 +77,32 @@ fn a_producer_of_old_records_is_expired_only_by_producer_expiration() {
 }
 
 #[test]
+fn the_oldest_producers_are_evicted_when_their_memory_is_used_up() {
+    let harness = StorageHarness::new(1);
+    let log = harness.log(&small_segments());
+    let batch = |producer_id| {
+        build(
+            1,
+            10,
+            producer_id,
+            Some(ProducerStamp {
+                producer_id,
+                ..stamp(0)
+            }),
+        )
+    };
+    for producer_id in 0..10 {
+        accepted(append(&log, batch(producer_id)));
+    }
+    commit(&harness, &log);
+    let bytes = harness.dir.producer_memory_bytes();
+    assert_eq!(harness.dir.limit_producer_memory(bytes), 0);
+    assert_eq!(harness.dir.limit_producer_memory(bytes / 2), 5);
+    let is_known = |producer_id| log.find_duplicate(&batch(producer_id).header).is_some();
+    assert_eq!([4, 5].map(is_known), [false, true]);
+}
+
+#[test]
 fn a_failed_condition_makes_the_following_ones_fail() {
     let harness = StorageHarness::new(1);
     let log = harness.log(&small_segments());

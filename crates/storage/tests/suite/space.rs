@@ -155,18 +155,37 @@ fn a_directory_starts_without_a_free_byte_after_it_has_used_its_running_spare() 
 fn filled_log(harness: &StorageHarness, config: &LogConfig) -> (Log, Vec<Log>) {
     let idle = (1..4).map(|n| harness.open_log(n, config).unwrap().0);
     let (idle, log) = (idle.collect(), harness.log(config));
+    fill(harness, &log);
+    (log, idle)
+}
+
+fn fill(harness: &StorageHarness, log: &Log) {
     for key in (0..10).cycle() {
         if log.check_room(20_000).is_err() {
             break;
         }
         let mut builder = BatchBuilder::new(Compression::None);
         builder.push(NOW, Some(&[key]), Some(&vec![key; 20_000]), &[]);
-        accepted(append(&log, builder.build().unwrap()));
-        commit(harness, &log);
+        accepted(append(log, builder.build().unwrap()));
+        commit(harness, log);
     }
     harness.dir.free_space().unwrap();
     harness.run_until_idle();
-    (log, idle)
+}
+
+fn compact(log: &Log) -> std::io::Result<()> {
+    let need = log.compaction_need(NOW, Offset::MAX).unwrap().unwrap();
+    assert!(need.is_due);
+    let options = CleaningOptions {
+        now_ms: NOW,
+        memory_bytes: 1 << 20,
+        load_factor: 0.9,
+        batch_bytes_max: 1 << 20,
+        deletable_below: Offset::ZERO,
+    };
+    let mut pass = log.start_cleaning(need, options).unwrap();
+    while pass.advance(1 << 20)?.is_some() {}
+    Ok(())
 }
 
 #[test]
@@ -193,19 +212,32 @@ fn compaction_frees_a_full_disk() {
     let (log, _idle) = filled_log(&harness, &config);
     leave_free(&harness.disk, RESERVE / 2);
     harness.dir.free_space().unwrap();
-    let need = log.compaction_need(NOW, Offset::MAX).unwrap().unwrap();
-    assert!(need.is_due);
-    let options = CleaningOptions {
-        now_ms: NOW,
-        memory_bytes: 1 << 20,
-        load_factor: 0.9,
-        batch_bytes_max: 1 << 20,
-        deletable_below: Offset::ZERO,
-    };
-    let mut pass = log.start_cleaning(need, options).unwrap();
-    while pass.advance(1 << 20).unwrap().is_some() {}
+    compact(&log).unwrap();
     assert_eq!(log.check_room(1), Ok(()));
     assert!(free_bytes(&harness) > CAPACITY / 2);
+}
+
+#[test]
+fn compaction_passes_over_a_segment_whose_live_records_do_not_fit() {
+    let harness = small_disk();
+    let config = LogConfig {
+        compact: true,
+        ..LogConfig::default()
+    };
+    let log = harness.log(&config);
+    for key in 10..200 {
+        let mut builder = BatchBuilder::new(Compression::None);
+        builder.push(NOW, Some(&[key]), Some(&vec![key; 20_000]), &[]);
+        accepted(append(&log, builder.build().unwrap()));
+        commit(&harness, &log);
+    }
+    fill(&harness, &log);
+    assert!(log.has_space_for_marker());
+    let error = compact(&log).unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::StorageFull);
+    assert_eq!(log.compacted_to().unwrap(), Offset::ZERO);
+    harness.dir.free_space().unwrap();
+    assert_eq!(log.check_room(1), Ok(()));
 }
 
 #[test]
