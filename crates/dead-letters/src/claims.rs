@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use ottla_client::admin::AppendFailure;
 use ottla_client::text::quantities::counted;
 use ottla_client::{Client, TopicPartition};
-use ottla_job_rules::redriven::{REDRIVEN_FROM, REDRIVEN_TOPIC_ID};
+use ottla_job_rules::redriven::{RECORD_TIMESTAMP, REDRIVEN_FROM, REDRIVEN_TOPIC_ID};
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::extensions::job_definition::REDRIVE_SUFFIX;
 use ottla_protocol::records::{BatchBuilder, Compression, ProducerStamp, Record};
@@ -73,6 +73,7 @@ pub(crate) async fn send(
             [REDRIVEN_FROM, REDRIVEN_TOPIC_ID]
                 .iter()
                 .any(|it| key == it.as_bytes())
+                || key == RECORD_TIMESTAMP.as_bytes() && !claim.topic.ends_with(REDRIVE_SUFFIX)
         };
         let kept = record.headers.iter().filter(|it| !is_own(&it.key));
         let kept: Vec<_> = kept

@@ -9,11 +9,13 @@
 //! - [`queue`] lists and selects the dead letters of a group.
 //! - [`claims`] sends the records that a run has claimed, even if that run was killed.
 //! - [`redrive`] and [`discard`] implement the two ways to handle a dead letter.
-//! - [`job_input`] is the way back into a single job, and [`newer`] keeps a redrive from bringing old values back.
+//! - [`job_input`] is the way back into a single job, and [`compacted`] and [`newer`] find the records that would bring
+//!   old values back.
 //! - [`error`] defines the errors.
 
 mod account;
 mod claims;
+mod compacted;
 mod discard;
 mod error;
 mod job_input;

@@ -10,17 +10,19 @@ use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::producer::partition_for_key;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_platform::seed::Random;
+use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::records::{HEADER_LEN, ProducerStamp, Record};
 use ottla_protocol::{Offset, TopicId};
 
 use crate::account::{Claim, LedgerEntry, LetterList, LetterState, name_of};
 use crate::claims;
+use crate::compacted::compacted_topic_after;
 use crate::error::{LetterError, LetterNotice};
 use crate::job_input::JobInput;
 use crate::letter::Letter;
 use crate::newer::WatchedKeys;
 use crate::queue::{DeadLetterQueue, LetterSelection};
-use crate::reader::{if_exists, offset_of};
+use crate::reader::offset_of;
 
 const CHUNK_LETTERS_MAX: usize = 1000;
 /// Also the limit of a batch where the target's is not known.
@@ -62,7 +64,7 @@ pub struct Redrive<'a> {
     has_looked_for_jobs: bool,
     /// Where the records go if the group is that of a function or a push subscription, and no other topic is chosen.
     job_input: Option<JobInput>,
-    /// By topic, whether it is compacted.
+    /// By target, whether its records reach a compacted topic.
     compacted: BTreeMap<String, bool>,
     newer: WatchedKeys,
     /// As planned: the number of letters by the topic that their records come from.
@@ -200,24 +202,22 @@ impl<'a> Redrive<'a> {
 
     /// Whether a record that is written to this topic replaces the value of its key somewhere.
     async fn replaces_values(&mut self, target: &str) -> bool {
-        let mut topics = vec![target.to_owned()];
-        if let Some(JobInput { job, .. }) = &self.job_input {
-            topics = job
-                .target_topics()
-                .chain([&*job.topic])
-                .map(str::to_owned)
-                .collect();
-        }
-        for topic in topics {
-            if !self.compacted.contains_key(&topic) {
-                let is_compacted = is_compacted(&self.queue, &topic).await;
-                self.compacted.insert(topic.clone(), is_compacted);
+        if !self.compacted.contains_key(target) {
+            let job = self.job_input.as_ref().map(|it| &it.job);
+            let found = compacted_topic_after(&self.queue, target, job).await;
+            if let (Some(topic), Some(job)) =
+                (&found, job.filter(|it| it.kind == JobKind::Function))
+            {
+                self.queue.notify(LetterNotice::Warning(format!(
+                    "topic {topic} is compacted, and only the keys that {} has now are checked for newer records: a \
+                     redriven record can still replace a newer value if a program changes keys, or if its key is \
+                     written again before job {} has processed it",
+                    job.topic, job.name
+                )));
             }
-            if self.compacted[&topic] {
-                return true;
-            }
+            self.compacted.insert(target.to_owned(), found.is_some());
         }
-        false
+        self.compacted[target]
     }
 
     /// Looks for newer records with the keys of the letters that would replace a value.
@@ -543,30 +543,6 @@ impl<'a> Redrive<'a> {
                      avoid this, choose another topic with --to"
                 ));
             }
-        }
-    }
-}
-
-async fn is_compacted(queue: &DeadLetterQueue, topic: &str) -> bool {
-    let (admin, resource) = (
-        queue.client.admin(),
-        ConfigResource::Topic(topic.to_owned()),
-    );
-    if !matches!(if_exists(admin.describe_topic(topic).await), Ok(Some(_))) {
-        return false;
-    }
-    match admin.describe_configs(&resource, false).await {
-        Ok(configs) => {
-            let policy = configs.into_iter().find(|it| it.name == "cleanup.policy");
-            policy
-                .and_then(|it| it.value)
-                .is_some_and(|it| it.contains("compact"))
-        }
-        Err(error) => {
-            queue.notify(LetterNotice::Warning(format!(
-                "cannot check whether topic {topic} is compacted, in which case a redrive can bring old values back: {error}"
-            )));
-            false
         }
     }
 }

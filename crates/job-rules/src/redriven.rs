@@ -1,12 +1,49 @@
 //! The headers that say where a redriven record was before it became a dead letter.
 
 use ottla_protocol::Offset;
-use ottla_protocol::records::Record;
+use ottla_protocol::extensions::job_definition::REDRIVE_SUFFIX;
+use ottla_protocol::records::{Record, RecordHeader};
 
 /// The topic, the partition and the offset, as in `orders-0@17`.
 pub const REDRIVEN_FROM: &str = "ottla-redriven-from";
 /// The ID of that topic. Only a record in the redrive topic of a job has it.
 pub const REDRIVEN_TOPIC_ID: &str = "ottla-redriven-topic-id";
+
+/// The timestamp of the record. Only a dead letter of a job and a record in its redrive topic have it. Their own
+/// timestamps are new, or retention could delete them at once.
+pub const RECORD_TIMESTAMP: &str = "ottla-record-timestamp";
+
+/// Adds [`RECORD_TIMESTAMP`] to a record of this topic that is about to become the dead letter of a job.
+pub fn note_timestamp(record: &mut Record, topic: &str) {
+    if topic.ends_with(REDRIVE_SUFFIX) && noted_timestamp(record).is_some() {
+        return;
+    }
+    record.headers.retain(|it| it.key != RECORD_TIMESTAMP);
+    record.headers.push(RecordHeader {
+        key: RECORD_TIMESTAMP.into(),
+        value: Some(record.timestamp.to_string().into()),
+    });
+}
+
+/// A record of a redrive topic as it was in the source. Only the header [`REDRIVEN_FROM`] shows that it was redriven.
+pub fn as_in_source(record: &Record) -> Record {
+    let mut restored = Record {
+        offset: RecordOrigin::of(record).map_or(record.offset, |it| it.offset),
+        timestamp: noted_timestamp(record).unwrap_or(record.timestamp),
+        ..record.clone()
+    };
+    let is_own = |it: &RecordHeader| it.key == RECORD_TIMESTAMP || it.key == REDRIVEN_TOPIC_ID;
+    restored.headers.retain(|it| !is_own(it));
+    restored
+}
+
+fn noted_timestamp(record: &Record) -> Option<i64> {
+    let header = record
+        .headers
+        .iter()
+        .rfind(|it| it.key == RECORD_TIMESTAMP)?;
+    str::from_utf8(header.value.as_ref()?).ok()?.parse().ok()
+}
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RecordOrigin {
@@ -44,8 +81,6 @@ impl RecordOrigin {
 
 #[cfg(test)]
 mod tests {
-    use ottla_protocol::records::RecordHeader;
-
     use super::*;
 
     fn origin(text: &'static str) -> Option<RecordOrigin> {
@@ -59,6 +94,27 @@ mod tests {
                 value: Some(text.into()),
             }],
         })
+    }
+
+    #[test]
+    fn a_record_keeps_its_timestamp_and_offset_however_often_it_is_redriven() {
+        let from = RecordHeader {
+            key: REDRIVEN_FROM.into(),
+            value: Some("in-0@17".into()),
+        };
+        let original = Record {
+            offset: Offset(17),
+            timestamp: 5,
+            key: None,
+            value: None,
+            headers: vec![from],
+        };
+        let mut record = original.clone();
+        for topic in ["in", "dlq.f.redrive"] {
+            note_timestamp(&mut record, topic);
+            (record.offset, record.timestamp) = (Offset(0), record.timestamp + 100);
+            assert_eq!(as_in_source(&record), original);
+        }
     }
 
     #[test]

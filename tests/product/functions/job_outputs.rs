@@ -101,11 +101,15 @@ fn redrive_to_one_job() {
         .succeed();
     broker.feed("1\n");
     broker.expect_reasons("dlq.f", &[""]);
+    let written = json_of(&broker.0, "consume in -f earliest -n 1").remove(0);
     broker
         .function("update f", ".value = .source.topic")
         .succeed();
     broker.run("group dead-letters redrive ottla.job.f --execute");
     broker.expect_values("out", &["\"in\""]);
+    let result = json_of(&broker.0, "consume out -f earliest -n 1").remove(0);
+    assert!(!written["timestamp"].is_null());
+    assert_eq!(result["timestamp"], written["timestamp"]);
     // The endpoint rejects the first redrive too.
     for reasons in [&["400"][..], &["400", "400"]] {
         broker.expect_reasons("dlq.p", reasons);
@@ -114,7 +118,12 @@ fn redrive_to_one_job() {
     let requests = until("the record is pushed again", SETTLED_WITHIN, || {
         Some(endpoint.requests_with("1")).filter(|it| it.len() == 3)
     });
-    for name in ["webhook-id", "ottla-topic", "ottla-offset"] {
+    for name in [
+        "webhook-id",
+        "ottla-topic",
+        "ottla-offset",
+        "ottla-timestamp",
+    ] {
         assert!(
             requests
                 .iter()
@@ -141,7 +150,10 @@ fn redrive_to_one_job() {
 
 fn redrive_to_compacted() {
     let broker = JobBroker::with_settings(&[]);
-    broker.run("config alter topic out --set cleanup.policy=compact");
+    broker.run("topic create table -c cleanup.policy=compact");
+    broker
+        .function("create g --topic out --to table", ".")
+        .succeed();
     broker
         .function(
             "create f --topic in --to out --dead-letters dlq.f",

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ottla_job_rules::redriven::note_timestamp;
 use ottla_metadata::operations::TopicSpec;
 use ottla_platform::work::blocking;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
@@ -302,7 +303,14 @@ impl LetterWriter {
         let own_bytes = own_bytes.iter().sum::<usize>() + HEADERS.len() * 2 * FRAME_BYTES;
         let room = self.bytes_max.saturating_sub(HEADER_LEN + own_bytes);
         let (record, remark) = if self.copies_records {
-            match self.record_at(offset)? {
+            let mut record = self.record_at(offset)?;
+            if let Some(record) = record
+                .as_mut()
+                .filter(|_| self.group.starts_with(ID_PREFIX))
+            {
+                note_timestamp(record, &self.topic);
+            }
+            match record {
                 None => (
                     None,
                     " The record is not copied: it is no longer in its topic.",

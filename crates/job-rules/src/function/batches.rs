@@ -10,6 +10,7 @@ use ottla_share::dead_letter as letter;
 
 use super::frames::record_bytes;
 use crate::placement::TargetPartitions;
+use crate::redriven::note_timestamp;
 
 /// A topic that the function writes to.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -99,10 +100,9 @@ impl FunctionOutput {
             reason,
             source: &format!("{}:0", routes.input_id),
         };
-        let mut copy = Record {
-            timestamp: now_ms,
-            ..original.clone()
-        };
+        let mut copy = original.clone();
+        note_timestamp(&mut copy, &routes.input);
+        copy.timestamp = now_ms;
         copy.headers
             .retain(|it| !letter::HEADERS.iter().any(|name| it.key == name.as_bytes()));
         copy.headers

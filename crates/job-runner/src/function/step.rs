@@ -1,5 +1,6 @@
 //! Turns fetched records into the input of a worker, and its outcomes into the output of a transaction. All calls block.
 
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,6 +11,7 @@ use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes};
 use ottla_job_rules::function::codec::{CodecError, FunctionCodec, SchemaLookup, SubjectCheck};
 use ottla_job_rules::function::failures::{FailureAction, FailureStreak};
 use ottla_job_rules::function::frames::{RECORDS_MAX, RecordOutcome, record_bytes, shortened};
+use ottla_job_rules::redriven::as_in_source;
 use ottla_metadata::image::MetadataImage;
 use ottla_platform::planted::PlantedBug;
 use ottla_protocol::Offset;
@@ -114,6 +116,15 @@ impl StepPlan {
         }
     }
 
+    /// The record as the program must see it.
+    fn as_in_source<'a>(&self, record: &'a Record) -> Cow<'a, Record> {
+        if self.routes.input == self.routes.source {
+            Cow::Borrowed(record)
+        } else {
+            Cow::Owned(as_in_source(record))
+        }
+    }
+
     /// # Errors
     /// A batch is corrupt.
     pub(super) fn input(
@@ -142,7 +153,7 @@ impl StepPlan {
                 }
                 None if codec.bypasses_worker(&record) => Treatment::Bypass,
                 None => codec
-                    .input(&record)
+                    .input(&self.as_in_source(&record))
                     .map_err(RecordFailure::Codec)
                     .map_or_else(Treatment::Fail, |decoded| {
                         bytes += record_bytes(&decoded);
@@ -187,7 +198,7 @@ impl StepPlan {
         for (original, treatment) in &input.originals {
             results.clear();
             let mut convert = |given| {
-                let converted = codec.outputs(original, given, &mut results);
+                let converted = codec.outputs(&self.as_in_source(original), given, &mut results);
                 converted.err().map(RecordFailure::Codec)
             };
             let failure = match treatment {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ottla_job_rules::function::codec::{SchemaLookup, webhook_body};
 use ottla_job_rules::push::request::record_headers;
-use ottla_job_rules::redriven::RecordOrigin;
+use ottla_job_rules::redriven::{RecordOrigin, as_in_source};
 use ottla_protocol::TopicId;
 use ottla_protocol::extensions::job_definition::{PartFormat, PushDefinition};
 use ottla_protocol::records::Record;
@@ -79,10 +79,7 @@ impl RequestRules {
         let topic_id = topic_id.unwrap_or_else(|| self.input_id.to_string());
         let (partition, offset) =
             origin.map_or((partition, record.offset), |it| (it.partition, it.offset));
-        let moved = self.is_redrive.then(|| Record {
-            offset,
-            ..record.clone()
-        });
+        let moved = self.is_redrive.then(|| as_in_source(record));
         let record = moved.as_ref().unwrap_or(record);
         if !self.is_selected(schemas, partition, record)? {
             return Ok(None);
@@ -106,9 +103,9 @@ impl RequestRules {
             return Ok(true);
         }
         let value = match self.format {
-            PartFormat::Json if self.requires_json => DataFormat::Json,
+            PartFormat::Json => DataFormat::Json,
             PartFormat::Schema => DataFormat::Schema,
-            PartFormat::Json | PartFormat::Text | PartFormat::Bytes => DataFormat::Auto,
+            PartFormat::Text | PartFormat::Bytes => DataFormat::Auto,
         };
         let (formats, schemas) = (
             RecordFormats {
@@ -218,11 +215,13 @@ mod tests {
         };
         assert_eq!(is_sent(r#"{"total":6}"#), Ok(true));
         assert_eq!(is_sent(r#"{"total":5}"#), Ok(false));
-        assert!(
-            is_sent("\0\0\0\0\x01a")
-                .unwrap_err()
-                .contains("not registered")
-        );
+        for unreadable in ["\0\0\0\0\x01a", r#"{"n":oops,"total":6}"#] {
+            let error = is_sent(unreadable).unwrap_err();
+            assert!(
+                error.contains("the filter cannot read the value"),
+                "{error}"
+            );
+        }
     }
 
     #[test]

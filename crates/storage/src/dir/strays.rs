@@ -12,6 +12,7 @@ use super::folders::{
     DELETED_DIRECTORY, DirectoryKind, STRAY_DIRECTORY, id_in_name, marked_directory_name,
 };
 use super::shared::DirShared;
+use super::trash::remove_directory;
 use super::{LogDir, futures};
 use crate::log::partition_file;
 use crate::{LogIndex, PartitionIdentity};
@@ -59,6 +60,10 @@ impl LogDir {
         };
         let stray = marked_directory_name(&directory.name, id, suffix);
         let (from, to) = (shared.path.join(&directory.name), shared.path.join(&stray));
+        if suffix == DELETED_DIRECTORY {
+            // An earlier copy of the same replica may still wait for its removal.
+            remove_directory(&*shared.disk, &to)?;
+        }
         match shared.disk.rename(&from, &to) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             result => result?,

@@ -1,0 +1,72 @@
+//! Finds out whether a redriven record reaches a compacted topic, directly or through jobs.
+
+use ottla_client::admin::{ConfigResource, Job};
+use ottla_protocol::extensions::jobs::ID_PREFIX;
+
+use crate::error::LetterNotice;
+use crate::queue::DeadLetterQueue;
+use crate::reader::if_exists;
+
+/// The first compacted topic that a record of `target` reaches. `reader` is given if only that job reads the target. Its
+/// source then counts too, because a newer record there has replaced the old one for the job.
+pub(crate) async fn compacted_topic_after(
+    queue: &DeadLetterQueue,
+    target: &str,
+    reader: Option<&Job>,
+) -> Option<String> {
+    let jobs = visible_jobs(queue).await;
+    let mut topics = reader.map_or_else(|| vec![target], |it| it.target_topics().collect());
+    let mut position = 0;
+    while let Some(&topic) = topics.get(position) {
+        let readers = jobs.iter().filter(|it| &*it.topic == topic);
+        for next in readers.flat_map(Job::target_topics) {
+            if !topics.contains(&next) {
+                topics.push(next);
+            }
+        }
+        position += 1;
+    }
+    topics.extend(reader.map(|it| &*it.topic));
+    for topic in topics {
+        if is_compacted(queue, topic).await {
+            return Some(topic.to_owned());
+        }
+    }
+    None
+}
+
+/// The jobs that this user may describe, except for functions that have never committed an offset.
+async fn visible_jobs(queue: &DeadLetterQueue) -> Vec<Job> {
+    let admin = queue.client.admin();
+    let mut jobs = admin.waiting_topics().await.unwrap_or_default();
+    for group in admin.list_groups(&[]).await.unwrap_or_default() {
+        if let Some(name) = group.id.strip_prefix(ID_PREFIX) {
+            jobs.extend(admin.job(name).await.unwrap_or_default());
+        }
+    }
+    jobs
+}
+
+async fn is_compacted(queue: &DeadLetterQueue, topic: &str) -> bool {
+    let (admin, resource) = (
+        queue.client.admin(),
+        ConfigResource::Topic(topic.to_owned()),
+    );
+    if !matches!(if_exists(admin.describe_topic(topic).await), Ok(Some(_))) {
+        return false;
+    }
+    match admin.describe_configs(&resource, false).await {
+        Ok(configs) => {
+            let policy = configs.into_iter().find(|it| it.name == "cleanup.policy");
+            policy
+                .and_then(|it| it.value)
+                .is_some_and(|it| it.contains("compact"))
+        }
+        Err(error) => {
+            queue.notify(LetterNotice::Warning(format!(
+                "cannot check whether topic {topic} is compacted, in which case a redrive can bring old values back: {error}"
+            )));
+            false
+        }
+    }
+}
