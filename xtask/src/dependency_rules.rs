@@ -142,6 +142,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "ottla-job-runner",
         &[
             "ottla-service",
+            "ottla-record-formats",
             "ottla-broker-state",
             "ottla-network",
             "ottla-metadata",
