@@ -4,6 +4,7 @@ use std::thread::sleep;
 
 use ottla_tests::Suite;
 use ottla_tests::wait::until;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
 use crate::product::common::job_broker::{JobBroker, QUIET};
@@ -234,10 +235,15 @@ fn long_step() {
         assert_eq!(broker.job("f")["pending_records"], count);
     }
     // A worker outlives a killed broker until its CPU time is used up, and would slow the other cases.
-    broker.run("job delete f --yes");
-    until("the worker ends", SETTLED_WITHIN, || {
-        broker.0.children().is_empty().then_some(())
-    });
+    let workers = broker.0.children();
+    drop(broker);
+    for worker in workers
+        .into_iter()
+        .filter_map(|it| Pid::from_raw(it.cast_signed()))
+    {
+        // It may have ended already.
+        let _ = kill_process(worker, Signal::KILL);
+    }
 }
 
 fn limits() {
@@ -322,7 +328,10 @@ fn large_batches() {
             ".value = .value * 3 + range(3)",
         )
         .succeed();
-    broker.wait_until_idle("f");
+    // The worker has a low priority, so this takes long on a busy machine.
+    until("f has no pending records", 4 * SETTLED_WITHIN, || {
+        (broker.job("f")["pending_records"] == 0).then_some(())
+    });
     assert!(
         broker
             .values("out")

@@ -154,7 +154,9 @@ fn responses() {
     ];
     // One at a time, and each after a success, so that no record is judged by the others.
     for (body, _) in counts {
-        broker.feed(&format!("good\n{body}"));
+        broker.feed("good");
+        broker.wait_until_idle("p");
+        broker.feed(body);
         endpoint.wait_for(body);
         broker.wait_until_idle("p");
     }

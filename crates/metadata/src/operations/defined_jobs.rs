@@ -191,16 +191,15 @@ fn settle_secrets(
     let replaced = current
         .get(PUSH_SECRET)
         .filter(|it| next.get(PUSH_SECRET).is_some_and(|new| new != *it));
-    if let Some(secret) = replaced.filter(|_| !change.concerns(|it| it == PUSH_PREVIOUS_SECRET)) {
-        if next
+    if let Some(secret) = replaced.filter(|_| !change.concerns(|it| it == PUSH_PREVIOUS_SECRET))
+        && next
             .insert(PUSH_PREVIOUS_SECRET.to_owned(), secret.clone())
             .is_some()
-        {
-            return Err(invalid(
-                "the last rotation of the secret is not finished, and the endpoint may still need the oldest secret: run \
+    {
+        return Err(invalid(
+            "the last rotation of the secret is not finished, and the endpoint may still need the oldest secret: run \
                  `ottla push rotate-secret --finish` first",
-            ));
-        }
+        ));
     }
     Ok(())
 }
