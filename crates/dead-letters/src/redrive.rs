@@ -209,7 +209,7 @@ impl<'a> Redrive<'a> {
                 (&found, job.filter(|it| it.kind == JobKind::Function))
             {
                 self.queue.notify(LetterNotice::Warning(format!(
-                    "topic {topic} is compacted, and only the keys that {} has now are checked for newer records: a \
+                    "topic {topic} is compacted, and this command checks only topic {} for newer records: a \
                      redriven record can still replace a newer value if a program changes keys, or if its key is \
                      written again before job {} has processed it",
                     job.topic, job.name
