@@ -1,13 +1,14 @@
 //! Captures, and what happens when their topic, their store or their table fails. `tests/long/capture` has the tests with DuckDB,
 //! pyiceberg and Spark.
 
-use std::fs;
 use std::path::PathBuf;
 use std::thread::sleep;
+use std::{env, fs};
 
 use ottla_client::ProducerRecord;
 use ottla_iceberg::manifest::read_list;
 use ottla_iceberg::metadata::TableMetadata;
+use ottla_platform::disk::{Disk, RealDisk};
 use ottla_tests::registry::{RegistryClient, avro_record};
 use ottla_tests::wait::until;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite};
@@ -314,8 +315,24 @@ fn rejected() {
     );
 }
 
+/// A directory on a file system of which enough is free for a capture to hold back retention.
+fn directory_with_room() -> TempDir {
+    let has_room = |it: &PathBuf| {
+        let sizes = RealDisk
+            .free_bytes(it)
+            .ok()
+            .zip(RealDisk.total_bytes(it).ok());
+        sizes.is_some_and(|(free, total)| free > total / 5 && free > 1 << 30)
+    };
+    let parent = [env::temp_dir(), "/dev/shm".into()]
+        .into_iter()
+        .find(has_room);
+    tempfile::tempdir_in(parent.unwrap_or_else(env::temp_dir)).unwrap()
+}
+
 fn retention() {
-    let (lake, broker) = Lake::start();
+    let (lake, data) = (Lake(tempfile::tempdir().unwrap()), directory_with_room());
+    let broker = lake.broker(&[("log.dirs", data.path().to_str().unwrap())]);
     let has_expired = || {
         until("retention deletes the records", SETTLED_WITHIN, || {
             broker.values("in").is_empty().then_some(())
