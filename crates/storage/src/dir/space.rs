@@ -32,9 +32,10 @@ use crate::segment::{SegmentFileKind, parse_file_name};
 
 const SPARE_WHILE_RUNNING: &str = ".spare.run";
 const SPARE_AT_START: &str = ".spare.start";
-/// Each of those files has this fraction of the reserve.
-const SPARE_DIVISOR: u64 = 16;
-const SPARE_INODES: usize = 16;
+/// Each of those files has this many sixteenths of the reserve. That is one more than internal topics leave free, so that
+/// groups can join and commit after one was removed.
+const SPARE_SIXTEENTHS: u64 = 3;
+const SPARE_INODES: u64 = RESERVE_INODES / 16 * SPARE_SIXTEENTHS;
 /// A directory is full when its file system has fewer free inodes than this.
 const RESERVE_INODES: u64 = 256;
 
@@ -205,8 +206,8 @@ impl DirShared {
                 log.close_segment_to_compact();
             }
         }
-        let (free, spare_bytes) = (self.check_space()?, self.reserve_bytes / SPARE_DIVISOR);
-        if free < spare_bytes / 2 && remove_spare(&*self.disk, &self.path, SPARE_WHILE_RUNNING)? {
+        let is_needed = self.check_space()? < SpaceUse::Internal.kept_bytes(self.reserve_bytes);
+        if is_needed && remove_spare(&*self.disk, &self.path, SPARE_WHILE_RUNNING)? {
             self.has_spare_files.store(false, Ordering::Relaxed);
             self.writer.notify();
             self.flusher.notify();
@@ -216,7 +217,7 @@ impl DirShared {
 
     /// Creates the spare files if they may be missing and there is space for them. Blocks.
     pub(super) fn create_spare_files(&self) -> io::Result<()> {
-        let spare_bytes = self.reserve_bytes / SPARE_DIVISOR;
+        let spare_bytes = self.reserve_bytes / 16 * SPARE_SIXTEENTHS;
         let needed = SpaceUse::Replicated.kept_bytes(self.reserve_bytes) + 2 * spare_bytes;
         let is_missing = spare_bytes > 0 && !self.has_spare_files.load(Ordering::Relaxed);
         if !is_missing || self.check_space()? < needed {
@@ -231,7 +232,7 @@ impl DirShared {
             }
             let inodes = spare_inodes(&self.path, name);
             self.disk.create_dir_all(&inodes)?;
-            let create = |n: usize| {
+            let create = |n: u64| {
                 self.disk
                     .open(&inodes.join(n.to_string()), OpenMode::Create)
             };
@@ -281,8 +282,18 @@ pub(super) fn make_room_to_start(
             _ => {}
         }
     }
-    for name in [SPARE_WHILE_RUNNING, SPARE_AT_START] {
-        if free_bytes()? < reserve_bytes / SPARE_DIVISOR / 2 {
+    // The broker's own writes never leave so little that the last file is needed.
+    for (name, needed_below) in [
+        (
+            SPARE_WHILE_RUNNING,
+            SpaceUse::Internal.kept_bytes(reserve_bytes),
+        ),
+        (
+            SPARE_AT_START,
+            SpaceUse::Rewritten.kept_bytes(reserve_bytes) / 2,
+        ),
+    ] {
+        if free_bytes()? < needed_below {
             remove_spare(disk, directory, name)?;
         }
     }
