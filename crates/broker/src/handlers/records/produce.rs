@@ -55,11 +55,13 @@ const ADMIN_CLIENT_ID: &str = "__admin_client";
 
 pub(crate) fn handle(call: RequestContext<'_>, request: ProduceRequest) -> Reply {
     let acks = request.acks;
-    let deadline = deadline(request.timeout_ms);
+    let received = Instant::now();
+    let deadline = received + Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let mut pending = PendingProduce {
         acks,
         response: ProduceResponse::default(),
         waiting: SmallVec::new(),
+        received,
         version: call.version(),
         hints: (call.version() >= FIRST_WITH_LEADERS).then(|| LeaderAddresses::new(call)),
     };
@@ -123,10 +125,6 @@ fn distinct(topics: Vec<TopicProduceData>) -> Vec<TopicProduceData> {
     merged.collect()
 }
 
-fn deadline(timeout_ms: i32) -> Instant {
-    Instant::now() + Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
-}
-
 fn acks_rejection(acks: i16) -> Option<ErrorCode> {
     (!matches!(acks, -1..=1)).then_some(ErrorCode::InvalidRequiredAcks)
 }
@@ -148,6 +146,7 @@ struct PendingProduce {
     /// Contains the final results of partitions that have one, and placeholders for the others.
     response: ProduceResponse,
     waiting: SmallVec<[PendingPartition; 1]>,
+    received: Instant,
     /// Set for versions whose response can contain them.
     hints: Option<LeaderAddresses>,
 }
@@ -271,7 +270,8 @@ impl PendingProduce {
         if self.lacks_leaders()
             && let Some(hints) = &self.hints
         {
-            let deadline = deadline.min(Instant::now() + LEADER_LOOKUP_TIMEOUT);
+            // Responses are finished one after the other, so waits that each began only now would add up.
+            let deadline = deadline.min(self.received + LEADER_LOOKUP_TIMEOUT);
             hints::wait_for_leaders(hints, &self.response, deadline).await;
         }
         self.answer()
