@@ -25,7 +25,7 @@ pub fn find_serving_leader(
 ) -> Option<GroupLeader> {
     let here = broker.partitions.find(topic.id, number).ok();
     let leader = find_beside(here.as_ref(), broker, topic, number)?;
-    let cannot_serve = here.is_some_and(|replica| !replica.partition.can_serve_as_leader());
+    let cannot_serve = here.is_some_and(|replica| !replica.partition.can_serve_reads());
     (leader.node != broker.node_id || !cannot_serve).then_some(leader)
 }
 

@@ -4,6 +4,9 @@
 //! majority has space for them. That leaves the followers the space for what the leader has accepted already, and so a
 //! deletion can still be committed behind it.
 //!
+//! A new leader cannot commit its first entry if its majority includes a follower that has no space to catch up. It has
+//! every committed record, so it serves reads of those that it knows to be committed. See [`Partition::can_serve_reads`].
+//!
 //! A replica on a full disk does not wait for the frame that raises its log start, because that frame can be behind
 //! records for which it has no space. See [`Partition::free_space`].
 
@@ -41,6 +44,11 @@ impl FullMembers {
         self.has_exhausted
             .store(!exhausted.is_empty(), Ordering::Relaxed);
         *self.exhausted.lock() = exhausted;
+    }
+
+    /// Whether a majority needs a member that rejects records.
+    fn prevent_commits(&self) -> bool {
+        self.lacks_majority.load(Ordering::Relaxed) && self.has_exhausted.load(Ordering::Relaxed)
     }
 
     /// How long to wait before entries are sent to a member, if at all.
@@ -88,10 +96,19 @@ impl Partition {
     /// Whether this leader may propose a transaction marker although [`check_room`](Self::check_room) fails. Followers
     /// that are merely full still accept it.
     pub(crate) fn has_room_for_marker(&self) -> bool {
-        let members = &self.state.full_members;
-        let cannot_commit = members.lacks_majority.load(Ordering::Relaxed)
-            && members.has_exhausted.load(Ordering::Relaxed);
-        !cannot_commit && self.log().has_space_for_marker()
+        !self.state.full_members.prevent_commits() && self.log().has_space_for_marker()
+    }
+
+    /// Whether this replica has been elected, but full disks keep it from committing its first entry.
+    pub(crate) fn leads_without_space(&self) -> bool {
+        self.state.full_members.prevent_commits() && self.state.leadership.is_only_elected()
+    }
+
+    /// Whether this replica serves reads as the leader. Unless it also [can serve as the leader](Self::can_serve_as_leader),
+    /// its high watermark may be lower than that of its predecessor.
+    pub fn can_serve_reads(&self) -> bool {
+        self.can_serve_as_leader()
+            || self.leads_without_space() && self.state.leadership.reaches_majority()
     }
 
     /// Whether this follower has room for entries from its leader. Only records that it does not have yet need any.

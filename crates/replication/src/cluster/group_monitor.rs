@@ -293,7 +293,7 @@ impl Cluster {
             let partition = &replica.partition;
             let gives_up = self.must_give_up(*group, replica);
             partition.state.lease_tracker.set_given_up(gives_up);
-            if !partition.is_leader() {
+            if !partition.is_leader() && !partition.leads_without_space() {
                 return (*group, None);
             }
             // A leader whose successor did not take over rejects records until there is a new leader.
@@ -429,10 +429,12 @@ impl Cluster {
         let alive = self.liveness.lock().alive(now);
         elections.set_excess_delay(self.delays.excess());
         for group in elections.plan(now, self.me(), views, |node| alive.contains(&node)) {
-            // The planner may not have seen the group in this pass.
+            // The planner may not have seen the group in this pass. Without a live majority, an election could succeed
+            // only if the network has merely become slow, and then it would replace a leader that is alive.
             let is_due = |replica: &Arc<HostedReplica>| {
                 let view = self.election_view(group, replica, now);
                 view.is_some_and(|it| it.state.delay().is_some())
+                    && self.reaches_majority(&replica.electorate(), now)
             };
             if let Some(replica) = self.registry.get(group).filter(is_due) {
                 // It may wait for the disk, which must not delay the next pass.

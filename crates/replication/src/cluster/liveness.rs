@@ -1,6 +1,7 @@
 //! Which brokers are alive. Pure. A peer is alive while it has responded to a heartbeat that was sent
 //! within its timeout, so both directions work. If this broker was itself delayed, it declares nobody
-//! dead until the others have had time to respond.
+//! dead until the others have had time to respond. The same holds when one peer responds after all have
+//! been silent, because the likely cause was the network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -26,6 +27,8 @@ pub(super) struct Liveness {
     last_check: Option<Duration>,
     /// No peer is declared dead within its timeout after this.
     running_since: Duration,
+    /// When a peer last responded after all had been silent.
+    reconnected_at: Option<Duration>,
 }
 
 impl Liveness {
@@ -38,6 +41,7 @@ impl Liveness {
             restarted: BTreeSet::new(),
             last_check: None,
             running_since: now,
+            reconnected_at: None,
         }
     }
 
@@ -45,6 +49,9 @@ impl Liveness {
     pub(super) fn heartbeat_answered(&mut self, node: NodeId, sent: Duration, now: Duration) {
         if !self.is_alive(node, now) {
             self.returned.insert(node);
+            if self.last_responses.contains_key(&node) && self.alive(now).is_empty() {
+                self.reconnected_at = Some(now);
+            }
         }
         let heard = self.last_responses.entry(node).or_default();
         *heard = sent.max(*heard);
@@ -91,7 +98,13 @@ impl Liveness {
 
     /// Whether a peer counts as dead: it did not respond although this broker was running.
     pub(super) fn is_dead(&self, node: NodeId, now: Duration) -> bool {
-        !self.is_alive(node, now) && now >= self.running_since + self.delays.timeout_of(node)
+        let is_expected = self.last_responses.contains_key(&node)
+            && self
+                .reconnected_at
+                .is_some_and(|it| now < it + self.delays.timeout());
+        !self.is_alive(node, now)
+            && !is_expected
+            && now >= self.running_since + self.delays.timeout_of(node)
     }
 }
 
@@ -151,6 +164,20 @@ mod tests {
         assert!(liveness.is_alive(PEER, ms(9_000)) && liveness.is_dead(PEER, ms(9_001)));
         liveness.connection_lost(PEER);
         assert!(liveness.is_dead(PEER, ms(6_001)));
+    }
+
+    #[test]
+    fn after_a_silence_of_all_peers_the_first_response_gives_the_others_time() {
+        let (delays, other) = (Arc::<PeerDelays>::default(), NodeId(3));
+        let mut liveness = Liveness::new(Arc::clone(&delays), ms(0));
+        liveness.heartbeat_answered(PEER, ms(1_000), ms(1_000));
+        liveness.heartbeat_answered(other, ms(1_000), ms(1_000));
+        assert!(liveness.is_dead(other, ms(2_000)));
+        delays.record_round_trips(PEER, ms(1_000));
+        liveness.heartbeat_answered(PEER, ms(5_000), ms(6_000));
+        assert!(!liveness.is_dead(other, ms(9_999)) && liveness.is_dead(other, ms(10_000)));
+        liveness.connection_lost(other);
+        assert!(liveness.is_dead(other, ms(6_001)));
     }
 
     #[test]

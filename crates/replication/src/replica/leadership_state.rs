@@ -99,7 +99,18 @@ impl LeadershipState {
 
     /// Whether this replica leads and its broker reaches a majority.
     pub(crate) fn can_serve(&self) -> bool {
-        self.is_leader() && !self.majority_lost.load(Ordering::Relaxed)
+        self.is_leader() && self.reaches_majority()
+    }
+
+    /// Whether this replica has won its election, but its first entry is not committed yet.
+    pub(crate) fn is_only_elected(&self) -> bool {
+        let now = self.current();
+        now.leader == Some(self.me) && !now.is_established
+    }
+
+    /// Whether the broker reached a majority when this leader last checked.
+    pub(crate) fn reaches_majority(&self) -> bool {
+        !self.majority_lost.load(Ordering::Relaxed)
     }
 
     /// Sets whether the broker lacks a majority.

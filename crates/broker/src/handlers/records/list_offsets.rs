@@ -12,7 +12,8 @@
 //!
 //! A search by time reads the log on a thread that may block, and then the object store.
 //! A leader without a recent response of a majority confirms
-//! its leadership afterwards: the offsets of a former one may be outdated.
+//! its leadership afterwards: the offsets of a former one may be outdated. A leader that full disks limit to reads does
+//! not know the high watermark, so it returns only the log start offset.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -35,10 +36,12 @@ use ottla_protocol::{ErrorCode, LeaderEpoch, Offset};
 use ottla_replication::{FetchIsolation, Partition};
 use ottla_storage::TimestampOffset;
 
-use super::replica_lookup::{check_epoch, isolation, known_epoch, leader_by_name};
+use super::replica_lookup::{check_epoch, isolation, known_epoch, readable_by_name};
 
 /// First version with leader epochs.
 const FIRST_WITH_LEADER_EPOCH: i16 = 4;
+/// First version whose clients know the error `OFFSET_NOT_AVAILABLE`.
+const FIRST_WITH_OFFSET_NOT_AVAILABLE: i16 = 5;
 /// Replica id of a consumer; other readers see records beyond the high watermark.
 const CONSUMER: i32 = -1;
 /// Of one request.
@@ -167,6 +170,8 @@ struct TimestampSearch {
 
 /// The result for a partition, or the search that leads to it.
 enum LookupStep {
+    /// A result that needs no confirmation of the leadership.
+    Final(ListedPosition),
     Known(OpenReplica, ListedPosition),
     TimestampSearch(OpenReplica, ByTime),
 }
@@ -218,6 +223,7 @@ impl OffsetLookup {
         let answers = &mut self.topics[topic_index].partitions;
         let (code, position) = match step {
             Err(code) => (code, NO_OFFSET),
+            Ok(LookupStep::Final(position)) => (ErrorCode::None, position),
             Ok(LookupStep::Known(replica, position)) => {
                 if !replica.partition.is_leader_with_lease() {
                     self.unconfirmed.push(Unconfirmed {
@@ -286,8 +292,17 @@ impl OffsetReader {
         if !self.supports(timestamp) {
             return Err(ErrorCode::UnsupportedVersion);
         }
-        let replica = leader_by_name(call, image, topic, partition.partition_index)?;
+        let replica = readable_by_name(call, image, topic, partition.partition_index)?;
         check_epoch(&replica, known_epoch(partition.current_leader_epoch))?;
+        if !replica.partition.is_leader() {
+            return match timestamp {
+                -2 => Ok(LookupStep::Final(boundary(&replica, timestamp))),
+                _ if self.version >= FIRST_WITH_OFFSET_NOT_AVAILABLE => {
+                    Err(ErrorCode::OffsetNotAvailable)
+                }
+                _ => Err(ErrorCode::LeaderNotAvailable),
+            };
+        }
         Ok(match timestamp {
             -1 => {
                 let end = self.end(&replica);

@@ -13,7 +13,7 @@ use ottla_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpoch
 use ottla_protocol::{ErrorCode, LeaderEpoch};
 use ottla_storage::EpochEnd;
 
-use super::replica_lookup::{check_epoch, known_epoch, leader_by_name};
+use super::replica_lookup::{check_epoch, known_epoch, readable_by_name};
 
 pub(crate) fn handle(call: RequestContext<'_>, request: OffsetForLeaderEpochRequest) -> Reply {
     let image = call.metadata_image();
@@ -50,7 +50,7 @@ fn epoch_end(
     topic: &str,
     requested: &OffsetForLeaderPartition,
 ) -> Result<EpochEnd, ErrorCode> {
-    let replica = leader_by_name(call, image, topic, requested.partition)?;
+    let replica = readable_by_name(call, image, topic, requested.partition)?;
     check_epoch(&replica, known_epoch(requested.current_leader_epoch))?;
     let (partition, epoch) = (&replica.partition, LeaderEpoch(requested.leader_epoch));
     if epoch == LeaderEpoch(0) {

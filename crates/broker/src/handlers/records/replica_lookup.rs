@@ -29,18 +29,35 @@ pub(super) fn leader_by_name(
     name: &str,
     partition: i32,
 ) -> Result<OpenReplica, ErrorCode> {
+    let replica = readable_by_name(call, image, name, partition)?;
+    check_leader(&replica).or(Err(ErrorCode::NotLeaderOrFollower))?;
+    Ok(replica)
+}
+
+/// Like [`leader_by_name`], but also finds a leader that full disks limit to reads.
+pub(super) fn readable_by_name(
+    call: RequestContext<'_>,
+    image: &MetadataImage,
+    name: &str,
+    partition: i32,
+) -> Result<OpenReplica, ErrorCode> {
     let topic = image
         .topic(name)
         .filter(|topic| topic.partition(partition).is_some());
     let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let replica = replica(call, topic, partition)?;
-    check_leader(&replica)?;
+    if !replica.partition.can_serve_reads() {
+        return Err(ErrorCode::NotLeaderOrFollower);
+    }
     Ok(replica)
 }
 
+/// Checks that the replica accepts records.
 pub(super) fn check_leader(replica: &OpenReplica) -> Result<(), ErrorCode> {
     if replica.partition.can_serve_as_leader() {
         Ok(())
+    } else if replica.partition.can_serve_reads() {
+        Err(ErrorCode::NotEnoughReplicas)
     } else {
         Err(ErrorCode::NotLeaderOrFollower)
     }

@@ -69,3 +69,24 @@ async fn a_leader_whose_followers_are_full_rejects_records_and_still_commits_a_d
     until("the leader accepts records", || leader.check_room(1).ok()).await;
     assert_eq!(harness.produce(1, "second").await, 1);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_leader_serves_reads_while_its_only_follower_has_no_space_to_catch_up() {
+    let (mut harness, _, [full, other]) = start().await;
+    leave_free(&harness, full, Some(RESERVE_BYTES / 4));
+    assert_eq!(harness.produce(1, "second").await, 1);
+    let successor = harness.nodes[&other].partitions[&1].clone();
+    let knows_commit = || (successor.watermarks().high_watermark == Offset(2)).then_some(());
+    until("the successor knows the commit", knows_commit).await;
+    harness.stop(6 - full - other).await;
+
+    let is_announced = || {
+        let leader = harness.nodes[&full].cluster.leader(1)?;
+        (leader.node == NodeId(other) && successor.can_serve_reads()).then_some(())
+    };
+    until("the successor is announced", is_announced).await;
+    assert!(!successor.can_serve_as_leader());
+    assert_eq!(successor.watermarks().high_watermark, Offset(2));
+    leave_free(&harness, full, None);
+    assert_eq!(harness.produce(1, "third").await, 2);
+}

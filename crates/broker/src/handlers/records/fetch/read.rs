@@ -247,7 +247,7 @@ impl PendingFetch {
         }
         let replica = self.find(topic_id, key.partition)?;
         let watch = replica.partition.watch_progress();
-        let is_leader = replica.partition.can_serve_as_leader();
+        let is_leader = replica.partition.can_serve_reads();
         if is_leader {
             check_epoch(&replica, request.current_leader_epoch)?;
             self.check_fetcher(request.current_leader_epoch)?;
