@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt::LowerExp;
 use std::str::FromStr;
 
+use crate::avro::AvroJson;
 use crate::conversion::outside_strings;
 use crate::schema::Schema;
 
@@ -20,8 +21,13 @@ pub struct ExactOptions<'a> {
     pub message: Option<&'a str>,
     /// Equal keys need equal bytes, so the entries of their Protobuf maps are sorted.
     pub is_key: bool,
-    /// The schema of the source. It decides what a value in an Avro union means if the value does not name its type.
+    /// The schema of the source. It decides what a value in an Avro union means if the value does not name its type, and
+    /// whether a string is text or base64.
     pub source: Option<&'a Schema>,
+    /// The Protobuf message type of the source.
+    pub source_message: Option<&'a str>,
+    /// Whether the source has this string. It is asked only where one schema has a string and the other has bytes.
+    pub is_source_text: Option<&'a dyn Fn(&str) -> bool>,
     /// Whether the source has this number. It is asked only about a number that would be rounded.
     pub is_source_number: Option<&'a dyn Fn(f64) -> bool>,
 }
@@ -47,6 +53,32 @@ impl JsonNumbers {
 
     pub fn contains(&self, number: f64) -> bool {
         self.0.contains(&number.to_bits())
+    }
+}
+
+/// The strings in a JSON text, without the names of members.
+#[derive(Default)]
+pub struct JsonTexts(BTreeSet<String>);
+
+impl JsonTexts {
+    /// A text that is not valid JSON has none.
+    pub fn of(json: &[u8]) -> JsonTexts {
+        let parsed = str::from_utf8(json).ok().map(AvroJson::parse_exact);
+        let (mut texts, mut values) =
+            (BTreeSet::new(), Vec::from_iter(parsed.and_then(Result::ok)));
+        while let Some(value) = values.pop() {
+            match value {
+                AvroJson::String(text) => drop(texts.insert(text)),
+                AvroJson::Array(items) => values.extend(items),
+                AvroJson::Object(members) => values.extend(members.into_iter().map(|it| it.1)),
+                _ => {}
+            }
+        }
+        JsonTexts(texts)
+    }
+
+    pub fn contains(&self, text: &str) -> bool {
+        self.0.contains(text)
     }
 }
 

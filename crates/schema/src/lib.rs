@@ -10,6 +10,7 @@
 //! - [`typed`] defines types and values that are the same for all languages.
 //! - [`conversion`] defines the limits for conversions to and from JSON.
 //! - [`exact`] has what the languages share for the JSON that programs work on, which loses nothing.
+//! - [`source_place`] keeps the meaning of a string that is text in one schema and bytes in another.
 //! - [`ordered_json`] represents JSON values that preserve the order of their keys.
 
 mod avro;
@@ -22,11 +23,12 @@ mod ordered_json;
 #[cfg(feature = "schemas")]
 mod protobuf;
 mod schema;
+mod source_place;
 mod typed;
 mod wire;
 
 pub use conversion::{compact_json, count_json_elements, vet_schema_json};
-pub use exact::{ExactOptions, JsonNumbers};
+pub use exact::{ExactOptions, JsonNumbers, JsonTexts};
 pub use schema::{
     CompatibilityPolicy, InvalidSchema, JsonStyle, Mismatch, ReferencedText, Schema, SchemaType,
 };

@@ -3,6 +3,7 @@
 use crate::avro::AvroSchema;
 use crate::conversion::{check_size, vet_json};
 use crate::exact::ExactOptions;
+use crate::source_place::SourcePlace;
 use crate::typed::{DataType, DataValue};
 #[cfg(feature = "schemas")]
 use crate::{json::JsonSchema, protobuf::ProtobufSchema};
@@ -313,17 +314,18 @@ impl Schema {
         payload_bytes_max: usize,
     ) -> Result<Vec<u8>, Mismatch> {
         vet_json(json.as_bytes()).map_err(Mismatch)?;
+        let source = options
+            .source
+            .and_then(|it| it.root_place(options.source_message));
         let payload = match &self.0 {
             #[cfg(feature = "schemas")]
-            Language::Protobuf(schema) => schema.encode(style, options, json),
+            Language::Protobuf(schema) => schema.encode(style, (options, source), json),
             _ if options.message.is_some() => Err(Mismatch(
                 "a message type can be chosen only in a Protobuf schema".to_owned(),
             )),
             Language::Avro(schema) => {
-                let source = match options.source {
-                    Some(Schema(Language::Avro(source))) => Some(source),
-                    _ => None,
-                };
+                let is_same = options.source.is_some_and(|it| std::ptr::eq(it, self));
+                let source = source.filter(|_| !is_same);
                 schema.encode(style, (options, source), json, payload_bytes_max)
             }
             #[cfg(feature = "schemas")]
@@ -332,6 +334,20 @@ impl Schema {
         check_size(payload.len(), payload_bytes_max).map_err(Mismatch)?;
         self.check(&payload)?;
         Ok(payload)
+    }
+
+    #[cfg_attr(
+        not(feature = "schemas"),
+        expect(unused_variables, reason = "only Protobuf has messages")
+    )]
+    fn root_place(&self, message: Option<&str>) -> Option<SourcePlace<'_>> {
+        match &self.0 {
+            Language::Avro(schema) => Some(SourcePlace::Avro(schema.root_place())),
+            #[cfg(feature = "schemas")]
+            Language::Protobuf(schema) => schema.place_of(message?).map(SourcePlace::Protobuf),
+            #[cfg(feature = "schemas")]
+            Language::Json(_) => None,
+        }
     }
 
     /// The type of the value in a payload. Only in Protobuf does it depend on the payload, which names a message.

@@ -10,14 +10,16 @@
 //! To encode is to use the version of the subject that the controller has chosen for the function.
 
 use std::cell::OnceCell;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use ottla_protocol::extensions::job_definition::{FunctionDefinition, FunctionProgram, PartFormat};
 use ottla_protocol::records::{Record, RecordHeader};
-use ottla_schema::{ExactOptions, JsonNumbers, RecordPart, Schema, SchemaName, SchemaType};
+use ottla_schema::{
+    ExactOptions, JsonNumbers, JsonTexts, RecordPart, Schema, SchemaName, SchemaType,
+};
 
 use super::decoding::{BYTE_ORDER_MARK, data_of, schema_header, schema_name};
 pub use super::decoding::{CodecError, SchemaLookup, as_json, webhook_body};
@@ -25,6 +27,11 @@ use super::frames::{FunctionResult, RESULTS_BYTES_MAX, ResultPart, check_results
 
 /// Whether the schema that has this name in the source is a version of the subject for a part of this target.
 pub type SubjectCheck<'a> = &'a dyn Fn(&str, RecordPart, SchemaName) -> bool;
+
+/// The schema of a part that has the format `text`.
+static TEXT: LazyLock<Schema> = LazyLock::new(|| {
+    Schema::parse(SchemaType::Avro, r#""string""#, &[]).expect("the schema is valid")
+});
 
 /// The conversions for one function. They may block.
 pub struct FunctionCodec<'a> {
@@ -40,6 +47,7 @@ struct SourcePart<'a> {
     part: RecordPart,
     /// All results of the record share them, and few need them.
     numbers: OnceCell<JsonNumbers>,
+    texts: OnceCell<JsonTexts>,
 }
 
 /// A schema, and the bytes that it describes.
@@ -98,6 +106,7 @@ impl FunctionCodec<'_> {
             record: original,
             part,
             numbers: OnceCell::new(),
+            texts: OnceCell::new(),
         });
         if self.is_forwarded(original) {
             let tombstone = FunctionResult::unchanged(original);
@@ -200,6 +209,7 @@ impl FunctionCodec<'_> {
         };
         let origin = Origin {
             has_schema,
+            is_text: !has_schema && self.format_of(part) == PartFormat::Text,
             is_copy: is_always,
         };
         self.encode(source, (target, chosen), &json, origin)
@@ -216,6 +226,7 @@ impl FunctionCodec<'_> {
         if let Some(chosen) = self.chosen_schema(target, part)? {
             let origin = Origin {
                 has_schema: self.decodes(part),
+                is_text: false,
                 is_copy: false,
             };
             return self.encode(source, (target, chosen), json, origin);
@@ -256,26 +267,34 @@ impl FunctionCodec<'_> {
                 part.name()
             ))
         };
-        let is_source_number = |number| {
-            let numbers = source.numbers.get_or_init(|| {
-                let json = match self.format_of(part) {
-                    _ if origin.has_schema => as_json(self.schemas, self.source, record, part)
-                        .ok()
-                        .flatten(),
-                    PartFormat::Json => data_of(record, part).cloned(),
-                    _ => None,
-                };
-                JsonNumbers::of(&json.unwrap_or_default())
-            });
-            numbers.contains(number)
+        let source_json = || {
+            let json = match self.format_of(part) {
+                _ if origin.has_schema => as_json(self.schemas, self.source, record, part)
+                    .ok()
+                    .flatten(),
+                PartFormat::Json => data_of(record, part).cloned(),
+                _ => None,
+            };
+            json.unwrap_or_default()
         };
+        let numbers = || {
+            source
+                .numbers
+                .get_or_init(|| JsonNumbers::of(&source_json()))
+        };
+        let texts = || source.texts.get_or_init(|| JsonTexts::of(&source_json()));
         let options = ExactOptions {
             message: self
                 .message_in(&schema, part, original.as_ref(), origin)
                 .map_err(mismatch)?,
             is_key: part == RecordPart::Key,
-            source: original.as_ref().map(|it| &*it.0),
-            is_source_number: Some(&is_source_number),
+            source: original
+                .as_ref()
+                .map(|it| &*it.0)
+                .or_else(|| origin.is_text.then(|| &*TEXT)),
+            source_message: original.as_ref().and_then(|it| it.0.message_name(&it.1)),
+            is_source_text: Some(&|text| origin.is_text || texts().contains(text)),
+            is_source_number: Some(&|number| numbers().contains(number)),
         };
         let payload = schema.encode_exact(&options, text_of(json, part)?, RESULTS_BYTES_MAX);
         let advice = "To use a newer version of the topic's subject, run `ottla function update`";
@@ -406,6 +425,8 @@ impl FunctionCodec<'_> {
 struct Origin {
     /// The part of the source was decoded with a schema.
     has_schema: bool,
+    /// It is the text of the source, unchanged.
+    is_text: bool,
     /// The program changes this part in no record.
     is_copy: bool,
 }

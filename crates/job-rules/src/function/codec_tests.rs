@@ -13,13 +13,14 @@ const A_AND_B: &str =
 const ONLY_A: &str = r#"syntax = "proto3"; package q; message A { string id = 1; }"#;
 
 /// The ID of a schema is its place in this list.
-const SCHEMAS: [(SchemaType, &str); 6] = [
+const SCHEMAS: [(SchemaType, &str); 7] = [
     (SchemaType::Avro, r#""string""#),
     (SchemaType::Avro, USER),
     (SchemaType::Avro, USER_WITH_AGE),
     (SchemaType::Protobuf, A_AND_B),
     (SchemaType::Protobuf, ONLY_A),
     (SchemaType::Json, r#"{"required":["email"]}"#),
+    (SchemaType::Avro, r#""bytes""#),
 ];
 
 fn schema(name: SchemaName) -> Result<Arc<Schema>, String> {
@@ -284,4 +285,29 @@ fn a_result_needs_a_target_and_the_format_of_the_function() {
     assert_eq!(text.value(&"a".into(), json(r#""b""#)), Ok("b".into()));
     assert_eq!(bytes.value(&"a".into(), json(r#""Yg==""#)), Ok("b".into()));
     bytes.expect_error(&"a".into(), json("1"), "base64");
+}
+
+#[test]
+fn text_that_the_program_has_not_changed_is_not_taken_for_base64() {
+    let (john, to_bytes) = (
+        encoded(6, None, r#""Sm9obg==""#),
+        Setup::new(PartFormat::Schema, &[6]),
+    );
+    let original = encoded(0, None, r#""John""#);
+    for result in [
+        ResultPart::Unchanged,
+        json(r#""John""#),
+        json(r#""Sm9obg==""#),
+    ] {
+        assert_eq!(to_bytes.value(&original, result), Ok(john.clone()));
+    }
+    let to_text = Setup::new(PartFormat::Schema, &[0]);
+    for result in [ResultPart::Unchanged, json(r#""John""#)] {
+        assert_eq!(to_text.value(&john, result), Ok(original.clone()));
+    }
+    let from_text = Setup::new(PartFormat::Text, &[6]);
+    assert_eq!(
+        from_text.value(&"John".into(), ResultPart::Unchanged),
+        Ok(john)
+    );
 }

@@ -3,6 +3,7 @@
 //! In the [readable style](JsonStyle::Readable), a union's value has the first type that fits, unless it names its type.
 //! [`super::unions`] has the rules for the exact style.
 
+use std::borrow::Cow;
 use std::fmt::LowerExp;
 use std::str::FromStr;
 
@@ -12,13 +13,15 @@ use uuid::Uuid;
 
 use super::defaults::double_from_text;
 use super::json::{AvroJson, AvroMembers};
-use super::logical::{AvroDecimal, LogicalType};
+use super::logical::{AvroDecimal, AvroTemporal, LogicalType};
 use super::name::shortened;
+use super::place::AvroPlace;
 use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroTypeId, AvroTypes};
 use super::unions::Branches;
 use crate::conversion::{check_depth, check_size};
 use crate::exact::{ExactOptions, float_of, without_exponent};
 use crate::schema::JsonStyle;
+use crate::source_place::{SourcePlace, TextKind, text_as};
 
 /// Defaults within defaults, and wide unions, make much work of little JSON. So the steps are limited by its size.
 pub(super) const STEPS_MIN: usize = 100_000;
@@ -31,7 +34,7 @@ pub(super) fn encode(
     types: &AvroTypes,
     root: AvroTypeId,
     style: JsonStyle,
-    (options, source): (&ExactOptions<'_>, Option<SourceType<'_>>),
+    (options, source): (&ExactOptions<'_>, Option<SourcePlace<'_>>),
     json: &str,
     bytes_max: usize,
 ) -> Result<Vec<u8>, String> {
@@ -43,6 +46,7 @@ pub(super) fn encode(
     let mut encoder = AvroEncoder {
         source,
         is_source_number: options.is_source_number,
+        is_source_text: options.is_source_text,
         ..AvroEncoder::new(types, style, bytes_max, steps)
     };
     // Confluent's serializers write these without a length
@@ -66,9 +70,6 @@ pub(super) fn encode(
     }
 }
 
-/// A type in the schema of the source.
-pub(super) type SourceType<'a> = (&'a AvroTypes, AvroTypeId);
-
 pub(super) struct AvroEncoder<'a> {
     pub(super) types: &'a AvroTypes,
     pub(super) bytes: Vec<u8>,
@@ -80,8 +81,9 @@ pub(super) struct AvroEncoder<'a> {
     /// Filled on the way out from an error.
     pub(super) path: Vec<String>,
     /// The type at the same place in the schema of the source, if that is another schema.
-    pub(super) source: Option<SourceType<'a>>,
+    pub(super) source: Option<SourcePlace<'a>>,
     is_source_number: Option<&'a dyn Fn(f64) -> bool>,
+    is_source_text: Option<&'a dyn Fn(&str) -> bool>,
     /// Not even a number that a program has computed may be rounded.
     pub(super) keeps_all_numbers: bool,
 }
@@ -103,6 +105,7 @@ impl<'a> AvroEncoder<'a> {
             path: Vec::new(),
             source: None,
             is_source_number: None,
+            is_source_text: None,
             keeps_all_numbers: false,
         }
     }
@@ -121,11 +124,7 @@ impl<'a> AvroEncoder<'a> {
                 AvroKind::Union(ids) => (&ids[..], true),
                 _ => (std::slice::from_ref(&id), false),
             };
-            if is_union
-                || self
-                    .source
-                    .is_some_and(|it| matches!(it.0[it.1].kind, AvroKind::Union(_)))
-            {
+            if is_union || self.avro_source().is_some_and(AvroPlace::is_union) {
                 return self
                     .exact_branch(Branches { ids, is_union }, value, depth)
                     .map(drop);
@@ -175,6 +174,30 @@ impl<'a> AvroEncoder<'a> {
         self.style == JsonStyle::Exact && !self.is_in_default
     }
 
+    pub(super) fn avro_source(&self) -> Option<AvroPlace<'a>> {
+        self.source.as_ref()?.avro()
+    }
+
+    fn text_as<'t>(&self, wanted: TextKind, text: &'t str) -> Result<Cow<'t, str>, String> {
+        let source = self.source.as_ref().filter(|_| self.is_exact());
+        text_as(wanted, text, source, self.is_source_text)
+    }
+
+    /// A time that no calendar has is a number in the JSON, which would mean another time in another unit.
+    fn check_unit(&self, temporal: AvroTemporal, value: &AvroJson) -> Result<(), String> {
+        let own = self.avro_source().and_then(AvroPlace::temporal);
+        match value {
+            AvroJson::Integer(number)
+                if self.is_exact()
+                    && own.is_some_and(|it| it != temporal)
+                    && self.is_source_number.is_some_and(|it| it(*number as f64)) =>
+            {
+                Err("the time of the source is out of range, so it cannot be converted to another logical type".to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Encodes a field, an item or the value of an entry. `field` is the name of the field.
     fn part(
         &mut self,
@@ -183,14 +206,8 @@ impl<'a> AvroEncoder<'a> {
         value: &AvroJson,
         depth: usize,
     ) -> Result<(), String> {
-        let outer = self.source;
-        self.source = outer.and_then(|(types, id)| match &types[id].kind {
-            AvroKind::Record(record) => {
-                Some((types, record.fields[record.position(field?)?].type_id))
-            }
-            AvroKind::Array(inner) | AvroKind::Map(inner) => Some((types, *inner)),
-            _ => None,
-        });
+        let inner = self.source.as_ref().and_then(|it| it.inner(field));
+        let outer = std::mem::replace(&mut self.source, inner);
         let written = self.value(id, value, depth);
         self.source = outer;
         written
@@ -244,7 +261,10 @@ impl<'a> AvroEncoder<'a> {
             }
             (LogicalType::Temporal(temporal), AvroKind::Primitive(primitive)) => match value {
                 AvroJson::String(text) => self.long(temporal.number(text)?),
-                _ => self.primitive(*primitive, value)?,
+                _ => {
+                    self.check_unit(temporal, value)?;
+                    self.primitive(*primitive, value)?;
+                }
             },
             (LogicalType::Temporal(_), kind) => return Err(expected(kind.keyword())),
             (LogicalType::Uuid, _) => {
@@ -257,7 +277,7 @@ impl<'a> AvroEncoder<'a> {
 
     fn bytes_of(&self, text: &str) -> Result<Vec<u8>, String> {
         if self.is_readable() {
-            let bytes = STANDARD.decode(text);
+            let bytes = STANDARD.decode(&*self.text_as(TextKind::Base64, text)?);
             return bytes.map_err(|_| "a bytes value must be a string in base64".to_owned());
         }
         let bytes: Result<_, _> = text.chars().map(u8::try_from).collect();
@@ -326,7 +346,9 @@ impl<'a> AvroEncoder<'a> {
             (AvroPrimitive::Bytes, AvroJson::String(text)) => {
                 self.with_length(&self.bytes_of(text)?)
             }
-            (AvroPrimitive::String, AvroJson::String(text)) => self.with_length(text.as_bytes()),
+            (AvroPrimitive::String, AvroJson::String(text)) => {
+                self.with_length(self.text_as(TextKind::Text, text)?.as_bytes())
+            }
             _ => return Err(wrong()),
         }
         Ok(())

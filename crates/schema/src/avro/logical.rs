@@ -38,7 +38,7 @@ pub(super) struct AvroDecimal {
 }
 
 /// Times have the number of their units in a second.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum AvroTemporal {
     Date,
     Time(i64),

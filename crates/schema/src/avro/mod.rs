@@ -6,7 +6,7 @@
 //! - [`compare`], [`finding`]: whether one schema reads the data of another;
 //! - [`layout`], [`check`]: whether bytes are a value;
 //! - [`render`], [`encode`]: from bytes to JSON, and back; [`logical`]: decimals, dates and times in JSON;
-//! - [`unions`]: which type a value in a union gets when a program has written the JSON;
+//! - [`unions`]: which type a value in a union gets when a program has written the JSON; [`place`]: the type in its source;
 //! - [`typed`]: from bytes to values for a table.
 
 mod check;
@@ -21,6 +21,7 @@ mod logical;
 mod name;
 mod normalize;
 mod parse;
+mod place;
 mod redefinition;
 mod render;
 mod schema;
@@ -29,6 +30,6 @@ mod typed;
 mod types;
 mod unions;
 
-#[cfg(feature = "schemas")]
 pub(crate) use json::AvroJson;
+pub(crate) use place::AvroPlace;
 pub(crate) use schema::AvroSchema;

@@ -3,11 +3,13 @@
 use super::layout::AvroLayout;
 use super::name::shortened;
 use super::parse::AvroParser;
+use super::place::AvroPlace;
 use super::text::{self, AvroStyle};
 use super::types::{AvroKind, AvroTypeId, AvroTypes};
 use super::{check, compare, encode, render, typed};
 use crate::exact::ExactOptions;
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, SchemaRules};
+use crate::source_place::SourcePlace;
 use crate::typed::{Budget, DataType, DataValue};
 
 pub(crate) struct AvroSchema {
@@ -119,12 +121,10 @@ impl AvroSchema {
     pub(crate) fn encode(
         &self,
         style: JsonStyle,
-        (options, source): (&ExactOptions<'_>, Option<&AvroSchema>),
+        (options, source): (&ExactOptions<'_>, Option<SourcePlace<'_>>),
         json: &str,
         bytes_max: usize,
     ) -> Result<Vec<u8>, Mismatch> {
-        let source = source.filter(|it| !std::ptr::eq(*it, self));
-        let source = source.map(|it| (&it.types, it.root));
         encode::encode(
             &self.types,
             self.root,
@@ -134,6 +134,13 @@ impl AvroSchema {
             bytes_max,
         )
         .map_err(Mismatch)
+    }
+
+    pub(crate) fn root_place(&self) -> AvroPlace<'_> {
+        AvroPlace {
+            types: &self.types,
+            id: self.root,
+        }
     }
 
     pub(crate) fn data_type(&self, _: &[u8]) -> Result<DataType, String> {

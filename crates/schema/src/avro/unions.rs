@@ -9,8 +9,10 @@
 use super::encode::AvroEncoder;
 use super::json::AvroJson;
 use super::name::shortened;
+use super::place::AvroPlace;
 use super::types::{AvroKind, AvroPrimitive, AvroType, AvroTypeId, AvroTypes};
 use crate::schema::JsonStyle;
+use crate::source_place::SourcePlace;
 
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) struct ChosenBranch {
@@ -77,16 +79,22 @@ impl<'a> AvroEncoder<'a> {
         depth: usize,
     ) -> Result<ChosenBranch, String> {
         self.spend(branches.ids.len())?;
-        let outer = self.source;
+        let outer = self.source.clone();
         let source = self.source_value(value);
-        self.source = source.as_ref().map(|it| (it.types, it.id));
+        if self.avro_source().is_some() {
+            let place = |it: &SourceValue<'a, '_>| AvroPlace {
+                types: it.types,
+                id: it.id,
+            };
+            self.source = source.as_ref().map(place).map(SourcePlace::Avro);
+        }
         let chosen = self.choose(branches, value, source.as_ref(), depth);
         self.source = outer;
         chosen
     }
 
     fn source_value<'v>(&mut self, value: &'v AvroJson) -> Option<SourceValue<'a, 'v>> {
-        let (types, id) = self.source?;
+        let AvroPlace { types, id } = self.avro_source()?;
         let found = |id, value, alternatives| {
             Some(SourceValue {
                 types,

@@ -14,6 +14,7 @@ use super::{aliases, exact_encode, exact_render};
 use crate::conversion::{check_size, field_at};
 use crate::exact::ExactOptions;
 use crate::schema::JsonStyle;
+use crate::source_place::SourcePlace;
 
 /// The message indexes that stand for the first message.
 const FIRST_MESSAGE: u8 = 0;
@@ -65,7 +66,7 @@ pub(super) fn encode(
     model: &ProtobufModel,
     pool: &DescriptorPool,
     style: JsonStyle,
-    options: &ExactOptions<'_>,
+    (options, source): (&ExactOptions<'_>, Option<SourcePlace<'_>>),
     json: &str,
 ) -> Result<Vec<u8>, String> {
     let indexes = match options.message {
@@ -75,7 +76,12 @@ pub(super) fn encode(
     let descriptor = descriptor(pool, indexed_message(model, &mut &indexes[..])?)?;
     let has_maps = model.messages.iter().any(|it| it.is_map_entry);
     if style == JsonStyle::Exact {
-        let bytes = exact_encode::encode(&descriptor, json, options, options.is_key && has_maps)?;
+        let bytes = exact_encode::encode(
+            &descriptor,
+            json,
+            (options, source),
+            options.is_key && has_maps,
+        )?;
         return Ok([indexes, bytes].concat());
     }
     let mut reader = serde_json::Deserializer::from_str(json);

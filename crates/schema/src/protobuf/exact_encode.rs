@@ -2,6 +2,7 @@
 //!
 //! It also accepts the other spellings of Protobuf's JSON: the JSON names of fields, and numbers in strings.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::LowerExp;
 use std::str::FromStr;
@@ -23,6 +24,7 @@ use super::wire::{
 };
 use crate::avro::AvroJson as Json;
 use crate::exact::{ExactOptions, float_of, without_exponent};
+use crate::source_place::{SourcePlace, TextKind, text_as};
 
 /// A longer path loses its beginning.
 const PATH_PARTS_MAX: usize = 10;
@@ -38,11 +40,12 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 pub(super) fn encode(
     message: &MessageDescriptor,
     json: &str,
-    options: &ExactOptions<'_>,
+    (options, source): (&ExactOptions<'_>, Option<SourcePlace<'_>>),
     is_sorted: bool,
 ) -> Result<Vec<u8>, String> {
     let mut encoder = ExactEncoder {
         options,
+        source,
         is_sorted,
         path: Vec::new(),
     };
@@ -64,12 +67,31 @@ pub(super) fn encode(
 
 struct ExactEncoder<'a> {
     options: &'a ExactOptions<'a>,
+    source: Option<SourcePlace<'a>>,
     is_sorted: bool,
     /// Filled on the way out from an error.
     path: Vec<String>,
 }
 
 impl ExactEncoder<'_> {
+    /// Encodes a field, or without a name an item or the value of an entry.
+    fn within<T>(&mut self, field: Option<&str>, encode: impl FnOnce(&mut Self) -> T) -> T {
+        let inner = self.source.as_ref().and_then(|it| it.inner(field));
+        let outer = std::mem::replace(&mut self.source, inner);
+        let encoded = encode(self);
+        self.source = outer;
+        encoded
+    }
+
+    fn text_as<'t>(&self, wanted: TextKind, text: &'t str) -> Result<Cow<'t, str>, String> {
+        text_as(
+            wanted,
+            text,
+            self.source.as_ref(),
+            self.options.is_source_text,
+        )
+    }
+
     fn message(
         &mut self,
         message: &MessageDescriptor,
@@ -205,7 +227,7 @@ impl ExactEncoder<'_> {
         }
         let mut bytes = Vec::new();
         for (name, shape, value) in fields.into_values() {
-            self.field(&shape, value, &mut bytes, depth)
+            self.within(Some(name), |it| it.field(&shape, value, &mut bytes, depth))
                 .inspect_err(|_| self.path.push(format!(".{}", excerpt(name))))?;
         }
         bytes.extend(unknown);
@@ -229,7 +251,7 @@ impl ExactEncoder<'_> {
                 let mut packed = Vec::new();
                 for (index, item) in items.iter().enumerate() {
                     let content = self
-                        .content(shape, item, depth)
+                        .within(None, |it| it.content(shape, item, depth))
                         .inspect_err(|_| self.path.push(format!("[{index}]")))?;
                     if shape.is_packed {
                         packed.extend(content);
@@ -280,7 +302,11 @@ impl ExactEncoder<'_> {
             };
             let mut bytes = Vec::new();
             self.field(&key_shape, &key, &mut bytes, depth)
-                .and_then(|()| self.field(&value_shape, value, &mut bytes, depth))
+                .and_then(|()| {
+                    self.within(Some(name), |it| {
+                        it.field(&value_shape, value, &mut bytes, depth)
+                    })
+                })
                 .inspect_err(|_| self.path.push(format!("[{}]", excerpt(name))))?;
             entries.push(bytes);
         }
@@ -297,9 +323,17 @@ impl ExactEncoder<'_> {
         let zigzag = |number: i64| ((number << 1) ^ (number >> 63)).cast_unsigned();
         let bits = match (&shape.kind, value) {
             (Kind::Message(inner), _) => return self.message(inner, value, depth + 1),
-            (Kind::String, Json::String(text)) => return Ok(text.clone().into_bytes()),
+            (Kind::String, Json::String(text)) => {
+                return Ok(self
+                    .text_as(TextKind::Text, text)?
+                    .into_owned()
+                    .into_bytes());
+            }
             (Kind::String, _) => return Err("expected a string".to_owned()),
-            (Kind::Bytes, _) => return bytes_of(value),
+            (Kind::Bytes, Json::String(text)) => {
+                return bytes_of(Some(&self.text_as(TextKind::Base64, text)?));
+            }
+            (Kind::Bytes, _) => return bytes_of(None),
             (Kind::Bool, Json::Boolean(it)) => u64::from(*it),
             (Kind::Bool, _) => return Err("expected true or false".to_owned()),
             (Kind::Float, _) => self.float::<f32>(value)?.to_bits().into(),
@@ -345,7 +379,7 @@ impl ExactEncoder<'_> {
 }
 
 /// The name in the schema has precedence over the JSON name of another field.
-fn field_named(message: &MessageDescriptor, name: &str) -> Option<FieldDescriptor> {
+pub(super) fn field_named(message: &MessageDescriptor, name: &str) -> Option<FieldDescriptor> {
     let has_alias =
         |it: &FieldDescriptor| it.name().starts_with(name) && aliases::removed(it.name()) == name;
     message
@@ -370,7 +404,7 @@ fn enum_number(values: &EnumDescriptor, name: &str) -> Result<i32, String> {
 fn unknown_fields(message: &MessageDescriptor, value: &Json) -> Result<Vec<u8>, String> {
     let in_member =
         |why: &str| format!("{UNKNOWN_MEMBER} must have Protobuf fields in base64: {why}");
-    let bytes = bytes_of(value).map_err(|why| in_member(&why))?;
+    let bytes = bytes_of(value.as_str()).map_err(|why| in_member(&why))?;
     let mut rest = &bytes[..];
     while !rest.is_empty() {
         let number = WireField::read(&mut rest).map_err(in_member)?.number;
@@ -384,10 +418,8 @@ fn unknown_fields(message: &MessageDescriptor, value: &Json) -> Result<Vec<u8>, 
     Ok(bytes)
 }
 
-fn bytes_of(value: &Json) -> Result<Vec<u8>, String> {
-    let text = value
-        .as_str()
-        .map(|it| it.replace('-', "+").replace('_', "/"));
+fn bytes_of(text: Option<&str>) -> Result<Vec<u8>, String> {
+    let text = text.map(|it| it.replace('-', "+").replace('_', "/"));
     let bytes = text.and_then(|it| BASE64.decode(it).ok());
     bytes.ok_or_else(|| "expected a string in base64".to_owned())
 }

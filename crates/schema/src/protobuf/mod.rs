@@ -7,7 +7,7 @@
 //! - [`options`], [`normalize`], [`text`], [`option_text`], [`encode`]: a descriptor to text and to bytes;
 //! - [`model`], [`compare`], [`check`]: messages and fields, for comparing schemas and checking bytes;
 //! - [`convert`], [`weight`]: from bytes to JSON, and back;
-//! - [`wire`], [`exact_render`], [`exact_encode`]: the same for the JSON of programs, which loses nothing;
+//! - [`wire`], [`exact_render`], [`exact_encode`], [`place`]: the same for the JSON of programs, which loses nothing;
 //! - [`typed`]: from bytes to values for a table.
 
 mod aliases;
@@ -27,6 +27,7 @@ mod normalize;
 mod option_text;
 mod options;
 mod parse;
+mod place;
 mod schema;
 mod text;
 mod tokens;
@@ -34,4 +35,5 @@ mod typed;
 mod weight;
 mod wire;
 
+pub(crate) use place::ProtobufPlace;
 pub(crate) use schema::ProtobufSchema;

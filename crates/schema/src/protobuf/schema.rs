@@ -6,17 +6,19 @@ use std::sync::OnceLock;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use prost::Message;
-use prost_reflect::DescriptorPool;
 use prost_reflect::prost_types::FileDescriptorProto;
+use prost_reflect::{DescriptorPool, Kind};
 
 use super::link::link;
 use super::model::ProtobufModel;
 use super::options::decode_with_written_options;
 use super::parse::parse_file;
+use super::place::ProtobufPlace;
 use super::text::file_text;
 use super::{check, compare, convert, editions, limits, maps, normalize, typed};
 use crate::exact::ExactOptions;
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText};
+use crate::source_place::SourcePlace;
 use crate::typed::{Budget, DataType, DataValue};
 
 pub(crate) struct ProtobufSchema {
@@ -156,10 +158,15 @@ impl ProtobufSchema {
     pub(crate) fn encode(
         &self,
         style: JsonStyle,
-        options: &ExactOptions<'_>,
+        options: (&ExactOptions<'_>, Option<SourcePlace<'_>>),
         json: &str,
     ) -> Result<Vec<u8>, Mismatch> {
         convert::encode(&self.model, self.pool()?, style, options, json).map_err(Mismatch)
+    }
+
+    pub(crate) fn place_of(&self, message: &str) -> Option<ProtobufPlace> {
+        let message = self.pool().ok()?.get_message_by_name(message)?;
+        Some(ProtobufPlace(Kind::Message(message)))
     }
 
     pub(crate) fn find_message(&self, name: &str) -> Option<&str> {

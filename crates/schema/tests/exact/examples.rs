@@ -224,3 +224,74 @@ fn what_protobuf_cannot_keep_is_rejected_with_its_place() {
     );
     assert_rejected(render(b"", 10), "larger than");
 }
+
+/// Converts the JSON of one schema to that of another, as a program that changes nothing does.
+fn converted(source: &Schema, json: &str, target: &Schema) -> Result<String, String> {
+    let (_, encoded) = convert(source, target, &encode(source, json)?)?;
+    let rendered = target.render_as(JsonStyle::Exact, &encoded, BYTES_MAX);
+    rendered.map_err(|why| why.0)
+}
+
+#[test]
+fn text_and_bytes_keep_their_content_in_every_pair_of_languages() {
+    let schemas = |kind: &str, wrapper: &str| {
+        let fields = format!(
+            r#"{{"name":"v","type":"{kind}"}},{{"name":"w","type":["null","{kind}"]}},
+            {{"name":"l","type":{{"type":"array","items":"{kind}"}}}},
+            {{"name":"m","type":{{"type":"map","values":"{kind}"}}}},{{"name":"r","type":["null","R"],"default":null}}"#
+        );
+        let message = format!(
+            r#"syntax = "proto3"; import "google/protobuf/wrappers.proto"; message R {{ {kind} v = 1;
+            google.protobuf.{wrapper} w = 2; repeated {kind} l = 3; map<string, {kind}> m = 4; R r = 5; }}"#
+        );
+        [
+            avro(&format!(
+                r#"{{"type":"record","name":"R","fields":[{fields}]}}"#
+            )),
+            protobuf(&message),
+        ]
+    };
+    let json = |it: &str| {
+        let fields = format!(r#""v":"{it}","w":"{it}","l":["{it}"],"m":{{"k":"{it}"}}"#);
+        format!(r#"{{{fields},"r":{{{fields}}}}}"#)
+    };
+    let (texts, bytes) = (
+        schemas("string", "StringValue"),
+        schemas("bytes", "BytesValue"),
+    );
+    for (text, bytes) in texts
+        .iter()
+        .flat_map(|it| bytes.iter().map(move |other| (it, other)))
+    {
+        let count = |found: Result<String, String>, it| found.unwrap().matches(it).count();
+        assert_eq!(
+            count(converted(text, &json("John"), bytes), r#""Sm9obg==""#),
+            8
+        );
+        assert_eq!(
+            count(converted(bytes, &json("Sm9obg=="), text), r#""John""#),
+            8
+        );
+        let error = converted(bytes, &json("/w=="), text).unwrap_err();
+        assert!(
+            error.contains("at v: the source has bytes that are not valid UTF-8"),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn a_time_out_of_range_is_not_copied_into_another_unit() {
+    let time = |unit: &str| {
+        avro(&format!(
+            r#"{{"type":"long","logicalType":"timestamp-{unit}"}}"#
+        ))
+    };
+    let far = i64::MAX.to_string();
+    assert_eq!(
+        converted(&time("micros"), &far, &time("micros")),
+        Ok(far.clone())
+    );
+    let error = converted(&time("micros"), &far, &time("millis")).unwrap_err();
+    assert!(error.contains("out of range"), "{error}");
+}

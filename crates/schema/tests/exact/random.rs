@@ -127,6 +127,8 @@ pub(super) fn convert(
         message: source.message_name(payload),
         is_key: false,
         source: Some(source),
+        source_message: source.message_name(payload),
+        is_source_text: Some(&|_| true),
         is_source_number: Some(&|_| true),
     };
     let encoded = target
