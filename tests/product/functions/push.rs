@@ -144,7 +144,6 @@ fn responses() {
     let (broker, _) = subscribed(&endpoint, "--attempts 2 --timeout 2s");
     let counts = [
         ("invalid", 1),
-        ("broken", 2),
         ("flaky", 2),
         ("garbage", 2),
         ("silent", 2),
@@ -160,6 +159,12 @@ fn responses() {
         endpoint.wait_for(body);
         broker.wait_until_idle("p");
     }
+    broker.expect_metric(r#"ottla_push_requests_total{outcome="unavailable"}"#, 9.0);
+    // Only a later success shows that the record is at fault, and not the endpoint.
+    broker.feed("broken");
+    broker.expect_job("p", "HTTP status 500");
+    assert_eq!(broker.values("dlq.p"), ["invalid"]);
+    broker.feed("good");
     broker.expect_reasons("dlq.p", &["HTTP status 422", "HTTP status 500"]);
     assert_eq!(
         counts.map(|it| (it.0, endpoint.requests_with(it.0).len())),
@@ -167,15 +172,15 @@ fn responses() {
     );
     assert_eq!(broker.values("dlq.p"), ["invalid", "broken"]);
     assert!(elsewhere.requests_with("moved").is_empty());
-    let flaky = endpoint.requests_with("flaky");
+    let broken = endpoint.requests_with("broken");
+    let last = &broken[broken.len() - 1];
     assert_eq!(
         (
-            &flaky[0].headers["webhook-id"],
-            &*flaky[1].headers["ottla-attempt"]
+            &broken[0].headers["webhook-id"],
+            &*last.headers["ottla-attempt"]
         ),
-        (&flaky[1].headers["webhook-id"], "2")
+        (&last.headers["webhook-id"], "2")
     );
-    broker.expect_metric(r#"ottla_push_requests_total{outcome="unavailable"}"#, 8.0);
     broker.expect_metric(r#"ottla_push_records_total{outcome="dead_letter"}"#, 2.0);
 }
 
@@ -207,7 +212,16 @@ fn bad_records() {
 
 fn filter_and_token() {
     let server = TestEndpoint::start(|request, earlier| {
-        assert_eq!(request.headers["authorization"], "Basic aWQ6aHVudGVyMg==");
+        // This server accepts credentials only in the form.
+        if let Some(basic) = request.headers.get("authorization") {
+            assert_eq!((&**basic, earlier), ("Basic aWQ6aHVudGVyMg==", 0));
+            return status("401 No");
+        }
+        assert!(
+            request
+                .body
+                .ends_with("&client_id=id&client_secret=hunter2")
+        );
         let body =
             json!({"access_token": format!("token{earlier}"), "expires_in": 3600}).to_string();
         format!(

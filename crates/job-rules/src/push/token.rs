@@ -35,13 +35,14 @@ pub struct TokenCache {
 }
 
 /// The headers and the body of a request for a token.
-pub fn token_request(
-    client_id: &str,
-    secret: &str,
-    scope: Option<&str>,
-) -> (RequestHeaders, String) {
+pub type TokenRequest = (RequestHeaders, String);
+
+/// The two ways to send the client's credentials (RFC 6749, section 2.3.1). Every server should accept the first, which uses
+/// a header, but some accept only the second, which uses the form.
+pub fn token_requests(client_id: &str, secret: &str, scope: Option<&str>) -> [TokenRequest; 2] {
     let encoded = |text: &str| percent_encode(text.as_bytes(), ESCAPED).to_string();
-    let credentials = BASE64_STANDARD.encode(format!("{}:{}", encoded(client_id), encoded(secret)));
+    let (client_id, secret) = (encoded(client_id), encoded(secret));
+    let credentials = BASE64_STANDARD.encode(format!("{client_id}:{secret}"));
     let headers = [
         ("authorization", format!("Basic {credentials}")),
         (
@@ -50,11 +51,24 @@ pub fn token_request(
         ),
         ("accept", "application/json".to_owned()),
     ];
+    let headers = headers.map(|it| (it.0.to_owned(), it.1));
     let scope = scope.map(|it| format!("&scope={}", encoded(it)));
-    (
-        headers.map(|it| (it.0.to_owned(), it.1)).into(),
-        format!("grant_type=client_credentials{}", scope.unwrap_or_default()),
-    )
+    let form = format!("grant_type=client_credentials{}", scope.unwrap_or_default());
+    let in_form = format!("{form}&client_id={client_id}&client_secret={secret}");
+    [(headers.to_vec(), form), (headers[1..].to_vec(), in_form)]
+}
+
+impl TokenError {
+    /// Whether the server may have rejected the way in which the credentials were sent.
+    pub fn may_be_of_method(&self) -> bool {
+        matches!(
+            self,
+            TokenError::Refused {
+                status: 400 | 401 | 403,
+                ..
+            }
+        )
+    }
 }
 
 /// Returns the token in a response, and its lifetime.
@@ -173,11 +187,13 @@ mod tests {
 
     #[test]
     fn credentials_and_the_scope_are_encoded() {
-        let (headers, body) = token_request("a:b", "c", Some("x y"));
+        let [(headers, body), in_form] = token_requests("a:b", "c", Some("x y"));
         assert_eq!(
             headers[0].1,
             format!("Basic {}", BASE64_STANDARD.encode("a%3Ab:c"))
         );
         assert_eq!(body, "grant_type=client_credentials&scope=x%20y");
+        assert_eq!(in_form.1, format!("{body}&client_id=a%3Ab&client_secret=c"));
+        assert!(in_form.0.iter().all(|it| it.0 != "authorization"));
     }
 }

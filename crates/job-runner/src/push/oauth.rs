@@ -1,7 +1,6 @@
 //! Gets the access tokens of a push subscription. Requests that need a new token wait for one request to the server.
 
-use ottla_job_rules::push::request::RequestHeaders;
-use ottla_job_rules::push::token::{TokenCache, TokenError, parse_token};
+use ottla_job_rules::push::token::{TokenCache, TokenError, TokenRequest, parse_token};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -9,21 +8,19 @@ use crate::host::PushEndpoint;
 
 pub(super) struct AccessTokens {
     endpoint: PushEndpoint,
-    /// The headers, which have the client's secret, and the form.
-    request: (RequestHeaders, String),
     begun: Instant,
     cache: Mutex<TokenCache>,
-    renewing: tokio::sync::Mutex<()>,
+    /// It is held during a renewal. The requests have the client's secret, and the one that has last succeeded is first.
+    renewing: tokio::sync::Mutex<[TokenRequest; 2]>,
 }
 
 impl AccessTokens {
-    pub(super) fn new(endpoint: PushEndpoint, request: (RequestHeaders, String)) -> AccessTokens {
+    pub(super) fn new(endpoint: PushEndpoint, requests: [TokenRequest; 2]) -> AccessTokens {
         AccessTokens {
             endpoint,
-            request,
             begun: Instant::now(),
             cache: Mutex::default(),
-            renewing: tokio::sync::Mutex::default(),
+            renewing: tokio::sync::Mutex::new(requests),
         }
     }
 
@@ -38,17 +35,26 @@ impl AccessTokens {
         if !is_due || current.is_ok() && self.renewing.try_lock().is_err() {
             return current;
         }
-        let _renewing = self.renewing.lock().await;
+        let mut requests = self.renewing.lock().await;
         let asked_ms = now_ms();
         if self.cache.lock().is_due(asked_ms) {
-            let (headers, form) = self.request.clone();
-            let result = match (self.endpoint)(headers, form.into()).await {
-                Ok(response) => parse_token(response.status, &response.body),
-                Err(error) => Err(TokenError::Unreachable(error.to_string())),
-            };
+            let mut result = self.ask(&requests[0]).await;
+            if result.as_ref().is_err_and(TokenError::may_be_of_method)
+                && let Ok(token) = self.ask(&requests[1]).await
+            {
+                requests.reverse();
+                result = Ok(token);
+            }
             self.cache.lock().store(result, asked_ms, now_ms());
         }
         self.cache.lock().authorization(now_ms())
+    }
+
+    async fn ask(&self, (headers, form): &TokenRequest) -> Result<(String, u64), TokenError> {
+        match (self.endpoint)(headers.clone(), form.clone().into()).await {
+            Ok(response) => parse_token(response.status, &response.body),
+            Err(error) => Err(TokenError::Unreachable(error.to_string())),
+        }
     }
 
     pub(super) fn note_refused(&self, authorization: &str) {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ottla_broker_state::context::BrokerContext;
 use ottla_http_client::HttpError;
 use ottla_job_rules::push::request::{PushOutcome, RequestHeaders, parse_headers};
-use ottla_job_rules::push::token::token_request;
+use ottla_job_rules::push::token::token_requests;
 use ottla_metadata::image::Configs;
 use ottla_protocol::extensions::job_definition::{
     PUSH_CLIENT_SECRET, PUSH_HEADERS, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PushDefinition,
@@ -142,10 +142,10 @@ impl PushTarget {
                 "the job has no OAuth client secret: set one with `ottla push update --oauth-secret-file`",
             )?;
             let endpoint = open_endpoint(runner, &client.token_url, timeout).await;
-            let request = token_request(&client.client_id, secret, client.scope.as_deref());
+            let requests = token_requests(&client.client_id, secret, client.scope.as_deref());
             tokens = Some(AccessTokens::new(
                 endpoint.map_err(about_token_url)?,
-                request,
+                requests,
             ));
         }
         let (keys, headers) = secrets(configs)?;
