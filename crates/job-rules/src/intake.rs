@@ -232,8 +232,7 @@ impl IntakeRules<'_> {
     }
 }
 
-/// Finds a record whose condition an earlier record of the same batch violates. The records of a transaction do not count
-/// against each other.
+/// Finds a record whose condition an earlier record of the same batch violates.
 ///
 /// # Errors
 /// The batch cannot be read.
@@ -242,7 +241,7 @@ pub fn conflict_in_batch(
     expected: &[ExpectedOffset],
 ) -> Result<Option<i32>, CheckError> {
     let later = || expected.iter().filter(|it| it.batch_index > 0);
-    if batch.header.attributes.is_transactional() || later().next().is_none() {
+    if later().next().is_none() {
         return Ok(None);
     }
     let mut conflict = later().find(|it| it.key.is_none()).map(|it| it.batch_index);

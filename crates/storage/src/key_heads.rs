@@ -36,6 +36,8 @@ impl KeyHash {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ExpectedOffsets {
     pub all: Vec<Expectation>,
+    /// The records of the batch's own open transaction count as later ones too.
+    pub is_strict: bool,
     /// The lookup has covered the log below this offset.
     pub(crate) looked_up_below: Option<Offset>,
 }
@@ -72,6 +74,7 @@ impl ExpectedOffsets {
     pub fn new(all: Vec<Expectation>) -> ExpectedOffsets {
         ExpectedOffsets {
             all,
+            is_strict: false,
             looked_up_below: None,
         }
     }
@@ -167,7 +170,7 @@ impl KeyHeads {
         self.decided.get(&key).copied()
     }
 
-    /// Whether the batch may be appended at the end. Records of its own transaction do not count.
+    /// Whether the batch may be appended at the end.
     pub(crate) fn check(
         &self,
         expected: &ExpectedOffsets,
@@ -178,10 +181,9 @@ impl KeyHeads {
             return Err(Rejection::ConditionFailed);
         }
         for it in &expected.all {
-            let others = self
-                .open
-                .iter()
-                .filter(|(producer_id, _)| **producer_id != header.producer_id);
+            let others = self.open.iter().filter(|(producer_id, _)| {
+                expected.is_strict || **producer_id != header.producer_id
+            });
             let known = others
                 .map(|(_, keys)| keys)
                 .chain([&self.decided])

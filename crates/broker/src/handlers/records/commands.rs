@@ -50,8 +50,11 @@ pub(super) fn carry_out(
         offset: it.offset,
         later: None,
     };
-    let expected = (!expected.is_empty())
-        .then(|| ExpectedOffsets::new(expected.into_iter().map(expectation).collect()));
+    let expected = (!expected.is_empty()).then(|| {
+        let mut expected = ExpectedOffsets::new(expected.into_iter().map(expectation).collect());
+        expected.is_strict = settings.has_strict_conditions();
+        expected
+    });
     Ok((batch, expected.map(Box::new)))
 }
 
