@@ -147,6 +147,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "ottla-network",
             "ottla-metadata",
             "ottla-config",
+            "ottla-dead-letters",
             "ottla-job-rules",
             "ottla-schema",
             "ottla-security",

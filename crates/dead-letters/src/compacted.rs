@@ -1,7 +1,7 @@
 //! Finds out whether a redriven record reaches a compacted topic, directly or through jobs.
 
 use ottla_client::admin::{ConfigResource, Job};
-use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_job_rules::redriven::reached_topics;
 
 use crate::error::LetterNotice;
 use crate::queue::DeadLetterQueue;
@@ -14,18 +14,12 @@ pub(crate) async fn compacted_topic_after(
     target: &str,
     reader: Option<&Job>,
 ) -> Option<String> {
-    let jobs = visible_jobs(queue).await;
-    let mut topics = reader.map_or_else(|| vec![target], |it| it.target_topics().collect());
-    let mut position = 0;
-    while let Some(&topic) = topics.get(position) {
+    let jobs = queue.client.admin().jobs().await.unwrap_or_default();
+    let first = reader.map_or_else(|| vec![target], |it| it.target_topics().collect());
+    let mut topics = reached_topics(first, |topic| {
         let readers = jobs.iter().filter(|it| &*it.topic == topic);
-        for next in readers.flat_map(Job::target_topics) {
-            if !topics.contains(&next) {
-                topics.push(next);
-            }
-        }
-        position += 1;
-    }
+        readers.flat_map(Job::target_topics).collect()
+    });
     topics.extend(reader.map(|it| &*it.topic));
     for topic in topics {
         if is_compacted(queue, topic).await {
@@ -33,18 +27,6 @@ pub(crate) async fn compacted_topic_after(
         }
     }
     None
-}
-
-/// The jobs that this user may describe, except for functions that have never committed an offset.
-async fn visible_jobs(queue: &DeadLetterQueue) -> Vec<Job> {
-    let admin = queue.client.admin();
-    let mut jobs = admin.waiting_topics().await.unwrap_or_default();
-    for group in admin.list_groups(&[]).await.unwrap_or_default() {
-        if let Some(name) = group.id.strip_prefix(ID_PREFIX) {
-            jobs.extend(admin.job(name).await.unwrap_or_default());
-        }
-    }
-    jobs
 }
 
 async fn is_compacted(queue: &DeadLetterQueue, topic: &str) -> bool {

@@ -1,6 +1,6 @@
 //! Lists, redrives and discards dead letters, which are the records that a group could not process or a job could not deliver.
 //!
-//! The command line and the console use this crate. It does all its work through ordinary client requests.
+//! The command line and the console use this crate, and functions use its search for newer records. It does all its work through ordinary client requests.
 //!
 //! - [`letter`] represents one dead letter.
 //! - [`reader`] reads partitions.
@@ -30,6 +30,7 @@ pub use account::LetterState;
 pub use error::{LetterError, LetterNotice};
 pub use ledger::ledger_topic;
 pub use letter::{Letter, LetterPlace, parse_place};
+pub use newer::{NewestRecord, WatchedKeys};
 pub use queue::{
     CAUSES, DeadLetterLimits, DeadLetterQueue, LetterScan, LetterSelection, TOPIC_CONFIG,
 };

@@ -14,13 +14,14 @@ const KEYS_MAX: usize = 1 << 20;
 
 /// The newest record of a key in one partition.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct NewestRecord {
-    pub(crate) offset: Offset,
-    pub(crate) timestamp: i64,
+pub struct NewestRecord {
+    pub offset: Offset,
+    pub timestamp: i64,
 }
 
+/// The newest records of some keys, as far as their partitions have been read.
 #[derive(Default)]
-pub(crate) struct WatchedKeys {
+pub struct WatchedKeys {
     partitions: BTreeMap<TopicPartition, WatchedPartition>,
     count: usize,
 }
@@ -39,8 +40,29 @@ fn hash_of(key: &[u8]) -> u64 {
 }
 
 impl WatchedKeys {
-    /// Has the next [`read`](Self::read) look for a key from this offset on.
-    pub(crate) fn watch(
+    /// An offset below which the partition has no record with this timestamp or a later one, and will never have one.
+    ///
+    /// # Errors
+    /// The partition's offsets cannot be looked up.
+    pub async fn offset_at(
+        client: &Client,
+        partition: &TopicPartition,
+        timestamp: i64,
+    ) -> Result<Offset, LetterError> {
+        let end = offset_of(client, partition, OffsetSpec::Latest).await?;
+        let found = offset_of(client, partition, OffsetSpec::Timestamp(timestamp.max(0))).await?;
+        Ok(if found < Offset::ZERO {
+            end
+        } else {
+            found.min(end)
+        })
+    }
+
+    /// Has the next [`read_before`](Self::read_before) look for a key from this offset on.
+    ///
+    /// # Errors
+    /// There are too many keys.
+    pub fn watch(
         &mut self,
         partition: TopicPartition,
         key: &[u8],
@@ -64,18 +86,26 @@ impl WatchedKeys {
         Ok(())
     }
 
-    /// Reads what has been written since the last call.
-    pub(crate) async fn read(
+    /// Reads what has been written since the last call, up to `end_max` if there is one. Returns false if the partitions
+    /// cannot be read that far yet.
+    ///
+    /// # Errors
+    /// A partition cannot be read.
+    pub async fn read_before(
         &mut self,
         client: &Client,
+        end_max: Option<Offset>,
         decompressed_bytes_max: usize,
-    ) -> Result<(), LetterError> {
+    ) -> Result<bool, LetterError> {
+        let mut is_complete = true;
         for (partition, watched) in &mut self.partitions {
             let topic = if_exists(client.admin().describe_topic(&partition.topic).await)?;
             if topic.is_none_or(|it| it.partitions.len() <= partition.partition as usize) {
                 continue;
             }
             let end = offset_of(client, partition, OffsetSpec::Latest).await?;
+            is_complete &= end_max.is_none_or(|it| it <= end);
+            let end = end_max.map_or(end, |it| it.min(end));
             let mut reader = PartitionReader::new(
                 client,
                 partition.clone(),
@@ -95,10 +125,10 @@ impl WatchedKeys {
             }
             watched.next = watched.next.max(end);
         }
-        Ok(())
+        Ok(is_complete)
     }
 
-    pub(crate) fn newest(&self, partition: &TopicPartition, key: &[u8]) -> Option<NewestRecord> {
+    pub fn newest(&self, partition: &TopicPartition, key: &[u8]) -> Option<NewestRecord> {
         *self.partitions.get(partition)?.newest.get(&hash_of(key))?
     }
 }

@@ -10,7 +10,6 @@ use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::producer::partition_for_key;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_platform::seed::Random;
-use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::records::{HEADER_LEN, ProducerStamp, Record};
 use ottla_protocol::{Offset, TopicId};
 
@@ -205,16 +204,6 @@ impl<'a> Redrive<'a> {
         if !self.compacted.contains_key(target) {
             let job = self.job_input.as_ref().map(|it| &it.job);
             let found = compacted_topic_after(&self.queue, target, job).await;
-            if let (Some(topic), Some(job)) =
-                (&found, job.filter(|it| it.kind == JobKind::Function))
-            {
-                self.queue.notify(LetterNotice::Warning(format!(
-                    "topic {topic} is compacted, and this command checks only topic {} for newer records: a \
-                     redriven record can still replace a newer value if a program changes keys, or if its key is \
-                     written again before job {} has processed it",
-                    job.topic, job.name
-                )));
-            }
             self.compacted.insert(target.to_owned(), found.is_some());
         }
         self.compacted[target]
@@ -247,7 +236,10 @@ impl<'a> Redrive<'a> {
 
     async fn read_newer(&mut self) -> Result<(), LetterError> {
         let bytes_max = self.queue.limits.decompressed_bytes_max;
-        self.newer.read(&self.queue.client, bytes_max).await
+        self.newer
+            .read_before(&self.queue.client, None, bytes_max)
+            .await
+            .map(drop)
     }
 
     /// Why the record of a letter must not be written to this partition, if its key has a newer record.

@@ -45,6 +45,23 @@ fn noted_timestamp(record: &Record) -> Option<i64> {
     str::from_utf8(header.value.as_ref()?).ok()?.parse().ok()
 }
 
+/// These topics, and all that their records reach through jobs. `targets_of` returns the targets of a topic's jobs.
+pub fn reached_topics<'a>(
+    mut topics: Vec<&'a str>,
+    targets_of: impl Fn(&str) -> Vec<&'a str>,
+) -> Vec<&'a str> {
+    let mut position = 0;
+    while let Some(&topic) = topics.get(position) {
+        for next in targets_of(topic) {
+            if !topics.contains(&next) {
+                topics.push(next);
+            }
+        }
+        position += 1;
+    }
+    topics
+}
+
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RecordOrigin {
     pub topic: String,
@@ -115,6 +132,18 @@ mod tests {
             (record.offset, record.timestamp) = (Offset(0), record.timestamp + 100);
             assert_eq!(as_in_source(&record), original);
         }
+    }
+
+    #[test]
+    fn a_cycle_of_jobs_is_followed_once() {
+        let jobs = [("a", "b"), ("b", "c"), ("c", "a"), ("d", "e")];
+        let targets_of = |topic: &str| {
+            jobs.iter()
+                .filter(|it| it.0 == topic)
+                .map(|it| it.1)
+                .collect()
+        };
+        assert_eq!(reached_topics(vec!["b"], targets_of), ["b", "c", "a"]);
     }
 
     #[test]

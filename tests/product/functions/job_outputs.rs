@@ -20,6 +20,18 @@ pub(crate) fn add(suite: &mut Suite) {
         redrive_to_one_job,
     );
     suite.standalone("a_redrive_brings_no_old_value_back", redrive_to_compacted);
+    suite.standalone(
+        "a_function_rejects_a_redriven_record_whose_key_was_written_since",
+        redrive_overtaken,
+    );
+    suite.standalone(
+        "a_function_that_changes_keys_brings_no_old_value_back",
+        redrive_with_new_keys,
+    );
+    suite.standalone(
+        "one_result_of_a_transaction_wins_a_condition",
+        conditional_results,
+    );
     suite.standalone("a_skip_and_a_pause_end_with_their_topic", deleted_topics);
 }
 
@@ -176,6 +188,66 @@ fn redrive_to_compacted() {
         "newer record at offset 2 of in-0",
     );
     broker.expect_values("out", &["3", "2"]);
+}
+
+fn redrive_overtaken() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create table -c cleanup.policy=compact");
+    broker
+        .function(
+            "create f --topic in --to table --dead-letters dlq.f",
+            "error",
+        )
+        .succeed();
+    broker
+        .tool("produce in -k :")
+        .stdin("k:1\nother:2\n")
+        .succeed();
+    broker.expect_reasons("dlq.f", &["", ""]);
+    broker.run("job pause f");
+    broker.function("update f", ".").succeed();
+    broker.run("group dead-letters redrive ottla.job.f --execute");
+    broker.run("produce in --key k --value 3");
+    broker.run("job resume f");
+    broker.expect_reasons("dlq.f", &["", "", "newer record at offset 2 of in-0"]);
+    until("the other results arrive", SETTLED_WITHIN, || {
+        (BTreeSet::from_iter(broker.values("table")) == ["2", "3"].map(String::from).into())
+            .then_some(())
+    });
+}
+
+fn redrive_with_new_keys() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create table -c cleanup.policy=compact");
+    let rekey = ".key = .value[0] | .value |= .[1]";
+    let failing = format!("{rekey} | if .value < 3 then error end");
+    broker
+        .function(
+            "create f --topic in --to table --dead-letters dlq.f",
+            &failing,
+        )
+        .succeed();
+    broker.feed("[\"a\",1]\n[\"b\",2]\n[\"a\",3]\n");
+    broker.expect_reasons("dlq.f", &["", ""]);
+    broker.function("update f", rekey).succeed();
+    broker.run("group dead-letters redrive ottla.job.f --execute");
+    broker.expect_reasons("dlq.f", &["", "", "newer record at offset 0 of table-0"]);
+    broker.expect_values("table", &["3", "2"]);
+}
+
+fn conditional_results() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create events -c ottla.expected.offsets=strict");
+    broker
+        .tool("produce in -k :")
+        .stdin("k:1\nk:2\nother:3\n")
+        .succeed();
+    let line = "create f --topic in --to events --dead-letters dlq.f --from earliest";
+    broker
+        .function(line, r#".headers["ottla-expected-key-offset"] = "-1""#)
+        .succeed();
+    broker.expect_reasons("dlq.f", &["there is a newer record"]);
+    broker.expect_values("events", &["1", "3"]);
 }
 
 fn deleted_topics() {

@@ -32,7 +32,7 @@ pub struct JobPrincipal {
 }
 
 impl JobPrincipal {
-    /// For the work of a job that involves no records.
+    /// For the work of a job that copies no records.
     pub fn administrator() -> JobPrincipal {
         let Principal { kind, name } = Principal::local_administrator();
         JobPrincipal {

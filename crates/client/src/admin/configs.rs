@@ -312,7 +312,9 @@ impl Admin<'_> {
         resources: &[ConfigResource],
         mut visit: impl FnMut(&ConfigResource, Result<Vec<ConfigEntry>, ClientError>),
     ) {
-        let described = resources.iter().map(|resource| async move {
+        // A closure that takes a reference would keep the compiler from proving that this future is `Send`.
+        let described = (0..resources.len()).map(|index| async move {
+            let resource = &resources[index];
             (resource, self.describe_configs(resource, false).await)
         });
         let mut described = futures::stream::iter(described).buffered(CONFIGS_IN_FLIGHT_MAX);

@@ -9,6 +9,7 @@ use ottla_share::batches::FailureKind;
 use ottla_share::dead_letter as letter;
 
 use super::frames::record_bytes;
+use super::key_claims::{GuardedTopics, KeyClaims};
 use crate::placement::TargetPartitions;
 use crate::redriven::note_timestamp;
 
@@ -33,6 +34,8 @@ pub struct FunctionRoutes {
     /// In the order of the function's definition.
     pub targets: Vec<OutputTopic>,
     pub dead: Option<OutputTopic>,
+    /// It is set if the input is the redrive topic, and the source or a topic that the results reach is compacted.
+    pub guarded: Option<GuardedTopics>,
 }
 
 #[derive(Debug)]
@@ -47,6 +50,7 @@ pub struct FunctionOutput {
     /// By the index of the target, or `None` for dead letters, and by partition. The batches must be sent in order.
     pub batches: BTreeMap<(Option<usize>, usize), Vec<ResultBatch>>,
     pub bytes: usize,
+    pub claims: KeyClaims,
     /// That of the source's records.
     pub compression: Option<Compression>,
 }
@@ -122,6 +126,10 @@ impl FunctionOutput {
     ) {
         let (topic, bytes) = (routes.topic(target), record_bytes(record));
         let partition = routes.partition_in(topic, record.key.as_ref(), original);
+        if let Some((topics, target)) = routes.guarded.as_ref().zip(target) {
+            self.claims
+                .add(topics, original, (target, partition), record);
+        }
         // Data that cannot be compressed grows a little in a codec.
         let is_compressed = self.compression.is_some_and(|it| it != Compression::None);
         let growth = usize::from(is_compressed) * (topic.batch_bytes_max / 64 + 64);
@@ -183,6 +191,7 @@ mod tests {
             input_id: "id".to_owned(),
             partition: 59,
             targets: vec![topic(60), topic(40)],
+            guarded: None,
             dead: Some(topic(1)),
         }
     }

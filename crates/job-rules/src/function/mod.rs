@@ -3,7 +3,7 @@
 //! - [`frames`] defines what a broker and a worker send to each other, in the encoding of [`fields`].
 //! - [`codec`] decodes records for the program, and turns its results into records. Push shares [`decoding`] with it.
 //! - [`failures`] decides what happens to a record that fails.
-//! - [`batches`] collects the output of one transaction.
+//! - [`batches`] collects the output of one transaction, and [`key_claims`] says when a redriven record is outdated.
 
 pub mod batches;
 pub mod codec;
@@ -11,3 +11,4 @@ mod decoding;
 pub mod failures;
 pub mod fields;
 pub mod frames;
+pub mod key_claims;

@@ -1,6 +1,7 @@
 //! Writes the output of a step and the function's position in one transaction.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 
 use futures::future::join_all;
 use ottla_broker_state::jobs::JobPrincipal;
@@ -14,7 +15,8 @@ use ottla_platform::work::blocking;
 use ottla_protocol::records::{Batch, ProducerStamp};
 use ottla_protocol::{ErrorCode, Offset};
 
-use super::step::Rejection;
+use super::redrive_guard::RedriveGuard;
+use super::step::{Rejection, RejectionKind};
 use crate::delivery::check_leader;
 use crate::failure::JobError;
 use crate::instance::Instance;
@@ -42,9 +44,10 @@ impl From<JobError> for CommitError {
 pub(super) async fn commit(
     job: &Instance,
     (producer, principal): (&mut TransactionalProducer, &JobPrincipal),
-    (output, routes): (FunctionOutput, &FunctionRoutes),
+    (mut output, routes): (FunctionOutput, &FunctionRoutes),
     next: Offset,
 ) -> Result<(), CommitError> {
+    let mut guard = RedriveGuard::begin(job, routes, take(&mut output.claims)).await?;
     let (stamp, routes) = (producer.stamp(), routes.clone());
     let built = blocking(move || build(output, &routes, stamp))
         .await
@@ -61,6 +64,9 @@ pub(super) async fn commit(
                 .send_offset(client, &job.name, &position)
                 .await
                 .map_err(JobError::from)?;
+            if let Some(guard) = &mut guard {
+                return Box::pin(append_guarded(client, producer, &built, guard)).await;
+            }
             let results = join_all(Vec::from_iter(
                 built.iter().map(|it| append(client, producer, it)),
             ))
@@ -107,18 +113,35 @@ fn build(
     Ok(all)
 }
 
+/// Returns the offset of the first record.
 async fn append(
     client: &Client,
     producer: &TransactionalProducer,
     output: &PartitionOutput,
-) -> Result<(), CommitError> {
+) -> Result<Option<Offset>, CommitError> {
+    let mut first = None;
     for (batch, offsets) in &output.batches {
-        producer
-            .append(client, &output.partition, batch)
-            .await
-            .map_err(|it| explained(it, output, offsets))?;
+        let appended = producer.append(client, &output.partition, batch).await;
+        first.get_or_insert(appended.map_err(|it| explained(it, output, offsets))?);
     }
-    Ok(())
+    Ok(first)
+}
+
+/// Writes and checks one partition after the other, in the order that all guards share.
+async fn append_guarded(
+    client: &Client,
+    producer: &TransactionalProducer,
+    outputs: &[PartitionOutput],
+    guard: &mut RedriveGuard<'_>,
+) -> Result<(), CommitError> {
+    let mut outputs = Vec::from_iter(outputs);
+    outputs.sort_by_key(|it| &it.partition);
+    for output in outputs {
+        if let Some(first) = append(client, producer, output).await? {
+            guard.check_target(&output.partition, first).await?;
+        }
+    }
+    guard.check_source().await
 }
 
 fn explained(failure: AppendFailure, output: &PartitionOutput, offsets: &[Offset]) -> CommitError {
@@ -150,10 +173,10 @@ fn explained(failure: AppendFailure, output: &PartitionOutput, offsets: &[Offset
             failure.detail.unwrap_or_else(|| failure.error.to_string()),
         ));
     }
-    let what = if output.is_of_dead_letters {
-        "the dead letter"
+    let (what, kind) = if output.is_of_dead_letters {
+        ("the dead letter", RejectionKind::DeadLetter)
     } else {
-        "a result"
+        ("a result", RejectionKind::Result)
     };
     let rejection = |message: &str| Rejection {
         reason: format!(
@@ -161,7 +184,7 @@ fn explained(failure: AppendFailure, output: &PartitionOutput, offsets: &[Offset
             output.partition.topic,
             shortened(message)
         ),
-        is_of_dead_letter: output.is_of_dead_letters,
+        kind,
     };
     CommitError::Rejected(rejected.iter().map(|it| (it.0, rejection(&it.1))).collect())
 }

@@ -2,12 +2,14 @@
 //!
 //! - `task` is the loop of one partition.
 //! - `step` turns fetched records into the output of a transaction, and `commit` writes it.
+//! - `redrive_guard` keeps redriven records from bringing old values back.
 //! - `pool` gives each function a worker in turn, and `worker` talks to one process and replaces it when it ends.
 //! - [`modules`] stores WebAssembly modules in a topic.
 
 mod commit;
 pub mod modules;
 mod pool;
+mod redrive_guard;
 mod step;
 mod task;
 mod worker;

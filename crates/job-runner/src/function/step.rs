@@ -36,11 +36,19 @@ pub(super) struct StepPlan {
     pub(super) now_ms: i64,
 }
 
-/// Why a topic has rejected a result of a record, or its dead letter.
+/// Why the results of a record, or its dead letter, could not be written.
 #[derive(Clone)]
 pub(super) struct Rejection {
     pub(super) reason: String,
-    pub(super) is_of_dead_letter: bool,
+    pub(super) kind: RejectionKind,
+}
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum RejectionKind {
+    Result,
+    DeadLetter,
+    /// The record was redriven, and its key has a newer one.
+    Outdated,
 }
 
 pub(super) struct StepInput {
@@ -114,6 +122,18 @@ impl StepPlan {
             schemas,
             is_in_subject,
         }
+    }
+
+    /// What happens to the record at this offset, which has failed.
+    fn action_for(&self, offset: Offset, streak: &mut FailureStreak) -> FailureAction {
+        let rejection = self.rejections.get(&offset).map(|it| it.kind);
+        let can_be_dead_letter =
+            self.routes.dead.is_some() && rejection != Some(RejectionKind::DeadLetter);
+        // An outdated record says nothing about the program.
+        if can_be_dead_letter && rejection == Some(RejectionKind::Outdated) {
+            return FailureAction::DeadLetter;
+        }
+        streak.fail(self.skipped.contains(&offset), can_be_dead_letter)
     }
 
     /// The record as the program must see it.
@@ -230,15 +250,7 @@ impl StepPlan {
                 continue;
             };
             let (may_pass, error) = (failed.may_pass(), failed.into_reason());
-            let can_be_dead_letter = self.routes.dead.is_some()
-                && self
-                    .rejections
-                    .get(&original.offset)
-                    .is_none_or(|it| !it.is_of_dead_letter);
-            match step
-                .streak
-                .fail(self.skipped.contains(&original.offset), can_be_dead_letter)
-            {
+            match self.action_for(original.offset, &mut step.streak) {
                 FailureAction::Skip => step.skipped.push(original.offset),
                 FailureAction::DeadLetter => {
                     step.dead_letters += 1;

@@ -27,6 +27,7 @@ use ottla_replication::PartitionWaiter;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::commit::{CommitError, commit};
+use super::redrive_guard::guarded_topics;
 use super::step::{BlockedRecord, Rejection, StepOutput, StepPlan};
 use crate::defined::{DefinedSettings, job_input, with_schemas};
 use crate::failure::JobError;
@@ -280,6 +281,10 @@ fn plan(
             .map(|it| topic(it))
             .collect::<Result<_, _>>()?,
         dead: dead_letter_topic(work.configs).map(topic).transpose()?,
+        guarded: job
+            .is_redrive
+            .then(|| guarded_topics(job, &image, source, &work.function.targets))
+            .flatten(),
     };
     Ok(StepPlan {
         function: work.function.clone(),

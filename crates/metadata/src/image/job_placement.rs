@@ -42,6 +42,12 @@ impl MetadataImage {
         functions.chain(forwarding.filter(|it| !it.targets.is_empty()))
     }
 
+    /// The topics to which the jobs that read a topic write, including their dead-letter topics.
+    pub fn job_targets_of(&self, source: &str) -> Vec<&str> {
+        let readers = self.writing_jobs().filter(|it| it.source == source);
+        readers.flat_map(|it| it.targets).collect()
+    }
+
     /// The number of partitions modulo which a job keeps the partition of a key. Returns `None` if murmur2 places the keys.
     pub fn placement_base(&self, group: &str, source: &str, target: &str) -> Option<usize> {
         let (from, to) = (self.topic(source)?, self.topic(target)?);
