@@ -53,6 +53,8 @@ pub const SHARDS_LOAD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a produce request that arrived at the wrong broker waits for the leader to become known.
 pub const LEADER_LOOKUP_TIMEOUT: Duration = Duration::from_millis(300);
+/// It does not wait for that once it is this old.
+pub const LEADER_LOOKUP_AGE_MAX: Duration = Duration::from_secs(2);
 
 /// How long the response to a creation of partitions waits for them to be open. They are created by then; those that
 /// are not open yet respond with NOT_LEADER_OR_FOLLOWER for a moment.

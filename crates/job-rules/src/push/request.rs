@@ -31,8 +31,10 @@ pub enum PushOutcome {
     Accepted,
     /// The record becomes a dead letter.
     Rejected,
-    /// A status such as 401, 404 or 500, which an endpoint can return for one record or for all.
+    /// An error of the application, such as 500.
     Failed,
+    /// A status such as 401, 404 or 410, which an endpoint can return for one record or for all.
+    Refused,
     /// A timeout, a broken connection, or a proxy's error in place of one.
     Unanswered,
     /// The endpoint asks for fewer requests.
@@ -50,6 +52,7 @@ impl PushOutcome {
             400 | 413 | 415 | 422 => PushOutcome::Rejected,
             429 | 503 => PushOutcome::Busy { retry_after_ms },
             500.. if retry_after_ms.is_some() => PushOutcome::Busy { retry_after_ms },
+            300..400 | 401 | 403 | 404 | 405 | 410 => PushOutcome::Refused,
             408 | 502 | 504 | 520..=530 => PushOutcome::Unanswered,
             _ => PushOutcome::Failed,
         }
@@ -57,7 +60,7 @@ impl PushOutcome {
 
     /// Whether an application has seen the record and has not accepted it, so that another record may well succeed.
     pub(super) fn may_be_of_record(self) -> bool {
-        self == PushOutcome::Failed
+        matches!(self, PushOutcome::Failed | PushOutcome::Refused)
     }
 }
 
@@ -226,10 +229,7 @@ mod tests {
         for (statuses, outcome) in [
             (&[200, 204, 299][..], PushOutcome::Accepted),
             (&[400, 413, 415, 422], PushOutcome::Rejected),
-            (
-                &[301, 307, 401, 403, 404, 409, 410, 500],
-                PushOutcome::Failed,
-            ),
+            (&[301, 307, 401, 403, 404, 410], PushOutcome::Refused),
             (
                 &[429, 503],
                 PushOutcome::Busy {
@@ -237,6 +237,7 @@ mod tests {
                 },
             ),
             (&[408, 502, 504], PushOutcome::Unanswered),
+            (&[409, 500], PushOutcome::Failed),
         ] {
             assert!(
                 statuses

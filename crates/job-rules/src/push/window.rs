@@ -302,7 +302,8 @@ impl<T: Clone> PushWindow<T> {
         }
         let is_alone = self.health.new_failures == 0 && self.health.down.is_none();
         let counts = match outcome {
-            PushOutcome::Failed | PushOutcome::Unanswered => {
+            PushOutcome::Failed if self.health.new_failures <= 1 => true,
+            PushOutcome::Failed | PushOutcome::Refused | PushOutcome::Unanswered => {
                 is_alone && (has_others_passed || record.is_redelivered)
             }
             // An endpoint that limits its rate also accepts some records and refuses others.

@@ -16,7 +16,7 @@ use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::{BrokerContext, RequestContext};
 use ottla_broker_state::errors::{PartitionProduceError, append_error};
 use ottla_broker_state::leader::LeaderAddresses;
-use ottla_broker_state::limits::LEADER_LOOKUP_TIMEOUT;
+use ottla_broker_state::limits::{LEADER_LOOKUP_AGE_MAX, LEADER_LOOKUP_TIMEOUT};
 use ottla_broker_state::min_in_sync::{ReplicationWait, check_min_in_sync};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::is_internal;
@@ -270,8 +270,10 @@ impl PendingProduce {
         if self.lacks_leaders()
             && let Some(hints) = &self.hints
         {
-            // Responses are finished one after the other, so waits that each began only now would add up.
-            let deadline = deadline.min(self.received + LEADER_LOOKUP_TIMEOUT);
+            // Responses are finished one after the other, so without the second limit their waits would add up.
+            let deadline = deadline
+                .min(Instant::now() + LEADER_LOOKUP_TIMEOUT)
+                .min(self.received + LEADER_LOOKUP_AGE_MAX);
             hints::wait_for_leaders(hints, &self.response, deadline).await;
         }
         self.answer()

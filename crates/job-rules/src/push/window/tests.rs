@@ -1,6 +1,6 @@
 //! Runs a window against a model of its share group and of an endpoint.
 
-use PushOutcome::{Accepted, Busy, Failed, Unanswered, Unreachable};
+use PushOutcome::{Accepted, Busy, Failed, Refused, Unanswered, Unreachable};
 
 use super::*;
 
@@ -87,7 +87,7 @@ fn concurrency_grows_with_each_success() {
 
 #[test]
 fn an_outage_of_a_day_makes_no_dead_letter_and_gets_few_requests() {
-    for outcome in [Failed, Unanswered, BUSY, Unreachable] {
+    for outcome in [Failed, Refused, Unanswered, BUSY, Unreachable] {
         let mut subscription = Subscription::default();
         subscription.produce(0..20);
         subscription.run_for(1_000, |_| Accepted);
@@ -100,18 +100,18 @@ fn an_outage_of_a_day_makes_no_dead_letter_and_gets_few_requests() {
 }
 
 #[test]
-fn a_record_that_cannot_be_compared_with_others_does_not_become_a_dead_letter() {
-    for outcome in [Failed, Unanswered, BUSY] {
+fn a_single_record_uses_up_its_attempts_only_with_an_error_of_the_application() {
+    for (outcome, dead) in [(Failed, 1), (Refused, 0), (Unanswered, 0), (BUSY, 0)] {
         let mut subscription = Subscription::default();
         subscription.produce(0..1);
         subscription.run_for(HOUR_MS, |_| outcome);
-        assert!(subscription.dead.is_empty(), "{outcome:?}");
+        assert_eq!(subscription.dead.len(), dead, "{outcome:?}");
     }
 }
 
 #[test]
 fn one_bad_record_in_a_hundred_delays_no_other() {
-    for outcome in [Failed, Unanswered] {
+    for outcome in [Refused, Failed, Unanswered] {
         let mut subscription = Subscription::default();
         subscription.produce(0..40);
         subscription.run_for(1_000, |_| Accepted);
@@ -133,17 +133,17 @@ fn a_good_record_behind_many_bad_ones_is_sent_and_makes_them_dead_letters() {
     for (bad, wait_ms) in [(20, 1_100), (600, 1_100), (5_000, 10_000)] {
         let mut subscription = Subscription::default();
         subscription.produce(0..bad);
-        subscription.run_for(25_000, failing_below(bad, Failed));
+        subscription.run_for(25_000, failing_below(bad, Refused));
         assert_eq!(subscription.dead, [0; 0]);
         subscription.produce(bad..bad + 1);
-        subscription.run_for(wait_ms, failing_below(bad, Failed));
+        subscription.run_for(wait_ms, failing_below(bad, Refused));
         assert!(subscription.accepted_ms.contains_key(&bad), "{bad}");
     }
     let mut subscription = Subscription::default();
     subscription.produce(0..20);
-    subscription.run_for(30_000, failing_below(20, Failed));
+    subscription.run_for(30_000, failing_below(20, Refused));
     subscription.produce(20..21);
-    subscription.run_for(30_000, failing_below(20, Failed));
+    subscription.run_for(30_000, failing_below(20, Refused));
     assert_eq!(subscription.dead.len(), 20);
 }
 
