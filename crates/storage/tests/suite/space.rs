@@ -90,6 +90,11 @@ fn each_kind_of_write_stops_at_its_own_part_of_the_reserve() {
         ([false, false, true], DiskSpace::Exhausted)
     );
     assert_eq!(
+        accepted_with(0),
+        ([false, false, true], DiskSpace::Exhausted),
+        "the spare file makes room for internal topics"
+    );
+    assert_eq!(
         accepted_with(RESERVE / 9),
         ([false; 3], DiskSpace::Exhausted)
     );
@@ -121,11 +126,9 @@ fn a_directory_starts_without_a_free_byte_after_it_has_used_its_running_spare() 
     commit(&harness, &log);
     let expected = read_all(&log, 0, 1 << 20);
     let disk = harness.disk.clone();
-    for _ in 0..2 {
-        leave_free(&disk, 0);
-        harness.dir.free_space().unwrap();
-        assert!(free_bytes(&harness) >= RESERVE / 32);
-    }
+    leave_free(&disk, 0);
+    harness.dir.free_space().unwrap();
+    assert!(free_bytes(&harness) > RESERVE / 8);
     drop((log, harness));
     // The journal has used up its preallocated space too.
     let journal = disk
@@ -243,7 +246,7 @@ fn compaction_passes_over_a_segment_whose_live_records_do_not_fit() {
 #[test]
 fn a_directory_without_inodes_is_full_and_still_starts() {
     let disk = StorageHarness::new(1).disk;
-    disk.set_faults(|faults| faults.inodes_max = Some(400));
+    disk.set_faults(|faults| faults.inodes_max = Some(500));
     let harness = open(disk);
     let logs = (0..).map_while(|n| harness.open_log(n, &LogConfig::default()).ok());
     let logs: Vec<Log> = logs.map(|it| it.0).collect();
