@@ -3,7 +3,8 @@
 //! A response rarely says whether the record or the endpoint is at fault, so the other records decide. A record that fails
 //! keeps its lock and is sent again, which costs it no attempt and delays no other record. It becomes a *suspect* when the
 //! endpoint accepts a record that was sent after that failure. The failures of a suspect count as attempts, unless a new
-//! record has failed since the last success.
+//! record has failed since the last success. For an error of the application, such as 500, any success since the record has
+//! arrived is enough. A record that keeps all others from being tried is a suspect too, because nothing else could show it.
 //!
 //! When several new records fail in a row, the endpoint counts as *down*, and gets one request at a time. The newest record
 //! goes first, because it is the least likely to share the fault of those that have failed.
@@ -25,6 +26,12 @@ const BACKOFF_MS: u64 = 100;
 const BACKOFF_MS_MAX: u64 = 10_000;
 /// While the endpoint is down, a record that has never been sent waits at most this long for its turn.
 const NEW_RECORD_PAUSE_MS_MAX: u64 = 1_000;
+/// The same if the application itself answers, which is quick. Any such record could be the one that it accepts.
+const ANSWERED_PAUSE_MS_MAX: u64 = 20;
+/// If all permitted requests have been running for this long, one more may start, so that slow records do not delay others.
+const SLOW_REQUEST_MS: u64 = 250;
+/// A record that blocks its partition is a suspect after this many failures, by when other keys have been tried.
+const BLOCKING_FAULTS: u32 = 4;
 const HOUR_MS: u64 = 3_600_000;
 
 /// A partition and an offset.
@@ -46,6 +53,10 @@ struct HeldRecord<T> {
     bytes: usize,
     /// An earlier delivery has counted as an attempt.
     is_redelivered: bool,
+    /// How many requests had succeeded when it arrived.
+    successes_before: u64,
+    /// The share group delivers no more records of its partition until it has left.
+    is_blocking: bool,
     /// The number of its latest request.
     request_number: u64,
     faults: u32,
@@ -59,6 +70,8 @@ struct EndpointHealth {
     new_failures: u32,
     /// While it is down, how many probes have failed, and when the last one did.
     down: Option<(u32, u64)>,
+    /// The application itself has answered the last request.
+    is_answering: bool,
     /// What `Retry-After` has asked for.
     paused_until_ms: u64,
 }
@@ -80,6 +93,9 @@ pub struct PushWindow<T> {
     requests: u64,
     /// The highest number of a request that has succeeded.
     last_success: u64,
+    successes: u64,
+    /// When the next request may exceed `limit`. It is `None` while the endpoint asks for fewer requests.
+    extra_request_ms: Option<u64>,
     health: EndpointHealth,
 }
 
@@ -97,6 +113,8 @@ impl<T> Default for PushWindow<T> {
             arrivals: 0,
             requests: 0,
             last_success: 0,
+            successes: 0,
+            extra_request_ms: Some(0),
             health: EndpointHealth::default(),
         }
     }
@@ -109,10 +127,10 @@ fn backoff_ms(faults: u32) -> u64 {
 impl EndpointHealth {
     /// When a request may start.
     fn ready_ms(&self, is_new_record: bool) -> u64 {
-        let pause_ms_max = if is_new_record {
-            NEW_RECORD_PAUSE_MS_MAX
-        } else {
-            BACKOFF_MS_MAX
+        let pause_ms_max = match (is_new_record, self.is_answering) {
+            (true, true) => ANSWERED_PAUSE_MS_MAX,
+            (true, false) => NEW_RECORD_PAUSE_MS_MAX,
+            (false, _) => BACKOFF_MS_MAX,
         };
         let after_probe = self.down.map_or(0, |(probes, at_ms)| {
             at_ms + backoff_ms(probes).min(pause_ms_max)
@@ -123,7 +141,7 @@ impl EndpointHealth {
     /// Requests that fail together count as one probe.
     fn note_down(&mut self, now_ms: u64) {
         self.down = match self.down {
-            Some((_, at_ms)) if now_ms < at_ms + BACKOFF_MS => self.down,
+            Some((probes, at_ms)) if now_ms < at_ms + BACKOFF_MS => Some((probes, now_ms)),
             Some((probes, _)) => Some((probes.saturating_add(1), now_ms)),
             None => Some((0, now_ms)),
         };
@@ -166,11 +184,20 @@ impl<T: Clone> PushWindow<T> {
                 request,
                 bytes,
                 is_redelivered,
+                successes_before: self.successes,
+                is_blocking: false,
                 request_number: 0,
                 faults: 0,
                 first_fault: None,
             }
         });
+    }
+
+    /// So many records wait behind this one that its partition delivers no others.
+    pub fn note_blocking(&mut self, key: HeldKey) {
+        if let Some(record) = self.held.get_mut(&key) {
+            record.is_blocking = true;
+        }
     }
 
     /// Forgets all records, but not the state of the endpoint.
@@ -194,7 +221,10 @@ impl<T: Clone> PushWindow<T> {
     fn starts_ms(&self, concurrency: usize) -> [Option<u64>; 2] {
         let limit = self.limit.min(concurrency);
         if self.sending() >= limit {
-            return [None, None];
+            let may_exceed =
+                self.sending() < concurrency && self.health.down.is_none() && !self.new.is_empty();
+            let start_ms = self.extra_request_ms.filter(|_| may_exceed);
+            return [start_ms.map(|it| it.max(self.health.ready_ms(true))), None];
         }
         let may_retry = self.retrying < limit.div_ceil(2);
         let retry = self.failed.first().filter(|_| may_retry);
@@ -218,6 +248,7 @@ impl<T: Clone> PushWindow<T> {
             [false, _] => return None,
         };
         self.requests += 1;
+        self.extra_request_ms = self.extra_request_ms.map(|_| now_ms + SLOW_REQUEST_MS);
         let record = self.held.get_mut(&key)?;
         record.request_number = self.requests;
         Some((key, record.request.clone()))
@@ -238,6 +269,8 @@ impl<T: Clone> PushWindow<T> {
         let verdict = match outcome {
             PushOutcome::Accepted => {
                 self.note_success(number);
+                self.extra_request_ms
+                    .get_or_insert(now_ms + SLOW_REQUEST_MS);
                 Some(PushVerdict::Accept)
             }
             PushOutcome::Rejected => Some(PushVerdict::Reject),
@@ -260,6 +293,7 @@ impl<T: Clone> PushWindow<T> {
 
     fn note_success(&mut self, request_number: u64) {
         self.last_success = self.last_success.max(request_number);
+        self.successes += 1;
         self.limit = self.limit.saturating_add(1).min(HELD_RECORDS_MAX);
         let paused_until_ms = self.health.paused_until_ms;
         if self.health.down.is_some() {
@@ -277,7 +311,9 @@ impl<T: Clone> PushWindow<T> {
         health.new_failures = health
             .new_failures
             .saturating_add(u32::from(!has_failed_before));
+        health.is_answering = outcome.may_be_of_record();
         if let PushOutcome::Busy { retry_after_ms } = outcome {
+            self.extra_request_ms = None;
             let until_ms = now_ms + retry_after_ms.unwrap_or(0).min(HOUR_MS);
             health.paused_until_ms = health.paused_until_ms.max(until_ms);
             self.limit = self.limit.min(running).div_ceil(2);
@@ -301,8 +337,13 @@ impl<T: Clone> PushWindow<T> {
             *since_ms = now_ms;
         }
         let is_alone = self.health.new_failures == 0 && self.health.down.is_none();
+        let has_company = record.is_redelivered || self.successes > record.successes_before;
+        let is_blocking = record.is_blocking
+            && self.health.down.is_none()
+            && (record.is_redelivered || record.faults >= BLOCKING_FAULTS);
         let counts = match outcome {
-            PushOutcome::Failed if self.health.new_failures <= 1 => true,
+            PushOutcome::Failed | PushOutcome::Refused if is_blocking => true,
+            PushOutcome::Failed if self.health.new_failures <= 1 && has_company => true,
             PushOutcome::Failed | PushOutcome::Refused | PushOutcome::Unanswered => {
                 is_alone && (has_others_passed || record.is_redelivered)
             }

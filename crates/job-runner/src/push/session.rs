@@ -335,6 +335,9 @@ impl<'a> PushSession<'a> {
 
     fn finish(&self, key: HeldKey, outcome: PushOutcome, reason: String) {
         let state = self.state;
+        if outcome != PushOutcome::Accepted && self.is_blocking(key) {
+            state.change(|it| it.note_blocking(key));
+        }
         let leaving = state.change(|it| it.finish(key, outcome, state.now_ms()));
         let index = match leaving.iter().find(|it| it.0 == key).map(|it| it.1) {
             Some(PushVerdict::Accept) => 0,
@@ -355,6 +358,28 @@ impl<'a> PushSession<'a> {
             self.answer(key, verdict, reason.clone());
         }
         self.wake_exchange.notify_one();
+    }
+
+    /// Whether the records that wait for this one, because they have its key, can have reached the share group's limit.
+    fn is_blocking(&self, (number, offset): HeldKey) -> bool {
+        let runner = &self.state.runner;
+        let (image, defaults) = (
+            runner.broker.metadata_cache.current(),
+            runner.broker.dynamic_config.topic_defaults(),
+        );
+        let Some((configs, replica)) = image
+            .group_configs(&self.state.group)
+            .zip(runner.open_replica(self.scope.topic_id, number))
+        else {
+            return false;
+        };
+        let behind = replica
+            .partition
+            .watermarks()
+            .high_watermark
+            .saturating_sub(offset);
+        defaults.groups.text(configs, "ottla.share.order") == "key"
+            && behind > defaults.groups.number(configs, "ottla.share.waiting.max")
     }
 
     fn answer(&self, (number, offset): HeldKey, verdict: PushVerdict, reason: String) {

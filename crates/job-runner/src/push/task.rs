@@ -11,7 +11,9 @@ use ottla_broker_state::jobs::JobPrincipal;
 use ottla_client::TopicPartition;
 use ottla_client::consumer::ShareConsumer;
 use ottla_metadata::image::Configs;
-use ottla_protocol::extensions::job_definition::{JobDefinition, PUSH_TOPIC, PartFormat};
+use ottla_protocol::extensions::job_definition::{
+    JobDefinition, PUSH_TOPIC, PartFormat, dead_letter_topic,
+};
 use ottla_protocol::extensions::jobs::JobStatus;
 use ottla_protocol::{LeaderEpoch, TopicId};
 use ottla_replication::Partition;
@@ -153,6 +155,14 @@ impl PushTask {
         let (Some(source), Some(topic)) = (source, input.cloned()) else {
             return NextStep::End;
         };
+        let no_dead_letters =
+            dead_letter_topic(&settings.configs).filter(|it| image.topic(it).is_none());
+        let no_dead_letters = no_dead_letters.map(|topic| {
+            format!(
+                "the dead-letter topic {topic} does not exist, so records that fail have to wait: run `ottla push update` with \
+                 --dead-letters {topic}"
+            )
+        });
         drop(image);
         let (mut epochs, mut partitions) = (BTreeMap::new(), Vec::new());
         for number in (0..).take(topic.partitions.len()) {
@@ -171,6 +181,7 @@ impl PushTask {
             .err()
             .cloned()
             .or(of_session)
+            .or(no_dead_letters)
             .or_else(|| state.endpoint_failure());
         self.statuses
             .retain(|number, _| epochs.contains_key(number));

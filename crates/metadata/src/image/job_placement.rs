@@ -67,7 +67,8 @@ impl MetadataImage {
         (base > 0 && counts.iter().all(|it| it % base == 0)).then_some(base)
     }
 
-    pub(crate) fn group_configs(&self, group: &str) -> Option<&Configs> {
+    /// The configs that are set for a group.
+    pub fn group_configs(&self, group: &str) -> Option<&Configs> {
         let resource = ConfigResourceId {
             kind: ResourceType::Group,
             name: group.to_owned(),

@@ -22,6 +22,7 @@ struct Subscription {
     accepted_ms: BTreeMap<i64, u64>,
     dead: Vec<i64>,
     requests: usize,
+    is_blocked: bool,
 }
 
 impl Subscription {
@@ -50,6 +51,9 @@ impl Subscription {
             };
             self.requests += started.len();
             for (key, ()) in started {
+                if self.is_blocked {
+                    self.window.note_blocking(key);
+                }
                 for (key, verdict) in self.window.finish(key, endpoint(key.1.0), self.now_ms) {
                     self.acknowledge(key.1.0, verdict);
                 }
@@ -100,13 +104,60 @@ fn an_outage_of_a_day_makes_no_dead_letter_and_gets_few_requests() {
 }
 
 #[test]
-fn a_single_record_uses_up_its_attempts_only_with_an_error_of_the_application() {
-    for (outcome, dead) in [(Failed, 1), (Refused, 0), (Unanswered, 0), (BUSY, 0)] {
+fn a_record_that_cannot_be_compared_with_others_does_not_become_a_dead_letter() {
+    for outcome in [Failed, Refused, Unanswered, BUSY] {
         let mut subscription = Subscription::default();
         subscription.produce(0..1);
         subscription.run_for(HOUR_MS, |_| outcome);
+        assert!(subscription.dead.is_empty(), "{outcome:?}");
+    }
+}
+
+#[test]
+fn an_error_of_the_application_counts_for_the_last_record_of_a_batch() {
+    for (outcome, dead) in [(Failed, 1), (Refused, 0)] {
+        let mut subscription = Subscription::default();
+        subscription.produce(0..3);
+        subscription.run_for(HOUR_MS, |it| if it == 2 { outcome } else { Accepted });
         assert_eq!(subscription.dead.len(), dead, "{outcome:?}");
     }
+}
+
+#[test]
+fn a_record_that_blocks_its_partition_uses_up_its_attempts_if_the_application_answers() {
+    for (outcome, dead) in [(Failed, 1), (Refused, 1), (Unanswered, 0), (Unreachable, 0)] {
+        let mut subscription = Subscription {
+            is_blocked: true,
+            ..Subscription::default()
+        };
+        subscription.produce(0..1);
+        subscription.run_for(60_000, |_| outcome);
+        assert_eq!(subscription.dead.len(), dead, "{outcome:?}");
+    }
+}
+
+#[test]
+fn good_records_between_many_bad_ones_are_found() {
+    let mut subscription = Subscription::default();
+    subscription.produce(0..1_005);
+    subscription.run_for(20_000, |it| {
+        if (500..505).contains(&it) {
+            Accepted
+        } else {
+            Refused
+        }
+    });
+    assert_eq!(subscription.accepted_ms.len(), 5);
+}
+
+#[test]
+fn slow_requests_do_not_keep_others_from_starting() {
+    let mut window = PushWindow::default();
+    (0..20).for_each(|it| window.insert((0, Offset(it)), ((), 1), 1));
+    let started = (0..100).filter(|it| window.start(CONCURRENCY, it * 100).is_some());
+    assert_eq!(started.take(3).last(), Some(6));
+    (7..100).for_each(|it| _ = window.start(CONCURRENCY, it * 100));
+    assert_eq!(window.sending(), CONCURRENCY);
 }
 
 #[test]

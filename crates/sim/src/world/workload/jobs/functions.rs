@@ -20,6 +20,8 @@ use crate::world::workload::{chance, random_below, random_duration};
 
 const SOURCE: &str = "raw";
 const PARTITIONS: i32 = 2;
+/// The values from this one on are not checked. See [`write_comparisons`].
+const FIRST_COMPARISON: u64 = 1_000_000;
 const PUSH_DEAD_LETTERS: &str = "dlq.push";
 const TOPICS: [(&str, i32, &str); 5] = [
     (SOURCE, PARTITIONS, ""),
@@ -60,6 +62,7 @@ pub(in crate::world::workload) async fn run_functions(shared: RunState) -> turmo
                 ("read_uncommitted", IsolationLevel::ReadUncommitted)
             ),
             note_pushed(shared),
+            join_all((0..PARTITIONS).map(|it| write_comparisons(shared, it))),
             aim_faults(shared, &client, &TOPICS),
         )
     };
@@ -102,6 +105,11 @@ async fn operate(shared: &RunState, client: &Client) {
             alter(client, job, "ottla.job.paused=false").await;
         }
     }
+    // A request to pause that has timed out can still be waiting for the controller, and take effect after the last one.
+    sleep(Duration::from_secs(3)).await;
+    for job in ["function", "push"] {
+        alter(client, job, "ottla.job.paused=false").await;
+    }
 }
 
 async fn write(shared: &RunState, partition: i32) {
@@ -125,6 +133,27 @@ async fn write(shared: &RunState, partition: i32) {
     }
 }
 
+/// A record whose push fails becomes a dead letter only while the endpoint accepts others.
+async fn write_comparisons(shared: &RunState, partition: i32) {
+    while shared.phase() != RunPhase::Healed {
+        sleep(Duration::from_millis(500)).await;
+    }
+    let mut writer = PartitionWriter::new(shared, SOURCE, partition).await;
+    for number in FIRST_COMPARISON.. {
+        let value = number.to_string();
+        let push = |batch: &mut ottla_protocol::records::BatchBuilder| {
+            batch.push(
+                now_ms(),
+                Some(value.as_bytes()),
+                Some(value.as_bytes()),
+                &[],
+            );
+        };
+        writer.append(push).await;
+        sleep(Duration::from_millis(500)).await;
+    }
+}
+
 async fn receive(shared: &RunState, (level, isolation): (&'static str, IsolationLevel)) {
     shared.with_history(|it| it.functions.outputs.insert(level, [].into()));
     let partitions = TOPICS[1..]
@@ -136,6 +165,9 @@ async fn receive(shared: &RunState, (level, isolation): (&'static str, Isolation
         let value = numbers_in(record.value.as_deref())
             .pop()
             .expect("each record has a value");
+        if value >= FIRST_COMPARISON {
+            continue;
+        }
         shared.with_history(|it| {
             if *topic == *PUSH_DEAD_LETTERS {
                 it.functions.push_dead_letters.insert(value);
