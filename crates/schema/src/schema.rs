@@ -350,6 +350,27 @@ impl Schema {
         }
     }
 
+    /// The full name of an Avro record, enum or fixed type.
+    pub fn type_name(&self) -> Option<String> {
+        self.avro()?.type_name()
+    }
+
+    /// The Avro records that the [exact style](JsonStyle::Exact) can put under the name of their type, each after the name of
+    /// the field that has their union.
+    pub fn named_records(&self) -> Vec<(String, String)> {
+        self.avro()
+            .map(AvroSchema::named_records)
+            .unwrap_or_default()
+    }
+
+    fn avro(&self) -> Option<&AvroSchema> {
+        match &self.0 {
+            Language::Avro(schema) => Some(schema),
+            #[cfg(feature = "schemas")]
+            Language::Json(_) | Language::Protobuf(_) => None,
+        }
+    }
+
     /// The type of the value in a payload. Only in Protobuf does it depend on the payload, which names a message.
     pub fn data_type(&self, payload: &[u8]) -> Result<DataType, Mismatch> {
         in_its_language!(self, schema => schema.data_type(payload)).map_err(Mismatch)

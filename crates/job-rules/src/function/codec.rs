@@ -7,7 +7,8 @@
 //! | a subject | It is copied if its schema is a version of the subject, and else encoded. | It is encoded. |
 //! | no subject | It is copied. | It has the function's format, which is JSON for `schema`. |
 //!
-//! To encode is to use the version of the subject that the controller has chosen for the function.
+//! To encode is to use the version of the subject that the controller has chosen for the function. If that is another
+//! Avro type than the source has, and the subject has the source's too, the result keeps the version of the source.
 
 use std::cell::OnceCell;
 use std::sync::{Arc, LazyLock};
@@ -260,6 +261,20 @@ impl FunctionCodec<'_> {
             self.original(source)?
         } else {
             None
+        };
+        // A subject can have several types of events, and one must not become another.
+        let (name, schema) = match original.as_ref().zip(schema_name(record, part)) {
+            Some(((own, _), own_name))
+                if own_name != name
+                    && own
+                        .type_name()
+                        .zip(schema.type_name())
+                        .is_some_and(|it| it.0 != it.1)
+                    && (self.is_in_subject)(target, part, own_name) =>
+            {
+                (own_name, Arc::clone(own))
+            }
+            _ => (name, schema),
         };
         let mismatch = |why: String| {
             CodecError::Invalid(format!(

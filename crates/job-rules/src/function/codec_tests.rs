@@ -8,12 +8,14 @@ use super::*;
 const USER: &str = r#"{"type":"record","name":"User","fields":[{"name":"email","type":"string"}]}"#;
 const USER_WITH_AGE: &str = r#"{"type":"record","name":"User","fields":[{"name":"email","type":"string"},
     {"name":"age","type":"float","default":0}]}"#;
+const DELETED_USER: &str =
+    r#"{"type":"record","name":"Deleted","fields":[{"name":"email","type":"string"}]}"#;
 const A_AND_B: &str =
     r#"syntax = "proto3"; package p; message A { string id = 1; } message B { string id = 1; }"#;
 const ONLY_A: &str = r#"syntax = "proto3"; package q; message A { string id = 1; }"#;
 
 /// The ID of a schema is its place in this list.
-const SCHEMAS: [(SchemaType, &str); 7] = [
+const SCHEMAS: [(SchemaType, &str); 8] = [
     (SchemaType::Avro, r#""string""#),
     (SchemaType::Avro, USER),
     (SchemaType::Avro, USER_WITH_AGE),
@@ -21,6 +23,7 @@ const SCHEMAS: [(SchemaType, &str); 7] = [
     (SchemaType::Protobuf, ONLY_A),
     (SchemaType::Json, r#"{"required":["email"]}"#),
     (SchemaType::Avro, r#""bytes""#),
+    (SchemaType::Avro, DELETED_USER),
 ];
 
 fn schema(name: SchemaName) -> Result<Arc<Schema>, String> {
@@ -310,4 +313,13 @@ fn text_that_the_program_has_not_changed_is_not_taken_for_base64() {
         from_text.value(&"John".into(), ResultPart::Unchanged),
         Ok(john)
     );
+}
+
+#[test]
+fn a_record_keeps_its_avro_type_if_the_subject_has_several() {
+    let user = encoded(1, None, r#"{"email":"a@x"}"#);
+    for (versions, id) in [(&[1, 7][..], 1), (&[1, 2], 2), (&[7], 7)] {
+        let changed = Setup::new(PartFormat::Schema, versions).value(&user, json(B));
+        assert_eq!(changed, Ok(encoded(id, None, B)));
+    }
 }

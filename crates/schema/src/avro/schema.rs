@@ -136,6 +136,14 @@ impl AvroSchema {
         .map_err(Mismatch)
     }
 
+    pub(crate) fn named_records(&self) -> Vec<(String, String)> {
+        Vec::from_iter(super::unions::named_records(&self.types, self.root))
+    }
+
+    pub(crate) fn type_name(&self) -> Option<String> {
+        self.types[self.root].name().map(ToString::to_string)
+    }
+
     pub(crate) fn root_place(&self) -> AvroPlace<'_> {
         AvroPlace {
             types: &self.types,

@@ -295,3 +295,25 @@ fn a_time_out_of_range_is_not_copied_into_another_unit() {
     let error = converted(&time("micros"), &far, &time("millis")).unwrap_err();
     assert!(error.contains("out of range"), "{error}");
 }
+
+#[test]
+fn the_records_that_need_their_name_are_listed() {
+    let record = |name: &str, field: &str| {
+        format!(
+            r#"{{"type":"record","name":"{name}","fields":[{{"name":"{field}","type":"int"}}]}}"#
+        )
+    };
+    let union = [
+        record("Credit", "card"),
+        record("Debit", "card"),
+        record("Cash", "sum"),
+    ]
+    .join(",");
+    let order = format!(
+        r#"{{"type":"record","name":"Order","fields":[{{"name":"pay","type":["null",{union}]}}]}}"#
+    );
+    assert_eq!(
+        avro(&order).named_records(),
+        [("pay".to_owned(), "Debit".to_owned())]
+    );
+}

@@ -124,7 +124,9 @@ pub(super) fn convert(
         Ok(&json)
     );
     let options = ExactOptions {
-        message: source.message_name(payload),
+        message: source
+            .message_name(payload)
+            .filter(|_| target.schema_type() == source.schema_type()),
         is_key: false,
         source: Some(source),
         source_message: source.message_name(payload),

@@ -2,6 +2,7 @@
 //!
 //! - `run`: the subcommands, and creating and updating a function;
 //! - `program`: the options that say what a function does;
+//! - `warnings`: what a function could do without an error;
 //! - `modules`: uploading, listing and deleting WebAssembly modules;
 //! - `trial`: `ottla function test`, which gets its records from `samples`.
 
@@ -11,5 +12,6 @@ mod run;
 pub(super) mod samples;
 mod targets;
 pub(super) mod trial;
+mod warnings;
 
 pub(crate) use run::FunctionCommand;

@@ -36,7 +36,7 @@ pub(crate) struct JobArgs {
     name: String,
 
     #[command(flatten)]
-    connect: ConnectArgs,
+    pub(in crate::commands) connect: ConnectArgs,
 }
 
 impl JobCommand {
