@@ -11,7 +11,7 @@ use ottla_client::{Client, TopicPartition};
 use ottla_job_rules::redriven::{RECORD_TIMESTAMP, REDRIVEN_FROM, REDRIVEN_TOPIC_ID};
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::extensions::job_definition::REDRIVE_SUFFIX;
-use ottla_protocol::records::{BatchBuilder, Compression, ProducerStamp, Record};
+use ottla_protocol::records::{Batch, BatchBuilder, Compression, ProducerStamp, Record};
 use ottla_protocol::{ErrorCode, ProducerEpoch};
 
 use crate::account::{Claim, LedgerEntry, name_of};
@@ -22,6 +22,8 @@ use crate::reader::if_exists;
 
 /// The most that the frame of a record, or of a header, takes.
 const FRAME_BYTES: usize = 32;
+/// For a record that is too large without compression. All clients can read it.
+const LARGE_COMPRESSION: Compression = Compression::Gzip;
 
 enum Search {
     Found,
@@ -53,13 +55,52 @@ pub(crate) fn size_bytes(letter: &Letter, record: &Record) -> usize {
     length(&record.key) + length(&record.value) + headers.sum::<usize>() + own
 }
 
+/// The same, if the record is compressed alone. Its producer may have done that to keep it within the topic's limit. Blocks.
+pub(crate) fn compressed_size_bytes(letter: &Letter, record: &Record) -> usize {
+    let (key, value) = (record.key.as_deref(), record.value.as_deref());
+    let mut batch = BatchBuilder::new(LARGE_COMPRESSION);
+    batch.push(0, key, value, &[]);
+    let others =
+        size_bytes(letter, record) - key.map_or(0, <[u8]>::len) - value.map_or(0, <[u8]>::len);
+    batch
+        .build()
+        .map_or(usize::MAX, |it| it.size_bytes() + others)
+}
+
 /// Appends the records of a valid claim, and returns the entry with the result, if there is one, and what went wrong.
 pub(crate) async fn send(
     client: &Client,
     claim: &Claim,
     records: &[(Letter, Record)],
 ) -> (Option<LedgerEntry>, Option<LetterError>) {
-    let mut batch = BatchBuilder::new(Compression::None).with_producer(ProducerStamp {
+    let is_too_large = |it: &AppendFailure| {
+        !it.may_be_written && it.error.code() == Some(ErrorCode::MessageTooLarge)
+    };
+    let append = async |compression| {
+        let batch = batch_of(claim, records, compression);
+        client.admin().append_batch(&target(claim), &batch).await
+    };
+    let mut appended = append(Compression::None).await;
+    if appended.as_ref().is_err_and(is_too_large) {
+        appended = append(LARGE_COMPRESSION).await;
+    }
+    match appended {
+        Ok(_) => (Some(LedgerEntry::Sent(claim.id)), None),
+        Err(AppendFailure {
+            error,
+            may_be_written: false,
+            ..
+        }) => (Some(LedgerEntry::Rejected(claim.id)), Some(error.into())),
+        // The broker remembers the last five batches of a producer, and rejects older ones.
+        Err(failure) => match search(client, claim).await {
+            Ok(Search::Found) => (Some(LedgerEntry::Sent(claim.id)), None),
+            _ => (None, Some(failure.error.into())),
+        },
+    }
+}
+
+fn batch_of(claim: &Claim, records: &[(Letter, Record)], compression: Compression) -> Batch {
+    let mut batch = BatchBuilder::new(compression).with_producer(ProducerStamp {
         producer_id: claim.producer,
         producer_epoch: ProducerEpoch(claim.epoch),
         base_sequence: claim.sequence,
@@ -93,20 +134,9 @@ pub(crate) async fn send(
             &headers,
         );
     }
-    let batch = batch.build().expect("only compression fails");
-    match client.admin().append_batch(&target(claim), &batch).await {
-        Ok(_) => (Some(LedgerEntry::Sent(claim.id)), None),
-        Err(AppendFailure {
-            error,
-            may_be_written: false,
-            ..
-        }) => (Some(LedgerEntry::Rejected(claim.id)), Some(error.into())),
-        // The broker remembers the last five batches of a producer, and rejects older ones.
-        Err(failure) => match search(client, claim).await {
-            Ok(Search::Found) => (Some(LedgerEntry::Sent(claim.id)), None),
-            _ => (None, Some(failure.error.into())),
-        },
-    }
+    batch
+        .build()
+        .expect("compressing into memory does not fail")
 }
 
 /// Finishes all pending claims. Returns how many of their letters are redriven, and how many are not.

@@ -34,4 +34,5 @@ pub use newer::{NewestRecord, WatchedKeys};
 pub use queue::{
     CAUSES, DeadLetterLimits, DeadLetterQueue, LetterScan, LetterSelection, TOPIC_CONFIG,
 };
+pub use reader::offset_of;
 pub use redrive::{Redrive, RedriveOptions};

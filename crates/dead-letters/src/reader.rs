@@ -140,7 +140,11 @@ impl PartitionReader {
     }
 }
 
-pub(crate) async fn offset_of(
+/// Looks up one offset of a partition.
+///
+/// # Errors
+/// The request fails.
+pub async fn offset_of(
     client: &Client,
     partition: &TopicPartition,
     spec: OffsetSpec,

@@ -10,6 +10,7 @@ use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::producer::partition_for_key;
 use ottla_client::{Client, OffsetSpec, TopicPartition};
 use ottla_platform::seed::Random;
+use ottla_platform::work::blocking;
 use ottla_protocol::records::{HEADER_LEN, ProducerStamp, Record};
 use ottla_protocol::{Offset, TopicId};
 
@@ -337,9 +338,14 @@ impl<'a> Redrive<'a> {
         }
         let target = &self.targets[name];
         if claims::size_bytes(letter, &record) > target.bytes_max {
-            return Ok(Err(
-                "the record exceeds the target topic's max.message.bytes".to_owned(),
-            ));
+            let (letter, record) = (letter.clone(), record.clone());
+            let compressed = blocking(move || claims::compressed_size_bytes(&letter, &record));
+            if compressed.await.map_err(LetterError::failed)? > target.bytes_max {
+                let limited = self.job_input.as_ref().map_or(name, |it| &it.job.topic);
+                return Ok(Err(format!(
+                    "the record exceeds the max.message.bytes of topic {limited}"
+                )));
+            }
         }
         let before = usize::try_from(letter.partition.partition).unwrap_or(0);
         let number = match &record.key {

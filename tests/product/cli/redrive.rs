@@ -233,12 +233,14 @@ fn untraceable(broker: &BrokerProcess) {
 
 fn skipped(broker: &BrokerProcess) {
     FailingQueue::create(broker, "sparse", 1, 3, false).reject_all(broker);
+    let numbers = (1..300_u64).map(|it| it.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_string());
+    let incompressible = String::from_iter(numbers);
     write_letter(
         broker,
         "sparse",
         "sparse",
         &["ottla-source=large"],
-        &format!("k:{}\n", "x".repeat(2000)),
+        &format!("k:{incompressible}\n"),
     );
     ottla_line(
         broker,

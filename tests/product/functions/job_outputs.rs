@@ -32,6 +32,22 @@ pub(crate) fn add(suite: &mut Suite) {
         "one_result_of_a_transaction_wins_a_condition",
         conditional_results,
     );
+    suite.standalone(
+        "a_redrive_is_rejected_if_the_source_no_longer_shows_the_order",
+        redrive_after_trim,
+    );
+    suite.standalone(
+        "a_later_function_that_changes_keys_brings_no_old_value_back",
+        redrive_through_chain,
+    );
+    suite.standalone(
+        "a_record_that_needs_compression_is_redriven",
+        redrive_compressed,
+    );
+    suite.standalone(
+        "a_new_function_warns_if_it_could_move_keys",
+        placement_warning,
+    );
     suite.standalone("a_skip_and_a_pause_end_with_their_topic", deleted_topics);
 }
 
@@ -233,6 +249,81 @@ fn redrive_with_new_keys() {
     broker.run("group dead-letters redrive ottla.job.f --execute");
     broker.expect_reasons("dlq.f", &["", "", "newer record at offset 0 of table-0"]);
     broker.expect_values("table", &["3", "2"]);
+}
+
+fn redrive_after_trim() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create table -c cleanup.policy=compact");
+    broker
+        .function(
+            "create f --topic in --to table --dead-letters dlq.f",
+            "if .value < 3 then error end | .timestamp = 5",
+        )
+        .succeed();
+    broker
+        .tool("produce in -k :")
+        .stdin("k:1\nother:2\nk:3\n")
+        .succeed();
+    broker.expect_values("table", &["3"]);
+    broker.run("topic trim in --before latest --yes");
+    broker.function("update f", ".").succeed();
+    broker.run("group dead-letters redrive ottla.job.f --execute");
+    broker.expect_reasons("dlq.f", &["", "", "no longer shows which is newer"]);
+    broker.expect_values("table", &["3", "2"]);
+}
+
+fn redrive_through_chain() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create table -c cleanup.policy=compact");
+    broker
+        .function(
+            "create g --topic out --to table --dead-letters dlq.g",
+            r#".key = "k""#,
+        )
+        .succeed();
+    broker
+        .function(
+            "create f --topic in --to out --dead-letters dlq.f",
+            "if .value < 2 then error end",
+        )
+        .succeed();
+    broker.tool("produce in -k :").stdin("x:1\ny:2\n").succeed();
+    broker.expect_values("table", &["2"]);
+    broker.function("update f", ".").succeed();
+    broker.run("group dead-letters redrive ottla.job.f --execute");
+    broker.expect_reasons("dlq.g", &["newer record at offset 0 of table-0"]);
+    broker.expect_values("table", &["2"]);
+}
+
+fn redrive_compressed() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("config alter topic in --set max.message.bytes=10000");
+    broker
+        .function("create f --topic in --to out --dead-letters dlq.f", "error")
+        .succeed();
+    let value = format!("\"{}\"", "x".repeat(100_000));
+    broker
+        .tool("produce in --compression zstd")
+        .stdin(value)
+        .succeed();
+    broker.expect_reasons("dlq.f", &[""]);
+    broker.function("update f", ".value |= length").succeed();
+    broker.run("group dead-letters redrive ottla.job.f --execute");
+    broker.expect_values("out", &["100000"]);
+}
+
+fn placement_warning() {
+    let broker = JobBroker::with_settings(&[]);
+    broker.run("topic create a -p 4");
+    broker.run("topic create table -p 2 -c cleanup.policy=compact");
+    broker.run("produce table --key k --value 1");
+    let created = broker
+        .function("create f --topic a --to table", ".")
+        .succeed();
+    created.expect_error_text("--set ottla.job.placement=table:2");
+    broker
+        .run("topic alter a --partitions 5")
+        .expect_error_text("job f can move keys");
 }
 
 fn conditional_results() {

@@ -34,7 +34,7 @@ pub struct FunctionRoutes {
     /// In the order of the function's definition.
     pub targets: Vec<OutputTopic>,
     pub dead: Option<OutputTopic>,
-    /// It is set if the input is the redrive topic, and the source or a topic that the results reach is compacted.
+    /// It is set if the source or a topic that the results reach is compacted.
     pub guarded: Option<GuardedTopics>,
 }
 

@@ -16,6 +16,8 @@ use crate::redriven::{RecordOrigin, as_in_source};
 pub enum NewerRecords {
     AfterOffset(Offset),
     FromTimestamp(i64),
+    /// Any record may be, because the source has lost the records that would show their order.
+    Unknown,
 }
 
 /// The claim that a partition has no newer record with a key.
@@ -32,6 +34,8 @@ pub struct KeyClaim {
 pub struct GuardedTopics {
     /// The ID of the source, as text.
     pub source_id: String,
+    /// Otherwise the function reads its source, in which only results of redriven records are of concern.
+    pub reads_redrive_topic: bool,
     /// For each target, whether it replaces timestamps by the time of the append.
     pub has_append_time: Vec<bool>,
 }
@@ -50,6 +54,7 @@ impl NewerRecords {
         match self {
             NewerRecords::AfterOffset(own) => offset > own,
             NewerRecords::FromTimestamp(first) => timestamp >= first,
+            NewerRecords::Unknown => true,
         }
     }
 }
@@ -71,26 +76,39 @@ impl KeyClaims {
             key: key.clone(),
             newer,
         };
-        let origin = RecordOrigin::of(redriven).filter(|_| redriven.key == result.key);
         let mut first_newer = result.timestamp.min(as_in_source(redriven).timestamp);
-        if let Some(origin) = origin {
-            // All records of a source that was created again are newer.
-            let is_same_topic = origin.topic_id.is_none_or(|it| it == topics.source_id);
-            let own = if is_same_topic {
-                origin.offset
-            } else {
-                Offset::NONE
-            };
-            let claims = self.in_source.entry(origin.partition).or_default();
-            claims.push(claim(NewerRecords::AfterOffset(own)));
-            if topics.has_append_time[target] {
-                return;
+        match (RecordOrigin::of(redriven), topics.reads_redrive_topic) {
+            (None, false) => return,
+            // An earlier job or the redrive itself has checked this key.
+            (Some(_), false) if redriven.key == result.key => return,
+            (Some(origin), true) if redriven.key == result.key => {
+                // All records of a source that was created again are newer.
+                let is_same_topic = origin.topic_id.is_none_or(|it| it == topics.source_id);
+                let own = if is_same_topic {
+                    origin.offset
+                } else {
+                    Offset::NONE
+                };
+                let claims = self.in_source.entry(origin.partition).or_default();
+                claims.push(claim(NewerRecords::AfterOffset(own)));
+                // The target can still have a newer record from another key, or from another partition of the source.
+                first_newer = if topics.has_append_time[target] {
+                    i64::MAX
+                } else {
+                    result.timestamp.saturating_add(1)
+                };
             }
-            // The target can still have a newer record from another key, or from another partition of the source.
-            first_newer = result.timestamp.saturating_add(1);
+            _ => {}
         }
         let claims = self.in_targets.entry((target, partition)).or_default();
         claims.push(claim(NewerRecords::FromTimestamp(first_newer)));
+    }
+}
+
+impl KeyClaim {
+    /// Whether a source that begins at this offset still has all records that could refute this claim about it.
+    pub fn can_be_checked(&self, log_start: Offset) -> bool {
+        matches!(self.newer, NewerRecords::AfterOffset(own) if own >= Offset::ZERO && own.saturating_add(1) >= log_start)
     }
 }
 
@@ -118,7 +136,8 @@ mod tests {
     use super::*;
     use crate::redriven::{RECORD_TIMESTAMP, REDRIVEN_FROM, REDRIVEN_TOPIC_ID};
 
-    /// What counts as newer for a result with this key, if the record `k` was at offset 17 and had the timestamp 5.
+    /// What counts as newer for a result with this key, if the record `k` was at offset 17 and had the timestamp 5. Without
+    /// the ID of a source, the record comes from an earlier function.
     fn newer(
         key: Option<&'static str>,
         source_id: &str,
@@ -146,6 +165,7 @@ mod tests {
         };
         let topics = GuardedTopics {
             source_id: source_id.to_owned(),
+            reads_redrive_topic: !source_id.is_empty(),
             has_append_time: vec![has_append_time],
         };
         let mut claims = KeyClaims::default();
@@ -160,9 +180,34 @@ mod tests {
             newer(Some("k"), "old", false),
             [AfterOffset(Offset(17)), FromTimestamp(6)]
         );
-        assert_eq!(newer(Some("k"), "new", true), [AfterOffset(Offset::NONE)]);
+        assert_eq!(
+            newer(Some("k"), "new", true),
+            [AfterOffset(Offset::NONE), FromTimestamp(i64::MAX)]
+        );
         assert_eq!(newer(Some("other"), "old", false), [FromTimestamp(5)]);
         assert_eq!(newer(None, "old", false), []);
+    }
+
+    #[test]
+    fn a_later_function_checks_only_the_keys_that_it_changes() {
+        assert_eq!(newer(Some("k"), "", false), []);
+        assert_eq!(newer(Some("other"), "", false), [FromTimestamp(5)]);
+    }
+
+    #[test]
+    fn a_source_shows_the_order_only_while_it_has_all_later_records() {
+        let can_be_checked = |(own, log_start)| {
+            let claim = KeyClaim {
+                redriven: Offset(0),
+                key: "k".into(),
+                newer: AfterOffset(Offset(own)),
+            };
+            claim.can_be_checked(Offset(log_start))
+        };
+        assert_eq!(
+            [(17, 18), (17, 19), (-1, 0)].map(can_be_checked),
+            [true, false, false]
+        );
     }
 
     #[test]

@@ -7,12 +7,12 @@
 //! A check of a target waits for the transactions that began there earlier. All guards write and check their partitions
 //! in the same order, so they cannot wait for each other in a cycle.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
-use ottla_client::{Client, TopicPartition};
-use ottla_dead_letters::{LetterError, WatchedKeys};
+use ottla_client::{Client, OffsetSpec, TopicPartition};
+use ottla_dead_letters::{LetterError, WatchedKeys, offset_of};
 use ottla_job_rules::function::batches::FunctionRoutes;
 use ottla_job_rules::function::key_claims::{
     GuardedTopics, KeyClaim, KeyClaims, NewerRecords, overtaken,
@@ -66,6 +66,7 @@ pub(super) fn guarded_topics(
             .topic(source)
             .map(|it| it.id.to_string())
             .unwrap_or_default(),
+        reads_redrive_topic: job.is_redrive,
         has_append_time: targets.iter().map(has_append_time).collect(),
     })
 }
@@ -94,8 +95,26 @@ impl RedriveGuard<'_> {
             return Ok(None);
         }
         let mut found = BTreeMap::new();
-        for check in guard.targets.iter_mut().chain(&mut guard.sources) {
+        let mut unordered = BTreeSet::new();
+        for check in &mut guard.sources {
             found.extend(check.run(job, None).await?);
+            // It is read afterwards, because retention goes on during the check.
+            let log_start = check.log_start(job).await?;
+            let lost = check
+                .claims
+                .iter()
+                .filter(|it| !it.can_be_checked(log_start));
+            unordered.extend(lost.map(|it| it.redriven));
+        }
+        for check in &mut guard.targets {
+            let claims = check
+                .claims
+                .iter_mut()
+                .filter(|it| unordered.contains(&it.redriven));
+            claims.for_each(|it| it.newer = NewerRecords::Unknown);
+            for (offset, rejection) in check.run(job, None).await? {
+                found.entry(offset).or_insert(rejection);
+            }
         }
         rejected_unless_empty(found).map(|()| Some(guard))
     }
@@ -157,6 +176,13 @@ impl PartitionCheck {
         }
     }
 
+    async fn log_start(&self, job: &Instance) -> Result<Offset, JobError> {
+        let (principal, partition) = (JobPrincipal::administrator(), &self.partition);
+        let asking =
+            async |client: &Client| offset_of(client, partition, OffsetSpec::Earliest).await;
+        Ok(Box::pin(job.runner.clients.with(&principal, asking)).await?)
+    }
+
     /// Returns false if `end` was not reached in time.
     async fn read(&mut self, client: &Client, end: Option<Offset>) -> Result<bool, LetterError> {
         let keys = match &mut self.keys {
@@ -190,14 +216,21 @@ impl PartitionCheck {
             })
         });
         let in_redrive = overtaken(&self.claims).map(|it| (it, "in this redrive".to_owned()));
-        let rejection = |place| Rejection {
-            reason: format!(
-                "its key has a newer record {place}, so the redriven record would bring an old value back to a compacted topic"
-            ),
+        let rejection = |claim: &KeyClaim, place| Rejection {
+            reason: if claim.newer == NewerRecords::Unknown {
+                format!(
+                    "its key has a record {place}, and the source no longer shows which is newer, so the redriven record could bring an \
+                     old value back to a compacted topic"
+                )
+            } else {
+                format!(
+                    "its key has a newer record {place}, so the redriven record would bring an old value back to a compacted topic"
+                )
+            },
             kind: RejectionKind::Outdated,
         };
         let all = in_redrive.chain(replaced);
-        all.map(|(claim, place)| (claim.redriven, rejection(place)))
+        all.map(|(claim, place)| (claim.redriven, rejection(claim, place)))
             .collect()
     }
 }
@@ -212,13 +245,14 @@ async fn watch(
     for claim in claims {
         match claim.newer {
             NewerRecords::AfterOffset(own) => from = from.min(own.max(Offset::ZERO)),
+            NewerRecords::Unknown => from = Offset::ZERO,
             NewerRecords::FromTimestamp(first) => {
                 from_ms = Some(from_ms.map_or(first, |it| it.min(first)))
             }
         }
     }
     if let Some(from_ms) = from_ms {
-        from = WatchedKeys::offset_at(client, partition, from_ms).await?;
+        from = from.min(WatchedKeys::offset_at(client, partition, from_ms).await?);
     }
     let mut keys = WatchedKeys::default();
     for claim in claims {

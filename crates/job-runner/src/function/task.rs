@@ -4,7 +4,7 @@
 //! is repeated, and the records that have caused the rejection then fail.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
@@ -15,9 +15,10 @@ use ottla_job_rules::function::batches::{FunctionOutput, FunctionRoutes, OutputT
 use ottla_job_rules::function::failures::{
     DEAD_LETTERS_IN_A_ROW_MAX, FailureAction, FailureStreak,
 };
+use ottla_job_rules::function::key_claims::GuardedTopics;
 use ottla_job_rules::output::codec_for_copies;
 use ottla_job_rules::placement::TargetPartitions;
-use ottla_metadata::image::Configs;
+use ottla_metadata::image::{Configs, MetadataImage};
 use ottla_protocol::Offset;
 use ottla_protocol::extensions::job_definition::{
     FunctionDefinition, JobDefinition, dead_letter_topic, job_source,
@@ -59,8 +60,11 @@ struct Progress {
     /// Steps have one record each up to this offset.
     single_below: Offset,
     streak: FailureStreak,
+    has_started: bool,
     /// The deleted records below this offset are reported. A session that fails before its commit finds them again.
     reported_below: Offset,
+    /// With the metadata that it was derived from.
+    guarded: Option<(Weak<MetadataImage>, Option<GuardedTopics>)>,
     /// With the time of the next attempt, if there is to be one.
     blocked: Option<(BlockedRecord, Option<Instant>)>,
 }
@@ -117,6 +121,25 @@ fn settings_of(job: &Instance) -> Option<DefinedSettings> {
 }
 
 impl Progress {
+    /// It looks at all jobs, so the result is kept until the metadata changes.
+    fn guarded_topics(
+        &mut self,
+        job: &Instance,
+        image: &Arc<MetadataImage>,
+        source: &str,
+        function: &FunctionDefinition,
+    ) -> Option<GuardedTopics> {
+        let current = Arc::downgrade(image);
+        self.guarded.take_if(|it| !it.0.ptr_eq(&current));
+        let derive = || {
+            (
+                current,
+                guarded_topics(job, image, source, &function.targets),
+            )
+        };
+        self.guarded.get_or_insert_with(derive).1.clone()
+    }
+
     fn follow(&mut self, settings: &DefinedSettings) {
         if !Arc::ptr_eq(&self.configs, &settings.configs) {
             let blocked = self.blocked.take().map(|it| (it.0, Some(Instant::now())));
@@ -124,6 +147,7 @@ impl Progress {
                 configs: Arc::clone(&settings.configs),
                 blocked,
                 reported_below: self.reported_below,
+                has_started: self.has_started,
                 ..Progress::default()
             };
         }
@@ -152,6 +176,10 @@ async fn advance(
             }
         }
     };
+    // The first step can take minutes, during which the job should not appear to be starting.
+    if !std::mem::replace(&mut progress.has_started, true) {
+        publish(job, settings, (Some(&session), progress), None);
+    }
     let mut has_more = false;
     if let (Ok((principal, JobDefinition::Function(function))), false) =
         (&settings.work, settings.is_paused)
@@ -244,7 +272,7 @@ fn plan(
     job: &Instance,
     work: &FunctionWork<'_>,
     session: &FunctionSession,
-    progress: &Progress,
+    progress: &mut Progress,
 ) -> Result<StepPlan, JobError> {
     let broker = &job.runner.broker;
     let (image, defaults) = (
@@ -281,10 +309,7 @@ fn plan(
             .map(|it| topic(it))
             .collect::<Result<_, _>>()?,
         dead: dead_letter_topic(work.configs).map(topic).transpose()?,
-        guarded: job
-            .is_redrive
-            .then(|| guarded_topics(job, &image, source, &work.function.targets))
-            .flatten(),
+        guarded: progress.guarded_topics(job, &image, source, work.function),
     };
     Ok(StepPlan {
         function: work.function.clone(),
