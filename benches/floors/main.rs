@@ -16,6 +16,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
+use ottla_benches::durable_floor::DurableMode;
+use ottla_benches::{network, replicated_floor};
 use requests::SyncCall;
 
 /// The least that producing, consuming and a synced append cost on this machine
@@ -34,6 +36,7 @@ struct FloorsOptions {
 
 fn main() -> io::Result<()> {
     let options = FloorsOptions::parse();
+    network::use_reno();
     let parent = options.folder.unwrap_or_else(std::env::temp_dir);
     let mut rounds = Vec::new();
     for round in 1..=options.rounds {
@@ -64,5 +67,16 @@ fn measure_requests(folder: &Path) -> io::Result<Vec<(String, f64)>> {
     }
     figures.push(requests::measure_single(folder)?);
     figures.extend(bulk::measure(folder)?);
+    for mode in DurableMode::ALL {
+        figures.push((
+            format!("six files, {}: MiB/s", mode.title()),
+            mode.measure(folder)?,
+        ));
+    }
+    let replicated = replicated_floor::cpu_micros_per_record(folder)?;
+    figures.push((
+        "keyed records on three nodes: CPU, µs".to_owned(),
+        replicated,
+    ));
     Ok(figures)
 }

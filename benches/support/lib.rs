@@ -1,3 +1,6 @@
 //! What the benchmarks share.
 
+pub mod durable_floor;
 pub mod memory;
+pub mod network;
+pub mod replicated_floor;

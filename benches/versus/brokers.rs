@@ -10,6 +10,7 @@ use ottla_tests::process::ResourceUsage;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, ClusterProcesses, wait};
 use tempfile::TempDir;
 
+use crate::compiler::compiler_time;
 use crate::contender::Contender;
 use crate::options::VersusOptions;
 use crate::peer::PeerBroker;
@@ -97,7 +98,12 @@ impl ContenderBrokers {
         let settings = settings
             .with("default.replication.factor", &count.to_string())
             .with("auto.leader.rebalance.enable", "false");
-        let cluster = ClusterProcesses::start_kind(kind, count, settings)?;
+        // Several JVMs on a small machine do not finish compiling.
+        let cluster = if kind == BrokerKind::Kafka && !scenario.needs_processes() {
+            ClusterProcesses::start_kafka_in_one_process(count, settings)?
+        } else {
+            ClusterProcesses::start_kind(kind, count, settings)?
+        };
         let brokers = cluster.into_brokers();
         Ok(ContenderBrokers {
             brokers,
@@ -176,13 +182,38 @@ impl ContenderBrokers {
             return peer.usage();
         }
         let mut sum = ResourceUsage::default();
-        for broker in &self.brokers {
+        for broker in self.with_process() {
             let usage = broker.usage()?;
             sum.cpu += usage.cpu;
             sum.resident_bytes += usage.resident_bytes;
             sum.anonymous_bytes += usage.anonymous_bytes;
         }
         Ok(sum)
+    }
+
+    fn with_process(&self) -> impl Iterator<Item = &BrokerProcess> {
+        self.brokers.iter().filter(|it| it.has_process())
+    }
+
+    /// The CPU time that the compilers of their JVMs have used.
+    pub(crate) fn compiler_time(&self) -> Duration {
+        let own = self.with_process().map(BrokerProcess::process_id);
+        own.chain(self.peer.iter().map(|it| it.process_id))
+            .map(compiler_time)
+            .sum()
+    }
+
+    /// Measures a floor on the brokers' disk, while they are paused.
+    pub(crate) fn measure_floor(
+        &self,
+        floor: fn(&Path) -> std::io::Result<f64>,
+    ) -> Result<f64, String> {
+        let data = self.brokers.first().map(BrokerProcess::data_directory);
+        let directory = data.as_deref().and_then(Path::parent);
+        self.brokers.iter().for_each(BrokerProcess::pause);
+        let measured = floor(directory.unwrap_or(&std::env::temp_dir()));
+        self.brokers.iter().for_each(BrokerProcess::unpause);
+        measured.map_err(|error| format!("cannot measure the floor: {error}"))
     }
 
     /// Runs `work` and measures the resource usage of the brokers during it.

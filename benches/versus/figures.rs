@@ -34,6 +34,9 @@ pub(crate) const fn higher_is_better(label: &'static str) -> Figure {
     }
 }
 
+/// The value of a latency when the brokers could not keep up with the load.
+pub(crate) const FELL_BEHIND: f64 = f64::INFINITY;
+
 /// The values of one measurement, in the order of the table.
 pub(crate) type MeasuredFigures = Vec<(Figure, f64)>;
 
@@ -89,8 +92,16 @@ impl FigureRow {
         self.values.get(&contender).map_or(&[], Vec::as_slice)
     }
 
-    /// The median; for an even number of values, the mean of the middle two.
+    pub(crate) fn has_fallen_behind(&self, contender: Contender) -> bool {
+        self.values(contender).contains(&FELL_BEHIND)
+    }
+
+    /// The median, unless the contender has fallen behind in any round. For an even number of values, it is the mean of the
+    /// middle two.
     pub(crate) fn median(&self, contender: Contender) -> Option<f64> {
+        if self.has_fallen_behind(contender) {
+            return None;
+        }
         let mut values = self.values(contender).to_vec();
         values.sort_by(f64::total_cmp);
         let (low, high) = (values.len().checked_sub(1)? / 2, values.len() / 2);

@@ -12,6 +12,7 @@
 
 mod baseline;
 mod brokers;
+mod compiler;
 mod contender;
 mod figures;
 mod latencies;
@@ -49,6 +50,10 @@ fn main() -> ExitCode {
 }
 
 fn run(options: &VersusOptions) -> Result<(), String> {
+    // A peer listens in the machine's own network.
+    if options.peer().is_none() {
+        ottla_benches::network::use_reno();
+    }
     if let Some(baseline) = &options.baseline {
         return runtime()?.block_on(baseline::compare(options, baseline));
     }

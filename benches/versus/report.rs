@@ -45,6 +45,9 @@ pub(crate) fn table(results: &VersusResults, contenders: &[Contender]) -> String
 }
 
 fn cell(row: &FigureRow, contender: Contender) -> String {
+    if row.has_fallen_behind(contender) {
+        return "fell behind".to_owned();
+    }
     let Some(median) = row.median(contender) else {
         return "–".to_owned();
     };
@@ -108,7 +111,7 @@ pub(crate) fn json(results: &VersusResults, options: &VersusOptions) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::figures::lower_is_better;
+    use crate::figures::{FELL_BEHIND, lower_is_better};
     use crate::scenario::VersusScenario;
 
     #[test]
@@ -128,6 +131,23 @@ mod tests {
         assert!(table.contains("2.00 ±50% (4.00×, 2.00–9.00)"), "{table}");
         let to_peer = table.lines().find(|line| line.contains("than the peer"));
         assert!(to_peer.unwrap().contains("1.50×, 1.00–2.00"), "{table}");
+    }
+
+    #[test]
+    fn a_contender_that_has_fallen_behind_once_has_no_latency_and_gives_no_ratio() {
+        let mut results = VersusResults::default();
+        for kafka in [5.0, FELL_BEHIND, 6.0] {
+            for (contender, value) in [(BASE, kafka), (Contender::OttlaFsync, 2.0)] {
+                results.add(
+                    VersusScenario::Paced,
+                    contender,
+                    vec![(lower_is_better("ms"), value)],
+                );
+            }
+        }
+        let (_, rows) = results.scenarios().next().unwrap();
+        assert_eq!(cell(&rows[0], BASE), "fell behind");
+        assert_eq!(cell(&rows[0], Contender::OttlaFsync), "2.00 ±0%");
     }
 
     #[test]

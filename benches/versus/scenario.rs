@@ -79,6 +79,19 @@ pub(crate) enum VersusScenario {
     ClusterEndToEnd,
     /// Three brokers: 100 B records to 1,000 partitions
     ClusterPartitions,
+    /// Three brokers: 2,000 records of 1 KiB a second, with keys, to 100 partitions
+    #[value(name = "keyed-100")]
+    Keyed100,
+    /// The same to 1,000 partitions
+    #[value(name = "keyed-1000")]
+    Keyed1000,
+    /// The same to 100 partitions, from Kafka's Java producer to a consumer group
+    KeyedJava,
+    /// The same as keyed-100 while one broker is down
+    KeyedDown,
+    /// Three brokers: each request has a batch of 100 B for every one of 1,000 partitions that its broker leads
+    #[value(name = "full-1000")]
+    Full1000,
     /// Three brokers: the leader is killed, or stopped by SIGSTOP
     ClusterDeaths,
     /// Three brokers with 1,000 partitions: one is killed, and starts again
@@ -115,6 +128,11 @@ impl VersusScenario {
             | VersusScenario::ClusterPaced
             | VersusScenario::ClusterEndToEnd
             | VersusScenario::ClusterPartitions
+            | VersusScenario::Keyed100
+            | VersusScenario::Keyed1000
+            | VersusScenario::KeyedJava
+            | VersusScenario::KeyedDown
+            | VersusScenario::Full1000
             | VersusScenario::ClusterDeaths
             | VersusScenario::Failover1000
             | VersusScenario::Failover5000
@@ -122,6 +140,19 @@ impl VersusScenario {
             | VersusScenario::IdleReplicas => 3,
             _ => 1,
         }
+    }
+
+    /// Whether each broker needs a process of its own, because the scenario stops one or measures its memory.
+    pub(crate) fn needs_processes(self) -> bool {
+        matches!(
+            self,
+            Self::KeyedDown
+                | Self::ClusterDeaths
+                | Self::Failover1000
+                | Self::Failover5000
+                | Self::Failover20000
+                | Self::IdleReplicas
+        )
     }
 
     /// The security protocol that clients use, if not PLAINTEXT.

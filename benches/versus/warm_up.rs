@@ -1,5 +1,5 @@
 //! Repeats a load until the brokers' figures are stable. A JVM needs about ten times as much CPU time for a request in its
-//! first seconds as after it has compiled its code.
+//! first seconds as after it has compiled its code. Its compilers need idle time for that, so the warm-up pauses for them.
 
 use std::time::{Duration, Instant};
 
@@ -9,28 +9,53 @@ use crate::brokers::ContenderBrokers;
 const STABLE_STEPS: usize = 2;
 /// ... have not lowered the CPU time for each operation below this part of the best earlier step.
 const STABLE_ABOVE: f64 = 0.95;
-const STEPS_MAX: usize = 15;
-const DURATION_MAX: Duration = Duration::from_secs(120);
+/// The compilers are quiet when they take less than this part of the brokers' CPU time.
+const COMPILER_PART_MAX: f64 = 0.05;
+const STEPS_MAX: usize = 30;
+const DURATION_MAX: Duration = Duration::from_secs(600);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+const PAUSE_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 impl ContenderBrokers {
-    /// Runs `step`, which returns the number of its operations, until the CPU time for each has stopped falling.
+    /// Runs `step`, which returns the number of its operations, until the CPU time for each has stopped falling and the
+    /// compilers are quiet.
     pub(crate) async fn warm_up(
         &self,
         mut step: impl AsyncFnMut() -> Result<u64, String>,
     ) -> Result<(), String> {
         let (begun, mut costs) = (Instant::now(), Vec::new());
-        while !is_stable(&costs) {
+        loop {
+            let compiled = self.compiler_time();
+            let (operations, usage) = self.measure(step()).await?;
+            let compiling = self.compiler_time().saturating_sub(compiled);
+            let compiler_part = compiling.as_secs_f64() / usage.cpu.as_secs_f64().max(1e-9);
+            costs.push(usage.cpu.as_secs_f64() / operations.max(1) as f64);
+            self.wait_for_compilers().await;
+            if is_stable(&costs) && compiler_part < COMPILER_PART_MAX {
+                return Ok(());
+            }
             if costs.len() == STEPS_MAX || begun.elapsed() > DURATION_MAX {
                 println!(
-                    "warning: the CPU time was still falling after {} steps of the warm-up",
-                    costs.len()
+                    "warning: the brokers were not warm after {} steps; compilers took {:.0}% of the CPU time of the last one",
+                    costs.len(),
+                    compiler_part * 100.0
                 );
-                break;
+                return Ok(());
             }
-            let (operations, usage) = self.measure(step()).await?;
-            costs.push(usage.cpu.as_secs_f64() / operations.max(1) as f64);
         }
-        Ok(())
+    }
+
+    async fn wait_for_compilers(&self) {
+        let (begun, mut before) = (Instant::now(), Duration::ZERO);
+        loop {
+            let now = self.compiler_time();
+            if now.saturating_sub(before) < PAUSE_CHECK_INTERVAL / 10 || begun.elapsed() > PAUSE_MAX
+            {
+                return;
+            }
+            before = now;
+            tokio::time::sleep(PAUSE_CHECK_INTERVAL).await;
+        }
     }
 }
 

@@ -63,6 +63,8 @@ pub struct LaunchOptions {
     pub environment: Vec<(String, String)>,
     /// The data directory; inside the temporary directory if `None`.
     pub data: Option<PathBuf>,
+    /// The directories of further nodes of Kafka that run in this process.
+    pub further_nodes: Vec<PathBuf>,
 }
 
 impl LaunchOptions {
@@ -334,6 +336,17 @@ impl BrokerProcess {
     pub fn add_listener(&mut self, protocol: &'static str) {
         let port = ports::free_port();
         self.settings.listeners.push((protocol, port));
+    }
+
+    /// Whether it was started as a process of its own, and has not been stopped.
+    pub fn has_process(&self) -> bool {
+        self.process.is_some()
+    }
+
+    /// Has this node of Kafka run the others too, when it is started.
+    pub(crate) fn host(&mut self, others: &[BrokerProcess]) {
+        self.settings.launch.further_nodes =
+            Vec::from_iter(others.iter().map(|it| it.directory.path().to_owned()));
     }
 
     pub fn kind(&self) -> BrokerKind {

@@ -40,6 +40,29 @@ impl ClusterProcesses {
         ClusterProcesses::start_brokers(kind, count, Box::new(move |_| settings.clone()))
     }
 
+    /// Starts an empty cluster of Kafka whose nodes all run in the process of the first.
+    ///
+    /// # Errors
+    /// A node does not get ready.
+    pub fn start_kafka_in_one_process(
+        count: usize,
+        settings: BrokerSettings,
+    ) -> Result<ClusterProcesses, String> {
+        let settings = Box::new(move |_| settings.clone());
+        let mut cluster = ClusterProcesses::prepare_brokers(BrokerKind::Kafka, count, settings)?;
+        let (first, others) = cluster
+            .brokers
+            .split_first_mut()
+            .ok_or("a cluster needs a node")?;
+        first.host(others);
+        first.start_again()?;
+        cluster
+            .brokers
+            .iter()
+            .try_for_each(|it| it.wait_for_broker_count(count))?;
+        Ok(cluster)
+    }
+
     /// Starts an empty cluster of Ottla with settings by broker id.
     ///
     /// # Errors

@@ -4,6 +4,7 @@
 pub(crate) mod bulk;
 mod deliveries;
 pub(crate) mod group;
+pub(crate) mod keyed;
 pub(crate) mod paced;
 pub(crate) mod paced_requests;
 pub(crate) mod reading;

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
 use ottla_client::{BrokerConnection, Client};
-use ottla_protocol::ProducerEpoch;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::{InitProducerIdRequest, ProduceRequest, ProduceResponse, StrBytes};
 use ottla_protocol::records::{BatchBuilder, Compression, ProducerStamp};
+use ottla_protocol::{NodeId, ProducerEpoch};
 use tokio::time::sleep;
 
 /// The size of a batch with one record of 100 bytes.
@@ -33,8 +33,18 @@ impl SmallBatchProducer {
         partitions: i32,
     ) -> Result<Self, String> {
         let broker = client.view().brokers.keys().next().copied();
-        let connection = client.connection(broker.ok_or("there is no broker")?).await;
-        let connection = connection.map_err(text)?;
+        let all = Vec::from_iter(0..partitions);
+        Self::start_at(client, broker.ok_or("there is no broker")?, topic, &all).await
+    }
+
+    /// The same for the partitions that one of several brokers leads.
+    pub(crate) async fn start_at(
+        client: &Client,
+        leader: NodeId,
+        topic: &str,
+        partitions: &[i32],
+    ) -> Result<Self, String> {
+        let connection = client.connection(leader).await.map_err(text)?;
         let asking = InitProducerIdRequest::default()
             .with_transactional_id(None)
             .with_transaction_timeout_ms(i32::MAX);
@@ -44,7 +54,9 @@ impl SmallBatchProducer {
                 _ => sleep(RETRY_INTERVAL).await,
             }
         };
-        let data = (0..partitions).map(|it| PartitionProduceData::default().with_index(it));
+        let data = partitions
+            .iter()
+            .map(|it| PartitionProduceData::default().with_index(*it));
         let topic = TopicProduceData::default()
             .with_name(StrBytes::from_string(topic.to_owned()).into())
             .with_partition_data(data.collect());
@@ -60,7 +72,7 @@ impl SmallBatchProducer {
                 base_sequence: 0,
                 transactional: false,
             },
-            partitions: partitions.unsigned_abs().into(),
+            partitions: partitions.len() as u64,
         };
         producer.fill_request();
         // A new partition may not accept records yet. The others take the repeated batch for a duplicate.
@@ -133,6 +145,6 @@ pub(super) fn check(response: &ProduceResponse) -> Result<(), String> {
     }
 }
 
-pub(super) fn text(error: impl std::fmt::Display) -> String {
+pub(crate) fn text(error: impl std::fmt::Display) -> String {
     error.to_string()
 }

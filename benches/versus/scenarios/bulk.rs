@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ottla_benches::durable_floor::DurableMode;
 use ottla_benches::memory::touch_free_memory;
 use ottla_client::Client;
 use ottla_protocol::records::Compression;
@@ -17,6 +18,7 @@ pub(crate) const LZ4: Compression = Compression::Lz4;
 pub(crate) const ZSTD: Compression = Compression::Zstd;
 
 const PRODUCE_SPEED: Figure = higher_is_better("produce, MiB/s");
+const PART_OF_FLOOR: Figure = higher_is_better("produce, times the speed of the floor");
 pub(super) const PRODUCE_RECORDS: Figure = higher_is_better("produce, records/s");
 const PRODUCE_CPU: Figure = lower_is_better("produce, CPU s/GiB");
 const RECORD_CPU: Figure = lower_is_better("produce, CPU s per million records");
@@ -42,6 +44,20 @@ pub(crate) async fn kibibytes(brokers: &ContenderBrokers) -> Result<MeasuredFigu
     turn.push((LOADED, mib(after.resident_bytes)));
     turn.push((LOADED_ANONYMOUS, mib(after.anonymous_bytes)));
     Client::close(&client);
+    Ok(turn)
+}
+
+/// The same, and how close producing comes to the fastest way to make as much durable.
+pub(crate) async fn beside_floor(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {
+    let mut turn = kibibytes(brokers).await?;
+    let (_, speed) = turn[0];
+    turn.insert(
+        1,
+        (
+            PART_OF_FLOOR,
+            speed / brokers.measure_floor(DurableMode::best)?,
+        ),
+    );
     Ok(turn)
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{
     bulk, cleaning, cold, failover, group, handshakes, idle, leader_faults, paced, partitions,
-    queue, tiering, transactions, validation,
+    queue, replicated, tiering, transactions, validation,
 };
 use crate::brokers::ContenderBrokers;
 use crate::figures::MeasuredFigures;
@@ -17,7 +17,8 @@ pub(crate) async fn measure(
 ) -> Result<MeasuredFigures, String> {
     match scenario {
         VersusScenario::Start => idle::start(brokers).await,
-        VersusScenario::Bulk | VersusScenario::Tls => bulk::kibibytes(brokers).await,
+        VersusScenario::Bulk => bulk::beside_floor(brokers).await,
+        VersusScenario::Tls => bulk::kibibytes(brokers).await,
         VersusScenario::Handshakes => handshakes::measure(brokers).await,
         VersusScenario::Tiny => bulk::tiny(brokers).await,
         VersusScenario::Lz4 => bulk::packed(brokers, bulk::LZ4).await,
@@ -52,6 +53,11 @@ pub(crate) async fn measure(
         VersusScenario::ClusterBulk => bulk::replicated(brokers).await,
         VersusScenario::ClusterPaced => paced::paced(brokers, 3_000).await,
         VersusScenario::ClusterPartitions => bulk::many_partitions(brokers).await,
+        VersusScenario::Keyed100 => replicated::keyed(brokers, 100).await,
+        VersusScenario::Keyed1000 => replicated::keyed(brokers, 1_000).await,
+        VersusScenario::KeyedJava => replicated::keyed_with_java(brokers).await,
+        VersusScenario::KeyedDown => replicated::keyed_without_one(brokers).await,
+        VersusScenario::Full1000 => replicated::full(brokers).await,
         VersusScenario::ClusterDeaths => leader_faults::measure(brokers).await,
         VersusScenario::Failover1000 => failover::measure(brokers, 1_000).await,
         VersusScenario::Failover5000 => failover::measure(brokers, 5_000).await,

@@ -13,6 +13,7 @@ mod leader_faults;
 mod paced;
 mod partitions;
 mod queue;
+mod replicated;
 mod tiering;
 mod transactions;
 mod validation;

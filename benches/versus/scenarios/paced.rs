@@ -7,7 +7,7 @@ use ottla_protocol::Offset;
 use ottla_tests::client::end_offsets;
 use tokio::task::JoinSet;
 
-use super::common_figures::add_latencies;
+use super::common_figures::add_paced_latencies;
 use crate::brokers::{ContenderBrokers, MeasuredUsage};
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::latencies::Latencies;
@@ -17,7 +17,7 @@ use crate::load::topics::{TOPIC, WARM_UP, create};
 
 const REQUESTS: Figure = higher_is_better("requests/s");
 pub(super) const REQUEST_CPU: Figure = lower_is_better("CPU µs/request");
-const RECORD_CPU: Figure = lower_is_better("CPU µs/record");
+pub(super) const RECORD_CPU: Figure = lower_is_better("CPU µs/record");
 
 const DURATION: Duration = Duration::from_secs(10);
 
@@ -98,7 +98,7 @@ pub(crate) async fn paced(
     let (mut latencies, watched) = brokers.measure(load).await?;
     Client::close(&client);
     let mut turn = vec![(REQUEST_CPU, cpu_micros(&watched, pace.records()))];
-    add_latencies(&mut turn, &mut latencies);
+    add_paced_latencies(&mut turn, &mut latencies, pace, &watched);
     Ok(turn)
 }
 
@@ -135,7 +135,7 @@ async fn deliver(
     let (mut latencies, watched) = brokers.measure(load).await?;
     clients.iter().for_each(Client::close);
     let mut turn = vec![(RECORD_CPU, cpu_micros(&watched, pace.records()))];
-    add_latencies(&mut turn, &mut latencies);
+    add_paced_latencies(&mut turn, &mut latencies, pace, &watched);
     Ok(turn)
 }
 

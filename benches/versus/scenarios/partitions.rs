@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use ottla_tests::client::end_offsets;
 
 use super::bulk::PRODUCE_RECORDS;
-use super::common_figures::{add_latencies, mib};
+use super::common_figures::{add_paced_latencies, mib};
 use super::paced::{REQUEST_CPU, cpu_micros};
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
@@ -48,7 +48,7 @@ pub(crate) async fn paced(
     let (mut latencies, watched) = brokers.measure(load).await?;
     client.close();
     let mut turn = vec![(REQUEST_CPU, cpu_micros(&watched, pace.records()))];
-    add_latencies(&mut turn, &mut latencies);
+    add_paced_latencies(&mut turn, &mut latencies, pace, &watched);
     Ok(turn)
 }
 

@@ -99,6 +99,7 @@ impl ChaosCluster {
                     .chain(common.launch.environment.clone())
                     .collect(),
                 data: nemesis.needs_file_systems().then(|| data_directory(broker)),
+                further_nodes: Vec::new(),
             })
             .collect();
         let rot = nemesis

@@ -7,6 +7,7 @@ use std::process::Command;
 
 use super::{BrokerSettings, NODE_ID, data_directory};
 use crate::compat::Toolchain;
+use crate::folders::workspace;
 use crate::ports;
 
 /// The setting with the controllers and their addresses; a single node can use any port.
@@ -48,9 +49,23 @@ pub(super) fn format(directory: &Path, port: u16, settings: &BrokerSettings) -> 
 
 /// The command that starts the broker on a formatted directory.
 pub(super) fn serve(directory: &Path, settings: &BrokerSettings) -> Result<Command, String> {
-    let mut command = java("kafka.Kafka", JVM)?;
+    let further = &settings.launch.further_nodes;
+    let mut command = if further.is_empty() {
+        java("kafka.Kafka", JVM)?
+    } else {
+        // Each node has its own 1 GiB. The last of two options counts.
+        let heap = ["-Xms", "-Xmx"].map(|it| format!("{it}{}G", further.len() + 1));
+        let source = workspace().join("tests/support/broker/KafkaNodes.java");
+        java(
+            &source.to_string_lossy(),
+            &[JVM, &[&heap[0], &heap[1]]].concat(),
+        )?
+    };
+    let directories = [directory]
+        .into_iter()
+        .chain(further.iter().map(|it| &**it));
     command
-        .arg(directory.join("server.properties"))
+        .args(directories.map(|it| it.join("server.properties")))
         .envs(settings.launch.environment.iter().cloned());
     Ok(command)
 }

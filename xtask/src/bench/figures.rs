@@ -12,6 +12,9 @@ use crate::shell::CommandResult;
 pub(super) const KAFKA: &str = "kafka";
 pub(super) const OTTLA: &str = "ottla (fsync)";
 
+/// The text of a latency that was not measured, because the brokers could not keep up.
+const FELL_BEHIND: &str = "fell behind";
+
 /// A figure is published only if no round has differed from its median by more than this.
 const SPREAD_PERCENT_MAX: u32 = 50;
 
@@ -124,7 +127,8 @@ impl BenchResults {
 
 impl ResultRow {
     fn new(figure: &Value) -> ResultRow {
-        let measured = items(&figure["contenders"]).filter(|it| !it["median"].is_null());
+        let measured = items(&figure["contenders"])
+            .filter(|it| !it["median"].is_null() || it["text"] == FELL_BEHIND);
         let cells = measured.map(|it| {
             let cell = ResultCell {
                 text: text(&it["text"]),

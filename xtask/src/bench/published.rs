@@ -19,7 +19,7 @@ const OTTLA: &str = "--contenders=ottla-fsync";
 const ONCE: &str = "--rounds=1";
 
 /// The scenarios of `versus`, each with its options. Scenarios that share a step take turns.
-const COMPARISONS: [(&str, &[&str]); 23] = [
+const COMPARISONS: [(&str, &[&str]); 25] = [
     ("start", &[DEFAULTS]),
     ("bulk", &[ALL]),
     ("paced-1 paced-1000", &[DEFAULTS]),
@@ -28,6 +28,8 @@ const COMPARISONS: [(&str, &[&str]); 23] = [
     ("tiering", &[DEFAULTS, "--store-folder=/dev/shm"]),
     ("end-to-end", &[ALL]),
     ("single", &[DEFAULTS]),
+    ("keyed-100 keyed-1000 keyed-java full-1000", &[DEFAULTS]),
+    ("keyed-down", &[OTTLA]),
     ("cluster-bulk", &[DEFAULTS]),
     ("cluster-end-to-end", &[DEFAULTS, ONCE]),
     ("cluster-deaths", &[DEFAULTS]),
