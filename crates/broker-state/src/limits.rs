@@ -53,7 +53,7 @@ pub const SHARDS_LOAD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a produce request that arrived at the wrong broker waits for the leader to become known.
 pub const LEADER_LOOKUP_TIMEOUT: Duration = Duration::from_millis(300);
-/// It does not wait for that once it is this old.
+/// A produce request that arrived longer ago than this does not wait for the leader to become known.
 pub const LEADER_LOOKUP_AGE_MAX: Duration = Duration::from_secs(2);
 
 /// How long the response to a creation of partitions waits for them to be open. They are created by then; those that

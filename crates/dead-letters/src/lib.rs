@@ -1,6 +1,7 @@
 //! Lists, redrives and discards dead letters, which are the records that a group could not process or a job could not deliver.
 //!
-//! The command line and the console use this crate, and functions use its search for newer records. It does all its work through ordinary client requests.
+//! The command line and the console use this crate, and functions use its search for newer records. It does all its work
+//! through ordinary client requests.
 //!
 //! - [`letter`] represents one dead letter.
 //! - [`reader`] reads partitions.

@@ -71,34 +71,33 @@ impl KeyClaims {
         let Some(key) = &result.key else {
             return;
         };
+        let origin = RecordOrigin::of(redriven);
+        // Most records of a source were never redriven. If one was and keeps its key, that key has been checked already.
+        if !topics.reads_redrive_topic && (origin.is_none() || redriven.key == result.key) {
+            return;
+        }
         let claim = |newer| KeyClaim {
             redriven: redriven.offset,
             key: key.clone(),
             newer,
         };
         let mut first_newer = result.timestamp.min(as_in_source(redriven).timestamp);
-        match (RecordOrigin::of(redriven), topics.reads_redrive_topic) {
-            (None, false) => return,
-            // An earlier job or the redrive itself has checked this key.
-            (Some(_), false) if redriven.key == result.key => return,
-            (Some(origin), true) if redriven.key == result.key => {
-                // All records of a source that was created again are newer.
-                let is_same_topic = origin.topic_id.is_none_or(|it| it == topics.source_id);
-                let own = if is_same_topic {
-                    origin.offset
-                } else {
-                    Offset::NONE
-                };
-                let claims = self.in_source.entry(origin.partition).or_default();
-                claims.push(claim(NewerRecords::AfterOffset(own)));
-                // The target can still have a newer record from another key, or from another partition of the source.
-                first_newer = if topics.has_append_time[target] {
-                    i64::MAX
-                } else {
-                    result.timestamp.saturating_add(1)
-                };
-            }
-            _ => {}
+        if let Some(origin) = origin.filter(|_| redriven.key == result.key) {
+            // All records of a source that was created again are newer.
+            let is_same_topic = origin.topic_id.is_none_or(|it| it == topics.source_id);
+            let own = if is_same_topic {
+                origin.offset
+            } else {
+                Offset::NONE
+            };
+            let claims = self.in_source.entry(origin.partition).or_default();
+            claims.push(claim(NewerRecords::AfterOffset(own)));
+            // The target can still have a newer record from another key, or from another partition of the source.
+            first_newer = if topics.has_append_time[target] {
+                i64::MAX
+            } else {
+                result.timestamp.saturating_add(1)
+            };
         }
         let claims = self.in_targets.entry((target, partition)).or_default();
         claims.push(claim(NewerRecords::FromTimestamp(first_newer)));

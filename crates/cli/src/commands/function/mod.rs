@@ -2,7 +2,7 @@
 //!
 //! - `run`: the subcommands, and creating and updating a function;
 //! - `program`: the options that say what a function does;
-//! - `warnings`: what a function could do without an error;
+//! - `warnings`: the warnings of `create` and `update`;
 //! - `modules`: uploading, listing and deleting WebAssembly modules;
 //! - `trial`: `ottla function test`, which gets its records from `samples`.
 

@@ -1,12 +1,13 @@
-//! Warns of what a new or changed function could do without any error. A check that cannot be made is left out.
+//! Warns if a new or changed function could give wrong results without failing. A check is skipped if it cannot be made.
 
-use ottla_client::admin::{ConfigResource, Job};
+use ottla_client::admin::Job;
 use ottla_client::{Client, IsolationLevel, OffsetSpec};
 use ottla_protocol::extensions::job_definition::{FUNCTION_JQ, FUNCTION_PARTITIONER, PLACEMENT};
 
 use crate::commands::schema::cache::SchemaCache;
 use crate::escape::escaped;
 use crate::scan;
+use crate::topic_configs::read_topics;
 
 /// A path such as `.value.pay.card` does not reach into a value that is under the name of its type.
 pub(super) async fn warn_of_named_types(mut schemas: SchemaCache, job: &Job) {
@@ -63,15 +64,12 @@ pub(super) async fn warn_of_placement(client: &Client, job: &Job) {
 
 /// Whether a topic is compacted and has been written to.
 async fn has_values(client: &Client, topic: &str, partitions: usize) -> bool {
-    let (admin, resource) = (client.admin(), ConfigResource::Topic(topic.to_owned()));
-    let configs = admin
-        .describe_configs(&resource, false)
+    let found = read_topics(client, |it| it == topic)
         .await
         .unwrap_or_default();
-    let policy = configs
-        .into_iter()
-        .find(|it| it.name == "cleanup.policy")
-        .and_then(|it| it.value);
+    let policy = found
+        .get(topic)
+        .and_then(|it| it.configs.get("cleanup.policy"));
     if !policy.is_some_and(|it| it.contains("compact")) {
         return false;
     }
