@@ -116,6 +116,12 @@ impl HostedSharePartition {
         Some(result)
     }
 
+    /// See [`SharePartition::is_blocked_by_keys`].
+    pub fn is_blocked_by_keys(&self) -> bool {
+        let state = self.state.lock();
+        (state.partition.as_ref()).is_some_and(SharePartition::is_blocked_by_keys)
+    }
+
     /// Returns the version that has to be [saved](Self::wait_until_saved) before they are confirmed.
     ///
     /// # Errors

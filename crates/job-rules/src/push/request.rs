@@ -58,6 +58,14 @@ impl PushOutcome {
         }
     }
 
+    /// Returns `None` unless the endpoint is busy, and 0 if it has not named a pause.
+    pub(super) fn retry_after_ms(self) -> Option<u64> {
+        match self {
+            PushOutcome::Busy { retry_after_ms } => Some(retry_after_ms.unwrap_or(0)),
+            _ => None,
+        }
+    }
+
     /// Whether an application has seen the record and has not accepted it, so that another record may well succeed.
     pub(super) fn may_be_of_record(self) -> bool {
         matches!(self, PushOutcome::Failed | PushOutcome::Refused)

@@ -7,7 +7,8 @@
 //! arrived is enough. A record that keeps all others from being tried is a suspect too, because nothing else could show it.
 //!
 //! When several new records fail in a row, the endpoint counts as *down*, and gets one request at a time. The newest record
-//! goes first, because it is the least likely to share the fault of those that have failed.
+//! goes first, because it is the least likely to share the fault of those that have failed. `Retry-After` applies to the
+//! record that has received it, and to all records while the endpoint is down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -122,6 +123,11 @@ impl<T> Default for PushWindow<T> {
 
 fn backoff_ms(faults: u32) -> u64 {
     (BACKOFF_MS << faults.min(20)).min(BACKOFF_MS_MAX)
+}
+
+/// The pause that a response asks for.
+fn asked_ms(outcome: PushOutcome) -> u64 {
+    outcome.retry_after_ms().unwrap_or(0).min(HOUR_MS)
 }
 
 impl EndpointHealth {
@@ -281,7 +287,8 @@ impl<T: Clone> PushWindow<T> {
         };
         let mut leaving = Vec::from_iter(verdict.map(|it| (key, it)));
         leaving.iter().for_each(|it| self.remove(it.0));
-        if outcome.may_be_of_record() && self.health.down.is_some() && self.room() == 0 {
+        let may_accept_others = outcome.may_be_of_record() || outcome.retry_after_ms() == Some(0);
+        if may_accept_others && self.health.down.is_some() && self.room() == 0 {
             leaving.extend(
                 self.make_room()
                     .into_iter()
@@ -312,14 +319,13 @@ impl<T: Clone> PushWindow<T> {
             .new_failures
             .saturating_add(u32::from(!has_failed_before));
         health.is_answering = outcome.may_be_of_record();
-        if let PushOutcome::Busy { retry_after_ms } = outcome {
+        if outcome.retry_after_ms().is_some() {
             self.extra_request_ms = None;
-            let until_ms = now_ms + retry_after_ms.unwrap_or(0).min(HOUR_MS);
-            health.paused_until_ms = health.paused_until_ms.max(until_ms);
             self.limit = self.limit.min(running).div_ceil(2);
         }
         if outcome == PushOutcome::Unreachable || health.new_failures >= DOWN_AFTER_FAILURES {
             health.note_down(now_ms);
+            health.paused_until_ms = health.paused_until_ms.max(now_ms + asked_ms(outcome));
             self.limit = 1;
         }
     }
@@ -358,8 +364,8 @@ impl<T: Clone> PushWindow<T> {
         } else if is_crowded && self.health.down.is_none() {
             Some(PushVerdict::Postpone)
         } else {
-            self.failed
-                .insert((now_ms + backoff_ms(record.faults), key));
+            let pause_ms = backoff_ms(record.faults).max(asked_ms(outcome));
+            self.failed.insert((now_ms + pause_ms, key));
             record.faults = record.faults.saturating_add(1);
             None
         }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use ottla_broker_state::share::ShareManager;
 use ottla_client::consumer::{AcknowledgeType, AcquiredPartition, ShareConsumer};
 use ottla_client::{Client, IfMissing};
 use ottla_job_rules::function::frames::shortened;
@@ -360,26 +361,10 @@ impl<'a> PushSession<'a> {
         self.wake_exchange.notify_one();
     }
 
-    /// Whether the records that wait for this one, because they have its key, can have reached the share group's limit.
-    fn is_blocking(&self, (number, offset): HeldKey) -> bool {
-        let runner = &self.state.runner;
-        let (image, defaults) = (
-            runner.broker.metadata_cache.current(),
-            runner.broker.dynamic_config.topic_defaults(),
-        );
-        let Some((configs, replica)) = image
-            .group_configs(&self.state.group)
-            .zip(runner.open_replica(self.scope.topic_id, number))
-        else {
-            return false;
-        };
-        let behind = replica
-            .partition
-            .watermarks()
-            .high_watermark
-            .saturating_sub(offset);
-        defaults.groups.text(configs, "ottla.share.order") == "key"
-            && behind > defaults.groups.number(configs, "ottla.share.waiting.max")
+    /// Whether so many records wait for earlier records of their keys that the partition delivers no new ones.
+    fn is_blocking(&self, (number, _): HeldKey) -> bool {
+        let (broker, id) = (&self.state.runner.broker, (self.scope.topic_id, number));
+        ShareManager::find(broker, &self.state.group, id).is_ok_and(|it| it.is_blocked_by_keys())
     }
 
     fn answer(&self, (number, offset): HeldKey, verdict: PushVerdict, reason: String) {

@@ -12,6 +12,10 @@ use ottla_statemachine::Timestamp;
 use super::runs::{RecordRun, RunStatus};
 use super::{BreakerState, KeyHash, LockHolder, SharePartition};
 
+/// This many records that repeat the key of the record before them count as one that waits. They take no memory, but a new
+/// leader has to read their keys.
+const REPEATS_PER_WAITING: i64 = 100;
+
 /// KIP-1206.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AcquireMode {
@@ -99,6 +103,11 @@ impl SharePartition {
         }
     }
 
+    /// Whether the group orders by key, and so many records wait that it delivers no new ones.
+    pub fn is_blocked_by_keys(&self) -> bool {
+        self.order.is_some() && !self.has_room_to_wait()
+    }
+
     /// For a group that orders by key.
     pub fn keys_needed_from(&self) -> Option<Offset> {
         self.order.as_ref().map(|order| order.known_to)
@@ -173,7 +182,9 @@ impl SharePartition {
     }
 
     fn has_room_to_wait(&self) -> bool {
-        self.runs.count - self.runs.acquired_count < self.settings.waiting_max
+        let repeats = self.order.as_ref().map_or(0, |it| it.repeats);
+        let waiting = self.runs.count - self.runs.acquired_count;
+        waiting - repeats + repeats / REPEATS_PER_WAITING < self.settings.waiting_max
     }
 
     /// How many more records of the present batch can be acquired.

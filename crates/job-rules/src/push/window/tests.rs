@@ -212,16 +212,36 @@ fn an_endpoint_that_is_busy_for_one_record_alone_costs_it_an_attempt_an_hour() {
 fn retry_after_is_obeyed_for_up_to_an_hour_or_until_the_endpoint_changes() {
     for (asked, waited) in [(5000, 5000), (u64::MAX, HOUR_MS)] {
         let mut subscription = Subscription::default();
-        subscription.produce(0..2);
+        subscription.produce(0..5);
         let retry_after_ms = Some(asked);
-        subscription.run_for(RESPONSE_MS, |_| Busy { retry_after_ms });
+        subscription.run_for(3 * RESPONSE_MS, |_| Busy { retry_after_ms });
         assert_eq!(
             subscription.window.next_start_ms(5),
-            Some(RESPONSE_MS + waited)
+            Some(3 * RESPONSE_MS + waited)
         );
         subscription.window.retry_now();
         assert_eq!(subscription.window.next_start_ms(5), Some(0));
     }
+}
+
+#[test]
+fn retry_after_for_one_record_delays_only_that_record() {
+    let retry_after_ms = Some(600_000);
+    let mut subscription = Subscription::default();
+    subscription.produce(0..50);
+    subscription.run_for(1_000, failing_below(1, Busy { retry_after_ms }));
+    assert_eq!(subscription.accepted_ms.len(), 49);
+    subscription.run_for(700_000, |_| Accepted);
+    assert_eq!(subscription.accepted_ms[&0] / 1_000, 600);
+}
+
+#[test]
+fn a_good_record_behind_thousands_that_find_the_endpoint_busy_is_sent() {
+    let mut subscription = Subscription::default();
+    subscription.produce(0..2_501);
+    subscription.run_for(10_000, failing_below(2_500, BUSY));
+    assert!(subscription.accepted_ms.contains_key(&2_500));
+    assert_eq!(subscription.dead, [0; 0]);
 }
 
 #[test]

@@ -99,6 +99,22 @@ fn records_that_wait_stop_no_others_until_there_are_too_many() {
 }
 
 #[test]
+fn a_burst_of_one_key_stops_other_keys_only_at_a_hundred_times_the_limit() {
+    for (burst, is_blocked) in [(250, false), (350, true)] {
+        let mut queue = QueueHarness::new(ShareSettings {
+            waiting_max: 3,
+            ..ORDERED
+        });
+        queue.append(&("a".repeat(burst) + "b"));
+        assert_eq!(queue.offsets("x").len(), if is_blocked { 1 } else { 2 });
+        assert_eq!(queue.partition.is_blocked_by_keys(), is_blocked);
+        queue.answer("x", 0..1, ACCEPT);
+        queue.save();
+        assert_eq!(queue.offsets("x"), [1]);
+    }
+}
+
+#[test]
 fn a_key_goes_on_when_it_is_saved_that_its_record_is_finished() {
     let mut queue = QueueHarness::new(ORDERED);
     queue.append("aab--");
