@@ -6,6 +6,9 @@
 
 use ottla_protocol::partitioner::{key_hashes, partition_for_key};
 
+/// Fewer keys can be in the partitions of a rule by chance.
+const KEYS_MIN: usize = 10;
+
 /// A topic that a job writes to.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TargetPartitions {
@@ -40,6 +43,35 @@ impl TargetPartitions {
     }
 }
 
+/// Returns the base with which a job would put these keys into the partitions that they have in a target. The base 0 stands for
+/// murmur2. Returns `None` if there are few keys, or if no base explains nine in ten of them.
+pub fn base_of_keys(
+    keys: &[(impl AsRef<[u8]>, usize)],
+    source_count: usize,
+    count: usize,
+) -> Option<usize> {
+    let divides = |it: &usize| source_count.is_multiple_of(*it) && count.is_multiple_of(*it);
+    let explained = |base: usize, client: usize| {
+        let target = TargetPartitions {
+            count,
+            base: Some(base).filter(|it| *it > 0),
+        };
+        let is_in_place = |key: &[u8], partition: usize| {
+            let source_partition = key_hashes(key)[client] as usize % source_count.max(1);
+            target.for_same_key(Some(key), source_partition) == partition
+        };
+        keys.iter()
+            .filter(|it| is_in_place(it.0.as_ref(), it.1))
+            .count()
+    };
+    // The last of equally good bases wins. That is murmur2, which does not depend on the producers, or else the largest.
+    let bases = (2..=count).filter(divides).chain([0]);
+    let scores = bases.flat_map(|base| (0..key_hashes(&[]).len()).map(move |it| (base, it)));
+    let scores = scores.map(|(base, client)| (base, explained(base, client)));
+    let (base, best) = scores.max_by_key(|it| it.1)?;
+    (keys.len() >= KEYS_MIN && best * 10 >= keys.len() * 9).then_some(base)
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -57,6 +89,23 @@ mod tests {
         assert_eq!(target(40, Some(40)).for_new_key(Some(b"k"), 5), by_key);
         assert_eq!(target(40, Some(40)).for_same_key(Some(b"k"), 5), 5);
         assert_eq!(target(4, None).for_same_key(None, 5), 1);
+    }
+
+    #[test]
+    fn the_base_of_an_earlier_job_follows_from_the_places_of_its_keys() {
+        for (source, count, base) in [(6, 3, 3), (6, 6, 3), (6, 6, 6), (4, 4, 0), (2, 8, 2)] {
+            let placed = |number: u32| {
+                let key = format!("k{number}");
+                let from = key_hashes(key.as_bytes())[1] as usize % source;
+                let target = target(count, Some(base).filter(|it| *it > 0));
+                (key.clone(), target.for_same_key(Some(key.as_bytes()), from))
+            };
+            let keys = Vec::from_iter((0..40).map(placed));
+            assert_eq!(base_of_keys(&keys, source, count), Some(base));
+            assert_eq!(base_of_keys(&keys[..5], source, count), None);
+        }
+        let by_hand = Vec::from_iter((0..40).map(|it| (format!("k{it}"), 0)));
+        assert_eq!(base_of_keys(&by_hand, 4, 4), None);
     }
 
     proptest! {

@@ -64,9 +64,7 @@ impl CreatePartitions {
                      partitions at a time",
                 )),
                 Some(Occurrence::Repeated) => Err(duplicates::duplicate_topic_name()),
-                Some(Occurrence::Single) => {
-                    grow(&mut plan, &mut policies, (image, &self.defaults), topic)
-                }
+                Some(Occurrence::Single) => grow(&mut plan, &mut policies, image, topic),
             };
             let name = topic.name.clone();
             outcomes.push(CreatePartitionsOutcome { name, result });
@@ -98,7 +96,7 @@ impl CreatePartitions {
 fn grow(
     plan: &mut PartitionPlan<'_>,
     policies: &mut TopicPolicies<'_>,
-    (image, defaults): (&MetadataImage, &CreationDefaults),
+    image: &MetadataImage,
     request: &PartitionCountIncrease,
 ) -> Result<(), MetadataError> {
     let topic = image
@@ -106,13 +104,7 @@ fn grow(
         .ok_or_else(|| MetadataError::from_code(ErrorCode::UnknownTopicOrPartition))?;
     let additional = additional(topic, request.count)?;
     check_may_grow(topic)?;
-    let is_compacted = |it: &TopicImage| defaults.configs.resolve(&it.configs).cleanup.compact;
-    check_keys_stay(
-        image,
-        topic,
-        topic.partitions.len() + additional,
-        is_compacted,
-    )?;
+    check_keys_stay(image, topic, topic.partitions.len() + additional)?;
     let first = i32::try_from(topic.partitions.len()).expect("partitions are counted in i32");
     let factor = topic.replication_factor();
     let assignments = match &request.assignments {

@@ -1,8 +1,10 @@
 //! What a change of a topic means for the jobs that read it or write to it.
 
 use ottla_protocol::ErrorCode;
-use ottla_protocol::extensions::job_definition::{PLACEMENT, job_source};
-use ottla_protocol::extensions::jobs::{ID_PREFIX, PAUSED, SKIP, forwarding_group};
+use ottla_protocol::extensions::job_definition::{PLACEMENT, dead_letter_topic, job_source};
+use ottla_protocol::extensions::jobs::{
+    FORWARD_DEAD_TO, ID_PREFIX, PAUSED, SKIP, forwarding_group,
+};
 
 use super::MetadataError;
 use crate::image::{MetadataImage, ResourceType, TopicImage, WritingJob, stored_bases};
@@ -32,24 +34,32 @@ pub(super) fn keep_placements(image: &MetadataImage, topic: &str) -> Vec<Metadat
     concerned.filter_map(record).collect()
 }
 
-/// An error if a job could not tell any more in which partition of a compacted target a key has its older records.
+/// An error if a job could not tell any more in which partition of a target a key has its older records. The places of dead
+/// letters do not matter.
 pub(super) fn check_keys_stay(
     image: &MetadataImage,
     topic: &TopicImage,
     partitions: usize,
-    is_compacted: impl Fn(&TopicImage) -> bool,
 ) -> Result<(), MetadataError> {
     for job in image.writing_jobs().filter(|it| it.source == &*topic.name) {
-        let targets = job.targets.iter().filter_map(|it| image.topic(it));
-        for target in targets.filter(|it| is_compacted(it)) {
+        let of_function = image.group_configs(&job.group).and_then(dead_letter_topic);
+        let dead_letters = [
+            of_function,
+            topic.configs.get(FORWARD_DEAD_TO).map(|it| it.trim()),
+        ];
+        let targets = job
+            .targets
+            .iter()
+            .filter(|it| !dead_letters.contains(&Some(it)));
+        for target in targets.filter_map(|it| image.topic(it)) {
             let base = image.placement_base(&job.group, job.source, &target.name);
             let Some(base) = base.filter(|it| !partitions.is_multiple_of(*it)) else {
                 continue;
             };
             let (group, name) = (&job.group, &job.group[ID_PREFIX.len()..]);
             let text = format!(
-                "with {partitions} partitions, job {name} could move keys in the compacted topic {0}, which would keep their \
-                 old values: choose a multiple of {base}. If all producers use the Java client's partitioner, you can instead \
+                "with {partitions} partitions, job {name} could move keys to other partitions of topic {0}: choose a multiple \
+                 of {base}. If keys may move, or if all producers use the Java client's partitioner, you can instead \
                  set {PLACEMENT}={0}:0 on the group {group}",
                 target.name
             );
@@ -96,10 +106,10 @@ mod tests {
     use crate::testing::*;
 
     /// The topic `a` forwards its records to `b`.
-    fn forwarding(partitions: [i32; 2], policy: &str) -> MetadataHarness {
+    fn forwarding(partitions: [i32; 2]) -> MetadataHarness {
         let mut harness = cluster(1);
         for (name, count, key, value) in [
-            ("b", partitions[1], "cleanup.policy", policy),
+            ("b", partitions[1], "cleanup.policy", "delete"),
             ("a", partitions[0], FORWARD_TO, "b"),
         ] {
             let configs = vec![(key.to_owned(), Some(value.to_owned()))];
@@ -135,22 +145,16 @@ mod tests {
 
     #[test]
     fn a_job_keeps_its_rule_when_its_topics_double() {
-        let mut equal = forwarding([2, 2], "delete");
+        let mut equal = forwarding([2, 2]);
         assert_eq!(grow(&mut equal, "a", 4), (4, Some(2)));
         assert_eq!(grow(&mut equal, "b", 8), (8, Some(2)));
-        assert_eq!(grow(&mut forwarding([2, 4], "delete"), "a", 4), (4, None));
+        assert_eq!(grow(&mut forwarding([2, 4]), "a", 4), (4, None));
     }
 
     #[test]
-    fn the_source_of_a_compacted_target_grows_only_by_multiples() {
-        assert_eq!(
-            grow(&mut forwarding([2, 2], "compact"), "a", 3),
-            (2, Some(2))
-        );
-        assert_eq!(
-            grow(&mut forwarding([2, 2], "compact"), "a", 6),
-            (6, Some(2))
-        );
-        assert_eq!(grow(&mut forwarding([2, 2], "delete"), "a", 3), (3, None));
+    fn the_source_of_a_job_that_follows_its_partitions_grows_only_by_multiples() {
+        assert_eq!(grow(&mut forwarding([2, 2]), "a", 3), (2, Some(2)));
+        assert_eq!(grow(&mut forwarding([2, 2]), "a", 6), (6, Some(2)));
+        assert_eq!(grow(&mut forwarding([2, 4]), "a", 3), (3, None));
     }
 }

@@ -7,11 +7,11 @@
 //! - `trial`: `ottla function test`, which gets its records from `samples`.
 
 mod modules;
+mod placement;
 mod program;
 mod run;
 pub(super) mod samples;
 mod targets;
 pub(super) mod trial;
-mod warnings;
 
 pub(crate) use run::FunctionCommand;

@@ -1,85 +1,73 @@
-//! Warns if a new or changed function could give wrong results without failing. A check is skipped if it cannot be made.
+//! Finds out how the keys of a new function's targets were placed, so that a function that replaces another moves none.
 
-use ottla_client::admin::Job;
-use ottla_client::{Client, IsolationLevel, OffsetSpec};
-use ottla_protocol::extensions::job_definition::{FUNCTION_JQ, FUNCTION_PARTITIONER, PLACEMENT};
+use std::collections::BTreeMap;
 
-use crate::commands::schema::cache::SchemaCache;
+use ottla_client::{Client, IsolationLevel};
+use ottla_job_rules::placement::base_of_keys;
+
+use crate::countdown::Countdown;
 use crate::escape::escaped;
+use crate::failure::CommandError;
 use crate::scan;
-use crate::topic_configs::read_topics;
 
-/// A path such as `.value.pay.card` does not reach into a value that is under the name of its type.
-pub(super) async fn warn_of_named_types(mut schemas: SchemaCache, job: &Job) {
-    let Some(program) = job
-        .configs
-        .get(FUNCTION_JQ)
-        .filter(|it| it.contains(".value"))
-    else {
-        return;
-    };
-    let Ok(Some(found)) = schemas.named(&format!("{}-value", job.topic)).await else {
-        return;
-    };
-    for (field, name) in found.schema.named_records() {
-        if program.contains(&field) && !program.contains(&name) {
-            let (field, name) = (escaped(&field), escaped(&name));
-            eprintln!(
-                "warning: a value of type {name} in the union {field} can appear as {{\"{name}\": {{…}}}}, and the program does not \
-                 mention that name: to reach its fields, also use a path with [\"{name}\"]"
-            );
-        }
-    }
-}
+/// The keys come from this many offsets at the end of this many partitions.
+const OFFSETS_READ: i64 = 100;
+const PARTITIONS_READ: usize = 32;
 
-/// An earlier function may have followed the partitions of the source before one of the topics has grown.
-pub(super) async fn warn_of_placement(client: &Client, job: &Job) {
+/// Returns the value of `ottla.job.placement`, or `None` if the default rule is good for all targets.
+pub(super) async fn kept_placement(
+    client: &Client,
+    source: &str,
+    targets: &[String],
+) -> Option<String> {
     let admin = client.admin();
     let count_of =
         async |topic: &str| Some(admin.describe_topic(topic).await.ok()?.partitions.len());
-    let has_rule = [FUNCTION_PARTITIONER, PLACEMENT]
-        .iter()
-        .any(|it| job.configs.contains_key(*it));
-    let Some(own) = count_of(&job.topic).await.filter(|_| !has_rule) else {
-        return;
-    };
-    for target in job.target_topics() {
-        let Some(other) = count_of(target).await else {
+    let (source_count, mut items) = (count_of(source).await?, Vec::new());
+    for target in targets {
+        let Some(count) = count_of(target).await.filter(|it| *it > 1) else {
             continue;
         };
-        let base = own.min(other).max(1);
-        if own != other
-            && own.max(other).is_multiple_of(base)
-            && has_values(client, target, other).await
-        {
-            let (target, group) = (escaped(target), job.group());
-            eprintln!(
-                "warning: the compacted topic {target} already has records, and the function places keys with murmur2 because the \
-                 numbers of partitions differ. If an earlier function began when both topics had {base}, keep its keys in place with \
-                 `ottla config alter group {group} --set {PLACEMENT}={target}:{base}`"
-            );
+        match newest_keys(client, target, count).await {
+            Ok(keys) => {
+                let base = base_of_keys(&keys, source_count, count);
+                let base = base.filter(|it| *it > 0 || count == source_count);
+                items.extend(base.map(|it| format!("{target}:{it}")));
+            }
+            Err(_) => eprintln!(
+                "warning: the keys that topic {} already has could not be read, so the function may put them into other \
+                 partitions: check that the topic is available, and that you have permission to read it",
+                escaped(target)
+            ),
         }
     }
+    (!items.is_empty()).then(|| items.join(","))
 }
 
-/// Whether a topic is compacted and has been written to.
-async fn has_values(client: &Client, topic: &str, partitions: usize) -> bool {
-    let found = read_topics(client, |it| it == topic)
-        .await
-        .unwrap_or_default();
-    let policy = found
-        .get(topic)
-        .and_then(|it| it.configs.get("cleanup.policy"));
-    if !policy.is_some_and(|it| it.contains("compact")) {
-        return false;
+/// Each key comes with its partition.
+async fn newest_keys(
+    client: &Client,
+    topic: &str,
+    count: usize,
+) -> Result<Vec<(Vec<u8>, usize)>, CommandError> {
+    let partitions = Vec::from_iter(scan::partitions_of(topic, count as i32).take(PARTITIONS_READ));
+    let mut ranges = scan::ranges(client, &partitions, IsolationLevel::ReadCommitted).await?;
+    for range in ranges.values_mut() {
+        range.start = range.start.max(range.end.saturating_add(-OFFSETS_READ));
     }
-    let all = Vec::from_iter(scan::partitions_of(topic, partitions as i32));
-    let ends = scan::offsets(
-        client,
-        &all,
-        OffsetSpec::Latest,
-        IsolationLevel::ReadUncommitted,
-    )
-    .await;
-    ends.is_ok_and(|it| it.values().any(|end| end.0 > 0))
+    let total = ranges.values().map(scan::span).sum();
+    let mut countdown = Countdown::start("reading the newest keys", total);
+    let mut keys = BTreeMap::new();
+    scan::scan(client, ranges, &mut countdown, |batch| {
+        let records = batch.records().map_err(CommandError::failed)?;
+        let partition = batch.partition.partition as usize;
+        keys.extend(
+            records
+                .iter()
+                .filter_map(|it| Some((it.key.as_ref()?.to_vec(), partition))),
+        );
+        Ok(())
+    })
+    .await?;
+    Ok(Vec::from_iter(keys))
 }

@@ -4,18 +4,16 @@ use clap::{Args, Subcommand};
 use ottla_protocol::extensions::job_definition::{
     DEAD_LETTER_TOPIC, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE,
     FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT,
-    FUNCTION_VALUE_MESSAGE, FUNCTION_WASM,
+    FUNCTION_VALUE_MESSAGE, FUNCTION_WASM, PLACEMENT,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 
 use super::modules::{ModuleCommand, upload};
+use super::placement::kept_placement;
 use super::program::ProgramArgs;
 use super::trial::TestFunctionArgs;
-use super::warnings::{warn_of_named_types, warn_of_placement};
 use crate::commands::job::JobArgs;
 use crate::commands::job::definition::{NewJobArgs, update};
-use crate::commands::schema::cache::SchemaCache;
-use crate::commands::schema::registry::RegistryUrlArg;
 use crate::failure::CommandError;
 
 /// Filter, change and route the records of a topic with a jq program or a WebAssembly module
@@ -56,9 +54,6 @@ pub(crate) struct CreateFunctionArgs {
     /// Copy records that fail to this topic, which is created if necessary [default: the partition waits]
     #[arg(long, value_name = "TOPIC")]
     dead_letters: Option<String>,
-
-    #[command(flatten)]
-    registry: RegistryUrlArg,
 }
 
 /// Change a function; it keeps its position and the settings that you do not name
@@ -96,9 +91,6 @@ pub(crate) struct UpdateFunctionArgs {
     /// Make a partition wait at a record that fails
     #[arg(long, conflicts_with = "dead_letters")]
     no_dead_letters: bool,
-
-    #[command(flatten)]
-    registry: RegistryUrlArg,
 }
 
 impl FunctionCommand {
@@ -124,14 +116,13 @@ impl CreateFunctionArgs {
             (FUNCTION_TO, Some(self.to.join(","))),
             (DEAD_LETTER_TOPIC, self.dead_letters),
         ]);
-        configs.extend(self.partitioner.map(|it| (FUNCTION_PARTITIONER, Some(it))));
+        if self.partitioner.is_some() {
+            configs.insert(FUNCTION_PARTITIONER, self.partitioner);
+        } else if let Some(kept) = kept_placement(&client, &self.job.topic, &self.to).await {
+            configs.insert(PLACEMENT, Some(kept));
+        }
         self.job.create(&client, JobKind::Function, configs).await?;
         eprintln!("created function {}", self.job.name);
-        if let Ok(Some(job)) = client.admin().job(&self.job.name).await {
-            let schemas = SchemaCache::new(&client, &self.job.connect, &self.registry);
-            warn_of_named_types(schemas, &job).await;
-            warn_of_placement(&client, &job).await;
-        }
         Ok(())
     }
 }
@@ -173,10 +164,6 @@ impl UpdateFunctionArgs {
         }
         update(&client, &job, &changes).await?;
         eprintln!("updated function {}", job.name);
-        if let Ok(Some(job)) = client.admin().job(&job.name).await {
-            let schemas = SchemaCache::new(&client, &self.job.connect, &self.registry);
-            warn_of_named_types(schemas, &job).await;
-        }
         Ok(())
     }
 }

@@ -9,7 +9,6 @@ use crate::commands::partition::moves::MoveOptions;
 use crate::commands::partition::replica_plan::with_replication_factor;
 use crate::confirm::ConfirmArgs;
 use crate::connect::ConnectArgs;
-use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::outcomes::report_each;
 use crate::output::Output;
@@ -119,31 +118,6 @@ impl AlterTopicArgs {
         self.options.execute(client, &moves).await
     }
 
-    /// A job can follow the partitions of its source only while their number is a multiple of what it was.
-    async fn warn_of_moving_keys(&self, client: &Client, total: i32) {
-        let admin = client.admin();
-        for job in admin.jobs().await.unwrap_or_default() {
-            let is_concerned = self.names.iter().any(|it| **it == *job.topic);
-            if !is_concerned || job.target_topics().next().is_none() {
-                continue;
-            }
-            let count = admin
-                .describe_topic(&job.topic)
-                .await
-                .map_or(0, |it| it.partitions.len());
-            let total = usize::try_from(total).unwrap_or(0);
-            if count > 0 && total > count && !total.is_multiple_of(count) {
-                eprintln!(
-                    "warning: {total} is not a multiple of the {count} partitions of {}, so job {} can move keys to other \
-                     partitions of {} unless the producers use the Java client's partitioner",
-                    job.topic,
-                    escaped(&job.name),
-                    escaped(job.target())
-                );
-            }
-        }
-    }
-
     async fn add_partitions(&self, client: &Client, total: i32) -> Result<(), CommandError> {
         let wanted = self.names.iter().map(|name| NewPartitions {
             topic: name.clone(),
@@ -151,7 +125,6 @@ impl AlterTopicArgs {
             assignments: Vec::new(),
         });
         let wanted: Vec<NewPartitions> = wanted.collect();
-        self.warn_of_moving_keys(client, total).await;
         let outcomes = client
             .admin()
             .create_partitions(&wanted, self.validate_only)
