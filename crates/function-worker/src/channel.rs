@@ -15,9 +15,9 @@ use ottla_protocol::records::Record;
 const BATCH_TIME_MAX: Duration = Duration::from_millis(200);
 /// A record gets the configured CPU time for each piece of this size. A module in Go needs up to half a second to
 /// parse and print that much JSON.
-const CPU_PIECE_BYTES: usize = 32 << 10;
-/// The broker stops waiting for a worker after 40 times the configured time.
-const CPU_PIECES_MAX: usize = 32;
+const CPU_PIECE_BYTES: usize = 16 << 10;
+/// The broker stops waiting for a worker after 80 times the configured time.
+const CPU_PIECES_MAX: usize = 64;
 
 pub(crate) struct Channel {
     input: Box<dyn Read + Send>,
@@ -174,10 +174,10 @@ mod tests {
     fn a_large_record_gets_more_cpu_time_up_to_a_limit() {
         for (key_bytes, value_bytes, expected) in [
             (0, 0, 1),
-            (0, 32 << 10, 1),
-            (1, 32 << 10, 2),
-            (0, 1_000_000, 31),
-            (0, 8 << 20, 32),
+            (0, 16 << 10, 1),
+            (1, 16 << 10, 2),
+            (0, 1_000_000, 62),
+            (0, 8 << 20, 64),
         ] {
             let record = Record {
                 offset: Offset(0),

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::fmt::LowerExp;
 use std::str::FromStr;
 
-use crate::avro::AvroJson;
 use crate::conversion::outside_strings;
 use crate::schema::Schema;
+use crate::source_place::SourceTextCheck;
 
 /// A number whose exponent would add more zeros than this keeps its exponent.
 const ZEROS_MAX: u64 = 1000;
@@ -26,8 +26,8 @@ pub struct ExactOptions<'a> {
     pub source: Option<&'a Schema>,
     /// The Protobuf message type of the source.
     pub source_message: Option<&'a str>,
-    /// Whether the source has this string. It is asked only where one schema has a string and the other has bytes.
-    pub is_source_text: Option<&'a dyn Fn(&str) -> bool>,
+    /// Only strings that the source has are converted between text and base64.
+    pub is_source_text: Option<SourceTextCheck<'a>>,
     /// Whether the source has this number. It is asked only about a number that would be rounded.
     pub is_source_number: Option<&'a dyn Fn(f64) -> bool>,
 }
@@ -53,32 +53,6 @@ impl JsonNumbers {
 
     pub fn contains(&self, number: f64) -> bool {
         self.0.contains(&number.to_bits())
-    }
-}
-
-/// The strings in a JSON text, without the names of members.
-#[derive(Default)]
-pub struct JsonTexts(BTreeSet<String>);
-
-impl JsonTexts {
-    /// A text that is not valid JSON has none.
-    pub fn of(json: &[u8]) -> JsonTexts {
-        let parsed = str::from_utf8(json).ok().map(AvroJson::parse_exact);
-        let (mut texts, mut values) =
-            (BTreeSet::new(), Vec::from_iter(parsed.and_then(Result::ok)));
-        while let Some(value) = values.pop() {
-            match value {
-                AvroJson::String(text) => drop(texts.insert(text)),
-                AvroJson::Array(items) => values.extend(items),
-                AvroJson::Object(members) => values.extend(members.into_iter().map(|it| it.1)),
-                _ => {}
-            }
-        }
-        JsonTexts(texts)
-    }
-
-    pub fn contains(&self, text: &str) -> bool {
-        self.0.contains(text)
     }
 }
 

@@ -28,9 +28,10 @@ mod typed;
 mod wire;
 
 pub use conversion::{compact_json, count_json_elements, vet_schema_json};
-pub use exact::{ExactOptions, JsonNumbers, JsonTexts};
+pub use exact::{ExactOptions, JsonNumbers};
 pub use schema::{
     CompatibilityPolicy, InvalidSchema, JsonStyle, Mismatch, ReferencedText, Schema, SchemaType,
 };
+pub use source_place::{SourceTextCheck, SourceTexts, TextKind};
 pub use typed::{DataField, DataType, DataValue};
 pub use wire::{RecordPart, SchemaName};

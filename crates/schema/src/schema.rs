@@ -340,7 +340,7 @@ impl Schema {
         not(feature = "schemas"),
         expect(unused_variables, reason = "only Protobuf has messages")
     )]
-    fn root_place(&self, message: Option<&str>) -> Option<SourcePlace<'_>> {
+    pub(crate) fn root_place(&self, message: Option<&str>) -> Option<SourcePlace<'_>> {
         match &self.0 {
             Language::Avro(schema) => Some(SourcePlace::Avro(schema.root_place())),
             #[cfg(feature = "schemas")]
@@ -355,12 +355,15 @@ impl Schema {
         self.avro()?.type_name()
     }
 
-    /// The Avro records that the [exact style](JsonStyle::Exact) can put under the name of their type, each after the name of
-    /// the field that has their union.
-    pub fn named_records(&self) -> Vec<(String, String)> {
-        self.avro()
-            .map(AvroSchema::named_records)
-            .unwrap_or_default()
+    /// The names under which the [exact style](JsonStyle::Exact) can put an Avro record or map, as in `{"shop.Deleted": {…}}`.
+    pub fn named_objects(&self) -> &[String] {
+        self.avro().map_or(&[], AvroSchema::named_objects)
+    }
+
+    /// Returns `false` if no string in the JSON of this schema stands for bytes.
+    pub fn may_have_bytes(&self) -> bool {
+        let is_protobuf = self.schema_type() == SchemaType::Protobuf;
+        self.avro().map_or(is_protobuf, AvroSchema::has_bytes)
     }
 
     fn avro(&self) -> Option<&AvroSchema> {

@@ -102,8 +102,8 @@ pub(super) static KEYS: &[SettingDefinition] = &[
         SettingType::Int,
         Some("1000"),
         SettingValidator::AtLeast(10),
-        "How much CPU time a function can use for one record before that record fails. A record that is larger than 32 KiB gets \
-         this time for each 32 KiB, up to 32 times.",
+        "How much CPU time a function can use for one record before that record fails. A record that is larger than 16 KiB gets \
+         this time for each 16 KiB, up to 64 times.",
     ),
     SettingDefinition::new(
         "ottla.push.allowed.urls",

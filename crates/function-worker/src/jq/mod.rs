@@ -6,6 +6,7 @@
 //! - [`program`] compiles a program and runs it on each record.
 //! - [`syntax`] parses jq's grammar, and [`terms`] expresses each construct in terms that jaq runs as jq would.
 //! - [`value`] and [`number`] are the data, and [`operators`] and [`paths`] are the operations on it.
+//! - [`unions`] lets paths reach into the branches of Avro unions.
 //! - [`builtins`] has the functions, and [`error`] the errors.
 //! - [`record`] converts a record to the program's input, and its outputs to results.
 //! - [`selection`] finds the members of the value that a filtering program needs.
@@ -27,6 +28,7 @@ mod syntax;
 mod terms;
 #[cfg(test)]
 mod tests;
+mod unions;
 mod value;
 
 pub(crate) use program::run;

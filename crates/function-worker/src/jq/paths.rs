@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use super::error::{Error, Outcome, described, fail};
+use super::unions::inside;
 use super::value::{Members, Value, utf8};
 
 /// jq's limit for the index that an assignment adds to an array.
@@ -11,9 +12,10 @@ const INDEX_MAX: i64 = (i32::MAX >> 2) as i64;
 
 pub(super) fn get(value: &Value, key: &Value) -> Outcome {
     Ok(match (value, key) {
-        (Value::Object(members), Value::String(name)) => {
-            members.get(name).cloned().unwrap_or_default()
-        }
+        (Value::Object(members), Value::String(name)) => match inside(members, name) {
+            Some((_, inner)) => get(inner, key)?,
+            None => members.get(name).cloned().unwrap_or_default(),
+        },
         (Value::Array(items), Value::Number(index)) => {
             let item = position(index.to_f64(), items.len()).and_then(|it| items.get(it));
             item.cloned().unwrap_or_default()
@@ -72,7 +74,11 @@ fn set(value: Value, key: &Value, new: Value) -> Outcome {
         (Value::Null, Value::String(_)) => set(Members::default().into(), key, new),
         (Value::Null, Value::Number(_) | Value::Object(_)) => set(Vec::new().into(), key, new),
         (Value::Object(mut members), Value::String(name)) => {
-            Rc::make_mut(&mut members).insert(name.clone(), new);
+            let (name, new) = match inside(&members, name) {
+                Some((name, inner)) => (name.clone(), set(inner.clone(), key, new)?),
+                None => (name.clone(), new),
+            };
+            Rc::make_mut(&mut members).insert(name, new);
             Ok(Value::Object(members))
         }
         (Value::Array(mut array), Value::Number(index)) => {
@@ -136,6 +142,9 @@ fn remove(value: &mut Value, keys: &[&Value]) -> Outcome<()> {
                 )),
             });
             let names = names.collect::<Outcome<Vec<_>>>()?;
+            if names.iter().all(|it| inside(members, it).is_some()) {
+                return remove(&mut Rc::make_mut(members)[0], keys);
+            }
             Rc::make_mut(members).retain(|name, _| names.binary_search(&name).is_err());
         }
         Value::Array(items) => {

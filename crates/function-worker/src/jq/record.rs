@@ -5,7 +5,9 @@ use std::rc::Rc;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use ottla_job_rules::function::frames::{FunctionResult, ResultPart, WorkerStart};
+use ottla_job_rules::function::frames::{
+    FunctionResult, ResultPart, WorkerStart, split_type_names,
+};
 use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::{Record, RecordHeader};
 
@@ -13,6 +15,7 @@ use super::json::to_json;
 use super::kept_parts::KeptParts;
 use super::number::Number;
 use super::reader::JsonReader;
+use super::unions::set_type_names;
 use super::value::{Members, Value};
 
 pub(super) struct RecordShape {
@@ -53,14 +56,21 @@ impl RecordShape {
             ("partition", i64::from(partition).into()),
             ("offset", record.offset.0.into()),
         ];
-        let (reader, names) = (&mut self.reader, self.value_members.as_deref());
-        let key = decoded(reader, ("key", self.key_format), record.key.as_ref(), None)?;
-        let value = decoded(
-            reader,
-            ("value", self.value_format),
-            record.value.as_ref(),
-            names,
-        )?;
+        let mut type_names = Vec::new();
+        let mut read = |(part, format), data: Option<&Bytes>, members: Option<&[String]>| {
+            let Some(data) = data.filter(|_| format == PartFormat::Schema) else {
+                return decoded(&mut self.reader, (part, format), data, members);
+            };
+            let (names, json) = split_type_names(data);
+            // The members that the program looks at can be under the name of a type.
+            let members = members.filter(|_| names.is_empty());
+            type_names.extend(names);
+            decoded(&mut self.reader, (part, format), Some(&json), members)
+        };
+        let key = read(("key", self.key_format), record.key.as_ref(), None)?;
+        let members = self.value_members.as_deref();
+        let value = read(("value", self.value_format), record.value.as_ref(), members)?;
+        set_type_names(type_names);
         Ok(Value::object([
             ("key", key),
             ("value", value),

@@ -19,12 +19,14 @@ use bytes::Bytes;
 use ottla_protocol::extensions::job_definition::{FunctionDefinition, FunctionProgram, PartFormat};
 use ottla_protocol::records::{Record, RecordHeader};
 use ottla_schema::{
-    ExactOptions, JsonNumbers, JsonTexts, RecordPart, Schema, SchemaName, SchemaType,
+    ExactOptions, JsonNumbers, RecordPart, Schema, SchemaName, SchemaType, SourceTexts, TextKind,
 };
 
-use super::decoding::{BYTE_ORDER_MARK, data_of, schema_header, schema_name};
+use super::decoding::{BYTE_ORDER_MARK, data_of, decode, schema_header, schema_name};
 pub use super::decoding::{CodecError, SchemaLookup, as_json, webhook_body};
-use super::frames::{FunctionResult, RESULTS_BYTES_MAX, ResultPart, check_results, record_bytes};
+use super::frames::{
+    FunctionResult, RESULTS_BYTES_MAX, ResultPart, check_results, record_bytes, with_type_names,
+};
 
 /// Whether the schema that has this name in the source is a version of the subject for a part of this target.
 pub type SubjectCheck<'a> = &'a dyn Fn(&str, RecordPart, SchemaName) -> bool;
@@ -48,7 +50,7 @@ struct SourcePart<'a> {
     part: RecordPart,
     /// All results of the record share them, and few need them.
     numbers: OnceCell<JsonNumbers>,
-    texts: OnceCell<JsonTexts>,
+    texts: OnceCell<SourceTexts>,
 }
 
 /// A schema, and the bytes that it describes.
@@ -77,16 +79,16 @@ impl FunctionCodec<'_> {
     /// # Errors
     /// It cannot be decoded.
     pub fn input(&self, record: &Record) -> Result<Record, CodecError> {
-        let decode = |part| {
-            if self.decodes(part) {
-                as_json(self.schemas, self.source, record, part)
-            } else {
-                Ok(data_of(record, part).cloned())
+        let for_worker = |part| {
+            if !self.decodes(part) {
+                return Ok(data_of(record, part).cloned());
             }
+            let decoded = decode(self.schemas, self.source, record, part)?;
+            Ok(decoded.map(|(schema, json)| with_type_names(schema.named_objects(), json)))
         };
         Ok(Record {
-            key: decode(RecordPart::Key)?,
-            value: decode(RecordPart::Value)?,
+            key: for_worker(RecordPart::Key)?,
+            value: for_worker(RecordPart::Value)?,
             headers: record.headers.clone(),
             ..*record
         })
@@ -297,18 +299,31 @@ impl FunctionCodec<'_> {
                 .numbers
                 .get_or_init(|| JsonNumbers::of(&source_json()))
         };
-        let texts = || source.texts.get_or_init(|| JsonTexts::of(&source_json()));
+        let typed = original
+            .as_ref()
+            .map(|it| (&*it.0, it.0.message_name(&it.1)));
+        let is_source_text = |text: &str, kind: Option<TextKind>| {
+            let texts = || {
+                source
+                    .texts
+                    .get_or_init(|| SourceTexts::of(&source_json(), typed))
+            };
+            match kind {
+                _ if origin.is_text => kind != Some(TextKind::Base64),
+                Some(TextKind::Base64) if !typed.is_some_and(|it| it.0.may_have_bytes()) => false,
+                _ => texts().contains(text, kind),
+            }
+        };
         let options = ExactOptions {
             message: self
                 .message_in(&schema, part, original.as_ref(), origin)
                 .map_err(mismatch)?,
             is_key: part == RecordPart::Key,
-            source: original
-                .as_ref()
-                .map(|it| &*it.0)
+            source: typed
+                .map(|it| it.0)
                 .or_else(|| origin.is_text.then(|| &*TEXT)),
-            source_message: original.as_ref().and_then(|it| it.0.message_name(&it.1)),
-            is_source_text: Some(&|text| origin.is_text || texts().contains(text)),
+            source_message: typed.and_then(|it| it.1),
+            is_source_text: Some(&is_source_text),
             is_source_number: Some(&|number| numbers().contains(number)),
         };
         let payload = schema.encode_exact(&options, text_of(json, part)?, RESULTS_BYTES_MAX);

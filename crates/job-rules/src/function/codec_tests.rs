@@ -3,6 +3,7 @@
 use ottla_protocol::Offset;
 use ottla_schema::JsonStyle;
 
+use super::super::frames::split_type_names;
 use super::*;
 
 const USER: &str = r#"{"type":"record","name":"User","fields":[{"name":"email","type":"string"}]}"#;
@@ -10,12 +11,14 @@ const USER_WITH_AGE: &str = r#"{"type":"record","name":"User","fields":[{"name":
     {"name":"age","type":"float","default":0}]}"#;
 const DELETED_USER: &str =
     r#"{"type":"record","name":"Deleted","fields":[{"name":"email","type":"string"}]}"#;
+const BLOB: &str =
+    r#"{"type":"record","name":"Blob","fields":[{"name":"data","type":["null","bytes"]}]}"#;
 const A_AND_B: &str =
     r#"syntax = "proto3"; package p; message A { string id = 1; } message B { string id = 1; }"#;
 const ONLY_A: &str = r#"syntax = "proto3"; package q; message A { string id = 1; }"#;
 
 /// The ID of a schema is its place in this list.
-const SCHEMAS: [(SchemaType, &str); 8] = [
+const SCHEMAS: [(SchemaType, &str); 11] = [
     (SchemaType::Avro, r#""string""#),
     (SchemaType::Avro, USER),
     (SchemaType::Avro, USER_WITH_AGE),
@@ -24,6 +27,15 @@ const SCHEMAS: [(SchemaType, &str); 8] = [
     (SchemaType::Json, r#"{"required":["email"]}"#),
     (SchemaType::Avro, r#""bytes""#),
     (SchemaType::Avro, DELETED_USER),
+    (SchemaType::Avro, BLOB),
+    (
+        SchemaType::Protobuf,
+        r#"syntax = "proto3"; message Blob { bytes data = 1; }"#,
+    ),
+    (
+        SchemaType::Avro,
+        r#"[{"type":"map","values":"int"},{"type":"record","name":"Empty","fields":[]}]"#,
+    ),
 ];
 
 fn schema(name: SchemaName) -> Result<Arc<Schema>, String> {
@@ -162,7 +174,7 @@ fn a_filter_copies_each_version_of_the_subject_and_converts_other_schemas() {
         ResultPart::Unchanged,
         "has no field 'age'",
     );
-    let missing = Setup::new(PartFormat::Schema, &[9]).value(&old, json(B));
+    let missing = Setup::new(PartFormat::Schema, &[99]).value(&old, json(B));
     assert!(missing.unwrap_err().may_pass());
 }
 
@@ -322,4 +334,42 @@ fn a_record_keeps_its_avro_type_if_the_subject_has_several() {
         let changed = Setup::new(PartFormat::Schema, versions).value(&user, json(B));
         assert_eq!(changed, Ok(encoded(id, None, B)));
     }
+}
+
+#[test]
+fn a_string_or_bytes_that_move_to_another_field_keep_their_meaning_unless_they_are_literal() {
+    let (text, blob) = (r#"{"email":"abcd"}"#, r#"{"data":"YWJjZA=="}"#);
+    for id in [8, 9] {
+        for ((from, original), (to, moved, expected)) in [
+            ((1, text), (id, r#"{"data":"abcd"}"#, blob)),
+            (
+                (1, text),
+                (id, r#"{"data":{"@literal":"abcd"}}"#, r#"{"data":"abcd"}"#),
+            ),
+            ((id, blob), (1, r#"{"email":"YWJjZA=="}"#, text)),
+            (
+                (id, blob),
+                (
+                    1,
+                    r#"{"email":{"@literal":"YWJjZA=="}}"#,
+                    r#"{"email":"YWJjZA=="}"#,
+                ),
+            ),
+        ] {
+            let result = Setup::new(PartFormat::Schema, &[to])
+                .value(&encoded(from, None, original), json(moved));
+            assert_eq!(result, Ok(encoded(to, None, expected)), "{moved}");
+        }
+    }
+}
+
+#[test]
+fn the_worker_learns_which_names_are_those_of_types() {
+    let original = record(None, Some(SchemaName::Id(10).prefix(&[2]).into()));
+    let input = Setup::new(PartFormat::Schema, &[]).with_codec(|it| it.input(&original));
+    let (names, json) = split_type_names(&input.unwrap().value.unwrap());
+    assert_eq!(
+        (names, json),
+        (vec!["Empty".into()], r#"{"Empty":{}}"#.into())
+    );
 }

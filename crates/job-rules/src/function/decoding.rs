@@ -50,6 +50,16 @@ pub fn as_json(
     record: &Record,
     part: RecordPart,
 ) -> Result<Option<Bytes>, CodecError> {
+    Ok(decode(schemas, topic, record, part)?.map(|it| it.1))
+}
+
+/// The same as [`as_json`], with the schema.
+pub(super) fn decode(
+    schemas: SchemaLookup<'_>,
+    topic: &str,
+    record: &Record,
+    part: RecordPart,
+) -> Result<Option<(Arc<Schema>, Bytes)>, CodecError> {
     let Some(data) = data_of(record, part) else {
         return Ok(None);
     };
@@ -58,7 +68,7 @@ pub fn as_json(
         .ok_or_else(|| CodecError::Invalid(format!("the {} has no schema ID", part.name())))?;
     let schema = schemas(topic, part, name).map_err(CodecError::MissingSchema)?;
     let json = schema.render_as(JsonStyle::Exact, &payload, DECODED_BYTES_MAX);
-    json.map(|it| Some(it.into())).map_err(|why| {
+    json.map(|it| Some((schema, it.into()))).map_err(|why| {
         CodecError::Invalid(format!(
             "the {} cannot be decoded with {name}: {why}",
             part.name()

@@ -89,6 +89,28 @@ pub fn shortened(reason: &str) -> String {
     }
 }
 
+/// Puts a line with [`Schema::named_objects`](ottla_schema::Schema::named_objects) before the JSON of a part that has a schema.
+pub fn with_type_names(names: &[String], json: Bytes) -> Bytes {
+    if names.is_empty() {
+        return json;
+    }
+    [b"#", names.join(" ").as_bytes(), b"\n", &json]
+        .concat()
+        .into()
+}
+
+/// Separates what [`with_type_names`] has joined.
+pub fn split_type_names(data: &Bytes) -> (Vec<Bytes>, Bytes) {
+    let line = data
+        .strip_prefix(b"#")
+        .and_then(|it| it.split(|it| *it == b'\n').next());
+    let Some(line) = line.filter(|it| it.len() + 2 <= data.len()) else {
+        return (Vec::new(), data.clone());
+    };
+    let names = line.split(|it| *it == b' ').map(|it| data.slice_ref(it));
+    (names.collect(), data.slice(line.len() + 2..))
+}
+
 pub fn frame(capacity: usize, fill: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut frame = Vec::with_capacity(capacity + 4);
     frame.extend([0; 4]);

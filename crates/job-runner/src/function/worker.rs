@@ -259,7 +259,7 @@ impl FunctionWorker {
         };
         let unavailable = |reason: &str| Err(WorkerError::Unavailable(reason.to_owned()));
         let end = match timeout(
-            SILENCE_MAX + Duration::from_millis(self.start.record_cpu_ms) * 40,
+            SILENCE_MAX + Duration::from_millis(self.start.record_cpu_ms) * 80,
             exchanging,
         )
         .await

@@ -21,7 +21,7 @@ use super::unions::Branches;
 use crate::conversion::{check_depth, check_size};
 use crate::exact::{ExactOptions, float_of, without_exponent};
 use crate::schema::JsonStyle;
-use crate::source_place::{SourcePlace, TextKind, text_as};
+use crate::source_place::{SourcePlace, SourceTextCheck, TextKind, literal, text_as};
 
 /// Defaults within defaults, and wide unions, make much work of little JSON. So the steps are limited by its size.
 pub(super) const STEPS_MIN: usize = 100_000;
@@ -56,6 +56,10 @@ pub(super) fn encode(
                 return encoder.decimal(decimal, &value, None);
             }
             (_, AvroJson::String(text)) => return encoder.bytes_of(text),
+            _ if let Some(AvroJson::String(text)) = literal(&value) => {
+                encoder.is_source_text = None;
+                return encoder.bytes_of(text);
+            }
             _ => {}
         }
     }
@@ -83,7 +87,7 @@ pub(super) struct AvroEncoder<'a> {
     /// The type at the same place in the schema of the source, if that is another schema.
     pub(super) source: Option<SourcePlace<'a>>,
     is_source_number: Option<&'a dyn Fn(f64) -> bool>,
-    is_source_text: Option<&'a dyn Fn(&str) -> bool>,
+    is_source_text: Option<SourceTextCheck<'a>>,
     /// Not even a number that a program has computed may be rounded.
     pub(super) keeps_all_numbers: bool,
 }
@@ -128,6 +132,13 @@ impl<'a> AvroEncoder<'a> {
                 return self
                     .exact_branch(Branches { ids, is_union }, value, depth)
                     .map(drop);
+            }
+            let is_object = matches!(self.types[id].kind, AvroKind::Record(_) | AvroKind::Map(_));
+            if let Some(text) = literal(value).filter(|_| !is_object) {
+                let check = self.is_source_text.take();
+                let written = self.value(id, text, depth);
+                self.is_source_text = check;
+                return written;
             }
         }
         if let Some(logical) = self.logical_type(id) {

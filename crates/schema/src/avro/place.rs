@@ -20,6 +20,13 @@ impl<'a> AvroPlace<'a> {
         Some(AvroPlace { id, ..self })
     }
 
+    pub(crate) fn branch_named(self, name: &str) -> Option<AvroPlace<'a>> {
+        let id = self
+            .branches()
+            .find(|it| self.is_union() && self.types[*it].label() == name)?;
+        Some(AvroPlace { id, ..self })
+    }
+
     /// A value that does not name its type has the first branch of a union that can hold it.
     pub(crate) fn text_kind(self) -> Option<TextKind> {
         self.branches().find_map(|id| match &self.types[id].kind {

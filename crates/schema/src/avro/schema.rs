@@ -1,11 +1,13 @@
 //! A valid Avro schema. Its `text` is valid too, with the same references.
 
+use std::sync::OnceLock;
+
 use super::layout::AvroLayout;
 use super::name::shortened;
 use super::parse::AvroParser;
 use super::place::AvroPlace;
 use super::text::{self, AvroStyle};
-use super::types::{AvroKind, AvroTypeId, AvroTypes};
+use super::types::{AvroKind, AvroPrimitive, AvroTypeId, AvroTypes};
 use super::{check, compare, encode, render, typed};
 use crate::exact::ExactOptions;
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, SchemaRules};
@@ -18,6 +20,7 @@ pub(crate) struct AvroSchema {
     /// The outermost type of each reference.
     referenced: Vec<AvroTypeId>,
     layout: AvroLayout,
+    named_objects: OnceLock<Vec<String>>,
 }
 
 impl AvroSchema {
@@ -56,6 +59,7 @@ impl AvroSchema {
         let types = parser.into_types();
         Ok(AvroSchema {
             layout: AvroLayout::new(&types),
+            named_objects: OnceLock::new(),
             types,
             root,
             referenced,
@@ -136,8 +140,19 @@ impl AvroSchema {
         .map_err(Mismatch)
     }
 
-    pub(crate) fn named_records(&self) -> Vec<(String, String)> {
-        Vec::from_iter(super::unions::named_records(&self.types, self.root))
+    pub(crate) fn named_objects(&self) -> &[String] {
+        self.named_objects
+            .get_or_init(|| super::unions::named_objects(&self.types))
+    }
+
+    pub(crate) fn has_bytes(&self) -> bool {
+        let mut kinds = self.types.0.iter().map(|it| &it.kind);
+        kinds.any(|it| {
+            matches!(
+                it,
+                AvroKind::Primitive(AvroPrimitive::Bytes) | AvroKind::Fixed(_)
+            )
+        })
     }
 
     pub(crate) fn type_name(&self) -> Option<String> {

@@ -12,7 +12,7 @@ use super::encode::AvroEncoder;
 use super::json::AvroJson;
 use super::name::shortened;
 use super::place::AvroPlace;
-use super::types::{AvroKind, AvroPrimitive, AvroRecord, AvroType, AvroTypeId, AvroTypes};
+use super::types::{AvroKind, AvroPrimitive, AvroType, AvroTypeId, AvroTypes};
 use crate::schema::JsonStyle;
 use crate::source_place::SourcePlace;
 
@@ -57,41 +57,16 @@ pub(super) fn branch_of(
     chosen
 }
 
-/// The records that can appear under the name of their type, because an earlier branch of their union could hold their
-/// fields. Each comes with the name of the field that has the union, or with `value` if the union is the whole schema.
-pub(super) fn named_records(types: &AvroTypes, root: AvroTypeId) -> BTreeSet<(String, String)> {
-    let record_of = |id: AvroTypeId| match &types[id].kind {
-        AvroKind::Record(record) => Some(record),
+/// The names of the records and maps that can appear under their name, because an earlier branch of a union is an object too.
+pub(super) fn named_objects(types: &AvroTypes) -> Vec<String> {
+    let is_object =
+        |id: &&AvroTypeId| matches!(types[**id].kind, AvroKind::Record(_) | AvroKind::Map(_));
+    let unions = types.0.iter().filter_map(|it| match &it.kind {
+        AvroKind::Union(ids) => Some(ids),
         _ => None,
-    };
-    let can_hold = |earlier: AvroTypeId, later: &AvroRecord| match &types[earlier].kind {
-        AvroKind::Record(record) => later
-            .fields
-            .iter()
-            .all(|it| record.position(&it.name).is_some()),
-        kind => matches!(kind, AvroKind::Map(_)),
-    };
-    let records = (0..types.0.len()).map(AvroTypeId).filter_map(record_of);
-    let fields = records
-        .flat_map(|it| &it.fields)
-        .map(|it| (&*it.name, it.type_id));
-    let mut named = BTreeSet::new();
-    for (field, mut id) in fields.chain([("value", root)]) {
-        while let AvroKind::Array(inner) | AvroKind::Map(inner) = types[id].kind {
-            id = inner;
-        }
-        let AvroKind::Union(ids) = &types[id].kind else {
-            continue;
-        };
-        for (position, &id) in ids.iter().enumerate() {
-            if record_of(id)
-                .is_some_and(|it| ids[..position].iter().any(|earlier| can_hold(*earlier, it)))
-            {
-                named.insert((field.to_owned(), types[id].label()));
-            }
-        }
-    }
-    named
+    });
+    let later = unions.flat_map(|ids| ids.iter().filter(is_object).skip(1));
+    Vec::from_iter(BTreeSet::from_iter(later.map(|it| types[*it].label())))
 }
 
 pub(super) fn is_null(avro_type: &AvroType) -> bool {

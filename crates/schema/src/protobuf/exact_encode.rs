@@ -24,7 +24,7 @@ use super::wire::{
 };
 use crate::avro::AvroJson as Json;
 use crate::exact::{ExactOptions, float_of, without_exponent};
-use crate::source_place::{SourcePlace, TextKind, text_as};
+use crate::source_place::{SourcePlace, TextKind, literal, text_as};
 
 /// A longer path loses its beginning.
 const PATH_PARTS_MAX: usize = 10;
@@ -111,6 +111,7 @@ impl ExactEncoder<'_> {
             {
                 return self.any(message, members, depth);
             }
+            (Some(WellKnownType::Wrapper), _) if literal(value).is_some() => 1,
             (_, Json::Object(members)) => return self.members(message, members.iter(), depth),
             (Some(WellKnownType::Wrapper), _) => 1,
             (Some(WellKnownType::Timestamp), _) => {
@@ -329,11 +330,14 @@ impl ExactEncoder<'_> {
                     .into_owned()
                     .into_bytes());
             }
-            (Kind::String, _) => return Err("expected a string".to_owned()),
+            (Kind::String, _) => {
+                let text = literal(value).and_then(Json::as_str);
+                return Ok(text.ok_or("expected a string")?.into());
+            }
             (Kind::Bytes, Json::String(text)) => {
                 return bytes_of(Some(&self.text_as(TextKind::Base64, text)?));
             }
-            (Kind::Bytes, _) => return bytes_of(None),
+            (Kind::Bytes, _) => return bytes_of(literal(value).and_then(Json::as_str)),
             (Kind::Bool, Json::Boolean(it)) => u64::from(*it),
             (Kind::Bool, _) => return Err("expected true or false".to_owned()),
             (Kind::Float, _) => self.float::<f32>(value)?.to_bits().into(),

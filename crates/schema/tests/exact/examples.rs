@@ -297,7 +297,7 @@ fn a_time_out_of_range_is_not_copied_into_another_unit() {
 }
 
 #[test]
-fn the_records_that_need_their_name_are_listed() {
+fn the_records_that_can_need_their_name_are_listed() {
     let record = |name: &str, field: &str| {
         format!(
             r#"{{"type":"record","name":"{name}","fields":[{{"name":"{field}","type":"int"}}]}}"#
@@ -312,8 +312,5 @@ fn the_records_that_need_their_name_are_listed() {
     let order = format!(
         r#"{{"type":"record","name":"Order","fields":[{{"name":"pay","type":["null",{union}]}}]}}"#
     );
-    assert_eq!(
-        avro(&order).named_records(),
-        [("pay".to_owned(), "Debit".to_owned())]
-    );
+    assert_eq!(avro(&order).named_objects(), ["Cash", "Debit"]);
 }

@@ -130,7 +130,7 @@ pub(super) fn convert(
         is_key: false,
         source: Some(source),
         source_message: source.message_name(payload),
-        is_source_text: Some(&|_| true),
+        is_source_text: Some(&|_, kind| kind.is_none()),
         is_source_number: Some(&|_| true),
     };
     let encoded = target

@@ -7,6 +7,7 @@ use jaq_core::ValT as _;
 use super::table::{Function, function};
 use crate::jq::error::{Outcome, fail, wrong_type, wrong_types};
 use crate::jq::paths::get;
+use crate::jq::unions::inside;
 use crate::jq::value::{Members, Value, sorted_names, utf8};
 
 pub(super) fn functions() -> Vec<Function> {
@@ -121,7 +122,10 @@ fn entries(value: Value) -> Outcome<Vec<(Value, Value)>> {
 fn has(value: &Value, key: &Value) -> Outcome<bool> {
     match (value, key) {
         (Value::Null, _) => Ok(false),
-        (Value::Object(members), Value::String(name)) => Ok(members.contains_key(name)),
+        (Value::Object(members), Value::String(name)) => match inside(members, name) {
+            Some((_, inner)) => has(inner, key),
+            None => Ok(members.contains_key(name)),
+        },
         (Value::Array(items), Value::Number(index)) => {
             Ok((0.0..items.len() as f64).contains(&index.to_f64().trunc()))
         }
