@@ -94,6 +94,14 @@ pub enum PlantedBug {
     FollowerServesHeld,
     /// The limit of a tenant is checked without the partitions that the same step of the controller has already granted.
     GrantsNotCounted,
+    /// A follower votes before openraft knows the entries that it has appended directly.
+    VoteBeforeLogIsKnown,
+    /// A follower appends directly after it has voted in a later term.
+    AppendAfterHigherVote,
+    /// An acknowledgement from an earlier period of direct leadership counts in the present one.
+    OldAcknowledgementCounts,
+    /// A follower commits its whole log, beyond the entry that the leader has named.
+    CommitBeyondMatching,
 }
 
 impl PlantedBug {
@@ -116,7 +124,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 44] = [
+        pub const ALL: [PlantedBug; 48] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -161,6 +169,10 @@ mod sim {
             PlantedBug::CutAtStart,
             PlantedBug::FollowerServesHeld,
             PlantedBug::GrantsNotCounted,
+            PlantedBug::VoteBeforeLogIsKnown,
+            PlantedBug::AppendAfterHigherVote,
+            PlantedBug::OldAcknowledgementCounts,
+            PlantedBug::CommitBeyondMatching,
         ];
 
         /// Whether it is active.
@@ -220,6 +232,10 @@ mod sim {
                 PlantedBug::CutAtStart => "cut-at-start",
                 PlantedBug::FollowerServesHeld => "follower-serves-held",
                 PlantedBug::GrantsNotCounted => "grants-not-counted",
+                PlantedBug::VoteBeforeLogIsKnown => "vote-before-log-is-known",
+                PlantedBug::AppendAfterHigherVote => "append-after-higher-vote",
+                PlantedBug::OldAcknowledgementCounts => "old-acknowledgement-counts",
+                PlantedBug::CommitBeyondMatching => "commit-beyond-matching",
             }
         }
     }

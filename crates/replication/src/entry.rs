@@ -13,7 +13,7 @@ use ottla_storage::{AppendCondition, CheckedFrame, EntryMeta, Frame, LogId, LogI
 use crate::codec::decode_membership;
 use crate::direct::RaftTurn;
 use crate::gaps::GapEntry;
-use crate::ticket::{AppendError, AppendTicketSender};
+use crate::ticket::AppendTicketSender;
 use crate::types::{CommittedLeaderId, Membership, RaftLogId, to_log_id};
 
 /// A request to the leader to append something. Dropping it fails its ticket.
@@ -42,13 +42,6 @@ impl Proposal {
             ticket.hold(turn);
         }
     }
-
-    /// Fails the ticket: the proposal is not appended.
-    pub(crate) fn reject(self, error: AppendError) {
-        if let Proposal::Batch { ticket, .. } | Proposal::RaftOnly { ticket, .. } = self {
-            ticket.answer(Err(error));
-        }
-    }
 }
 
 #[derive(Debug)]
@@ -66,7 +59,7 @@ pub(crate) enum Payload {
     Header(EntryMeta),
     /// Appended: the whole frame, for a follower.
     Frame(Frame),
-    /// Appended, but cannot be read for a follower now. It is never sent.
+    /// Appended, but not read for a follower, because it cannot be read now or the follower has it. It is never sent.
     Unreadable,
 }
 
@@ -78,6 +71,17 @@ pub(crate) struct LogEntry {
 }
 
 impl LogEntry {
+    /// Whether applying it only raises the high watermark.
+    pub(crate) fn is_plain(&self) -> bool {
+        match &self.payload {
+            Payload::Proposed(proposal) => matches!(proposal, Proposal::Batch { .. }),
+            Payload::Received(frame) => frame
+                .raft_only()
+                .is_none_or(|it| it == RaftOnly::RejectedEntry),
+            _ => false,
+        }
+    }
+
     /// Its id in the type of the storage layer.
     pub(crate) fn id(&self) -> LogId {
         to_log_id(&RaftLogId::new(self.leader, self.index.0))

@@ -13,7 +13,6 @@ use ottla_protocol::types::NodeId;
 use ottla_storage::LogIndex;
 use tokio::time::timeout;
 
-use crate::heartbeat_requests::HeartbeatPurpose;
 use crate::limits::LEASE;
 use crate::members::{MemberSet, MembershipStep, ReplicaKey};
 use crate::partition::Partition;
@@ -54,14 +53,6 @@ impl Partition {
         }
     }
 
-    /// Starts an election, if a pre-vote shows that the others would vote for this replica.
-    pub(crate) async fn start_election(&self) {
-        let _turn = self.take_raft_turn();
-        if let Err(reason) = self.raft.trigger().elect(true).await {
-            tracing::debug!(partition = %self.log().name(), %reason, "Could not start a leader election");
-        }
-    }
-
     /// Whether the whole local log is committed and applied.
     pub(crate) fn has_applied_all(&self) -> bool {
         let log = self.log();
@@ -73,10 +64,7 @@ impl Partition {
         let mut metrics = self.raft.metrics();
         let acked = || self.raft.metrics().borrow_watched().last_quorum_acked;
         let before = acked();
-        if self
-            .request_heartbeat(HeartbeatPurpose::ReachFollowers)
-            .await
-        {
+        if self.request_heartbeat().await {
             let responded = async { while acked() == before && metrics.changed().await.is_ok() {} };
             // The commit index is announced again when a silent follower returns.
             let _ = timeout(LEASE / 2, responded).await;
@@ -84,8 +72,7 @@ impl Partition {
     }
 
     /// Returns false if the replica has stopped.
-    pub(crate) async fn request_heartbeat(&self, purpose: HeartbeatPurpose) -> bool {
-        self.state.heartbeats.add(purpose);
+    pub(crate) async fn request_heartbeat(&self) -> bool {
         self.raft.trigger().heartbeat().await.is_ok()
     }
 
@@ -106,6 +93,7 @@ impl Partition {
 
     /// Retries at once to reach the followers on these brokers, if they were unreachable.
     pub(crate) async fn retry_followers(&self, brokers: &BTreeSet<NodeId>) {
+        self.include_live_followers(|node| brokers.contains(&node));
         let all = self.follower_next_indexes();
         let followers = all
             .iter()
@@ -125,6 +113,7 @@ impl Partition {
             return;
         }
         self.state.leadership.start_transfer();
+        let _turn = self.take_raft_turn();
         if let Err(reason) = self
             .raft
             .trigger()
@@ -158,6 +147,7 @@ impl Partition {
         if self.state.membership.is_only_voter() {
             return;
         }
+        let _turn = self.take_raft_turn();
         let term = Term(self.leader_epoch()).next();
         let vote = Vote::new(term, RaftNodeId(NodeId::NONE.0));
         match self.raft.vote(self.own_vote_request(vote)).await {
@@ -180,7 +170,7 @@ impl Partition {
         let _turn = self.take_raft_turn();
         let vote = Vote::new(Term(epoch), RaftNodeId(NodeId::NONE.0));
         match self.raft.vote(self.own_vote_request(vote)).await {
-            Ok(_) => self.start_election().await,
+            Ok(_) => self.start_election(),
             Err(reason) => {
                 tracing::debug!(partition = %self.log().name(), %reason, "Could not raise the leader epoch")
             }
@@ -232,8 +222,8 @@ impl Partition {
     /// Changes the group's membership by one step. Only its leader can.
     pub(crate) async fn change_members(&self, step: MembershipStep) {
         let _turn = self.take_raft_turn();
-        // openraft rejects a change when the leader's lease has expired.
-        if !self.confirm_leadership().await || !self.admit_proposals().await {
+        // A change that cannot be committed would block all later ones.
+        if !self.confirm_leadership().await {
             return;
         }
         let members =
@@ -294,11 +284,22 @@ impl Partition {
     /// For each follower the index after its last entry, as this leader knows it.
     pub(crate) fn follower_next_indexes(&self) -> Vec<(NodeId, LogIndex)> {
         let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        let followers = metrics.replication.iter().flatten();
-        followers
-            .filter(|(member, _)| **member != self.state.me)
-            .map(|(member, matched)| (NodeId(member.0), next_index_after(matched.as_ref())))
-            .collect()
+        let matched = Vec::from_iter(
+            metrics
+                .borrow_watched()
+                .replication
+                .clone()
+                .into_iter()
+                .flatten(),
+        );
+        let followers = matched.into_iter().filter(|it| it.0 != self.state.me);
+        let end_of = |(member, matched): (RaftNodeId, Option<RaftLogId>)| {
+            let direct = self.state.direct.end_of(NodeId(member.0));
+            (
+                NodeId(member.0),
+                next_index_after(matched.as_ref()).max(direct.unwrap_or_default()),
+            )
+        };
+        followers.map(end_of).collect()
     }
 }

@@ -12,8 +12,8 @@
 //! - `gaps` lets a few entries stand for all that compaction has removed.
 //! - `replica` holds the state of one replica.
 //! - `log_store` and `state_machine` implement the two traits that openraft calls. `committed_gaps` prepares a log for them.
-//! - `partition` is the broker's handle to a replica. `leadership`, `lease_renewal` and `quorum` add methods to it.
-//! - `direct` appends to a partition's only replica without openraft.
+//! - `partition` is the broker's handle to a replica. `leadership`, `voting`, `lease_renewal` and `quorum` add methods to it.
+//! - `direct` appends and replicates batches without openraft, while nothing else happens in their group.
 //! - `witness` implements voters that store no records.
 //! - `raft_rpc` sends and handles Raft requests.
 //! - `room` decides what a replica does when its disk or its memory is full.
@@ -21,7 +21,7 @@
 //! - `survey` and `forced` let one replica continue a group that has lost its majority.
 //! - `cluster` communicates with the other brokers on behalf of all groups on this broker.
 //! - `cleaner` compacts logs, and `scrubber` finds and repairs corrupt data.
-//! - `groups` opens and closes replicas.
+//! - `groups` opens and closes replicas, as a `partition_spec` describes them.
 
 mod active_groups;
 mod cleaner;
@@ -35,7 +35,6 @@ mod forced;
 mod gaps;
 mod group_leaders;
 mod groups;
-mod heartbeat_requests;
 mod leadership;
 mod lease;
 mod lease_renewal;
@@ -46,6 +45,7 @@ mod lost_in_wal;
 mod lost_vote;
 mod members;
 mod partition;
+mod partition_spec;
 mod peer_delays;
 mod quorum;
 mod raft_config;
@@ -63,6 +63,7 @@ mod traffic;
 pub mod transport;
 mod type_config;
 mod types;
+mod voting;
 mod waiters;
 mod witness;
 
@@ -79,12 +80,14 @@ mod tests;
 
 pub use cleaner::{Cleaner, CleanerConfig, CleanerStats};
 pub use cluster::AssignmentValidity;
-pub use groups::{OpenPartitionError, PartitionSpec, RaftGroups, ReplicaStart, encode_members};
+pub use direct::AppendCounters;
+pub use groups::{RaftGroups, encode_members};
 pub use lease_renewal::Moment;
 pub use members::ReplicaKey;
 pub use partition::{
     DeleteRecordsError, FetchIsolation, Partition, ReadData, RetentionError, Watermarks,
 };
+pub use partition_spec::{OpenPartitionError, PartitionSpec, ReplicaStart};
 pub use peer_delays::{MeasuredDelays, PeerDelays, TimeoutBounds};
 pub use quorum::{Quorum, ReplicaProgress};
 pub use scrubber::{ScrubConfig, Scrubber};

@@ -14,18 +14,20 @@ use openraft::OptionalSend;
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use ottla_platform::work::may_block_here;
+use ottla_protocol::NodeId;
 use ottla_storage::{
     EntryKind, EntryMeta, FollowerAppendError, Log, LogId, LogIndex, RaftOnly, is_corruption,
 };
 use tokio::sync::oneshot;
 
 use crate::codec::{decode_membership, decode_vote, encode_membership, encode_vote};
+use crate::direct::first_and_last;
 use crate::entry::{LogEntry, Payload, Proposal};
-use crate::gaps::{GapEntry, gap_entries, merge_gap_entries};
+use crate::gaps::{GapEntry, end_of, gap_entries, merge_gap_entries};
 use crate::log_conflict::term_at;
 use crate::replica::{ReplicaState, is_retriable};
 use crate::type_config::TypeConfig;
-use crate::types::{RaftLogId, Vote, to_log_id, to_raft_log_id};
+use crate::types::{RaftLogId, RaftNodeId, Vote, to_log_id, to_raft_log_id};
 
 /// Bytes of entries read for a follower at once.
 const READ_BYTES_MAX: usize = 1 << 20;
@@ -40,19 +42,28 @@ impl LogStore {
     /// Appends one entry, which may be a whole gap.
     fn append_merged(&self, entry: LogEntry) -> io::Result<()> {
         let (state, log, id) = (&self.0, &self.0.log, entry.id());
-        let is_in_place = match &entry.payload {
-            Payload::Proposed(Proposal::Appended(appended)) => *appended == id,
-            _ => log.state().next_index == id.index,
-        };
-        if !is_in_place {
-            return Err(io::Error::other(format!(
-                "the entry {id} does not follow the log"
-            )));
+        let misplaced = || io::Error::other(format!("the entry {id} does not follow the log"));
+        if let Payload::Proposed(Proposal::Appended(appended)) = entry.payload {
+            state.direct.placeholder_appended(id);
+            return if appended == id {
+                Ok(())
+            } else {
+                Err(misplaced())
+            };
+        }
+        let turn = state.direct.admit_change()?;
+        if log.state().next_index != id.index {
+            return Err(misplaced());
+        }
+        if !entry.is_plain() {
+            state.direct.special_appended(end_of(&entry));
         }
         match entry.payload {
-            Payload::Proposed(Proposal::Appended(_)) => return Ok(()),
+            Payload::Proposed(Proposal::Appended(_)) => unreachable!("placeholders have returned"),
             Payload::Blank => log.append_raft_only(id, &RaftOnly::Blank),
             Payload::Membership(membership) => {
+                let is_member = |node: NodeId| membership.get_node(&RaftNodeId(node.0)).is_some();
+                state.direct.members_appended(&turn, is_member);
                 let members = RaftOnly::Membership(encode_membership(&membership));
                 log.append_raft_only(id, &members);
             }
@@ -101,7 +112,7 @@ impl LogStore {
         }
     }
 
-    /// The placeholder for an entry that cannot be read now. openraft does not allow an empty result.
+    /// The placeholder for an entry that is not read. openraft does not allow an empty result.
     fn unreadable_entry(&self, index: LogIndex) -> io::Result<LogEntry> {
         let term = term_at(&self.0.log.terms(), index);
         let term =
@@ -141,6 +152,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        let _turn = self.0.direct.admit_vote()?;
         let (done, saved) = oneshot::channel();
         let done = Box::new(move |result| drop(done.send(result)));
         let (election, started) = (&self.0.election, self.0.clock.monotonic());
@@ -178,6 +190,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate_after(&mut self, last: Option<RaftLogId>) -> io::Result<()> {
+        let _turn = self.0.direct.admit_change()?;
         let last = last.map(|id| LogIndex(id.index));
         let state = Arc::clone(&self.0);
         let cut = move |log: &Log| {
@@ -226,13 +239,20 @@ impl RaftLogReader<TypeConfig> for LogStore {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let range = self.clamp(&range);
+        let mut range = self.clamp(&range);
+        // The last entry that was committed directly stands for all of them, however many they are.
+        let applied_end = self.0.direct.committed_end().min(range.end);
+        let applied = (range.start < applied_end).then(|| self.unreadable_entry(applied_end - 1));
+        range.start = range.start.max(applied_end);
         let read = self.0.log.entries(range.clone());
         let (entries, error) = match self.headers_once_readable(read, range).await {
             Ok(entries) => (entries, None),
             Err(error) => (Vec::new(), Some(error)),
         };
-        futures::stream::iter(entries.into_iter().map(header_entry).chain(error.map(Err)))
+        let entries = applied
+            .into_iter()
+            .chain(entries.into_iter().map(header_entry));
+        futures::stream::iter(entries.chain(error.map(Err)))
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<LogEntry>> {
@@ -240,6 +260,12 @@ impl RaftLogReader<TypeConfig> for LogStore {
             return Ok(Vec::new());
         }
         let (start, end) = (LogIndex(start), LogIndex(end));
+        if let Some(last) = self.0.direct.last_sent_to_all(start) {
+            let index = last.index.min(end - 1);
+            return Ok(first_and_last(start, LogId { index, ..last }, |_| {
+                Payload::Unreadable
+            }));
+        }
         let read = move |log: &Log| {
             log.frames_with_whole_gaps(start, end, READ_BYTES_MAX, READ_FRAMES_MAX)
         };

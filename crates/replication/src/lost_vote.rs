@@ -178,6 +178,7 @@ impl Partition {
         if term.0 <= self.leader_epoch() {
             return true;
         }
+        let _turn = self.take_raft_turn();
         let request = self.own_vote_request(Vote::new(term, self.state.me));
         let voted = self.raft.vote(request).await;
         voted.is_ok_and(|answer| answer.vote_granted)

@@ -27,6 +27,9 @@ use crate::type_config::TypeConfig;
 use crate::types::{RaftNodeId, to_raft_log_id};
 use crate::waiters::{PartitionWaiter, ProgressWatch, WaiterRegistration};
 
+/// The most proposals of one partition that wait for their commit.
+const UNCOMMITTED_MAX: usize = 32 << 10;
+
 /// The handle of openraft's tasks for one group.
 pub(crate) type Raft = openraft::Raft<TypeConfig, PartitionStateMachine>;
 
@@ -206,8 +209,8 @@ impl Partition {
     /// Proposes a batch. Batches enter the log in the order of the calls. A duplicate of one of its
     /// producer's last five batches succeeds with the original's offset and is not appended.
     pub fn propose(&self, batch: CheckedBatch, condition: Option<AppendCondition>) -> AppendTicket {
-        if !self.is_leader() {
-            return AppendTicket::ready(Err(AppendError::NotLeader));
+        if let Err(error) = self.check_proposal() {
+            return AppendTicket::ready(Err(error));
         }
         let header = &batch.batch().header;
         if let Err(full) = self.check_room(batch.batch().size_bytes())
@@ -242,8 +245,20 @@ impl Partition {
         ticket
     }
 
-    /// Hands a proposal to the group without waiting, which keeps the order of the calls.
-    pub(crate) fn submit_now(&self, proposal: Proposal) -> Result<(), AppendError> {
+    /// Fails if no majority can be reached, or if it has not committed the earlier proposals.
+    fn check_proposal(&self) -> Result<(), AppendError> {
+        if !self.is_leader() || !self.accepts_proposals() {
+            Err(AppendError::NotLeader)
+        } else if self.state.commits.waiting() >= UNCOMMITTED_MAX {
+            Err(AppendError::Busy)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Hands a proposal to openraft without waiting, which keeps the order of the calls.
+    fn submit(&self, mut proposal: Proposal) -> Result<(), AppendError> {
+        proposal.hold(self.take_raft_turn());
         let sent = unconstrained(self.raft.client_write_ff(proposal, None)).now_or_never();
         match sent {
             Some(Ok(())) => Ok(()),
@@ -408,8 +423,8 @@ impl Partition {
     }
 
     fn propose_raft_only(&self, content: RaftOnly) -> AppendTicket {
-        if !self.is_leader() {
-            return AppendTicket::ready(Err(AppendError::NotLeader));
+        if let Err(error) = self.check_proposal() {
+            return AppendTicket::ready(Err(error));
         }
         let (ticket, committed) = AppendTicket::new();
         match self.submit(Proposal::RaftOnly { content, ticket }) {
@@ -494,7 +509,11 @@ impl Partition {
 
     /// Sets which of the partition's replicas are throttled while they are not in sync.
     pub fn set_throttle(&self, throttled: PartitionThrottle) {
+        let is_throttled = throttled != PartitionThrottle::default();
         *self.state.throttle.write() = throttled;
+        if is_throttled {
+            drop(self.take_raft_turn());
+        }
     }
 
     /// Changes the log's settings, effective immediately.

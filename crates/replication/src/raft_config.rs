@@ -4,6 +4,10 @@ use openraft::{Config, SnapshotPolicy};
 
 use crate::limits::LEASE_MS;
 
+/// openraft does not see direct appends, so its lease would expire in a busy group, and begin when it is told of old
+/// entries. It therefore never expires, and [`crate::voting`] keeps the promises in its place.
+const RAFT_LEASE_MS: u64 = 100 * 365 * 24 * 3_600_000;
+
 pub(crate) fn raft_config() -> Config {
     let config = Config {
         cluster_name: String::new(),
@@ -23,8 +27,8 @@ pub(crate) fn raft_config() -> Config {
         max_payload_entries: 1 << 48,
         heartbeat_interval: 100,
         // Without timers this only limits pre-votes and leadership transfers. A vote may take longer.
-        election_timeout_min: LEASE_MS - 1,
-        election_timeout_max: LEASE_MS,
+        election_timeout_min: LEASE_MS,
+        election_timeout_max: RAFT_LEASE_MS,
         ..Config::default()
     };
     config.validate().expect("the settings are constants")

@@ -52,6 +52,7 @@ impl PartitionStateMachine {
                 None => ends.log_start_offset.max(log.first_local_offset()),
             };
             state.commits.applied(last, offset);
+            state.direct.applied_by_raft(last);
         }
         if let Some(purged) = ends.purged {
             applied.snapshot = log.snapshot_below(purged.index)?;
@@ -91,11 +92,12 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
                     high_watermark = high_watermark.max(meta.next_offset);
                     apply_to_log(&self.state.log, &meta);
                 }
+                // It was applied directly.
+                Payload::Unreadable => {}
                 Payload::Proposed(_)
                 | Payload::Received(_)
                 | Payload::Gap(_)
-                | Payload::Frame(_)
-                | Payload::Unreadable => {
+                | Payload::Frame(_) => {
                     unreachable!("the log hands headers to the state machine")
                 }
             }
@@ -106,6 +108,8 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
         }
         if let Some(last) = last {
             self.applied.lock().last = Some(last);
+            // First, so that the next batch of a producer that this answers can be appended directly.
+            self.state.direct.applied_by_raft(last);
             self.state.commits.applied(last, high_watermark);
         }
         if let Some(term) = opened_term {
@@ -126,6 +130,7 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
         meta: &SnapshotMeta,
         boundary: SegmentSnapshot,
     ) -> io::Result<()> {
+        let _turn = self.state.direct.admit_change()?;
         let reset = {
             let (boundary, state) = (boundary.clone(), Arc::clone(&self.state));
             move |log: &Log| {
@@ -146,6 +151,7 @@ impl RaftStateMachine<TypeConfig> for PartitionStateMachine {
             .set_members(applied.membership.membership());
         if let Some(last) = boundary.last {
             self.state.commits.applied(last, boundary.next_offset);
+            self.state.direct.applied_by_raft(last);
         }
         applied.snapshot = Some(boundary);
         Ok(())

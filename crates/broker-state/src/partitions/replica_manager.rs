@@ -202,6 +202,10 @@ impl ReplicaManager {
         self.groups.waiting_lease_renewals()
     }
 
+    pub fn append_counters(&self) -> &ottla_replication::AppendCounters {
+        self.groups.append_counters()
+    }
+
     /// Waits until each of these is open or known to be offline. Returns whether that was before the deadline.
     pub async fn wait_for(&self, mut wanted: &[PartitionId], deadline: Instant) -> bool {
         let mut changes = self.changes.subscribe();

@@ -101,6 +101,10 @@ fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
             "ottla_lease_renewals_waiting",
             broker.partitions.waiting_lease_renewals(),
         ),
+        (
+            "ottla_replication_queued_partitions",
+            broker.peers.queued_for_followers(),
+        ),
         ("ottla_leader_partitions", broker.partitions.leader_count()),
         (
             "ottla_brokers_alive",
@@ -117,6 +121,20 @@ fn collect_broker(broker: &BrokerContext, page: &mut MetricsPage) {
     ];
     for (name, value) in gauges {
         page.sample(name, value as u64);
+    }
+    let appends = broker.partitions.append_counters();
+    for (name, counter) in [
+        (
+            "ottla_replication_direct_batches_total",
+            &appends.direct_batches,
+        ),
+        (
+            "ottla_replication_raft_batches_total",
+            &appends.raft_batches,
+        ),
+        ("ottla_replication_handovers_total", &appends.handovers),
+    ] {
+        page.sample(name, counter.load(std::sync::atomic::Ordering::Relaxed));
     }
     let delays = broker.peers.delays().report();
     let response_time = delays.slowest_peer.map(|it| it.1).unwrap_or_default();

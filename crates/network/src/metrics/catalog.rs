@@ -183,7 +183,23 @@ const PARTITIONS: &[MetricDefinition] = &[
     ),
     gauge(
         "ottla_lease_renewals_waiting",
-        "Partitions that wait for their turn to renew a leader lease, which an idle partition does before a write or a lookup of its offsets. It stays above 0 while the broker is short of CPU time.",
+        "Partitions that wait for their turn to renew a leader lease, which an idle partition does before a lookup of its offsets. It stays above 0 while the broker is short of CPU time.",
+    ),
+    gauge(
+        "ottla_replication_queued_partitions",
+        "Partitions that wait to send records or their high watermark, counted for each follower.",
+    ),
+    counter(
+        "ottla_replication_direct_batches_total",
+        "Batches that this broker has appended as a leader on the direct path, which takes little CPU time.",
+    ),
+    counter(
+        "ottla_replication_raft_batches_total",
+        "Batches that this broker has appended as a leader on the general path, as it does while a follower catches up or the replicas change.",
+    ),
+    counter(
+        "ottla_replication_handovers_total",
+        "How often a partition that this broker leads has changed from the direct path to the general one.",
     ),
     gauge(
         "ottla_peer_delay_seconds",

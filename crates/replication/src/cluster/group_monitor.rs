@@ -110,6 +110,9 @@ impl GroupMonitor {
                 self.leadership_log.check(&replicas);
                 let is_alive = |node: NodeId| self.alive.contains(&node.host());
                 self.commit_announcer.check(&replicas, is_alive);
+                for (_, replica) in &replicas {
+                    replica.partition.include_live_followers(is_alive);
+                }
             }
             cluster.announce_leadership(&replicas, &self.in_sync, now);
             for (group, replica) in &replicas {
@@ -263,7 +266,7 @@ async fn campaign(replica: Arc<HostedReplica>) {
         // The successor may only be slow, so the election is left to a later pass.
         replica.partition.step_down().await;
     } else {
-        replica.partition.start_election().await;
+        replica.partition.start_election();
     }
 }
 

@@ -23,6 +23,7 @@ use super::liveness::Liveness;
 use super::registry::{AssignmentValidity, HostedReplica, ReplicaRegistry};
 use super::replica_conditions::ReplicaConditions;
 use crate::active_groups::{ActiveGroups, GroupNotifier};
+use crate::direct::Outboxes;
 use crate::group_leaders::GroupLeaders;
 use crate::members::ReplicaKey;
 use crate::partition::Partition;
@@ -105,6 +106,7 @@ pub struct Cluster {
     /// Lock order: nothing else is locked while it is held.
     pub(super) conditions: RwLock<ReplicaConditions>,
     pub(super) tasks: Mutex<ClusterTasks>,
+    outboxes: Outboxes,
     /// The number of passes in which the group monitor has checked members and leaders.
     #[cfg(test)]
     pub(super) completed_checks: Mutex<u64>,
@@ -154,6 +156,7 @@ impl Cluster {
             connection_bytes_max: AtomicUsize::new(usize::MAX),
             conditions: RwLock::default(),
             tasks: Mutex::default(),
+            outboxes: Outboxes::default(),
             #[cfg(test)]
             completed_checks: Mutex::default(),
         }
@@ -277,6 +280,23 @@ impl Cluster {
 
     pub(crate) fn endpoint(&self) -> &Arc<Endpoint> {
         &self.endpoint
+    }
+
+    pub(crate) fn outboxes(&self) -> &Outboxes {
+        &self.outboxes
+    }
+
+    /// How many times a partition waits to send records or its high watermark to a follower.
+    pub fn queued_for_followers(&self) -> usize {
+        self.outboxes.queued()
+    }
+
+    pub(crate) fn main_runtime(&self) -> &Handle {
+        &self.main_runtime
+    }
+
+    pub(crate) fn clock(&self) -> &dyn Clock {
+        &*self.clock
     }
 
     /// Monitors a group from now on.

@@ -12,12 +12,12 @@ use super::handle::Cluster;
 use super::replica_conditions::REPORT_GROUP;
 use super::{compaction_progress, frame_repair, heartbeat, outline};
 use crate::group_leaders::{GroupLeader, GroupLeaders};
-use crate::raft_rpc;
 use crate::transport::{
     ClientStreamHandler, IncomingRequest, PeerError, PeerRequestHandler, PeerRequestKind,
     PeerStream, RemoteBroker, ResponseFuture,
 };
 use crate::witness::replica_group;
+use crate::{direct, raft_rpc};
 
 impl PeerRequestHandler for Cluster {
     fn active_bytes_max(&self) -> usize {
@@ -56,6 +56,10 @@ impl PeerRequestHandler for Cluster {
                 Some(partition) => compaction_progress::handle_request(partition, call.body),
                 None => ready(Err(PeerError::UnknownGroup)),
             },
+            PeerRequestKind::AppendBundle => direct::handle_bundle(call.body, |group| {
+                let partition = self.registry.partition(group);
+                partition.filter(|_| !self.has_unusable_disk(group))
+            }),
             PeerRequestKind::Append
             | PeerRequestKind::Vote
             | PeerRequestKind::PreVote

@@ -42,6 +42,7 @@ impl Cluster {
         if let Some(task) = tasks.monitor.take() {
             task.abort();
         }
+        self.outboxes().stop();
         self.endpoint.set_peers([]);
     }
 

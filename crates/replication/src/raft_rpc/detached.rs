@@ -1,8 +1,8 @@
 //! Heartbeats to a slow follower, whose responses openraft does not wait for.
 //!
-//! openraft accepts proposals only within a lease after it *sent* an acknowledged request, and it sends one heartbeat at a
-//! time. With a round trip longer than the lease it would accept none. Such a heartbeat is therefore answered locally, and
-//! the follower's response only goes to the [`LeaseTracker`](crate::lease::LeaseTracker), on which reads rely.
+//! openraft waits 100 ms for the response to a heartbeat, and sends one at a time. With a longer round trip, no read could
+//! be confirmed. Such a heartbeat is therefore answered locally, and the follower's response only goes to the
+//! [`LeaseTracker`](crate::lease::LeaseTracker), on which reads rely.
 //!
 //! openraft must still learn of a higher vote or a shorter log. So a heartbeat is detached only if the same process of the
 //! follower has accepted the previous one.

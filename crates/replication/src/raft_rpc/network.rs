@@ -29,7 +29,7 @@ use super::detached::DetachedHeartbeats;
 use super::retry::RetryDelays;
 use super::shorten::{FollowerLimit, shorten_requests};
 use super::wire::{self, AppendResponse, PeerVoteRequest};
-use crate::heartbeat_requests::{HeartbeatPurpose, SeenRequests};
+use crate::gaps::end_of;
 use crate::lease::LeaseTracker;
 use crate::peer_delays::PeerDelays;
 use crate::replica::ReplicaState;
@@ -39,7 +39,7 @@ use crate::transport::{
     Channel, Endpoint, PeerConnection, PeerConnectionError, PeerRequestKind, PeerResponseFuture,
 };
 use crate::type_config::TypeConfig;
-use crate::types::{DirectoryId, RaftLogId, RaftNodeId, Vote, next_index_after, to_log_id};
+use crate::types::{DirectoryId, RaftLogId, RaftNodeId, Vote, next_index_after};
 use crate::witness::{group_of, hold_back, remove_records};
 
 /// Append requests in flight to one follower of one group.
@@ -71,7 +71,6 @@ pub(crate) struct RaftPeerClient {
     directory: DirectoryId,
     /// [`Channel::Control`] in a client for heartbeats.
     channel: Channel,
-    seen_heartbeats: SeenRequests,
     limit: FollowerLimit,
     /// Only a client for heartbeats has this.
     detached: Option<Arc<DetachedHeartbeats>>,
@@ -98,7 +97,6 @@ impl RaftPeerClient {
             target: NodeId::NONE,
             directory: DirectoryId::default(),
             channel: Channel::Data,
-            seen_heartbeats: SeenRequests::default(),
             limit: FollowerLimit::default(),
             detached: None,
         }
@@ -143,13 +141,22 @@ impl RaftPeerClient {
         }
     }
 
-    /// Whether this client's next heartbeat need not be sent. See [`crate::heartbeat_requests`].
-    fn may_answer_locally(&mut self, heartbeat: &AppendEntriesRequest<TypeConfig>) -> bool {
-        self.state.upgrade().is_some_and(|state| {
-            state.heartbeats.take(&mut self.seen_heartbeats) == HeartbeatPurpose::AdmitProposals
-                && heartbeat.prev_log_id.as_ref().map(to_log_id) == state.log.state().last
-                && !(self.retries.is_dead)(self.target.host())
-        })
+    /// Removes the entries of a request if the target has acknowledged them [directly](crate::direct). What is left asks
+    /// whether it has the last one.
+    fn without_known_entries(
+        &self,
+        mut request: AppendEntriesRequest<TypeConfig>,
+    ) -> AppendEntriesRequest<TypeConfig> {
+        let known_end = || self.state.upgrade()?.direct.end_of(self.target);
+        if let Some(last) = request
+            .entries
+            .last()
+            .filter(|it| Some(end_of(it)) <= known_end())
+        {
+            request.prev_log_id = Some(last.log_id());
+            request.entries.clear();
+        }
+        request
     }
 
     /// Sends a heartbeat, and waits for the response unless that would come too late. See [`super::detached`].
@@ -335,7 +342,18 @@ impl InFlightAppend {
         let response = timeout(DATA_TIMEOUT, response)
             .await
             .unwrap_or(Err(PeerConnectionError::Disconnected));
-        self.accept_response(response.map_err(|error| unreachable(&error))?)
+        let result = self.accept_response(response.map_err(|error| unreachable(&error))?)?;
+        if let Err(error) = &result
+            && let Some(partition) = self.state.upgrade().and_then(ReplicaState::partition)
+        {
+            match error {
+                AppendError::Conflict { .. } => partition.forget_follower(NodeId(self.target.0)),
+                AppendError::HigherVote(_) => {
+                    Box::pin(partition.prepare_to_step_down(self.term)).await
+                }
+            }
+        }
+        Ok(result)
     }
 
     /// Converts the response for openraft. Returns `None` for an impossible one, with which openraft would
@@ -397,9 +415,6 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     ) -> Rpc<AppendResult<TypeConfig>> {
         let link = self.link(self.channel)?;
         if let Some(detached) = self.detached.clone() {
-            if self.may_answer_locally(&request) {
-                return Ok(Ok(request.prev_log_id));
-            }
             return self.send_heartbeat(&link, detached, request).await;
         }
         let (sent, response) = self.send_append(&link, request).await?;
@@ -429,12 +444,8 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             return std::future::ready(Ok(heartbeats.boxed())).boxed();
         }
         let (link, network) = (self.link(self.channel), &*self);
-        // Brokers act on the metadata only when they know that it is committed.
-        let state = self.state.upgrade();
-        let yielding = state.filter(|it| !it.log.identity().is_metadata());
-        let renewals = yielding.map(|it| Arc::clone(&it.renewals));
-        let input = shorten_requests(input, &network.limit);
-        let sent = delay_commits(input, renewals).then(move |request| {
+        let input = input.map(|it| network.without_known_entries(it));
+        let sent = delay_commits(shorten_requests(input, &network.limit)).then(move |request| {
             let link = link.clone();
             async move { network.send_append(&*link?, request).await }
         });
@@ -491,6 +502,11 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         };
         let response =
             answer.and_then(|answer| wire::decode_snapshot_response(answer).map_err(malformed));
+        if response.as_ref().is_ok_and(|it| it.vote != vote)
+            && let Some(partition) = self.state.upgrade().and_then(ReplicaState::partition)
+        {
+            partition.prepare_to_step_down(vote.leader_id.term.0).await;
+        }
         response
             .map_err(|error| StreamingError::Unreachable(Unreachable::new(&AnyError::new(&error))))
     }

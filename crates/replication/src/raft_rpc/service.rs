@@ -11,6 +11,7 @@ use ottla_storage::{LogId, SegmentSnapshot};
 use tokio::task::coop::unconstrained;
 
 use super::wire::{self, AppendResponse, MalformedMessage, PeerVoteRequest};
+use crate::direct::{self, RaftTurn};
 use crate::gaps::{skips_indexes, split_at_divergence};
 use crate::log_conflict::{find_conflict, find_conflict_in_snapshot, find_later_term, has_entry};
 use crate::partition::Partition;
@@ -35,7 +36,7 @@ pub(crate) fn handle_raft_request(
     kind: PeerRequestKind,
     body: Bytes,
 ) -> Option<ResponseFuture> {
-    let request = match decode_request(kind, body)? {
+    let mut request = match decode_request(kind, body)? {
         Ok(request) => request,
         Err(MalformedMessage) => {
             tracing::warn!(
@@ -46,8 +47,14 @@ pub(crate) fn handle_raft_request(
             return Some(std::future::ready(Err(PeerError::Malformed)).boxed());
         }
     };
-    let is_slow = match &request {
-        RaftRequest::Append(request) => skips_indexes(&request.entries),
+    let is_slow = match &mut request {
+        RaftRequest::Append(request) => {
+            let success = wire::encode_append_response(&AppendResponse::Success);
+            if let Some(response) = direct::handle_request(&partition, request, success) {
+                return Some(response);
+            }
+            skips_indexes(&request.entries)
+        }
         RaftRequest::Snapshot(..) => true,
         RaftRequest::Vote(_) | RaftRequest::PreVote(_) | RaftRequest::Transfer(_) => {
             return Some(unconstrained(execute(partition, request, None)).boxed());
@@ -71,7 +78,8 @@ fn decode_request(
         PeerRequestKind::TransferLeader => {
             wire::decode_transfer_request(body).map(RaftRequest::Transfer)
         }
-        PeerRequestKind::Heartbeat
+        PeerRequestKind::AppendBundle
+        | PeerRequestKind::Heartbeat
         | PeerRequestKind::Metadata
         | PeerRequestKind::Transactions
         | PeerRequestKind::Share
@@ -94,8 +102,7 @@ fn takes_part(partition: &Partition, request: &RaftRequest) -> bool {
     let (state, log) = (&partition.state, partition.log());
     let is_allowed = match request {
         RaftRequest::Append(AppendEntriesRequest { vote, .. }) | RaftRequest::Snapshot(vote, _) => {
-            vote.leader_id().term.0 >= state.forced_term.get()
-                && state.conflicting_entry.get().is_none()
+            return partition.may_follow(vote);
         }
         RaftRequest::Vote(asked) | RaftRequest::PreVote(asked) => {
             state.catch_up.may_vote_for(asked.last_log_id) && !state.forced_term.is_ahead_of(log)
@@ -107,13 +114,33 @@ fn takes_part(partition: &Partition, request: &RaftRequest) -> bool {
     (is_allowed && !log.vote_may_be_stale()) || asks_for_term(request)
 }
 
+impl Partition {
+    /// See [`takes_part`].
+    pub(crate) fn may_follow(&self, vote: &Vote) -> bool {
+        vote.leader_id().term.0 >= self.state.forced_term.get()
+            && self.state.conflicting_entry.get().is_none()
+            && !self.log().vote_may_be_stale()
+    }
+}
+
+/// The turn of a request. If the connection drops the request, openraft may still have it, so the turn ends later.
+struct RequestTurn<'a>(&'a Partition, Option<RaftTurn>);
+
+impl Drop for RequestTurn<'_> {
+    fn drop(&mut self) {
+        if let Some(turn) = self.1.take() {
+            self.0.end_turn_later(turn);
+        }
+    }
+}
+
 /// `place` keeps later requests from changing the log until openraft has this one.
 async fn execute(
     partition: Partition,
     request: RaftRequest,
     place: Option<FirstInOrder>,
 ) -> Result<Bytes, PeerError> {
-    let (raft, _turn) = (&partition.raft, partition.take_raft_turn());
+    let raft = &partition.raft;
     let lacks_room =
         matches!(&request, RaftRequest::Append(it) if !partition.has_room_for(&it.entries));
     if !takes_part(&partition, &request) || lacks_room {
@@ -126,23 +153,31 @@ async fn execute(
     {
         return Err(PeerError::LeaderAlive);
     }
+    if let RaftRequest::Append(AppendEntriesRequest { vote, .. }) | RaftRequest::Snapshot(vote, _) =
+        &request
+    {
+        partition.state.leadership.promise_to(vote);
+    }
+    let turn = match request {
+        RaftRequest::Append(_) => Some(partition.take_turn_to_append()),
+        RaftRequest::Snapshot(..) | RaftRequest::Transfer(_) => Some(partition.take_raft_turn()),
+        RaftRequest::Vote(_) | RaftRequest::PreVote(_) => None,
+    };
+    let mut turn = RequestTurn(&partition, turn);
     match request {
-        RaftRequest::Append(request) => append(&partition, request, place).await,
+        RaftRequest::Append(request) => append(&partition, request, place, &mut turn.1).await,
         RaftRequest::Vote(request) => {
             let candidate = request.vote;
-            let request = partition.to_raft_vote_request(request);
-            let mut response = raft.vote(request).await.map_err(stopped)?;
+            let mut response = partition.answer_vote(request).await.map_err(stopped)?;
             let is_same_term = response.vote.leader_id().term == candidate.leader_id().term;
             if is_same_term && PlantedBug::DoubleVote.is_active() {
                 (response.vote, response.vote_granted) = (candidate, true);
             }
             Ok(wire::encode_vote_response(&response))
         }
-        RaftRequest::PreVote(request) => {
-            let request = partition.to_raft_vote_request(request);
-            let response = raft.pre_vote(request).await.map_err(stopped)?;
-            Ok(wire::encode_vote_response(&response))
-        }
+        RaftRequest::PreVote(request) => Ok(wire::encode_vote_response(
+            &partition.answer_pre_vote(&request),
+        )),
         RaftRequest::Snapshot(vote, boundary) => {
             let term = vote.leader_id().term.0;
             if term >= partition.leader_epoch()
@@ -195,12 +230,15 @@ async fn execute(
     }
 }
 
+/// Ends `turn` when openraft has responded.
 async fn append(
     partition: &Partition,
     mut request: AppendEntriesRequest<TypeConfig>,
     place: Option<FirstInOrder>,
+    turn: &mut Option<RaftTurn>,
 ) -> Result<Bytes, PeerError> {
-    let (term, committed) = (request.vote.leader_id().term, request.leader_commit);
+    let (vote, committed) = (request.vote, request.leader_commit);
+    let term = vote.leader_id().term;
     let last = request.entries.last().map(RaftEntry::log_id);
     let next_index = next_index_after(last.or(request.prev_log_id).as_ref());
     if skips_indexes(&request.entries) {
@@ -226,6 +264,9 @@ async fn append(
     let catch_up = &partition.state.catch_up;
     if response == AppendResponse::Success && catch_up.log_matched(term, next_index, committed) {
         tokio::spawn(record_caught_up(partition.log().clone(), next_index));
+    }
+    if let Some(turn) = turn.take().filter(|_| response == AppendResponse::Success) {
+        partition.follow(&turn, &vote, next_index);
     }
     Ok(wire::encode_append_response(&response))
 }

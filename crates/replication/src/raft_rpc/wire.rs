@@ -36,6 +36,9 @@ use crate::types::{LeaderId, RaftLogId, RaftNodeId, Term, Vote, next_index_after
 /// Payloads up to this size are copied: sending them as separate slices would cost more.
 const COPIED_BYTES_MAX: usize = 512;
 
+/// The size of an append request without its frames, if both IDs are present.
+pub(crate) const APPEND_HEAD_BYTES: usize = 9 + 2 * 13;
+
 /// No group has so many elections. After accepting such a term from a peer, a broker would soon run out of
 /// terms.
 const TERMS_MAX: i32 = i32::MAX / 2;
@@ -95,37 +98,66 @@ impl From<VoteRequest<TypeConfig>> for PeerVoteRequest {
     }
 }
 
+/// The body of a request that is being encoded.
+#[derive(Default)]
+pub(crate) struct RequestBody {
+    parts: Vec<Bytes>,
+    /// What follows the parts.
+    pub(crate) small: BytesMut,
+}
+
+impl RequestBody {
+    pub(crate) fn put_append_head(
+        &mut self,
+        vote: &Vote,
+        previous: Option<&RaftLogId>,
+        committed: Option<&RaftLogId>,
+    ) {
+        self.small.reserve(128);
+        put_vote(&mut self.small, vote);
+        put_id(&mut self.small, previous);
+        put_id(&mut self.small, committed);
+    }
+
+    pub(crate) fn put_frame(&mut self, Frame { header, payload }: Frame) {
+        self.small.put_slice(&header.encode());
+        if payload.len() <= COPIED_BYTES_MAX {
+            self.small.put_slice(&payload);
+        } else {
+            self.parts.extend([self.small.split().freeze(), payload]);
+        }
+    }
+
+    pub(crate) fn finish(mut self) -> Vec<Bytes> {
+        if !self.small.is_empty() {
+            self.parts.push(self.small.freeze());
+        }
+        self.parts
+    }
+}
+
 /// # Panics
 /// An entry does not contain its whole frame.
 pub(super) fn encode_append_request(request: AppendEntriesRequest<TypeConfig>) -> Vec<Bytes> {
-    let mut parts = Vec::new();
-    let mut head = BytesMut::with_capacity(128);
-    put_vote(&mut head, &request.vote);
-    put_id(&mut head, request.prev_log_id.as_ref());
-    put_id(&mut head, request.leader_commit.as_ref());
+    let mut body = RequestBody::default();
+    body.put_append_head(
+        &request.vote,
+        request.prev_log_id.as_ref(),
+        request.leader_commit.as_ref(),
+    );
     for entry in merge_gap_entries(request.entries) {
         let id = entry.id();
-        let Frame { header, payload } = match entry.payload {
+        body.put_frame(match entry.payload {
             Payload::Frame(frame) => frame,
             Payload::Gap(part) => Frame::gap(id, part.indexes, part.offsets),
             _ => unreachable!("entries for followers are read whole"),
-        };
-        head.put_slice(&header.encode());
-        if payload.len() <= COPIED_BYTES_MAX {
-            head.put_slice(&payload);
-        } else {
-            parts.push(head.split().freeze());
-            parts.push(payload);
-        }
+        });
     }
-    if !head.is_empty() {
-        parts.push(head.freeze());
-    }
-    parts
+    body.finish()
 }
 
 /// Checks every frame, so that no corrupt data reaches a log.
-pub(super) fn decode_append_request(
+pub(crate) fn decode_append_request(
     mut from: Bytes,
 ) -> DecodeResult<AppendEntriesRequest<TypeConfig>> {
     let vote = get_vote(&mut from)?;

@@ -18,7 +18,7 @@ pub(crate) struct CommitTracker {
     log: Log,
     observers: Arc<ReplicaObservers>,
     high_watermark: AtomicI64,
-    /// Lock order: after no other lock of the replica's state except that of the lease queue; nothing else
+    /// Lock order: after no other lock of the replica's state except that of the direct appends; nothing else
     /// is locked while it is held.
     tickets: Mutex<PendingTickets>,
 }
@@ -58,6 +58,12 @@ impl CommitTracker {
     /// Records below this Kafka offset are committed.
     pub(crate) fn high_watermark(&self) -> Offset {
         Offset(self.high_watermark.load(Ordering::Acquire))
+    }
+
+    /// How many appends wait for their commit.
+    pub(crate) fn waiting(&self) -> usize {
+        let tickets = self.tickets.lock();
+        tickets.appended.len() + tickets.duplicates.len()
     }
 
     /// Keeps or answers the ticket of a proposal that was appended at `index`.

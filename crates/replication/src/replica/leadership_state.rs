@@ -55,6 +55,8 @@ pub(crate) struct LeadershipState {
     /// Until this time (on the clock that includes suspended time), a leader may rely on a lease that this
     /// replica granted before the log was opened.
     lease_granted_until: Duration,
+    /// The leader that was last heard from, and until when this replica votes for nobody else, on the same clock.
+    promise: Mutex<Option<(LeaderId, Duration)>>,
 }
 
 impl LeadershipState {
@@ -75,6 +77,7 @@ impl LeadershipState {
             majority_lost: AtomicBool::new(false),
             transfer_started: Mutex::default(),
             lease_granted_until,
+            promise: Mutex::default(),
         }
     }
 
@@ -135,10 +138,33 @@ impl LeadershipState {
     }
 
     /// Whether a leader may still rely on a lease that this replica granted before it was opened: a promise
-    /// not to vote for anyone else for a while. openraft renews such a lease at startup too, but does not
-    /// apply it to the elections that the broker starts.
+    /// not to vote for anyone else for a while.
     pub(crate) fn may_have_granted_lease(&self) -> bool {
         self.clock.boottime() < self.lease_granted_until
+    }
+
+    /// Promises a leader not to vote for anyone else during a lease. Call this before its request is handled.
+    pub(crate) fn promise_to(&self, vote: &Vote) {
+        let mut promise = self.promise.lock();
+        if vote.is_committed() && promise.is_none_or(|it| it.0.term <= vote.leader_id.term) {
+            *promise = Some((vote.leader_id, self.clock.boottime() + LEASE));
+        }
+    }
+
+    /// Calls `vote` unless a promise rules out this candidate. No promise is made meanwhile, so openraft gets what `vote`
+    /// hands over before the request of any later promise.
+    pub(crate) fn unless_promised<T>(
+        &self,
+        candidate: RaftNodeId,
+        vote: impl FnOnce() -> T,
+    ) -> Option<T> {
+        let promise = self.promise.lock();
+        let is_bound = promise.is_some_and(|(leader, until)| {
+            leader.voted_for != candidate
+                && leader.term.0 >= self.current().term
+                && self.clock.boottime() < until
+        });
+        (!is_bound).then(vote)
     }
 
     /// A vote was saved.

@@ -9,11 +9,10 @@
 //! - [`catch_up`]: whether a replica that started empty has all that was committed before;
 //! - [`append_order`]: the order in which the requests of leaders reach openraft;
 //! - [`commit_tracker`]: the high watermark, and the appends that wait for it;
-//! - [`lease_queue`]: proposals that wait until the leader's lease is renewed;
 //! - [`compacted_offset`]: up to where all replicas are compacted;
 //! - [`log_failures`]: what to do while the log's disk is full or has lost data.
 //!
-//! Lock order: the lease queue's lock comes first. No other part holds its lock while it calls another one.
+//! Lock order: the lock of the vote promise comes first. No other part holds its lock while it calls another one.
 
 mod append_order;
 mod catch_up;
@@ -22,7 +21,6 @@ mod compacted_offset;
 mod election_progress;
 mod group_membership;
 mod leadership_state;
-mod lease_queue;
 mod log_failures;
 mod observers;
 mod state;

@@ -16,18 +16,16 @@ use super::compacted_offset::CompactedOffset;
 use super::election_progress::ElectionProgress;
 use super::group_membership::GroupMembership;
 use super::leadership_state::LeadershipState;
-use super::lease_queue::LeaseQueue;
 use super::log_failures::LogFailures;
 use super::observers::ReplicaObservers;
 use crate::codec::decode_vote;
 use crate::corruption::CorruptLogs;
 use crate::direct::DirectAppends;
 use crate::forced::ForcedTerm;
-use crate::heartbeat_requests::HeartbeatRequests;
 use crate::lease::LeaseTracker;
 use crate::log_conflict::ConflictingEntry;
 use crate::peer_delays::PeerDelays;
-use crate::renewal_limit::RenewalLimits;
+use crate::renewal_limit::RenewalLimit;
 use crate::room::FullMembers;
 use crate::throttle::PartitionThrottle;
 use crate::traffic::PartitionTraffic;
@@ -56,9 +54,7 @@ pub(crate) struct ReplicaState {
     pub(crate) election: Arc<ElectionProgress>,
     /// When followers last acknowledged this leader.
     pub(crate) lease_tracker: Arc<LeaseTracker>,
-    pub(crate) lease_queue: LeaseQueue,
-    pub(crate) heartbeats: HeartbeatRequests,
-    pub(crate) renewals: Arc<RenewalLimits>,
+    pub(crate) renewals: Arc<RenewalLimit>,
     pub(crate) delays: Arc<PeerDelays>,
     /// Which replicas of the group are throttled while they are not in sync. Lock order: nothing else is
     /// locked while it is held.
@@ -81,7 +77,7 @@ impl ReplicaState {
         log: Log,
         clock: Arc<dyn Clock>,
         corrupt_logs: Arc<CorruptLogs>,
-        renewals: Arc<RenewalLimits>,
+        renewals: Arc<RenewalLimit>,
         delays: Arc<PeerDelays>,
     ) -> io::Result<Arc<ReplicaState>> {
         let vote = log.read_vote();
@@ -97,7 +93,7 @@ impl ReplicaState {
             conflicting_entry: ConflictingEntry::default(),
             forced_term: ForcedTerm::default(),
             commits: CommitTracker::new(log.clone(), Arc::clone(&observers)),
-            direct: DirectAppends::default(),
+            direct: DirectAppends::new(log.state().next_index),
             append_order: AppendOrder::default(),
             compacted_by_all: CompactedOffset::default(),
             membership: GroupMembership::new(me, directory, Arc::clone(&observers)),
@@ -110,8 +106,6 @@ impl ReplicaState {
             ),
             election: Arc::default(),
             lease_tracker: Arc::default(),
-            lease_queue: LeaseQueue::default(),
-            heartbeats: HeartbeatRequests::default(),
             renewals,
             delays,
             throttle: Arc::default(),

@@ -152,7 +152,10 @@ impl Admission {
     }
 
     pub(super) fn own_details(&self) -> HandshakeDetails {
-        self.state.lock().own.clone()
+        HandshakeDetails {
+            accepts_bundles: true,
+            ..self.state.lock().own.clone()
+        }
     }
 
     pub(super) fn latest_start(&self, node: NodeId) -> Option<RegisteredStart> {

@@ -46,6 +46,8 @@ pub enum PeerRequestKind {
     Share,
     /// Ask where the group's log begins and for its remote list, or for its last stable offset.
     Outline,
+    /// Append entries to the logs of many groups. Only a peer whose handshake says so understands this.
+    AppendBundle,
 }
 
 /// Why a request was not carried out.
@@ -73,7 +75,7 @@ pub enum PeerError {
     Unavailable,
 }
 
-const KINDS: [PeerRequestKind; 14] = [
+const KINDS: [PeerRequestKind; 15] = [
     PeerRequestKind::Append,
     PeerRequestKind::Vote,
     PeerRequestKind::PreVote,
@@ -88,6 +90,7 @@ const KINDS: [PeerRequestKind; 14] = [
     PeerRequestKind::CompactedOffset,
     PeerRequestKind::Share,
     PeerRequestKind::Outline,
+    PeerRequestKind::AppendBundle,
 ];
 
 const ERRORS: [PeerError; 6] = [

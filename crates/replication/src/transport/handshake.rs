@@ -64,6 +64,8 @@ pub(super) struct HandshakeDetails {
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) generations: GenerationHistory,
+    /// The sender understands [`PeerRequestKind::AppendBundle`](super::PeerRequestKind::AppendBundle).
+    pub(super) accepts_bundles: bool,
 }
 
 impl HandshakeDetails {

@@ -6,6 +6,7 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
@@ -46,6 +47,7 @@ pub struct PeerConnection {
     budget: Arc<Semaphore>,
     connected: watch::Receiver<Option<RemoteBroker>>,
     reset_requested: Arc<Notify>,
+    accepts_bundles: Arc<AtomicBool>,
 }
 
 /// A pending response.
@@ -80,12 +82,14 @@ impl PeerConnection {
             budget: Arc::new(Semaphore::new(UNANSWERED_BYTES_MAX)),
             connected: standing,
             reset_requested: Arc::clone(&broken),
+            accepts_bundles: Arc::default(),
         };
         let driver = ConnectionTask {
             dial,
             queued,
             connected: stands,
             reset_requested: broken,
+            accepts_bundles: Arc::clone(&link.accepts_bundles),
         };
         (link, driver.run())
     }
@@ -142,6 +146,11 @@ impl PeerConnection {
         *self.connected.borrow()
     }
 
+    /// Whether a peer is connected that understands [`PeerRequestKind::AppendBundle`].
+    pub fn accepts_bundles(&self) -> bool {
+        self.accepts_bundles.load(Ordering::Relaxed)
+    }
+
     /// Notifies of each connection that is established or lost from now on.
     pub fn watch(&self) -> watch::Receiver<Option<RemoteBroker>> {
         let mut watch = self.connected.clone();
@@ -171,6 +180,7 @@ struct ConnectionTask {
     queued: mpsc::Receiver<QueuedRequest>,
     connected: watch::Sender<Option<RemoteBroker>>,
     reset_requested: Arc<Notify>,
+    accepts_bundles: Arc<AtomicBool>,
 }
 
 impl ConnectionTask {
@@ -190,7 +200,14 @@ impl ConnectionTask {
                     tracing::debug!(%peer, ?channel, "Connected to a broker");
                     self.connected
                         .send_replace(Some(RemoteBroker::from(&connection.identity)));
+                    let accepts_bundles = connection
+                        .details
+                        .as_ref()
+                        .is_some_and(|it| it.accepts_bundles);
+                    self.accepts_bundles
+                        .store(accepts_bundles, Ordering::Relaxed);
                     let ended = self.exchange(connection).await;
+                    self.accepts_bundles.store(false, Ordering::Relaxed);
                     self.connected.send_replace(None);
                     match ended {
                         Some(reason) => {

@@ -66,11 +66,6 @@ impl Log {
         self.identity().is_metadata() || self.shared.inner.lock().config.may_use_reserve
     }
 
-    /// How many of its newest entries the log can find without reading a file, at present.
-    pub fn recent_entries_max(&self) -> usize {
-        crate::tail::entries_max(&self.shared.dir.memory.tails)
-    }
-
     fn has_space(&self, write: SpaceUse, size: u64) -> bool {
         let dir = &self.shared.dir;
         let is_urgent = || {

@@ -5,7 +5,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 
 use super::*;
 use crate::transport::{Channel, PeerError, PeerRequestKind};
-use crate::types::RaftNodeId;
 
 /// Listens in front of the broker at that port, and lets only data connections through to it.
 async fn only_data_to(port: u16) -> u16 {
@@ -107,29 +106,8 @@ async fn a_restarted_replica_does_not_vote_until_old_leases_have_expired() {
     assert!(ask(0).await.is_ok());
 }
 
-/// Our own record is updated a moment before openraft's, which rejects proposals in the meantime.
 #[tokio::test]
-async fn a_proposal_waits_until_openraft_also_considers_the_lease_fresh() {
-    let harness = ClusterHarness::start(1).await;
-    let (_, leader) = leader(&harness).await;
-    let partition = &leader.partitions[&1];
-    for _ in 0..3 {
-        wait_until_lease_expires(partition).await;
-        for member in ALL.map(RaftNodeId) {
-            let heard = &partition.state.lease_tracker;
-            heard.record_ack(
-                member,
-                partition.leader_epoch(),
-                partition.state.clock.boottime(),
-            );
-        }
-        let proposed = partition.propose(batch("after a rest"), None);
-        assert!(proposed.await.is_ok());
-    }
-}
-
-#[tokio::test]
-async fn a_heartbeat_that_only_admits_proposals_does_not_prove_leadership() {
+async fn a_write_needs_no_lease_and_does_not_prove_leadership_unless_it_is_acknowledged() {
     let harness = ClusterHarness::start(1).await;
     let (id, leader) = leader(&harness).await;
     let partition = &leader.partitions[&1];
@@ -145,12 +123,4 @@ async fn a_heartbeat_that_only_admits_proposals_does_not_prove_leadership() {
     let is_appended = || (partition.log().state().next_index > before).then_some(());
     until("the proposal is appended", is_appended).await;
     assert!(!partition.is_leader_with_lease() && !partition.confirm_leadership().await);
-
-    // They lack an entry now, so the next heartbeat has to reach them.
-    let rejected = partition.propose(batch("rejected"), None).await;
-    assert!(
-        matches!(rejected, Err(AppendError::NotLeader)),
-        "{rejected:?}"
-    );
-    assert_eq!(partition.log().state().next_index, before.next());
 }

@@ -10,8 +10,7 @@ use tokio::time::Instant;
 
 use super::*;
 use crate::entry::{LogEntry, Payload};
-use crate::raft_rpc::commit_delay::{BACKLOG_DELAY_MAX, COMMIT_DELAY};
-use crate::renewal_limit::{BACKLOG_LINGER, BACKLOG_MIN, RenewalLimits};
+use crate::raft_rpc::commit_delay::COMMIT_DELAY;
 use crate::types::{LeaderId, Term, to_raft_log_id};
 
 const TERM: i32 = 9;
@@ -45,7 +44,7 @@ async fn a_commit_index_is_held_back_until_entries_carry_it() {
     let requests = stream::unfold(input, async |mut input: mpsc::UnboundedReceiver<_>| {
         Some((input.recv().await?, input))
     });
-    let mut sent = Box::pin(delay_commits(Box::pin(requests), Some(Arc::default())));
+    let mut sent = Box::pin(delay_commits(Box::pin(requests)));
     let begun = Instant::now();
     // What the peer has must be determined at once.
     send.send(request(5..5)).unwrap();
@@ -67,32 +66,6 @@ async fn a_commit_index_is_held_back_until_entries_carry_it() {
     drop(send);
     assert!(sent.next().await.is_some());
     assert!(sent.next().await.is_none());
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_commit_index_yields_to_a_backlog_of_writes_for_a_limited_time() {
-    let (send, mut input) = mpsc::unbounded_channel();
-    let requests = stream::poll_fn(move |context| input.poll_recv(context));
-    let renewals = Arc::<RenewalLimits>::default();
-    let mut sent = Box::pin(delay_commits(requests, Some(Arc::clone(&renewals))));
-    let mut is_sent_within = async |delay| timeout(delay, sent.next()).await.is_ok();
-    let backlog = renewals.waiting_writes(BACKLOG_MIN);
-    send.send(request(5..5)).unwrap();
-    assert!(is_sent_within(Duration::ZERO).await);
-    // Entries replace the request that waits, and do not wait themselves.
-    send.send(request(6..6)).unwrap();
-    assert!(!is_sent_within(BACKLOG_DELAY_MAX / 2).await);
-    send.send(request(6..8)).unwrap();
-    assert!(is_sent_within(Duration::ZERO).await);
-    // The backlog does not end.
-    send.send(request(8..8)).unwrap();
-    assert!(!is_sent_within(BACKLOG_DELAY_MAX).await);
-    assert!(is_sent_within(2 * COMMIT_DELAY).await);
-    // The backlog ends.
-    send.send(request(9..9)).unwrap();
-    assert!(!is_sent_within(BACKLOG_DELAY_MAX / 2).await);
-    drop(backlog);
-    assert!(is_sent_within(BACKLOG_LINGER + 2 * COMMIT_DELAY).await);
 }
 
 #[test]
