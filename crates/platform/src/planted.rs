@@ -98,8 +98,8 @@ pub enum PlantedBug {
     VoteBeforeLogIsKnown,
     /// A follower appends directly after it has voted in a later term.
     AppendAfterHigherVote,
-    /// An acknowledgement from an earlier period of direct leadership counts in the present one.
-    OldAcknowledgementCounts,
+    /// A request that a follower has declined, such as one of an older term, counts as acknowledged.
+    DeclinedRequestCounts,
     /// A follower commits its whole log, beyond the entry that the leader has named.
     CommitBeyondMatching,
 }
@@ -171,7 +171,7 @@ mod sim {
             PlantedBug::GrantsNotCounted,
             PlantedBug::VoteBeforeLogIsKnown,
             PlantedBug::AppendAfterHigherVote,
-            PlantedBug::OldAcknowledgementCounts,
+            PlantedBug::DeclinedRequestCounts,
             PlantedBug::CommitBeyondMatching,
         ];
 
@@ -234,7 +234,7 @@ mod sim {
                 PlantedBug::GrantsNotCounted => "grants-not-counted",
                 PlantedBug::VoteBeforeLogIsKnown => "vote-before-log-is-known",
                 PlantedBug::AppendAfterHigherVote => "append-after-higher-vote",
-                PlantedBug::OldAcknowledgementCounts => "old-acknowledgement-counts",
+                PlantedBug::DeclinedRequestCounts => "declined-request-counts",
                 PlantedBug::CommitBeyondMatching => "commit-beyond-matching",
             }
         }

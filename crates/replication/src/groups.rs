@@ -447,7 +447,7 @@ impl RaftGroups {
         self.renewals.waiting()
     }
 
-    pub fn append_counters(&self) -> &AppendCounters {
+    pub fn append_counters(&self) -> &Arc<AppendCounters> {
         &self.counters
     }
 

@@ -74,10 +74,11 @@ fn main() -> std::process::ExitCode {
     let group = report.group.map(|counts| format!("{counts}, "));
     let queue = report.queue.map(|counts| format!("{counts}, "));
     println!(
-        "seed {seed}: {verdict}, {:.0} s, {} faults, {} records acknowledged, {}{} events, trace {:016x}",
+        "seed {seed}: {verdict}, {:.0} s, {} faults, {} records acknowledged, {}, {}{} events, trace {:016x}",
         report.simulated_time.as_secs_f64(),
         report.fault_count,
         report.acknowledged_records,
+        ottla_sim::world::PathCounts::take(),
         group.or(queue).unwrap_or_default(),
         report.trace.events,
         report.trace.checksum,

@@ -70,6 +70,10 @@ pub(super) fn run_all(program: &Path, runs: &[SeedRun]) -> CommandResult {
         totals.faults,
         totals.records
     );
+    println!(
+        "{} batches on the direct path and {} on the general one, with {} switches between them",
+        totals.direct_batches, totals.raft_batches, totals.switches
+    );
     if totals.groups > 0 {
         println!(
             "{} with a consumer or streams group, {} of them with a failover: {} coordinator failovers, {} hand-overs, {} migrations, {} commits",
@@ -158,6 +162,9 @@ struct Totals {
     seconds: f64,
     faults: u64,
     records: u64,
+    direct_batches: u64,
+    raft_batches: u64,
+    switches: u64,
     groups: u64,
     groups_with_failover: u64,
     failovers: u64,
@@ -177,6 +184,9 @@ impl Totals {
                 "s," => self.seconds += pair[0].parse::<f64>().unwrap_or(0.0),
                 "faults," => self.faults += number(pair[0]),
                 "records" => self.records += number(pair[0]),
+                "direct" => self.direct_batches += number(pair[0]),
+                "general" => self.raft_batches += number(pair[0]),
+                "switches," => self.switches += number(pair[0]),
                 "failovers," => {
                     self.groups += 1;
                     self.groups_with_failover += number(pair[0]).min(1);

@@ -202,7 +202,7 @@ impl ReplicaManager {
         self.groups.waiting_lease_renewals()
     }
 
-    pub fn append_counters(&self) -> &ottla_replication::AppendCounters {
+    pub fn append_counters(&self) -> &Arc<ottla_replication::AppendCounters> {
         self.groups.append_counters()
     }
 

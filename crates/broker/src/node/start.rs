@@ -241,6 +241,11 @@ impl Node {
         self.broker.fetches.purgatory.waiting_count()
     }
 
+    /// Which way the writes to the partitions that this broker leads have taken.
+    pub fn append_counters(&self) -> Arc<ottla_replication::AppendCounters> {
+        Arc::clone(self.broker.partitions.append_counters())
+    }
+
     /// The memory budget of each log directory.
     pub fn memory_budgets(&self) -> Vec<MemoryBudget> {
         let directories = self.broker.storage.directories.iter();

@@ -102,7 +102,11 @@ impl DirectAppends {
     /// openraft does not know all entries.
     pub(crate) fn admit_change(&self) -> io::Result<RaftTurn> {
         let rules = &mut self.state.lock().rules;
-        rules.admit_change().map_err(io::Error::other)?;
+        let admitted = rules.admit_change();
+        // The simulator must notice a hand-over that is missing, although it does no harm.
+        #[cfg(ottla_sim)]
+        assert_eq!(admitted, Ok(()));
+        admitted.map_err(io::Error::other)?;
         // There are no entries to tell, and the leader repeats its commit index.
         rules.hand_over();
         Ok(self.turn(rules))

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use ottla_platform::planted::PlantedBug;
 use ottla_protocol::NodeId;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
@@ -229,7 +230,9 @@ impl Outbox {
                 .and_then(Result::ok)
                 .filter(|it| it.len() == bundle.groups.len());
             for (position, sent) in bundle.groups.into_iter().enumerate() {
-                if results.as_ref().is_some_and(|it| it[position] == 1) {
+                if results.as_ref().is_some_and(|it| {
+                    it[position] == 1 || PlantedBug::DeclinedRequestCounts.is_active()
+                }) {
                     sent.succeed(self.node, bundle.sent_at);
                 } else {
                     sent.group.fail();

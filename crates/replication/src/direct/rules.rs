@@ -105,6 +105,15 @@ pub(super) struct Untold {
 )]
 pub(super) struct UnknownEntries(LogId);
 
+/// The exploration of all interleavings plants the same bugs as the simulator.
+fn is_planted(bug: PlantedBug) -> bool {
+    #[cfg(test)]
+    if model::PLANTED.get() == Some(bug) {
+        return true;
+    }
+    bug.is_active()
+}
+
 fn last_before(term: LeaderEpoch, end: LogIndex) -> LogId {
     LogId {
         term,
@@ -158,7 +167,7 @@ impl DirectRules {
     /// Checks that openraft may save a vote or change the log, whatever has made it do so.
     pub(super) fn admit_change(&mut self) -> Result<(), UnknownEntries> {
         match self.unknown {
-            Some(last) if !PlantedBug::VoteBeforeLogIsKnown.is_active() => {
+            Some(last) if !is_planted(PlantedBug::VoteBeforeLogIsKnown) => {
                 self.stop();
                 Err(UnknownEntries(last))
             }
@@ -231,8 +240,7 @@ impl DirectRules {
     }
 
     fn leading(&mut self, period: u64) -> Option<&mut Period> {
-        let is_present = self.period() == Some(period)
-            || self.mode == Mode::Leading && PlantedBug::OldAcknowledgementCounts.is_active();
+        let is_present = self.period() == Some(period);
         self.period.as_deref_mut().filter(|_| is_present)
     }
 
@@ -381,7 +389,7 @@ impl DirectRules {
     pub(super) fn may_follow(&self, leader: Leader, previous: LogId, last: LogId) -> bool {
         let is_followed = match &self.mode {
             Mode::Following(following) => following.leader == leader,
-            Mode::Raft => PlantedBug::AppendAfterHigherVote.is_active(),
+            Mode::Raft => is_planted(PlantedBug::AppendAfterHigherVote),
             Mode::Leading | Mode::Stopped => false,
         };
         is_followed
@@ -399,7 +407,7 @@ impl DirectRules {
         matching: LogId,
         leader_commit: Option<LogId>,
     ) -> Option<LogId> {
-        if self.mode == Mode::Raft && PlantedBug::AppendAfterHigherVote.is_active() {
+        if self.mode == Mode::Raft && is_planted(PlantedBug::AppendAfterHigherVote) {
             self.follow(leader, LogIndex::ZERO, self.interruptions);
         }
         let Mode::Following(following) = &mut self.mode else {
@@ -407,7 +415,7 @@ impl DirectRules {
         };
         following.untold.get_or_insert((before, last)).1 = last;
         self.unknown = (last != before).then_some(last).or(self.unknown);
-        let committed = if PlantedBug::CommitBeyondMatching.is_active() {
+        let committed = if is_planted(PlantedBug::CommitBeyondMatching) {
             leader_commit.and(Some(last))?
         } else {
             leader_commit?.min(matching)
@@ -429,3 +437,8 @@ impl DirectRules {
         }
     }
 }
+
+#[cfg(test)]
+mod model;
+#[cfg(test)]
+mod tests;

@@ -97,6 +97,7 @@ async fn run(
         Err(error) => return ended(format!("does not start: {error}")),
     };
     tracing::info!(broker, "Broker started");
+    super::PathCounts::watch(&node);
     *handle.memory.lock() = node.memory_budgets().pop();
     let ending = tokio::select! {
         reason = node.failed() => if reason.contains(DISK_FULL_ERROR) {

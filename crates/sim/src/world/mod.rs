@@ -23,6 +23,7 @@ mod group_counts;
 mod job_host;
 mod links;
 mod nemesis;
+mod path_counts;
 mod queue_counts;
 mod recovery;
 mod replicas;
@@ -35,6 +36,7 @@ mod trace;
 mod workload;
 
 pub use group_counts::GroupCounts;
+pub use path_counts::PathCounts;
 pub use queue_counts::QueueCounts;
 pub use run::{RunFocus, RunReport, run};
 pub use trace::{RunTrace, TraceScope, show};
