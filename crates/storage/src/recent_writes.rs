@@ -2,8 +2,8 @@
 //!
 //! Their checksums were verified when they arrived, so they are intact as long as they have never left memory. But the
 //! page cache does not tell whether a page was evicted and read again, by readahead or by another program. So only
-//! records count that this process has written in the last minutes, and only until a read finds that part of their
-//! segment was evicted.
+//! records count that this process has written in the last minutes, and only until a read finds that something was
+//! evicted which lies after them, or so shortly before them that readahead may reach them.
 
 use std::time::Duration;
 

@@ -6,6 +6,7 @@
 use std::io;
 use std::ops::Range;
 
+use ottla_platform::disk::DiskFile;
 use ottla_protocol::Offset;
 
 use super::shared::{LogInner, LogShared};
@@ -89,7 +90,7 @@ impl LogShared {
         let found = match cached {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 if is_recent {
-                    self.inner.lock().distrust_segment(offset);
+                    self.inner.lock().recent_writes.forget_below(offset.next());
                 }
                 if !limits.may_block {
                     return Err(error.into());
@@ -117,17 +118,45 @@ impl LogShared {
             // Also if they seem cached: the page cache counts pages that the disk has failed to read.
             walk.set_read_ahead(limits.max_bytes);
             let ahead = start.saturating_add(KERNEL_READAHEAD_BYTES_MAX);
+            self.distrust_readahead(view, &*file, start..ahead.saturating_add(len as u32));
             let ahead = ahead.min(view.end.saturating_sub(1));
             if file.is_cached(start.into(), len) && file.is_cached(ahead.into(), 1) {
                 return;
             }
-            // Readahead may bring back recent records of the segment, too.
-            self.inner.lock().distrust_segment(offset);
             let end = start.saturating_sub(EVICT_BEHIND_BYTES) as usize;
             let from = end.saturating_sub(len + EVICT_OVERLAP_BYTES);
             file.evict(from as u64, end - from);
         })?;
-        collect(view, walk, offset, limits, Checksums::Verified)
+        let found = collect(view, walk, offset, limits, Checksums::Verified)?;
+        if found.size_bytes
+            > limits
+                .max_bytes
+                .max(KERNEL_READAHEAD_BYTES_MAX as usize / 2)
+        {
+            // One huge batch has led beyond the range that was checked.
+            self.inner.lock().distrust_segment(offset);
+        }
+        Ok(found)
+    }
+
+    /// A read and the kernel's readahead can bring this range of a segment back from the disk. If part of it is not in the
+    /// page cache, its records are therefore verified from now on. Later records stay recent.
+    fn distrust_readahead(&self, view: &SegmentView, file: &dyn DiskFile, range: Range<u32>) {
+        let (base_offset, now) = (view.header.base_offset, self.dir.clock.monotonic());
+        let inner = self.inner.lock();
+        let end = inner
+            .segment_of_offset(base_offset)
+            .map(|it| it.next_offset);
+        let has_recent = |end: &Offset| inner.recent_writes.contains(end.saturating_add(-1), now);
+        let Some(end) = end.filter(has_recent) else {
+            return;
+        };
+        drop(inner);
+        let written = range.start..range.end.min(view.end);
+        if !file.is_cached(written.start.into(), written.len()) {
+            let after = view.offset_beyond(range.end).unwrap_or(end);
+            self.inner.lock().recent_writes.forget_below(after);
+        }
     }
 }
 

@@ -154,6 +154,16 @@ impl SegmentView {
         Some(batch)
     }
 
+    /// An offset whose batch begins after this position, if the index has one nearby.
+    pub(crate) fn offset_beyond(&self, position: u32) -> Option<Offset> {
+        const NEARBY_BYTES: u32 = 2 << 20;
+        let floor = self.offset_floor(Offset::MAX, position.saturating_add(NEARBY_BYTES));
+        floor
+            .ok()?
+            .filter(|it| it.position >= position)?
+            .last_offset
+    }
+
     /// A cursor that starts at or before the frame with this Raft index, or at a frame whose
     /// position is known from memory.
     pub(crate) fn seek_index(

@@ -120,6 +120,22 @@ fn a_segment_that_was_evicted_and_changed_on_the_disk_is_not_served() {
 }
 
 #[test]
+fn an_evicted_range_is_verified_and_the_records_far_beyond_it_stay_recent() {
+    let written = WrittenLog::new(800, 100_000);
+    written.file.write_all_at(b"rot", 20 << 20).unwrap();
+    written.file.sync_data().unwrap();
+    written.file.evict(0, 4 << 20);
+    written
+        .log
+        .read(Offset(0), READ_BYTES, true, Offset::MAX)
+        .unwrap();
+    assert!(written.would_block(0) && written.would_block(240));
+    // The kernel may have evicted more by itself.
+    assert!(!written.would_block(790) || !written.file.is_cached(4 << 20, 70 << 20));
+    assert!(written.consume(READ_BYTES).unwrap_err().is_corruption());
+}
+
+#[test]
 fn recent_batches_are_verified_once_the_scrubber_has_found_corruption() {
     let written = WrittenLog::new(100, 2_000);
     written.file.write_all_at(b"rot", 61_000).unwrap();
