@@ -226,16 +226,18 @@ impl Accumulator {
         self.state.lock().by_name.keys().cloned().collect()
     }
 
-    /// Moves batches that have lingered long enough to `ready`, and fails expired ones.
-    pub(super) fn tick(&self, now: Instant) {
+    /// Moves batches that have lingered long enough to `ready`, and fails expired ones. As in the Java client, the other
+    /// batches for the same leader go with them, so that many partitions do not mean many requests.
+    pub(super) fn tick(&self, now: Instant, leader_of: impl Fn(&str, i32) -> Option<NodeId>) {
         let mut state = self.state.lock();
-        while let Some(&(moment, queue_id)) = state.lingering.first() {
-            if moment > now {
-                break;
+        let leader = |it: &QueueId| leader_of(&state.topics[it.topic].name, it.number());
+        let due = state.lingering.iter().take_while(|it| it.0 <= now);
+        let leaders = BTreeSet::from_iter(due.map(|it| leader(&it.1)));
+        if !leaders.is_empty() {
+            let queues = state.lingering.iter().map(|it| it.1);
+            for queue_id in Vec::from_iter(queues.filter(|it| leaders.contains(&leader(it)))) {
+                state.end_lingering(queue_id);
             }
-            state.lingering.pop_first();
-            state.queue(queue_id).lingers_until = None;
-            state.make_ready(queue_id);
         }
         // Only queues with something to send can hold an expired batch: an open batch lingers for less.
         let ready: Vec<QueueId> = state.ready.iter().copied().collect();

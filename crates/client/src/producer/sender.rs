@@ -84,7 +84,9 @@ impl BatchSender {
         let accumulator = self.accumulator.clone();
         while !accumulator.is_drained() {
             let now = Instant::now();
-            accumulator.tick(now);
+            let view = self.client.view();
+            accumulator.tick(now, |topic, partition| view.leader(topic, partition));
+            drop(view);
             self.dispatch(now);
             self.refresh_metadata(now);
             let wake = self.next_moment(now);
