@@ -12,6 +12,8 @@ use ottla_protocol::records::{BatchBuilder, Compression, ProducerStamp};
 use ottla_protocol::{NodeId, ProducerEpoch};
 use tokio::time::sleep;
 
+use crate::latencies::Latencies;
+
 /// The size of a batch with one record of 100 bytes.
 pub(crate) const BATCH_BYTES: u64 = 170;
 const IN_FLIGHT: usize = 5;
@@ -23,6 +25,8 @@ pub(crate) struct SmallBatchProducer {
     request: ProduceRequest,
     stamp: ProducerStamp,
     partitions: u64,
+    /// From the sending of each request to its response.
+    pub(crate) latencies: Latencies,
 }
 
 impl SmallBatchProducer {
@@ -73,6 +77,7 @@ impl SmallBatchProducer {
                 transactional: false,
             },
             partitions: partitions.len() as u64,
+            latencies: Latencies::default(),
         };
         producer.fill_request();
         // A new partition may not accept records yet. The others take the repeated batch for a duplicate.
@@ -103,13 +108,15 @@ impl SmallBatchProducer {
         loop {
             while pending.len() < IN_FLIGHT && begun.elapsed() < duration {
                 self.fill_request();
+                let sent_at = Instant::now();
                 let sent = self.connection.send(&self.request, PRODUCE_VERSION).await;
-                pending.push_back(sent.map_err(text)?);
+                pending.push_back((sent_at, sent.map_err(text)?));
             }
-            let Some(oldest) = pending.pop_front() else {
+            let Some((sent_at, oldest)) = pending.pop_front() else {
                 return Ok(self.records() - before);
             };
             check(&oldest.response().await.map_err(text)?)?;
+            self.latencies.add(sent_at.elapsed());
         }
     }
 

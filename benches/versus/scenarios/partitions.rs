@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 use ottla_tests::client::end_offsets;
 
 use super::bulk::PRODUCE_RECORDS;
-use super::common_figures::{add_paced_latencies, mib};
+use super::common_figures::{add_latencies, add_paced_latencies, mib};
 use super::paced::{REQUEST_CPU, cpu_micros};
 use crate::brokers::ContenderBrokers;
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
+use crate::latencies::Latencies;
 use crate::load::group::BenchGroup;
 use crate::load::paced::PacedLoad;
 use crate::load::paced_requests::PacedRequests;
@@ -70,6 +71,7 @@ pub(crate) async fn small_batches(
     let directory = brokers.all()[0].data_directory();
     let starts = end_offsets(&client, TOPIC, partitions).await;
     let written_before = disk_written_bytes(&directory);
+    producer.latencies = Latencies::default();
     let producing = async {
         let begun = Instant::now();
         let sent = (producer.send_for(MEASURED).await?, begun.elapsed());
@@ -83,6 +85,7 @@ pub(crate) async fn small_batches(
         (PRODUCE_RECORDS, records / elapsed.as_secs_f64()),
         (PRODUCE_CPU, cpu_micros(&watched, sent)),
     ];
+    add_latencies(&mut turn, &mut producer.latencies);
     turn.extend(written.map(|(after, before)| (DISK, (after - before) as f64 / records)));
     turn.push((MEMORY, mib(watched.after.anonymous_bytes)));
 
