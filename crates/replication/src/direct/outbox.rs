@@ -22,7 +22,9 @@ use crate::cluster::Cluster;
 use crate::transport::{Channel, PeerConnection, PeerRequestKind, PeerResponseFuture};
 
 /// A new commit index goes with the next bundle, or alone if there has been none for this long.
-const COMMIT_DELAY: Duration = Duration::from_millis(10);
+const COMMIT_DELAY: Duration = Duration::from_millis(5);
+/// The same after a period with bundles, so that the timer rarely wakes a broker that has a steady load.
+const BUSY_COMMIT_DELAY: Duration = Duration::from_millis(25);
 /// One group with a stalled disk delays the response for all. After this time, openraft sends their requests one by one.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const BUNDLES_IN_FLIGHT_MAX: usize = 64;
@@ -153,14 +155,14 @@ impl Outbox {
 
     async fn send_all(&self, cluster: &Weak<Cluster>, sent: mpsc::Sender<SentBundle>) {
         let mut timer = std::pin::pin!(sleep(Duration::ZERO));
-        let (mut is_timer_set, mut has_sent_since) = (false, false);
+        let (mut is_timer_set, mut has_sent_since, mut delay) = (false, false, COMMIT_DELAY);
         loop {
             let (has_entries, wants_timer) = {
                 let queues = self.queues.lock();
                 (!queues.with_entries.is_empty(), queues.has_timer)
             };
             if wants_timer && !is_timer_set {
-                timer.as_mut().reset(Instant::now() + COMMIT_DELAY);
+                timer.as_mut().reset(Instant::now() + delay);
                 (is_timer_set, has_sent_since) = (true, false);
             }
             if !has_entries {
@@ -170,6 +172,10 @@ impl Outbox {
                     () = &mut timer, if is_timer_set => is_timer_set = false,
                 }
                 let mut queues = self.queues.lock();
+                delay = match has_sent_since {
+                    true => BUSY_COMMIT_DELAY,
+                    false => COMMIT_DELAY,
+                };
                 queues.has_timer = has_sent_since || !queues.with_commit.is_empty();
                 if has_sent_since || queues.with_commit.is_empty() {
                     continue;

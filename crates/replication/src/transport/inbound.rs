@@ -93,7 +93,9 @@ impl InboundConnection {
                 }
                 Some(done) = answering.next() => {
                     let mut batch = vec![done];
-                    gather(&mut batch, || answering.next().now_or_never().flatten()).await;
+                    if !answering.is_empty() {
+                        gather(&mut batch, || answering.next().now_or_never().flatten()).await;
+                    }
                     answering_bytes -= batch.iter().map(|it| it.size).sum::<usize>();
                     let parts: Vec<Bytes> = batch.into_iter().flat_map(|it| it.parts).collect();
                     self.write(&parts).await?;

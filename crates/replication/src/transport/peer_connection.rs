@@ -273,7 +273,10 @@ async fn write_requests(
     let mut batch = Vec::with_capacity(WRITE_BATCH);
     let mut parts = Vec::new();
     while queued.recv_many(&mut batch, WRITE_BATCH).await > 0 {
-        gather(&mut batch, || queued.try_recv().ok()).await;
+        // A bundle already has the requests of all groups that are ready.
+        if batch[0].kind != PeerRequestKind::AppendBundle {
+            gather(&mut batch, || queued.try_recv().ok()).await;
+        }
         for outgoing in batch.drain(..) {
             let size = outgoing.body.iter().map(Bytes::len).sum();
             let (kind, group) = (outgoing.kind, outgoing.group);
