@@ -5,7 +5,7 @@
 //! WAL for at most three turns, and under a steady load little has to be erased, because new rounds overwrite it. No step waits for another thread: a log that the writer or the flusher is working on is
 //! tried again later.
 //!
-//! The rounds of the WAL wait behind a checkpoint's writes. So a checkpoint that has time syncs one log in each step, and
+//! The rounds of the WAL wait behind a checkpoint's writes. So a checkpoint that has time syncs few logs in each step, and
 //! then rests for as long as that took.
 
 use std::collections::VecDeque;
@@ -28,6 +28,8 @@ use crate::{LogIndex, PartitionIdentity};
 /// A checkpoint has time for this long, and only if it has at most this many logs.
 const UNHURRIED_TIME: Duration = Duration::from_secs(5);
 const UNHURRIED_LOGS_MAX: usize = 2_000;
+/// It then takes about this many steps. A sync for each of many logs would cost more CPU time than their records did.
+const UNHURRIED_STEPS: usize = 64;
 /// The number of logs that a step writes and syncs otherwise.
 const LOGS_PER_STEP: usize = 128;
 /// The pause while other threads work on the remaining logs.
@@ -50,6 +52,8 @@ pub(super) enum Checkpointer {
         logs: VecDeque<(Arc<LogShared>, LogIndex)>,
         /// On the monotonic clock.
         unhurried_until: Duration,
+        /// The number of logs in each step until then.
+        step_logs: usize,
     },
     Erasing {
         erased_end: u64,
@@ -98,7 +102,8 @@ fn step(dir: &DirShared) -> Step {
         Checkpointer::Syncing {
             logs,
             unhurried_until,
-        } => continue_syncing(dir, logs, *unhurried_until),
+            step_logs,
+        } => continue_syncing(dir, logs, *unhurried_until, *step_logs),
     };
     let lacks_space = result.as_ref().is_err_and(is_resource_exhausted);
     dir.wal.state.lock().lacks_space = lacks_space;
@@ -181,6 +186,7 @@ fn begin(dir: &DirShared, checkpointer: &mut Checkpointer) -> Step {
     };
     let is_small = logs.len() <= UNHURRIED_LOGS_MAX;
     *checkpointer = Checkpointer::Syncing {
+        step_logs: (logs.len() / UNHURRIED_STEPS).max(1),
         logs: logs.into_iter().map(with_index).collect(),
         unhurried_until: if is_small { now + UNHURRIED_TIME } else { now },
     };
@@ -191,12 +197,13 @@ fn continue_syncing(
     dir: &DirShared,
     logs: &mut VecDeque<(Arc<LogShared>, LogIndex)>,
     unhurried_until: Duration,
+    step_logs: usize,
 ) -> io::Result<Step> {
     let began = dir.clock.monotonic();
     if began >= unhurried_until || dir.wal.state.lock().is_checkpoint_urgent() {
         return sync_some(dir, logs, LOGS_PER_STEP);
     }
-    Ok(match sync_some(dir, logs, 1)? {
+    Ok(match sync_some(dir, logs, step_logs)? {
         Step::Progressed => Step::Rests(dir.clock.monotonic().saturating_sub(began)),
         other => other,
     })
