@@ -234,9 +234,11 @@ impl<T: Clone> PushWindow<T> {
         }
         let may_retry = self.retrying < limit.div_ceil(2);
         let retry = self.failed.first().filter(|_| may_retry);
+        // Its failure makes room for new records, so it waits no longer than they would.
+        let hides_new = self.health.is_answering && self.room() == 0;
         [
             self.new.first().map(|_| self.health.ready_ms(true)),
-            retry.map(|it| it.0.max(self.health.ready_ms(false))),
+            retry.map(|it| it.0.max(self.health.ready_ms(hides_new))),
         ]
     }
 
@@ -371,11 +373,13 @@ impl<T: Clone> PushWindow<T> {
         }
     }
 
-    /// Gives up the oldest records, so that the next probe can be a record that comes after all of them.
+    /// Gives up the oldest records, so that the next probe can be a record that comes after all of them. All records that have
+    /// failed go, because the share group would replace a single one with another that is at its last attempts.
     fn make_room(&mut self) -> Vec<HeldKey> {
-        let mut keys = Vec::new();
+        let mut keys = Vec::from_iter(std::mem::take(&mut self.failed).into_iter().map(|it| it.1));
+        keys.iter().for_each(|it| self.remove(*it));
         while self.room() == 0
-            && let Some((_, key)) = self.failed.pop_first().or_else(|| self.new.pop_first())
+            && let Some((_, key)) = self.new.pop_first()
         {
             self.remove(key);
             keys.push(key);

@@ -30,15 +30,27 @@ impl Subscription {
         self.available.extend(offsets.map(|it| (it, 0)));
     }
 
+    /// A record that has failed several times ends a fetch, as in the share group.
+    fn fetch(&mut self) {
+        let mut wanted = self.window.room();
+        let mut due = self.available.extract_if(.., |_, it| *it <= self.now_ms);
+        while wanted > 0
+            && let Some((offset, _)) = due.next()
+        {
+            let count = self.attempts.get(&offset).unwrap_or(&0) + 1;
+            self.window.insert((0, Offset(offset)), ((), 1), count);
+            wanted -= 1;
+            if count > ATTEMPTS / 2 {
+                wanted = self.window.room();
+            }
+        }
+    }
+
     fn run_for(&mut self, duration_ms: u64, endpoint: impl Fn(i64) -> PushOutcome) {
         let end_ms = self.now_ms + duration_ms;
         while self.now_ms < end_ms {
             let now_ms = self.now_ms;
-            let due = self.available.extract_if(.., |_, at_ms| *at_ms <= now_ms);
-            for (offset, _) in due.take(self.window.room()) {
-                let count = self.attempts.get(&offset).unwrap_or(&0) + 1;
-                self.window.insert((0, Offset(offset)), ((), 1), count);
-            }
+            self.fetch();
             let started = Vec::from_iter(std::iter::from_fn(|| {
                 self.window.start(CONCURRENCY, now_ms)
             }));
@@ -68,7 +80,8 @@ impl Subscription {
             PushVerdict::Postpone => _ = self.available.insert(offset, self.now_ms + POSTPONED_MS),
             PushVerdict::Release if *attempts + 1 < ATTEMPTS => {
                 *attempts += 1;
-                self.available.insert(offset, self.now_ms + 1_000);
+                self.available
+                    .insert(offset, self.now_ms + (500 << *attempts));
             }
             PushVerdict::Release | PushVerdict::Reject => self.dead.push(offset),
         }
@@ -175,7 +188,7 @@ fn one_bad_record_in_a_hundred_delays_no_other() {
             let is_done = |it: i64| it % 100 == 0 || subscription.accepted_ms.contains_key(&it);
             assert!((first..first + 5).all(is_done), "{outcome:?} at {first}");
         }
-        assert!(subscription.dead.len() > 150, "{outcome:?}");
+        assert!(subscription.dead.len() > 100, "{outcome:?}");
     }
 }
 
@@ -233,6 +246,25 @@ fn retry_after_for_one_record_delays_only_that_record() {
     assert_eq!(subscription.accepted_ms.len(), 49);
     subscription.run_for(700_000, |_| Accepted);
     assert_eq!(subscription.accepted_ms[&0] / 1_000, 600);
+}
+
+#[test]
+fn good_records_do_not_wait_while_thousands_of_bad_ones_use_up_their_attempts() {
+    for (bad, interval_ms) in [(3_000, 4_000), (3_000, 15_000), (8_000, 7_000)] {
+        let mut it = Subscription::default();
+        let endpoint = |offset| if offset < bad { Refused } else { Accepted };
+        it.produce(0..bad);
+        for good in bad..bad + 30 {
+            it.produce(good..good + 1);
+            it.run_for(interval_ms, endpoint);
+        }
+        let late = (0..29).filter(|number| {
+            let due_ms = (*number as u64 + 2) * interval_ms;
+            let accepted_ms = it.accepted_ms.get(&(bad + number));
+            accepted_ms.is_none_or(|it| *it > due_ms)
+        });
+        assert_eq!(Vec::from_iter(late), [0; 0], "{bad} {interval_ms}");
+    }
 }
 
 #[test]
