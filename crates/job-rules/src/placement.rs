@@ -44,7 +44,8 @@ impl TargetPartitions {
 }
 
 /// Returns the base with which a job would put these keys into the partitions that they have in a target. The base 0 stands for
-/// murmur2. Returns `None` if there are few keys, or if no base explains nine in ten of them.
+/// murmur2. Returns `None` if no base explains nine in ten of the keys. Few keys fit several bases by chance, so it also
+/// returns `None` if the default rule explains those.
 pub fn base_of_keys(
     keys: &[(impl AsRef<[u8]>, usize)],
     source_count: usize,
@@ -68,8 +69,12 @@ pub fn base_of_keys(
     let bases = (2..=count).filter(divides).chain([0]);
     let scores = bases.flat_map(|base| (0..key_hashes(&[]).len()).map(move |it| (base, it)));
     let scores = scores.map(|(base, client)| (base, explained(base, client)));
+    let default = if count == source_count { count } else { 0 };
+    if keys.len() < KEYS_MIN && scores.clone().any(|it| it == (default, keys.len())) {
+        return None;
+    }
     let (base, best) = scores.max_by_key(|it| it.1)?;
-    (keys.len() >= KEYS_MIN && best * 10 >= keys.len() * 9).then_some(base)
+    (best * 10 >= keys.len() * 9).then_some(base)
 }
 
 #[cfg(test)]
@@ -102,7 +107,9 @@ mod tests {
             };
             let keys = Vec::from_iter((0..40).map(placed));
             assert_eq!(base_of_keys(&keys, source, count), Some(base));
-            assert_eq!(base_of_keys(&keys[..5], source, count), None);
+            let is_default = source == count && base == count;
+            let of_few = base_of_keys(&keys[..8], source, count);
+            assert_eq!(of_few, Some(base).filter(|_| !is_default));
         }
         let by_hand = Vec::from_iter((0..40).map(|it| (format!("k{it}"), 0)));
         assert_eq!(base_of_keys(&by_hand, 4, 4), None);

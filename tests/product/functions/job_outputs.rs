@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ottla_protocol::partitioner::key_hashes;
 use ottla_tests::Suite;
 use ottla_tests::endpoint::{TestEndpoint, status};
 use ottla_tests::wait::until;
@@ -45,8 +46,8 @@ pub(crate) fn add(suite: &mut Suite) {
         redrive_compressed,
     );
     suite.standalone(
-        "a_new_function_warns_if_it_could_move_keys",
-        placement_warning,
+        "a_function_that_replaces_another_moves_no_key",
+        replaced_function,
     );
     suite.standalone("a_skip_and_a_pause_end_with_their_topic", deleted_topics);
 }
@@ -312,18 +313,33 @@ fn redrive_compressed() {
     broker.expect_values("out", &["100000"]);
 }
 
-fn placement_warning() {
+fn replaced_function() {
     let broker = JobBroker::with_settings(&[]);
-    broker.run("topic create a -p 4");
-    broker.run("topic create table -p 2 -c cleanup.policy=compact");
-    broker.run("produce table --key k --value 1");
-    let created = broker
-        .function("create f --topic a --to table", ".")
-        .succeed();
-    created.expect_error_text("--set ottla.job.placement=table:2");
-    broker
-        .run("topic alter a --partitions 5")
-        .expect_error_text("job f can move keys");
+    broker.run("topic create a table -p 2");
+    let produce = |count: usize| {
+        // librdkafka's partitioner, which differs from the one that a job uses by default.
+        let partition_of = |key: &str| key_hashes(key.as_bytes())[1] as usize % count;
+        for partition in 0..count {
+            let keys = (0..40).map(|it| format!("k{it}"));
+            let keys = keys.filter(|it| partition_of(it) == partition);
+            broker
+                .tool(&format!("produce a -k : -p {partition}"))
+                .stdin(String::from_iter(keys.map(|it| format!("{it}:1\n"))))
+                .succeed();
+        }
+    };
+    let create = |name: &str| {
+        let arguments = format!("create {name} --topic a --to table --from earliest");
+        broker.function(&arguments, ".").succeed();
+    };
+    create("f");
+    produce(2);
+    let before = places(&broker, "table", 40);
+    broker.run("topic alter a --partitions 4 --yes");
+    broker.run("job delete f --yes");
+    produce(4);
+    create("g");
+    assert_eq!(places(&broker, "table", 120), before);
 }
 
 fn conditional_results() {

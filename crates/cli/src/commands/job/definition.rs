@@ -90,7 +90,9 @@ impl NewJobArgs {
     ) -> Result<(), CommandError> {
         let (admin, group) = (client.admin(), format!("{ID_PREFIX}{}", self.name));
         let starts = self.start_offsets(client).await?;
-        configs.extend(OPERATING_CONFIGS.map(|it| (it, None)));
+        for name in OPERATING_CONFIGS {
+            configs.entry(name).or_insert(None);
+        }
         prepare(client, (&group, &self.topic), &configs).await?;
         let stored = async {
             if admin
