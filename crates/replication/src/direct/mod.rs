@@ -305,7 +305,7 @@ pub(crate) fn first_and_last(
 
 impl Leader {
     fn of(vote: &Vote) -> Option<Leader> {
-        vote.is_committed().then(|| Leader {
+        vote.is_committed().then_some(Leader {
             term: vote.leader_id.term.0,
             node: NodeId(vote.leader_id.voted_for.0),
         })

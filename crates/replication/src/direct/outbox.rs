@@ -172,9 +172,10 @@ impl Outbox {
                     () = &mut timer, if is_timer_set => is_timer_set = false,
                 }
                 let mut queues = self.queues.lock();
-                delay = match has_sent_since {
-                    true => BUSY_COMMIT_DELAY,
-                    false => COMMIT_DELAY,
+                delay = if has_sent_since {
+                    BUSY_COMMIT_DELAY
+                } else {
+                    COMMIT_DELAY
                 };
                 queues.has_timer = has_sent_since || !queues.with_commit.is_empty();
                 if has_sent_since || queues.with_commit.is_empty() {
