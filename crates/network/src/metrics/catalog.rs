@@ -9,6 +9,7 @@ mod links;
 mod memory;
 mod metadata_log;
 mod tenants;
+mod tiering;
 
 use super::page::MetricType;
 
@@ -48,7 +49,7 @@ pub const SECTIONS: [(&str, &[MetricDefinition]); 19] = [
     ("Disk", disk::DISK),
     ("Memory", memory::MEMORY),
     ("Compaction", COMPACTION),
-    ("Tiered storage", TIERING),
+    ("Tiered storage", tiering::TIERING),
     ("Process", PROCESS),
 ];
 
@@ -478,59 +479,6 @@ const HTTP: &[MetricDefinition] = &[
     counter(
         "ottla_schema_refused_batches_total",
         "Produced batches rejected by schema validation.",
-    ),
-];
-
-const TIERING: &[MetricDefinition] = &[
-    gauge(
-        "ottla_remote_segments",
-        "Segments in the object store for the partitions that this broker leads.",
-    ),
-    gauge(
-        "ottla_remote_size_bytes",
-        "Size of the segments in the object store for the partitions that this broker leads. A cloned topic also \
-         counts the segments that it shares with its source topic.",
-    ),
-    gauge(
-        "ottla_remote_copy_lag_bytes",
-        "Size of the closed segments not yet copied to the object store, for the partitions that this broker leads.",
-    ),
-    gauge(
-        "ottla_remote_copy_lag_seconds",
-        "Age of the oldest record not yet copied to the object store, for the partitions that this broker leads.",
-    ),
-    gauge(
-        "ottla_remote_overdue_partitions",
-        "Partitions led by this broker that have not copied their records within ottla.remote.max.lag.ms.",
-    ),
-    gauge(
-        "ottla_remote_unexplained_directories",
-        "Directories in the object store with segments that belong to no partition and are not deleted automatically.",
-    ),
-    gauge(
-        "ottla_remote_cache_bytes",
-        "Memory used to cache reads from the object store (limit ottla.remote.cache.bytes).",
-    ),
-    gauge(
-        "ottla_remote_store_unusable",
-        "1 if the object store is unreachable, is paused, or has not been confirmed to belong to this cluster, otherwise 0.",
-    ),
-    counter("ottla_remote_requests_total", "Object store requests."),
-    counter(
-        "ottla_remote_errors_total",
-        "Object store requests that failed or returned corrupt data.",
-    ),
-    counter(
-        "ottla_remote_copied_bytes_total",
-        "Bytes of record batches copied to the object store.",
-    ),
-    counter(
-        "ottla_remote_fetched_bytes_total",
-        "Bytes of segments read from the object store.",
-    ),
-    counter(
-        "ottla_remote_deleted_objects_total",
-        "Objects deleted from the object store.",
     ),
 ];
 

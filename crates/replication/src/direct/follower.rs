@@ -10,8 +10,8 @@ use openraft::raft::AppendEntriesRequest;
 use ottla_storage::{CheckedFrame, LogIndex, submit_together};
 use tokio::sync::oneshot;
 
-use super::RaftTurn;
 use super::bundle::split_bundle;
+use super::handover::RaftTurn;
 use super::rules::Leader;
 use crate::entry::{LogEntry, Payload};
 use crate::partition::Partition;

@@ -7,8 +7,8 @@ use openraft::async_runtime::WatchReceiver;
 use ottla_protocol::{LeaderEpoch, NodeId};
 use ottla_storage::{LogId, LogIndex};
 
-use super::DirectState;
 use super::bundle::BundleBuilder;
+use super::handover::DirectState;
 use super::outbox::Outbox;
 use super::rules::{Leader, Urgency};
 use crate::entry::Proposal;
