@@ -99,17 +99,20 @@ mod tests {
     #[test]
     fn the_base_of_an_earlier_job_follows_from_the_places_of_its_keys() {
         for (source, count, base) in [(6, 3, 3), (6, 6, 3), (6, 6, 6), (4, 4, 0), (2, 8, 2)] {
-            let placed = |number: u32| {
+            let placed = |number: u32, base: usize| {
                 let key = format!("k{number}");
                 let from = key_hashes(key.as_bytes())[1] as usize % source;
                 let target = target(count, Some(base).filter(|it| *it > 0));
                 (key.clone(), target.for_same_key(Some(key.as_bytes()), from))
             };
-            let keys = Vec::from_iter((0..40).map(placed));
+            let keys = Vec::from_iter((0..40).map(|it| placed(it, base)));
             assert_eq!(base_of_keys(&keys, source, count), Some(base));
-            let is_default = source == count && base == count;
-            let of_few = base_of_keys(&keys[..8], source, count);
-            assert_eq!(of_few, Some(base).filter(|_| !is_default));
+            let default = if source == count { count } else { 0 };
+            let of_few = base_of_keys(&keys[..9], source, count).unwrap_or(default);
+            for (number, key) in (0..9).zip(&keys) {
+                assert_eq!(&placed(number, of_few), key);
+            }
+            assert_eq!(base_of_keys(&keys[..0], source, count), None);
         }
         let by_hand = Vec::from_iter((0..40).map(|it| (format!("k{it}"), 0)));
         assert_eq!(base_of_keys(&by_hand, 4, 4), None);
