@@ -6,9 +6,6 @@
 
 use ottla_protocol::partitioner::{key_hashes, partition_for_key};
 
-/// Fewer keys can be in the partitions of a rule by chance.
-const KEYS_MIN: usize = 10;
-
 /// A topic that a job writes to.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TargetPartitions {
@@ -44,8 +41,7 @@ impl TargetPartitions {
 }
 
 /// Returns the base with which a job would put these keys into the partitions that they have in a target. The base 0 stands for
-/// murmur2. Returns `None` if no base explains nine in ten of the keys. Few keys fit several bases by chance, so it also
-/// returns `None` if the default rule explains those.
+/// murmur2. Returns `None` if there are no keys, or if no base explains nine in ten of them.
 pub fn base_of_keys(
     keys: &[(impl AsRef<[u8]>, usize)],
     source_count: usize,
@@ -69,12 +65,8 @@ pub fn base_of_keys(
     let bases = (2..=count).filter(divides).chain([0]);
     let scores = bases.flat_map(|base| (0..key_hashes(&[]).len()).map(move |it| (base, it)));
     let scores = scores.map(|(base, client)| (base, explained(base, client)));
-    let default = if count == source_count { count } else { 0 };
-    if keys.len() < KEYS_MIN && scores.clone().any(|it| it == (default, keys.len())) {
-        return None;
-    }
     let (base, best) = scores.max_by_key(|it| it.1)?;
-    (best * 10 >= keys.len() * 9).then_some(base)
+    (best > 0 && best * 10 >= keys.len() * 9).then_some(base)
 }
 
 #[cfg(test)]
@@ -107,8 +99,7 @@ mod tests {
             };
             let keys = Vec::from_iter((0..40).map(|it| placed(it, base)));
             assert_eq!(base_of_keys(&keys, source, count), Some(base));
-            let default = if source == count { count } else { 0 };
-            let of_few = base_of_keys(&keys[..9], source, count).unwrap_or(default);
+            let of_few = base_of_keys(&keys[..9], source, count).unwrap();
             for (number, key) in (0..9).zip(&keys) {
                 assert_eq!(&placed(number, of_few), key);
             }
