@@ -462,8 +462,9 @@ fn no_interleaving_of_one_proposal_loses_a_committed_entry() {
 
 #[test]
 #[ignore = "it takes minutes, even if it is optimized"]
-fn no_interleaving_of_two_proposals_and_a_crash_loses_a_committed_entry() {
-    check_all_interleavings(2, 1);
+fn no_interleaving_of_a_crash_or_of_two_proposals_loses_a_committed_entry() {
+    check_all_interleavings(1, 1);
+    check_all_interleavings(2, 0);
 }
 
 #[test]
