@@ -2,7 +2,7 @@
 //!
 //! - `run`: the subcommands, and creating and updating a function;
 //! - `program`: the options that say what a function does;
-//! - `warnings`: the warnings of `create` and `update`;
+//! - `placement`: keeps the keys of an existing target in their partitions;
 //! - `modules`: uploading, listing and deleting WebAssembly modules;
 //! - `trial`: `ottla function test`, which gets its records from `samples`.
 
