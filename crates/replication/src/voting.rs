@@ -87,8 +87,12 @@ impl Partition {
         }
     }
 
+    pub(crate) fn saved_vote(&self) -> Option<Vote> {
+        self.log().read_vote().and_then(|it| decode_vote(&it).ok())
+    }
+
     fn rejection(&self) -> VoteResponse<TypeConfig> {
-        let saved = self.log().read_vote().and_then(|it| decode_vote(&it).ok());
+        let saved = self.saved_vote();
         let vote = saved.unwrap_or_else(|| Vote::new(Term::default(), self.state.me));
         // A leader that has restarted does not lead any more.
         let has_restarted = vote.leader_id.voted_for == self.state.me

@@ -128,6 +128,11 @@ impl Partition {
         else {
             return false;
         };
+        debug_assert_eq!(
+            self.saved_vote(),
+            Some(request.vote),
+            "a replica appends directly only for the leader that it has last accepted"
+        );
         let matching = request.entries.last().map_or(previous, LogEntry::id);
         let (mut last, now_ms) = (before, state.clock.now_ms());
         let is_new = |it: &&CheckedFrame| it.id().index > before.index;
@@ -149,6 +154,10 @@ impl Partition {
         let committed = direct
             .rules
             .followed(leader, (before, last), matching, leader_commit);
+        assert!(
+            committed <= leader_commit,
+            "a follower commits only what its leader has committed"
+        );
         let committed = committed.and_then(|it| self.commit_directly(&mut direct.rules, it));
         let is_durable = direct.rules.is_durable(matching.index.next());
         drop(direct);
