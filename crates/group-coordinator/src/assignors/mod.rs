@@ -4,10 +4,12 @@
 //! - `tiers`: how many partitions each member gets;
 //! - `placement`: which ones it gets;
 //! - `flow`: the algorithm behind both;
+//! - `counting`: both at once, for members that are all alike;
 //! - `simple`: the assignor of share groups;
 //! - `sticky_tasks`: the assignor of streams groups;
 //! - `task_loads`: which of their members has the least to do.
 
+mod counting;
 mod flow;
 mod partitions;
 mod placement;

@@ -194,6 +194,18 @@ proptest! {
     }
 
     #[test]
+    fn uniform_is_best_for_members_that_are_alike(mut group in groups(3, 3, 4)) {
+        let mut taken = PartitionSet::new();
+        for member in &mut group.members {
+            (member.rack, member.subscription) = (None, 0);
+            member.previous.retain(|it| taken.insert(*it));
+        }
+        let mut empty = vec![PartitionSet::new(); group.members.len()];
+        let best = group.best_score(&group.partitions(), &mut empty);
+        prop_assert_eq!(group.score(&group.assign(Uniform)), best);
+    }
+
+    #[test]
     fn no_subscriber_has_two_less_than_the_owner(group in groups(8, 30, 12)) {
         let targets = group.assign(Uniform);
         for target in &targets {
