@@ -2,7 +2,8 @@
 //!
 //! A group is idle while its leader is known and alive, everyone knows its leader and commit index, and its
 //! replicas are the planned ones and, unless their broker is dead, have the whole log. Nothing about it changes by itself then, and it
-//! costs nothing: it is checked again when something wakes it, or when the set of live brokers changes.
+//! costs nothing: it is checked again when something wakes it, or when the set of live brokers changes. [Direct appends](crate::direct)
+//! that go to all members do not wake it, because they end when a follower does not keep up.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -212,6 +212,8 @@ impl Partition {
     pub(super) fn hand_over(&self, rules: &mut DirectRules) {
         if rules.period().is_some() {
             self.state.direct.count(|it| &it.handovers);
+            // The group monitor has not followed the direct appends, and a follower may now fall behind.
+            self.state.observers.note_append();
         }
         let untold = rules.hand_over();
         self.tell_raft(untold);

@@ -57,7 +57,7 @@ impl Partition {
         let outcome = log.append_leader(id, batch, condition, state.clock.now_ms());
         state.commits.appended(id.index, outcome, ticket);
         self.enqueue(&mut direct, period, Urgency::Entries);
-        if !direct.outboxes.is_empty() {
+        if direct.rules.leaves_members_out() {
             state.observers.note_append();
         }
         drop(direct);

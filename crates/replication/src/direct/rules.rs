@@ -239,6 +239,11 @@ impl DirectRules {
         (self.mode == Mode::Leading).then_some(self.periods)
     }
 
+    /// Whether the latest period lacks a member. If it does not, all followers keep up until the period ends.
+    pub(super) fn leaves_members_out(&self) -> bool {
+        self.period.as_ref().is_some_and(|it| !it.has_all_members)
+    }
+
     fn leading(&mut self, period: u64) -> Option<&mut Period> {
         let is_present = self.period() == Some(period);
         self.period.as_deref_mut().filter(|_| is_present)

@@ -34,6 +34,16 @@ fn an_acknowledgement_of_an_earlier_term_commits_nothing_in_a_later_one() {
 }
 
 #[test]
+fn only_a_period_without_a_member_needs_the_group_monitor() {
+    for (followers, expected) in [(&FOLLOWERS[..], false), (&FOLLOWERS[..1], true)] {
+        let mut rules = DirectRules::default();
+        rules.applied_by_raft(LogIndex(1));
+        rules.lead(id(1, 0), followers, 3);
+        assert_eq!(rules.leaves_members_out(), expected);
+    }
+}
+
+#[test]
 fn openraft_is_told_of_many_entries_once_all_followers_have_them() {
     let mut rules = DirectRules::default();
     let period = lead(&mut rules, id(1, 0), TOLD_TOGETHER + 9);
