@@ -13,6 +13,9 @@
 /// clears each page again: this costs a quarter of the throughput of large requests, in some runs and not
 /// in others. The thresholds are those that glibc itself arrives at in a process that frees large buffers
 /// (`DEFAULT_MMAP_THRESHOLD_MAX`).
+///
+/// It also turns off the fast bins. glibc merges them before each allocation of a KiB or more, which costs about 5% of the
+/// CPU time when batches have that size.
 #[cfg(target_env = "gnu")]
 pub fn keep_freed_memory() {
     const MIB: libc::c_int = 1024 * 1024;
@@ -21,13 +24,14 @@ pub fn keep_freed_memory() {
         ("MALLOC_TRIM_THRESHOLD_", libc::M_TRIM_THRESHOLD, 32 * MIB),
         ("MALLOC_TOP_PAD_", libc::M_TOP_PAD, 16 * MIB),
     ];
-    for (variable, parameter, bytes) in thresholds {
-        // Settings from the environment take precedence.
-        if std::env::var_os(variable).is_none() {
-            // SAFETY: mallopt locks the allocator itself and accepts any value of these parameters; if it
-            // rejects one, the old value stays.
-            unsafe { libc::mallopt(parameter, bytes) };
-        }
+    // Settings from the environment take precedence.
+    let unset = thresholds
+        .into_iter()
+        .filter(|it| std::env::var_os(it.0).is_none());
+    for (parameter, bytes) in unset.map(|it| (it.1, it.2)).chain([(libc::M_MXFAST, 0)]) {
+        // SAFETY: mallopt locks the allocator itself and accepts any value of these parameters; if it
+        // rejects one, the old value stays.
+        unsafe { libc::mallopt(parameter, bytes) };
     }
 }
 
