@@ -21,7 +21,7 @@ use super::{DirectoryMeta, IoDriver, LogDirError, LogDirOptions, LogDirStats};
 use crate::PartitionIdentity;
 use crate::log::Log;
 use crate::wal::{checkpoint, replay};
-use crate::write_path::{flusher, writer};
+use crate::write_path::{flusher, syncers, writer};
 
 /// Locked while the directory is open.
 pub(super) const LOCK_FILE: &str = ".lock";
@@ -54,6 +54,7 @@ struct Owner {
 struct Workers {
     writer: Option<Worker>,
     flusher: Option<Worker>,
+    syncers: Vec<Worker>,
     checkpointer: Option<Worker>,
 }
 
@@ -140,6 +141,13 @@ impl LogDir {
         let (shared, mut workers) = (&self.shared, self.owner.workers.lock());
         workers.writer = start("log-writer", &shared.writer.notifier, writer::run_worker)?;
         workers.flusher = start("log-flusher", &shared.flusher.notifier, flusher::run_worker)?;
+        shared.syncers.start();
+        for (number, notifier) in shared.syncers.notifiers.iter().enumerate() {
+            let shared = Arc::clone(shared);
+            let round = move || syncers::run_worker(&shared, number);
+            let syncer = Worker::start("log-syncer", Arc::clone(notifier), round)?;
+            workers.syncers.push(syncer);
+        }
         if shared.wal.is_enabled() {
             workers.checkpointer = start(
                 "log-checkpoint",
@@ -380,11 +388,13 @@ impl Owner {
                 );
             }
         };
-        // The checkpoint thread gives work to the writer, and the writer to the flusher, so they end in that order.
+        // The checkpoint thread gives work to the writer, and the writer and the syncers to the flusher, so they end in that order.
         self.shared.wal.stop();
         join(workers.checkpointer);
         self.shared.writer.stop();
         join(workers.writer);
+        self.shared.syncers.stop();
+        workers.syncers.into_iter().map(Some).for_each(join);
         self.shared.flusher.stop();
         join(workers.flusher);
         self.shared.wal.clear();

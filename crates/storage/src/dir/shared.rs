@@ -32,7 +32,7 @@ use crate::PartitionIdentity;
 use crate::log::LogShared;
 use crate::segment::{MappingCache, OpenFileCache, SegmentFiles};
 use crate::wal::{Wal, checkpoint};
-use crate::write_path::{InlineWriteBackoff, WorkQueue, flusher, sync_written, writer};
+use crate::write_path::{InlineWriteBackoff, Syncers, WorkQueue, flusher, sync_written, writer};
 
 /// Files and directories that were written to and not yet synced.
 #[derive(Default)]
@@ -78,6 +78,7 @@ pub(crate) struct DirShared {
     pub(crate) inline_writes: InlineWriteBackoff,
     pub(crate) writer: WorkQueue,
     pub(crate) flusher: WorkQueue,
+    pub(crate) syncers: Syncers,
     /// Logs to be flushed at a time of the monotonic clock.
     pub(crate) timers: Mutex<Vec<(Duration, Weak<LogShared>)>>,
     pub(crate) group_sync: GroupSync,
@@ -136,6 +137,7 @@ impl DirShared {
             inline_writes: InlineWriteBackoff::default(),
             writer: WorkQueue::default(),
             flusher: WorkQueue::default(),
+            syncers: Syncers::default(),
             timers: Mutex::default(),
             group_sync: GroupSync::default(),
             open_files: Arc::new(OpenFileCache::new(options.open_files_max)),

@@ -1,17 +1,18 @@
 //! The flusher's part in the way of one log: what it takes at the beginning of a round, and what becomes of it.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::progress::{DirtyFiles, WorkerState};
-use super::submit::Submission;
+use super::submit::Submissions;
 use crate::LogIndex;
 use crate::dir::{DirShared, JournalUpdate};
 use crate::log::LogShared;
 
 /// Shortest time between updates of a log's progress in the journal.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
+/// The queue of a log keeps space for this many submissions, so that a round need not allocate any.
+const SUBMISSIONS_KEPT: usize = 8;
 
 /// Work of a flush round for one log.
 pub(super) struct FlushWork {
@@ -22,10 +23,12 @@ pub(super) struct FlushWork {
     pub(super) has_logged: bool,
     /// The WAL could have saved the sync of the log's files.
     pub(super) is_small_sync: bool,
+    /// The log appends much, and needs only a sync of its own files.
+    pub(super) is_large: bool,
     pub(super) saved: Option<JournalUpdate>,
     /// If the round syncs the log's own files: the index below which that makes frames durable.
     reached: Option<LogIndex>,
-    submissions: VecDeque<Submission>,
+    submissions: Submissions,
 }
 
 impl LogShared {
@@ -35,13 +38,18 @@ impl LogShared {
         let may_use_wal = self.may_use_wal(&inner);
         let writes = &mut inner.writes;
         writes.flusher.begin();
-        let submissions = std::mem::take(&mut writes.awaiting_flush);
+        let submissions: Submissions = writes.awaiting_flush.drain(..).collect();
+        writes.awaiting_flush.shrink_to(SUBMISSIONS_KEPT);
         writes.in_flush = submissions.len();
         writes.previous_round_bytes = std::mem::take(&mut writes.round_bytes);
         writes.is_syncing = std::mem::take(&mut writes.is_sync_requested);
         let reached = writes.is_syncing.then_some(writes.written_index);
         let dirty = reached.map(|_| writes.take_dirty()).unwrap_or_default();
         let has_vote = submissions.iter().any(|submission| submission.is_vote);
+        let has_logged = submissions.iter().any(|submission| submission.is_logged);
+        // The simulator's appends are all small.
+        let appends_much = !writes.appends_little() || cfg!(ottla_sim);
+        let is_large = appends_much && writes.is_syncing && !has_vote && !has_logged;
         // Log maintenance saves the progress of the logs that use the WAL.
         let due = writes.is_syncing && now.saturating_sub(writes.journaled_at) >= PROGRESS_INTERVAL;
         if due {
@@ -53,7 +61,8 @@ impl LogShared {
         FlushWork {
             log: self,
             has_vote,
-            has_logged: submissions.iter().any(|submission| submission.is_logged),
+            has_logged,
+            is_large,
             is_small_sync: may_use_wal && dirty.files.len() == 1,
             dirty,
             saved,
@@ -76,7 +85,8 @@ impl FlushWork {
         writes.flusher = WorkerState::OutOfSpace;
         writes.in_flush = 0;
         writes.is_sync_requested |= std::mem::take(&mut writes.is_syncing);
-        let later = std::mem::replace(&mut writes.awaiting_flush, self.submissions);
+        let earlier = self.submissions.into_iter().collect();
+        let later = std::mem::replace(&mut writes.awaiting_flush, earlier);
         writes.awaiting_flush.extend(later);
         drop(inner);
         self.log.progress.notify_all();

@@ -5,11 +5,12 @@
 //! A round first writes and syncs the WAL, and calls back the logs that need nothing else. Then it writes the journal
 //! (votes, and the durable indexes reached by the *previous* round), syncs the files, and calls the remaining callbacks,
 //! log by log in the order of submission. A vote or a round of the WAL that cannot be written for lack of space is
-//! retried, and delays the submissions after it.
+//! retried, and delays the submissions after it. A few logs with large appends are left to the [syncers](super::syncers).
 
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use ottla_platform::disk::is_resource_exhausted;
 use ottla_platform::planted::PlantedBug;
@@ -40,13 +41,15 @@ pub(crate) fn flush_pending(dir: &DirShared) -> bool {
     if dir.flusher.lacks_space() {
         dir.flusher.retry();
     }
-    let (logs, started) = (dir.flusher.take(), dir.clock.monotonic());
+    let (mut logs, started) = (dir.flusher.take(), dir.clock.monotonic());
     let has_logs = !logs.is_empty();
     if has_logs {
         dir.flusher.record_progress(started);
     }
+    dir.syncers.postpone_busy(&mut logs);
     let works = logs.into_iter().map(|log| log.begin_flush(started));
-    let works: Vec<FlushWork> = works.collect();
+    let mut works: Vec<FlushWork> = works.collect();
+    dir.syncers.take_large(&mut works, started);
     // After the submissions were taken, so that the round has the records of all of them.
     let logged = dir.check().and_then(|()| dir.wal.flush(started));
     let wal_lacks_space = logged.as_ref().is_err_and(is_resource_exhausted);
@@ -57,48 +60,68 @@ pub(crate) fn flush_pending(dir: &DirShared) -> bool {
     if !has_logs {
         return wal_syncs > 0;
     }
-    let end = |work: FlushWork, journal_lacks_space: bool| {
-        if work.has_vote && journal_lacks_space || work.has_logged && wal_lacks_space {
-            dir.full.store(true, Ordering::Relaxed);
-            work.retry_later(dir);
-        } else {
-            work.finish(dir);
-        }
-    };
+    let has_works = !works.is_empty();
     let (mut ended, mut others) = (dir.clock.monotonic(), Vec::new());
     for work in works {
         if work.needs_only_wal() {
-            end(work, false);
+            end(dir, work, wal_lacks_space, false);
         } else {
             others.push(work);
         }
     }
     let mut synced = wal_syncs;
     if !others.is_empty() {
-        let (count, journal_lacks_space) = sync_files(dir, &others).unwrap_or_else(|error| {
-            dir.fail("flush", &error);
-            (0, false)
-        });
-        (synced, ended) = (synced + count, dir.clock.monotonic());
-        dir.full.fetch_or(journal_lacks_space, Ordering::Relaxed);
-        let small_syncs = others.iter().filter(|work| work.is_small_sync).count();
-        dir.wal.count_small_syncs(small_syncs as u64);
-        others
-            .into_iter()
-            .for_each(|work| end(work, journal_lacks_space));
+        let (count, synced_at) = sync_and_finish(dir, others, wal_lacks_space);
+        (synced, ended) = (synced + count, synced_at);
     }
+    if has_works || synced > 0 {
+        record_round(dir, synced, started, ended);
+    }
+    dir.flusher.end_round(&*dir.clock);
+    true
+}
+
+/// Syncs the files and votes of some logs, and calls their callbacks. Returns the number of syncs, and when they ended.
+pub(super) fn sync_and_finish(
+    dir: &DirShared,
+    works: Vec<FlushWork>,
+    wal_lacks_space: bool,
+) -> (usize, Duration) {
+    let (count, journal_lacks_space) = sync_files(dir, &works).unwrap_or_else(|error| {
+        dir.fail("flush", &error);
+        (0, false)
+    });
+    let ended = dir.clock.monotonic();
+    dir.full.fetch_or(journal_lacks_space, Ordering::Relaxed);
+    let small_syncs = works.iter().filter(|work| work.is_small_sync).count();
+    dir.wal.count_small_syncs(small_syncs as u64);
+    for work in works {
+        end(dir, work, wal_lacks_space, journal_lacks_space);
+    }
+    (count, ended)
+}
+
+fn end(dir: &DirShared, work: FlushWork, wal_lacks_space: bool, journal_lacks_space: bool) {
+    if work.has_vote && journal_lacks_space || work.has_logged && wal_lacks_space {
+        dir.full.store(true, Ordering::Relaxed);
+        work.retry_later(dir);
+    } else {
+        work.finish(dir);
+    }
+}
+
+/// A round has made this many syncs between these times.
+pub(super) fn record_round(dir: &DirShared, synced: usize, started: Duration, ended: Duration) {
     dir.counters
         .record_flush(synced, ended.saturating_sub(started));
     if synced > 0 {
         dir.slow_flushes.lock().record(started, ended);
     }
-    dir.flusher.end_round(&*dir.clock);
     // files that were synced are no longer held open, so that writes that lacked descriptors can be
     // retried
     if dir.writer.lacks_space() {
         dir.writer.notify();
     }
-    true
 }
 
 /// Syncs the logs' own files and the votes. Returns the number of syncs, and whether there was no space for the votes.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::MutexGuard;
+use smallvec::SmallVec;
 
 use super::writer::write_inline;
 use crate::LogIndex;
@@ -24,6 +25,8 @@ pub(super) struct Submission {
     pub(super) is_logged: bool,
     pub(super) done: CompletionCallback,
 }
+
+pub(super) type Submissions = SmallVec<[Submission; 1]>;
 
 impl LogShared {
     /// Writes everything appended so far, then calls `done`.

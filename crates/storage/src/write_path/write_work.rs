@@ -13,7 +13,7 @@ use parking_lot::MutexGuard;
 use smallvec::SmallVec;
 
 use super::progress::WorkerState;
-use super::submit::Submission;
+use super::submit::Submissions;
 use crate::LogIndex;
 use crate::config::FlushPolicy;
 use crate::log::{LogInner, LogShared};
@@ -29,7 +29,6 @@ const INDEX_ENTRIES_PENDING: usize = 256;
 /// The files that a write has changed.
 pub(super) type WrittenFiles = SmallVec<[Arc<dyn DiskFile>; 1]>;
 type WriteSteps = SmallVec<[WriteStep; 1]>;
-type Submissions = SmallVec<[Submission; 1]>;
 
 /// Closes a segment and creates the next one.
 pub(crate) struct SegmentRoll {

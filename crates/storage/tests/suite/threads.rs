@@ -137,6 +137,37 @@ fn an_appending_thread_waits_for_no_other_write() {
 }
 
 #[test]
+fn a_log_with_large_appends_keeps_its_order_and_delays_no_other_log() {
+    let scratch = tempfile::tempdir().unwrap();
+    format(scratch.path());
+    let dir = open_dir(scratch.path(), 10).unwrap();
+    let [busy, other] = [0, 1].map(|n| open_log(&dir, n, &LogConfig::default()).0);
+    let (events, happened) = mpsc::channel();
+    let report = |event: &'static str| -> CompletionCallback {
+        let events = events.clone();
+        Box::new(move |result| events.send(result.map(|()| event).unwrap()).unwrap())
+    };
+    // Keeps the thread that has synced the large append inside its work.
+    let (release, released) = mpsc::channel::<()>();
+    let large = report("large");
+    accepted(append(&busy, batch(1, 100_000, NOW)));
+    busy.submit(Box::new(move |result| {
+        large(result);
+        let _ = released.recv();
+    }));
+    assert_eq!(happened.recv(), Ok("large"));
+    for (log, event) in [(&busy, "same log"), (&other, "other log")] {
+        accepted(append(log, batch(1, 10, NOW)));
+        log.submit(report(event));
+    }
+    assert_eq!(happened.recv(), Ok("other log"));
+    wait(&other);
+    assert!(happened.try_recv().is_err());
+    drop(release);
+    assert_eq!(happened.recv(), Ok("same log"));
+}
+
+#[test]
 fn many_logs_are_written_read_and_opened_again() {
     for (flush, maps) in [
         (FlushPolicy::Fsync, 100),
