@@ -15,7 +15,7 @@ use crate::memory::touch_free_memory;
 const FILES: usize = 6;
 const APPEND_BYTES: usize = 5 * (64 << 10);
 const ROUNDS: usize = 400;
-const TOTAL_BYTES: usize = FILES * APPEND_BYTES * ROUNDS;
+pub const TOTAL_BYTES: usize = FILES * APPEND_BYTES * ROUNDS;
 
 #[derive(Clone, Copy, Debug)]
 pub enum DurableMode {

@@ -16,6 +16,8 @@ use crate::latencies::Latencies;
 
 /// The bytes of record values in flight, for all partitions together.
 const WINDOW_BYTES: usize = 16 << 20;
+/// Only one of this many records is awaited, and the last one, so that the load generator leaves the CPU to the broker.
+const SAMPLE_INTERVAL_MAX: u64 = 16;
 
 /// The parameters of the load.
 #[derive(Clone, Copy, Debug)]
@@ -120,8 +122,9 @@ impl BulkLoad {
             ..ProducerRecord::default()
         };
         let partitions = usize::try_from(self.partitions).expect("there are some partitions");
-        let (deliveries, sent) =
-            mpsc::channel((WINDOW_BYTES / self.record_bytes / partitions).max(1));
+        let window = WINDOW_BYTES / self.record_bytes / partitions;
+        let interval = (window as u64 / 16).clamp(1, SAMPLE_INTERVAL_MAX);
+        let (deliveries, sent) = mpsc::channel((window / interval as usize).max(1));
         let collector = tokio::spawn(collect_latencies(sent));
         for number in 0..records {
             let begun = Instant::now();
@@ -132,10 +135,10 @@ impl BulkLoad {
             };
             let delivery = producer.send(record).await;
             let delivery = delivery.unwrap_or_else(|error| panic!("{topic}-{partition}: {error}"));
-            deliveries
-                .send((begun, delivery))
-                .await
-                .expect("the collector waits for all deliveries");
+            if (records - 1 - number).is_multiple_of(interval) {
+                let sent = deliveries.send((begun, delivery)).await;
+                sent.expect("the collector waits for all deliveries");
+            }
         }
         drop(deliveries);
         collector.await.expect("a collector does not panic")

@@ -1,5 +1,6 @@
 //! An idempotent producer whose requests each have a batch of one record for every partition of a topic, with five
 //! requests in flight. All batches of a request are the same bytes, so that it needs far less CPU time than a broker.
+//! It can also send full batches in the same way.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant, SystemTime};
@@ -16,6 +17,8 @@ use crate::latencies::Latencies;
 
 /// The size of a batch with one record of 100 bytes.
 pub(crate) const BATCH_BYTES: u64 = 170;
+/// This many records of 1 KiB fill a batch of 64 KiB.
+const FULL_BATCH_RECORDS: i32 = 63;
 const IN_FLIGHT: usize = 5;
 pub(super) const PRODUCE_VERSION: i16 = 12;
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -104,10 +107,30 @@ impl SmallBatchProducer {
 
     /// Sends requests for this long, and waits for their responses. Returns the number of records.
     pub(crate) async fn send_for(&mut self, duration: Duration) -> Result<u64, String> {
-        let (begun, before, mut pending) = (Instant::now(), self.records(), VecDeque::new());
+        let begun = Instant::now();
+        self.send_while(|_| begun.elapsed() < duration, Self::fill_request)
+            .await
+    }
+
+    /// Sends about this many records of 1 KiB in full batches, and waits for the responses. Returns their exact number.
+    pub(crate) async fn send_full_batches(&mut self, records: u64) -> Result<u64, String> {
+        let fill = |it: &mut Self| {
+            let batch = batch_of_many(it.stamp, &[b'v'; 1_024], FULL_BATCH_RECORDS);
+            it.put_batch(&batch, FULL_BATCH_RECORDS);
+        };
+        self.send_while(|sent| sent < records, fill).await
+    }
+
+    /// `continues` gets the number of records that this call has sent.
+    async fn send_while(
+        &mut self,
+        continues: impl Fn(u64) -> bool,
+        fill: impl Fn(&mut Self),
+    ) -> Result<u64, String> {
+        let (before, mut pending) = (self.records(), VecDeque::new());
         loop {
-            while pending.len() < IN_FLIGHT && begun.elapsed() < duration {
-                self.fill_request();
+            while pending.len() < IN_FLIGHT && continues(self.records() - before) {
+                fill(self);
                 let sent_at = Instant::now();
                 let sent = self.connection.send(&self.request, PRODUCE_VERSION).await;
                 pending.push_back((sent_at, sent.map_err(text)?));
@@ -123,18 +146,28 @@ impl SmallBatchProducer {
     fn fill_request(&mut self) {
         let batch = batch_of(self.stamp, &[b'v'; 100]);
         assert_eq!(batch.len() as u64, BATCH_BYTES);
+        self.put_batch(&batch, 1);
+    }
+
+    fn put_batch(&mut self, batch: &Bytes, records: i32) {
         for partition in &mut self.request.topic_data[0].partition_data {
             partition.records = Some(batch.clone());
         }
-        self.stamp.base_sequence += 1;
+        self.stamp.base_sequence += records;
     }
 }
 
 /// A batch with one record.
 pub(super) fn batch_of(stamp: ProducerStamp, value: &[u8]) -> Bytes {
+    batch_of_many(stamp, value, 1)
+}
+
+fn batch_of_many(stamp: ProducerStamp, value: &[u8], records: i32) -> Bytes {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
     let mut batch = BatchBuilder::new(Compression::None).with_producer(stamp);
-    batch.push(now.as_millis() as i64, None, Some(value), &[]);
+    for _ in 0..records {
+        batch.push(now.as_millis() as i64, None, Some(value), &[]);
+    }
     batch.build().expect("it is not compressed").to_bytes()
 }
 

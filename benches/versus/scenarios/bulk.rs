@@ -1,8 +1,8 @@
 //! The maximum throughput of producing and consuming.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use ottla_benches::durable_floor::DurableMode;
+use ottla_benches::durable_floor::{DurableMode, TOTAL_BYTES};
 use ottla_benches::memory::touch_free_memory;
 use ottla_client::Client;
 use ottla_protocol::records::Compression;
@@ -12,6 +12,7 @@ use crate::brokers::{ContenderBrokers, MeasuredUsage};
 use crate::figures::{Figure, MeasuredFigures, higher_is_better, lower_is_better};
 use crate::load::bulk::{BulkLoad, BulkResult};
 use crate::load::reading::read_all;
+use crate::load::small_batches::SmallBatchProducer;
 use crate::load::topics::{TOPIC, WARM_UP, create};
 
 pub(crate) const LZ4: Compression = Compression::Lz4;
@@ -19,6 +20,7 @@ pub(crate) const ZSTD: Compression = Compression::Zstd;
 
 const PRODUCE_SPEED: Figure = higher_is_better("produce, MiB/s");
 const PART_OF_FLOOR: Figure = higher_is_better("produce, times the speed of the floor");
+const LIGHT_PART_OF_FLOOR: Figure = higher_is_better("the same with a minimal client");
 pub(super) const PRODUCE_RECORDS: Figure = higher_is_better("produce, records/s");
 const PRODUCE_CPU: Figure = lower_is_better("produce, CPU s/GiB");
 const RECORD_CPU: Figure = lower_is_better("produce, CPU s per million records");
@@ -47,17 +49,25 @@ pub(crate) async fn kibibytes(brokers: &ContenderBrokers) -> Result<MeasuredFigu
     Ok(turn)
 }
 
-/// The same, and how close producing comes to the fastest way to make as much durable.
+/// The same, and how close producing comes to the fastest way to make as much durable. The floor has no client, so
+/// that is also measured with requests that take little time to make. The broker writes the floor's amount each time, because a
+/// virtual machine becomes slower when a run needs much new memory.
 pub(crate) async fn beside_floor(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {
     let mut turn = kibibytes(brokers).await?;
-    let (_, speed) = turn[0];
-    turn.insert(
-        1,
-        (
-            PART_OF_FLOOR,
-            speed / brokers.measure_floor(DurableMode::best)?,
-        ),
-    );
+    let client = brokers.connect().await;
+    let load = BulkLoad::of_gib(mib(TOTAL_BYTES as u64) / 1024.0);
+    touch_free_memory(TOTAL_BYTES as u64);
+    let sent = load.send(&client, TOPIC).await;
+    let speed = mib(sent.bytes) / sent.elapsed.as_secs_f64();
+    let mut light = SmallBatchProducer::start(&client, TOPIC, load.partitions).await?;
+    touch_free_memory(TOTAL_BYTES as u64);
+    let begun = Instant::now();
+    let records = light.send_full_batches(load.records).await?;
+    let light_speed = mib(records * load.record_bytes as u64) / begun.elapsed().as_secs_f64();
+    client.close();
+    let floor = brokers.measure_floor(DurableMode::best)?;
+    turn.insert(1, (PART_OF_FLOOR, speed / floor));
+    turn.insert(2, (LIGHT_PART_OF_FLOOR, light_speed / floor));
     Ok(turn)
 }
 
