@@ -32,7 +32,9 @@ use crate::PartitionIdentity;
 use crate::log::LogShared;
 use crate::segment::{MappingCache, OpenFileCache, SegmentFiles};
 use crate::wal::{Wal, checkpoint};
-use crate::write_path::{InlineWriteBackoff, Syncers, WorkQueue, flusher, sync_written, writer};
+use crate::write_path::{
+    InlineWriteBackoff, Syncers, WorkQueue, flusher, sync_written, syncers, writer,
+};
 
 /// Files and directories that were written to and not yet synced.
 #[derive(Default)]
@@ -387,7 +389,8 @@ impl DirShared {
         let _one_at_a_time = self.manual_run_lock.lock();
         let wrote = writer::write_pending(self);
         let flushed = flusher::flush_pending(self);
+        let synced = syncers::run_pending(self);
         let checkpointed = checkpoint::run_pending(self);
-        wrote || flushed || checkpointed
+        wrote || flushed || synced || checkpointed
     }
 }

@@ -102,19 +102,29 @@ impl Syncers {
 
 /// One iteration of the thread with this number.
 pub(crate) fn run_worker(dir: &DirShared, number: usize) -> WorkerAction {
-    let syncers = &dir.syncers;
-    if let Some((work, begun_at)) = syncers.begin(number) {
-        let (synced, ended) = sync_and_finish(dir, vec![work], false);
-        record_round(dir, synced, begun_at, ended);
-        let job = syncers.state.lock().jobs[number].take();
-        if let Some(job) = job.filter(|it| it.is_due_again) {
-            dir.flusher.push(job.log);
-        }
-    }
-    let state = syncers.state.lock();
+    run_job(dir, number);
+    let state = dir.syncers.state.lock();
     if state.is_running || state.jobs[number].is_some() {
         WorkerAction::Wait(None)
     } else {
         WorkerAction::Stop
     }
+}
+
+/// Does the work of all syncers on the caller's thread. Returns whether there was any.
+pub(crate) fn run_pending(dir: &DirShared) -> bool {
+    (0..SYNCERS).filter(|it| run_job(dir, *it)).count() > 0
+}
+
+fn run_job(dir: &DirShared, number: usize) -> bool {
+    let Some((work, begun_at)) = dir.syncers.begin(number) else {
+        return false;
+    };
+    let (synced, ended) = sync_and_finish(dir, vec![work], false);
+    record_round(dir, synced, begun_at, ended);
+    let job = dir.syncers.state.lock().jobs[number].take();
+    if let Some(job) = job.filter(|it| it.is_due_again) {
+        dir.flusher.push(job.log);
+    }
+    true
 }
