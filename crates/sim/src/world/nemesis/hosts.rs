@@ -152,6 +152,7 @@ impl FaultScheduler {
             tracing::info!(broker, "Nemesis: the broker loses its disk");
             self.kill_process(sim, broker, false);
             self.brokers[&broker].disk.replace();
+            self.brokers[&broker].memory.lock().take();
             self.undo_later(sim, UndoFault::Start(broker));
         }
     }

@@ -36,6 +36,10 @@ impl SimulationRun {
         self.nemesis.heal(&mut self.sim);
         self.run_for(SETTLING)?;
         self.expect_records("after the faults")?;
+        // A broker that has lost its disk can only return after its session has expired.
+        self.run_until("a broker does not start after the faults", |run| {
+            run.brokers.values().all(|it| it.memory.lock().is_some())
+        })?;
         self.run_for(SETTLING)?;
         let full = self.nemesis.fill_disks();
         self.run_for(SETTLING)?;
