@@ -19,7 +19,7 @@ const FELL_BEHIND: &str = "fell behind";
 const SPREAD_PERCENT_MAX: u32 = 50;
 
 /// The rows of the README and of the chart: the title, the unit, the scenario and its figure. They must repeat.
-const HEADLINES: [[&str; 4]; 5] = [
+const HEADLINES: [[&str; 4]; 6] = [
     [
         "Memory of an idle broker",
         "MiB",
@@ -43,6 +43,12 @@ const HEADLINES: [[&str; 4]; 5] = [
         "bytes",
         "small-1000",
         "written to the disk, bytes/record",
+    ],
+    [
+        "CPU time for a keyed record with three replicas",
+        "µs",
+        "keyed-100",
+        "CPU µs/record",
     ],
     [
         "Failover after a broker is killed",
