@@ -189,12 +189,17 @@ impl Partition {
 
     /// Call this before openraft gets a response that ends its leadership of `term`. Responses can overtake placeholders.
     pub(crate) async fn prepare_to_step_down(&self, term: LeaderEpoch) {
-        let must_wait = {
+        {
             let rules = &mut self.state.direct.state.lock().rules;
             self.hand_over(rules);
             rules.outdate(term);
-            rules.is_unknown_to_raft()
-        };
+        }
+        self.wait_for_placeholders().await;
+    }
+
+    /// Waits until openraft has taken the placeholders of a hand-over, before a call that reaches it through another queue.
+    pub(crate) async fn wait_for_placeholders(&self) {
+        let must_wait = self.state.direct.state.lock().rules.is_unknown_to_raft();
         if must_wait {
             let _ = self.raft.with_raft_state(|_| ()).await;
         }

@@ -210,6 +210,7 @@ async fn execute(
                 let _ = raft.append_entries(commit).await.map_err(stopped)?;
             }
             let snapshot = to_raft_snapshot(boundary).map_err(|_| PeerError::Malformed)?;
+            partition.wait_for_placeholders().await;
             let installed = raft.install_full_snapshot(vote, snapshot).await;
             Ok(wire::encode_snapshot_response(&installed.map_err(stopped)?))
         }
