@@ -23,7 +23,7 @@ use crate::compaction::{
 };
 use crate::frame::{Frame, RaftOnly};
 use crate::segment::Segment;
-use crate::write_path::{Stage, log_closed_error};
+use crate::write_path::log_closed_error;
 use crate::{LogId, LogIndex};
 
 /// Options of a compaction pass.
@@ -242,14 +242,9 @@ impl LogInner {
 
     /// Closed segments that are durable and end at or below an offset.
     pub(super) fn stable_segments(&self, stable_end: Offset) -> Vec<Segment> {
-        let first_without_files = self.writes.rolls.front();
-        let first_without_files =
-            first_without_files.map_or(LogIndex::MAX, |roll| roll.header.first_index);
         let closed = &self.segments[..self.segments.len() - 1];
         let is_stable = |segment: &&Segment| {
-            segment.next_offset <= stable_end
-                && self.writes.stage_below(segment.next_index) == Stage::Durable
-                && segment.next_index < first_without_files
+            segment.next_offset <= stable_end && self.writes.is_segment_complete(segment.next_index)
         };
         closed.iter().take_while(is_stable).cloned().collect()
     }

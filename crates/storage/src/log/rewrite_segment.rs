@@ -18,7 +18,6 @@ use super::types::Corruption;
 use crate::frame::{CheckedFrame, Frame, RaftOnly};
 use crate::segment::Segment;
 use crate::transactions::AbortedTxn;
-use crate::write_path::Stage;
 use crate::{EntryMeta, LogId, LogIndex};
 
 /// A corrupt segment that is being rewritten.
@@ -63,8 +62,7 @@ impl Log {
             let inner = self.shared.inner.lock();
             let closed = inner.segments.len() - 1;
             let contains = |it: &&Segment| {
-                it.next_index > damage.index
-                    && inner.writes.stage_below(it.next_index) == Stage::Durable
+                it.next_index > damage.index && inner.writes.is_segment_complete(it.next_index)
             };
             let found = inner.segments[..closed].iter().find(contains).cloned();
             let Some(segment) = found.filter(|_| !inner.closed) else {

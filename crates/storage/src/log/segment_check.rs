@@ -20,7 +20,6 @@ use super::shared::LogShared;
 use super::types::{CheckProgress, Corruption};
 use crate::frame::CheckedFrame;
 use crate::segment::{SegmentFileKind, SegmentFiles};
-use crate::write_path::Stage;
 use crate::{LogId, LogIndex};
 
 /// A check of one segment, up to the end written when the check began.
@@ -206,6 +205,6 @@ impl LogShared {
             return false;
         }
         let segment = inner.segment_of_index(first_index);
-        segment.is_some_and(|it| inner.writes.stage_below(it.next_index) == Stage::Durable)
+        segment.is_some_and(|it| inner.writes.is_segment_complete(it.next_index))
     }
 }

@@ -95,6 +95,8 @@ pub(crate) struct WriteProgress {
     pub(super) in_flush: usize,
     /// Segments to be created before the frames in them are written.
     pub(crate) rolls: VecDeque<SegmentRoll>,
+    /// The first index of the first segment that the writer is creating now.
+    pub(super) rolling_at: Option<LogIndex>,
     /// Write index entries even if there are few.
     pub(crate) index_write_requested: bool,
     pub(super) dirty: DirtyFiles,
@@ -159,6 +161,14 @@ impl WriteProgress {
         } else {
             Stage::Appended
         }
+    }
+
+    /// Whether the segment that ends at this index is durable, and the writer has no files of it left to complete. Its
+    /// frames can be durable before it is closed.
+    pub(crate) fn is_segment_complete(&self, next_index: LogIndex) -> bool {
+        let queued = self.rolls.front().map(|roll| roll.header.first_index);
+        self.stage_below(next_index) == Stage::Durable
+            && self.rolling_at.or(queued).is_none_or(|it| next_index < it)
     }
 
     /// Frames below this index survive a power cut after the next flush round.
@@ -270,6 +280,15 @@ mod tests {
         state.begin();
         state.end();
         assert_eq!(state, WorkerState::Idle);
+    }
+
+    #[test]
+    fn a_durable_segment_is_not_complete_while_the_writer_closes_it() {
+        let mut progress = WriteProgress::durable_to(LogIndex(9));
+        assert!(progress.is_segment_complete(LogIndex(9)));
+        progress.rolling_at = Some(LogIndex(9));
+        assert!(progress.is_segment_complete(LogIndex(4)));
+        assert!(!progress.is_segment_complete(LogIndex(9)));
     }
 
     #[test]

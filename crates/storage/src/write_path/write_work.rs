@@ -94,6 +94,7 @@ impl LogShared {
                 WriteStep::Frames(_) => {}
             }
         }
+        inner.writes.rolling_at = None;
         inner.writes.writer = WorkerState::OutOfSpace;
         self.progress.notify_all();
     }
@@ -106,6 +107,7 @@ impl LogShared {
             mark_written(&mut inner, step);
         }
         let writes = &mut inner.writes;
+        writes.rolling_at = None;
         writes.writer.end();
         if writes.is_abandoned {
             drop(inner);
@@ -182,6 +184,7 @@ impl LogShared {
 /// The steps that write everything appended.
 fn collect_writes(inner: &mut LogInner) -> WriteWork {
     let mut rolls = std::mem::take(&mut inner.writes.rolls);
+    inner.writes.rolling_at = rolls.front().map(|roll| roll.header.first_index);
     let mut work = WriteWork {
         steps: WriteSteps::new(),
         frames: 0,
