@@ -4,7 +4,7 @@
 //! - `tiers`: how many partitions each member gets;
 //! - `placement`: which ones it gets;
 //! - `flow`: the algorithm behind both;
-//! - `counting`: both at once, for members that are all alike;
+//! - `counting`: a faster way to the same result, if all members have one subscription and no rack;
 //! - `simple`: the assignor of share groups;
 //! - `sticky_tasks`: the assignor of streams groups;
 //! - `task_loads`: which of their members has the least to do.

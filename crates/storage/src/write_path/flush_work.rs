@@ -23,7 +23,7 @@ pub(super) struct FlushWork {
     pub(super) has_logged: bool,
     /// The WAL could have saved the sync of the log's files.
     pub(super) is_small_sync: bool,
-    /// The log appends much, and needs only a sync of its own files.
+    /// The log has large appends, and needs only a sync of its own files.
     pub(super) is_large: bool,
     pub(super) saved: Option<JournalUpdate>,
     /// If the round syncs the log's own files: the index below which that makes frames durable.
@@ -47,7 +47,7 @@ impl LogShared {
         let dirty = reached.map(|_| writes.take_dirty()).unwrap_or_default();
         let has_vote = submissions.iter().any(|submission| submission.is_vote);
         let has_logged = submissions.iter().any(|submission| submission.is_logged);
-        // The simulator's appends are all small.
+        // The simulator's appends are all small, so they count as large there in order to test the syncers.
         let appends_much = !writes.appends_little() || cfg!(ottla_sim);
         let is_large = appends_much && writes.is_syncing && !has_vote && !has_logged;
         // Log maintenance saves the progress of the logs that use the WAL.

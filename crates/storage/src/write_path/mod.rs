@@ -5,7 +5,7 @@
 //! | `LogShared::append` (`log/shared.rs`) assigns offset, index and place | the appending thread | [`Stage::Appended`]: readable from memory |
 //! | [`submit`]: the caller asks to be called back | the appending thread | the same |
 //! | [`writer`]: takes the steps to write ([`write_work`]) and carries them out | the writer, or the appending thread if it is little | [`Stage::Written`]: survives the process |
-//! | [`flusher`]: syncs all logs of the directory in one round ([`flush_work`]) | the flusher, or one of the [`syncers`] if it is much | [`Stage::Durable`]: survives a power cut |
+//! | [`flusher`]: syncs all logs of the directory in one round ([`flush_work`]) | the flusher, or one of the [`syncers`] for large appends | [`Stage::Durable`]: survives a power cut |
 //!
 //! Small appends take a shorter way ([`logging`]): the submission copies them to the directory's [WAL](crate::wal), and the
 //! flusher syncs only that. They survive a power cut from then on, and pass the last two stages later.

@@ -163,8 +163,8 @@ impl WriteProgress {
         }
     }
 
-    /// Whether the segment that ends at this index is durable, and the writer has no files of it left to complete. Its
-    /// frames can be durable before it is closed.
+    /// Whether the segment that ends at this index is durable, and the writer has finished closing it. Its frames can be
+    /// durable before that.
     pub(crate) fn is_segment_complete(&self, next_index: LogIndex) -> bool {
         let queued = self.rolls.front().map(|roll| roll.header.first_index);
         self.stage_below(next_index) == Stage::Durable
