@@ -156,7 +156,8 @@ impl Partition {
         if let Some(period) = committed.and(direct.rules.period()) {
             self.enqueue(&mut direct, period, Urgency::Commit);
         }
-        self.tell_raft(direct.rules.tell_if_due());
+        let phase = self.log().identity().group_id;
+        self.tell_raft(direct.rules.tell_if_due(phase));
         drop(direct);
         if let Some((id, high_watermark)) = committed {
             self.state.commits.applied(id, high_watermark);

@@ -4,7 +4,7 @@ use ottla_platform::planted::PlantedBug;
 use ottla_protocol::{LeaderEpoch, NodeId};
 use ottla_storage::{LogId, LogIndex};
 
-/// A leader tells openraft of its entries when all of its direct followers have this many more. The simulator's logs are short.
+/// A leader tells openraft of its entries each time that all of its direct followers have about this many more. The simulator's logs are short.
 const TOLD_TOGETHER: u64 = if cfg!(ottla_sim) { 4 } else { 256 };
 /// It hands the group over when a follower's lag keeps it from telling openraft of this many.
 const UNTOLD_MAX: u64 = 4 * TOLD_TOGETHER;
@@ -320,12 +320,16 @@ impl DirectRules {
     }
 
     /// Entries that openraft is to be told of while the period goes on. It need not send them to any direct follower.
-    pub(super) fn tell_if_due(&mut self) -> Option<Untold> {
+    ///
+    /// Groups with different values of `phase` are due at different indexes. Otherwise, partitions that are written evenly would
+    /// all be due at once, and delay their producers.
+    pub(super) fn tell_if_due(&mut self, phase: u64) -> Option<Untold> {
         let committed = self.committed;
         let period = self.leading(self.periods)?;
         let ends = period.followers.iter().map(|it| it.acknowledged);
         let end = ends.fold(committed, Ord::min);
-        if end < period.told + TOLD_TOGETHER {
+        let turn = |index: LogIndex| (index.0 + phase % TOLD_TOGETHER) / TOLD_TOGETHER;
+        if turn(end) <= turn(period.told) {
             return None;
         }
         period.tell(end)

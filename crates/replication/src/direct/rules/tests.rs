@@ -44,6 +44,23 @@ fn only_a_period_without_a_member_needs_the_group_monitor() {
 }
 
 #[test]
+fn groups_with_different_phases_tell_openraft_at_different_indexes() {
+    let first_due = |phase| {
+        let mut rules = DirectRules::default();
+        let period = lead(&mut rules, id(1, 0), 2 * TOLD_TOGETHER);
+        rules.commit(id(1, 2 * TOLD_TOGETHER));
+        (2..).find(|end| {
+            for follower in FOLLOWERS {
+                rules.acknowledged(period, Some(follower), LogIndex(*end));
+            }
+            rules.tell_if_due(phase).is_some()
+        })
+    };
+    let expected = [TOLD_TOGETHER, TOLD_TOGETHER - 1, TOLD_TOGETHER - 2];
+    assert_eq!([0, 1, 2 + TOLD_TOGETHER].map(first_due), expected.map(Some));
+}
+
+#[test]
 fn openraft_is_told_of_many_entries_once_all_followers_have_them() {
     let mut rules = DirectRules::default();
     let period = lead(&mut rules, id(1, 0), TOLD_TOGETHER + 9);
@@ -51,13 +68,13 @@ fn openraft_is_told_of_many_entries_once_all_followers_have_them() {
     rules.commit(id(1, TOLD_TOGETHER + 9));
     rules.acknowledged(period, Some(FOLLOWERS[0]), end + 9);
     assert_eq!(
-        (rules.tell_if_due(), rules.last_sent_to_all(LogIndex(1))),
+        (rules.tell_if_due(0), rules.last_sent_to_all(LogIndex(1))),
         (None, None)
     );
     rules.acknowledged(period, Some(FOLLOWERS[1]), end);
     let last = id(1, TOLD_TOGETHER);
     assert_eq!(
-        rules.tell_if_due().map(|it| (it.previous, it.last)),
+        rules.tell_if_due(0).map(|it| (it.previous, it.last)),
         Some((id(1, 0), last))
     );
     assert_eq!(rules.last_sent_to_all(LogIndex(1)), Some(last));
