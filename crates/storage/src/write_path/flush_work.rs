@@ -7,7 +7,7 @@ use super::progress::{DirtyFiles, WorkerState};
 use super::submit::Submissions;
 use crate::LogIndex;
 use crate::dir::{DirShared, JournalUpdate};
-use crate::log::LogShared;
+use crate::log::{LogInner, LogShared};
 
 /// Shortest time between updates of a log's progress in the journal.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
@@ -32,11 +32,24 @@ pub(super) struct FlushWork {
 }
 
 impl LogShared {
-    /// Takes the work for the flusher.
-    pub(super) fn begin_flush(self: Arc<Self>, now: Duration) -> FlushWork {
+    /// Takes the work for the flusher, unless a syncer has the log.
+    pub(super) fn begin_flush(self: &Arc<Self>, now: Duration) -> Option<FlushWork> {
         let mut inner = self.inner.lock();
-        let may_use_wal = self.may_use_wal(&inner);
+        if inner.writes.is_with_syncer {
+            inner.writes.is_round_left_to_syncer = true;
+            return None;
+        }
+        Some(self.take_flush_work(&mut inner, now))
+    }
+
+    pub(super) fn take_flush_work(
+        self: &Arc<Self>,
+        inner: &mut LogInner,
+        now: Duration,
+    ) -> FlushWork {
+        let may_use_wal = self.may_use_wal(inner);
         let writes = &mut inner.writes;
+        let is_large = writes.suits_syncer();
         writes.flusher.begin();
         let submissions: Submissions = writes.awaiting_flush.drain(..).collect();
         writes.awaiting_flush.shrink_to(SUBMISSIONS_KEPT);
@@ -47,19 +60,15 @@ impl LogShared {
         let dirty = reached.map(|_| writes.take_dirty()).unwrap_or_default();
         let has_vote = submissions.iter().any(|submission| submission.is_vote);
         let has_logged = submissions.iter().any(|submission| submission.is_logged);
-        // The simulator's appends are all small, so they count as large there in order to test the syncers.
-        let appends_much = !writes.appends_little() || cfg!(ottla_sim);
-        let is_large = appends_much && writes.is_syncing && !has_vote && !has_logged;
         // Log maintenance saves the progress of the logs that use the WAL.
         let due = writes.is_syncing && now.saturating_sub(writes.journaled_at) >= PROGRESS_INTERVAL;
         if due {
             writes.journaled_at = now;
         }
         let saved = (due || has_vote) && !writes.is_abandoned;
-        let saved = saved.then(|| self.journal_update(&inner));
-        drop(inner);
+        let saved = saved.then(|| self.journal_update(inner));
         FlushWork {
-            log: self,
+            log: Arc::clone(self),
             has_vote,
             has_logged,
             is_large,

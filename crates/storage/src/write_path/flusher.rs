@@ -41,13 +41,12 @@ pub(crate) fn flush_pending(dir: &DirShared) -> bool {
     if dir.flusher.lacks_space() {
         dir.flusher.retry();
     }
-    let (mut logs, started) = (dir.flusher.take(), dir.clock.monotonic());
+    let (logs, started) = (dir.flusher.take(), dir.clock.monotonic());
     let has_logs = !logs.is_empty();
     if has_logs {
         dir.flusher.record_progress(started);
     }
-    dir.syncers.postpone_busy(&mut logs);
-    let works = logs.into_iter().map(|log| log.begin_flush(started));
+    let works = logs.into_iter().filter_map(|log| log.begin_flush(started));
     let mut works: Vec<FlushWork> = works.collect();
     dir.syncers.take_large(&mut works, started);
     // After the submissions were taken, so that the round has the records of all of them.

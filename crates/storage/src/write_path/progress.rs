@@ -108,6 +108,12 @@ pub(crate) struct WriteProgress {
     pub(super) is_sync_requested: bool,
     /// The current flush round does.
     pub(super) is_syncing: bool,
+    /// A syncer has the log, and writes new frames when its sync has ended.
+    pub(super) is_with_syncer: bool,
+    /// The write has been requested, but the log is not in the writer's queue.
+    pub(super) is_write_left_to_syncer: bool,
+    /// A flush round has been requested, but the log is not in the flusher's queue.
+    pub(super) is_round_left_to_syncer: bool,
     /// Frames below this index were written when such a sync was last requested.
     pub(super) sync_requested_index: LogIndex,
     /// The index after the last frame that was copied to the WAL.
@@ -185,6 +191,14 @@ impl WriteProgress {
     /// Whether the log does not need the WAL's records of frames below this index.
     pub(crate) fn is_checkpointed(&self, next_index: LogIndex) -> bool {
         self.is_deleted || self.durable_index >= next_index
+    }
+
+    /// Whether the log has large appends, and its next round needs only a sync of its own files.
+    pub(super) fn suits_syncer(&self) -> bool {
+        // The simulator's appends are all small, so they count as large there in order to test the syncers.
+        let appends_much = !self.appends_little() || cfg!(ottla_sim);
+        let mut submissions = self.awaiting_flush.iter();
+        appends_much && self.is_sync_requested && !submissions.any(|it| it.is_vote || it.is_logged)
     }
 
     /// Whether the log appends so little for each flush round that a sync of its own costs more than a copy.

@@ -70,6 +70,10 @@ impl LogShared {
             return self.queue_round(inner);
         }
         inner.writes.awaiting_write.push_back(submission);
+        if inner.writes.is_with_syncer {
+            inner.writes.is_write_left_to_syncer |= inner.writes.writer.request();
+            return;
+        }
         if inner.fits_inline_write() && self.dir.io_driver == IoDriver::Workers {
             let now = self.dir.clock.monotonic();
             if self.dir.inline_writes.allows(now)
@@ -105,7 +109,9 @@ impl LogShared {
 
     /// Adds the log to the flusher's queue unless it is there already. Unlocks first, as the flusher needs the lock.
     pub(super) fn queue_round(self: &Arc<Self>, mut inner: MutexGuard<'_, LogInner>) {
-        if inner.writes.flusher.request() {
+        if inner.writes.is_with_syncer {
+            inner.writes.is_round_left_to_syncer |= inner.writes.flusher.request();
+        } else if inner.writes.flusher.request() {
             drop(inner);
             self.dir.flusher.push_with_others(Arc::clone(self));
         }
@@ -273,7 +279,7 @@ mod tests {
         let (dir, log) = log(FlushPolicy::Async);
         assert!(write(&log).load(Ordering::SeqCst));
         log.shared.flush_now();
-        let under_way = Arc::clone(&log.shared).begin_flush(Default::default());
+        let under_way = log.shared.begin_flush(Default::default()).unwrap();
         assert!(write(&log).load(Ordering::SeqCst));
         under_way.finish(&dir.shared);
     }
@@ -304,7 +310,7 @@ mod tests {
             Box::new(|result| result.unwrap()),
         );
         crate::write_path::writer::write_pending(&dir.shared);
-        let under_way = Arc::clone(&log.shared).begin_flush(Default::default());
+        let under_way = log.shared.begin_flush(Default::default()).unwrap();
         let called = write(&log);
         assert!(!called.load(Ordering::SeqCst));
         under_way.finish(&dir.shared);

@@ -4,8 +4,12 @@
 //! faster if each is synced again as soon as its last sync has ended, and small appends then do not wait for them. Many busy
 //! logs stay in the flusher's rounds, where they can share one sync of the file system.
 //!
+//! What a log appends during its sync is written by the same thread afterward, all at once. So writes of different logs overlap
+//! too, and the page cache can use larger groups of pages.
+//!
 //! The flusher begins no work for a log while a syncer has it, so its callbacks stay in order.
 
+use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +18,7 @@ use parking_lot::Mutex;
 
 use super::flush_work::FlushWork;
 use super::flusher::{record_round, sync_and_finish};
+use super::writer::write_log;
 use crate::dir::DirShared;
 use crate::log::LogShared;
 
@@ -33,13 +38,10 @@ struct SyncersState {
 }
 
 struct SyncJob {
-    log: Arc<LogShared>,
     /// `None` once the thread has taken it.
     work: Option<FlushWork>,
     /// On the monotonic clock.
     begun_at: Duration,
-    /// The log has asked for another round, and returns to the flusher's queue afterwards.
-    is_due_again: bool,
 }
 
 impl Syncers {
@@ -60,16 +62,6 @@ impl Syncers {
         state.jobs.iter().flatten().map(|it| it.begun_at).min()
     }
 
-    /// Removes the logs that are being synced from a round of the flusher. They are queued again later.
-    pub(super) fn postpone_busy(&self, logs: &mut Vec<Arc<LogShared>>) {
-        for job in self.state.lock().jobs.iter_mut().flatten() {
-            if let Some(at) = logs.iter().position(|it| Arc::ptr_eq(it, &job.log)) {
-                logs.remove(at);
-                job.is_due_again = true;
-            }
-        }
-    }
-
     /// Takes the work of the logs with large appends out of a round, if there is an idle thread for each.
     pub(super) fn take_large(&self, works: &mut Vec<FlushWork>, now: Duration) {
         let count = works.iter().filter(|it| it.is_large).count();
@@ -83,11 +75,10 @@ impl Syncers {
         let threads = state.jobs.iter_mut().zip(&self.notifiers);
         let idle = threads.filter(|(job, _)| job.is_none());
         for (work, (job, notifier)) in works.extract_if(.., |it| it.is_large).zip(idle) {
+            work.log.inner.lock().writes.is_with_syncer = true;
             *job = Some(SyncJob {
-                log: Arc::clone(&work.log),
                 work: Some(work),
                 begun_at: now,
-                is_due_again: false,
             });
             notifier.notify();
         }
@@ -117,14 +108,46 @@ pub(crate) fn run_pending(dir: &DirShared) -> bool {
 }
 
 fn run_job(dir: &DirShared, number: usize) -> bool {
-    let Some((work, begun_at)) = dir.syncers.begin(number) else {
+    let Some((mut work, mut begun_at)) = dir.syncers.begin(number) else {
         return false;
     };
-    let (synced, ended) = sync_and_finish(dir, vec![work], false);
-    record_round(dir, synced, begun_at, ended);
-    let job = dir.syncers.state.lock().jobs[number].take();
-    if let Some(job) = job.filter(|it| it.is_due_again) {
-        dir.flusher.push(job.log);
+    let log = Arc::clone(&work.log);
+    loop {
+        let (synced, ended) = sync_and_finish(dir, vec![work], false);
+        record_round(dir, synced, begun_at, ended);
+        let Some(next) = continue_log(dir, &log) else {
+            dir.syncers.state.lock().jobs[number] = None;
+            return true;
+        };
+        (work, begun_at) = (next, dir.clock.monotonic());
+        dir.syncers.state.lock().jobs[number] = Some(SyncJob {
+            work: None,
+            begun_at,
+        });
     }
-    true
+}
+
+/// Writes what a log has appended during its sync. Returns its next sync, or gives the log back to the other threads.
+fn continue_log(dir: &DirShared, log: &Arc<LogShared>) -> Option<FlushWork> {
+    if take(&mut log.inner.lock().writes.is_write_left_to_syncer) {
+        let _writing = log.write_lock.lock();
+        if write_log(dir, log) {
+            dir.writer.notify();
+        }
+    }
+    let mut inner = log.inner.lock();
+    let is_round_due = take(&mut inner.writes.is_round_left_to_syncer);
+    if is_round_due && inner.writes.suits_syncer() {
+        return Some(log.take_flush_work(&mut inner, dir.clock.monotonic()));
+    }
+    inner.writes.is_with_syncer = false;
+    let is_write_due = take(&mut inner.writes.is_write_left_to_syncer);
+    drop(inner);
+    if is_write_due {
+        dir.writer.push(Arc::clone(log));
+    }
+    if is_round_due {
+        dir.flusher.push(Arc::clone(log));
+    }
+    None
 }

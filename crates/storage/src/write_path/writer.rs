@@ -130,7 +130,7 @@ pub(crate) fn write_pending(dir: &DirShared) -> bool {
 }
 
 /// Returns whether the write has to be retried.
-fn write_log(dir: &DirShared, log: &Arc<LogShared>) -> bool {
+pub(super) fn write_log(dir: &DirShared, log: &Arc<LogShared>) -> bool {
     let work = log.begin_write();
     let mut dirty = WrittenFiles::new();
     let mut write = || {
