@@ -3,7 +3,8 @@
 //! Their checksums were verified when they arrived, so they are intact as long as they have never left memory. But the
 //! page cache does not tell whether a page was evicted and read again, by readahead or by another program. So only
 //! records count that this process has written in the last minutes, and only until a read finds that something was
-//! evicted which lies after them, or so shortly before them that readahead may reach them.
+//! evicted which lies after them, or so shortly before them that readahead may reach them. A read that finds only a few
+//! pages missing loads them without readahead, so that the records after them stay recent.
 
 use std::time::Duration;
 
@@ -16,6 +17,8 @@ const RECENT_MAX: Duration = Duration::from_secs(300);
 pub(crate) struct RecentWrites {
     /// The older one first.
     periods: [Option<WritePeriod>; 2],
+    /// Some records below this offset were loaded from the disk without readahead.
+    reloaded_below: Offset,
 }
 
 /// All records from an offset on were written after a time of the monotonic clock.
@@ -28,6 +31,7 @@ struct WritePeriod {
 impl RecentWrites {
     /// Notes that a frame is appended at `offset`.
     pub(crate) fn append(&mut self, offset: Offset, now: Duration) {
+        self.reloaded_below = self.reloaded_below.min(offset);
         match &mut self.periods[1] {
             Some(period) if now < period.began + RECENT_MAX / 2 => {
                 // The log may have been truncated.
@@ -47,8 +51,22 @@ impl RecentWrites {
 
     /// Whether the records from `offset` on are recent.
     pub(crate) fn contains(&self, offset: Offset, now: Duration) -> bool {
+        offset >= self.reloaded_below && self.is_beyond_readahead(offset, now)
+    }
+
+    /// Whether the records from `offset` on are recent, except for those that were reloaded.
+    pub(crate) fn is_beyond_readahead(&self, offset: Offset, now: Duration) -> bool {
         let mut periods = self.periods.iter().flatten();
         periods.any(|period| offset >= period.first_offset && now < period.began + RECENT_MAX)
+    }
+
+    pub(crate) fn reloaded_below(&self) -> Offset {
+        self.reloaded_below
+    }
+
+    /// Records below `offset` are about to be loaded from the disk, without readahead.
+    pub(crate) fn reload_below(&mut self, offset: Offset) {
+        self.reloaded_below = self.reloaded_below.max(offset);
     }
 
     /// Records below `offset` may come from the disk from now on.
@@ -73,6 +91,17 @@ mod tests {
             assert!(!recent.contains(Offset(999).max(offset - 300), now));
             assert!(!recent.contains(offset, now + RECENT_MAX));
         }
+    }
+
+    #[test]
+    fn reloaded_records_are_not_recent_but_later_ones_are() {
+        let (mut recent, now) = (RecentWrites::default(), Duration::ZERO);
+        recent.append(Offset(0), now);
+        recent.reload_below(Offset(10));
+        assert!(!recent.contains(Offset(9), now) && recent.contains(Offset(10), now));
+        assert!(recent.is_beyond_readahead(Offset(9), now));
+        recent.append(Offset(5), now);
+        assert!(!recent.contains(Offset(4), now) && recent.contains(Offset(5), now));
     }
 
     #[test]

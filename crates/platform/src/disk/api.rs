@@ -219,6 +219,9 @@ pub trait DiskFile: Send + Sync + Debug {
     /// Whether these bytes are in the page cache. Does not block, and does not load them.
     fn is_cached(&self, offset: u64, len: usize) -> bool;
 
+    /// Starts to load these bytes into the page cache, without readahead. Only a hint.
+    fn load(&self, offset: u64, len: usize);
+
     /// Hints that the page cache need not keep these bytes.
     fn evict(&self, offset: u64, len: usize);
 

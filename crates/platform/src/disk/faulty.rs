@@ -156,6 +156,10 @@ impl DiskFile for FaultyFile {
         self.file.is_cached(offset, len)
     }
 
+    fn load(&self, offset: u64, len: usize) {
+        self.file.load(offset, len);
+    }
+
     fn evict(&self, offset: u64, len: usize) {
         self.file.evict(offset, len);
     }

@@ -70,6 +70,17 @@ pub(super) fn holds_mapped(mapping: &MmapRaw, offset: usize, len: usize) -> bool
     result == 0 && pages.iter().all(|page| page & 1 == 1)
 }
 
+/// Starts to read the missing pages of these bytes, and no others. Only a hint.
+#[cfg(target_os = "linux")]
+pub(super) fn load(file: &File, offset: u64, len: usize) {
+    if let Some(len) = std::num::NonZeroU64::new(len as u64) {
+        let _ = rustix::fs::fadvise(file, offset, Some(len), rustix::fs::Advice::WillNeed);
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(super) fn load(_file: &File, _offset: u64, _len: usize) {}
+
 /// Removes these bytes from the page cache, unless they are in use or not on the disk yet. Only a hint.
 #[cfg(target_os = "linux")]
 pub(super) fn evict(file: &File, offset: u64, len: usize) {

@@ -297,6 +297,10 @@ impl DiskFile for RealFile {
         page_cache::holds(&self.0, offset, len)
     }
 
+    fn load(&self, offset: u64, len: usize) {
+        page_cache::load(&self.0, offset, len);
+    }
+
     fn evict(&self, offset: u64, len: usize) {
         page_cache::evict(&self.0, offset, len);
     }

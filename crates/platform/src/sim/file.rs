@@ -104,6 +104,8 @@ impl DiskFile for SimFile {
         self.read(|inode| inode.is_readable(range)).unwrap_or(false)
     }
 
+    fn load(&self, _offset: u64, _len: usize) {}
+
     fn evict(&self, _offset: u64, _len: usize) {}
 
     fn start_writeback(&self, _offset: u64, _len: u64) {}

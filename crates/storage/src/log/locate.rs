@@ -1,10 +1,11 @@
 //! Finds the batches of a read in their segment: by the tail, in the page cache, or on the disk.
 //!
 //! The first two do not touch the records, and are only for [recent ones](crate::recent_writes). The last verifies
-//! all checksums.
+//! all checksums. If the page cache has lost only a few pages of recent records, just those are loaded and verified.
 
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 
 use ottla_platform::disk::DiskFile;
 use ottla_protocol::Offset;
@@ -27,6 +28,9 @@ const EVICT_BEHIND_BYTES: u32 = 32 << 20;
 const EVICT_OVERLAP_BYTES: usize = 4 << 20;
 /// The kernel may be this far ahead of a reader that needs the disk: two windows of a large `read_ahead_kb`.
 const KERNEL_READAHEAD_BYTES_MAX: u32 = 24 << 20;
+
+/// Missing pages among recent records are found and loaded in pieces of this size, which one hint to the kernel can load.
+const RELOAD_PIECE_BYTES: usize = 128 << 10;
 
 /// A read returns this many ranges of a file as they are. Further ones are copied together if they are smaller than a
 /// page, because a slice would cost more memory than its bytes.
@@ -77,9 +81,9 @@ impl LogShared {
             return Ok(None);
         };
         let in_tail = inner.locate_in_tail(&view, offset, limits);
-        let is_recent = inner
-            .recent_writes
-            .contains(offset, self.dir.clock.monotonic());
+        let now = self.dir.clock.monotonic();
+        let is_recent = inner.recent_writes.contains(offset, now);
+        let may_reload = inner.recent_writes.is_beyond_readahead(offset, now);
         drop(inner);
         let cached = match in_tail {
             Some(found) if found.ranges.is_empty() => Ok(found),
@@ -90,16 +94,69 @@ impl LogShared {
         let found = match cached {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 if is_recent {
-                    self.inner.lock().recent_writes.forget_below(offset.next());
+                    self.inner.lock().recent_writes.reload_below(offset.next());
                 }
                 if !limits.may_block {
                     return Err(error.into());
                 }
-                self.search_verified(&view, offset, limits)?
+                match may_reload.then(|| self.search_reloaded(&view, offset, limits)) {
+                    Some(Ok(found)) => found,
+                    Some(Err(_)) => {
+                        self.inner.lock().recent_writes.forget_below(offset.next());
+                        self.search_verified(&view, offset, limits)?
+                    }
+                    None => self.search_verified(&view, offset, limits)?,
+                }
             }
             found => found?,
         };
         Ok(Some((view, found)))
+    }
+
+    /// Loads the missing pages of a read among recent records, and verifies the batches up to the last of them. Fails with
+    /// `WouldBlock` if the read needs other pages.
+    fn search_reloaded(
+        &self,
+        view: &SegmentView,
+        offset: Offset,
+        limits: &ReadLimits,
+    ) -> io::Result<BatchRanges> {
+        let file = view.log_file()?;
+        let bytes = LogBytes::Cached(Arc::clone(&file));
+        let walk = view.seek_offset(&bytes, offset, |walk| {
+            walk.set_read_ahead(limits.max_bytes);
+            // The cursor also reads the batch before and the batch after.
+            let len = limits.max_bytes.saturating_add(2 * RELOAD_PIECE_BYTES);
+            let start = walk.position() as usize;
+            let end = start.saturating_add(len).min(view.end as usize);
+            self.reload(view, &*file, start..end);
+        })?;
+        let verified_below = self.inner.lock().recent_writes.reloaded_below();
+        collect(view, walk, offset, limits, verified_below)
+    }
+
+    /// Loads the missing pieces of a range, unless all of a large one are missing: readahead is then cheaper.
+    fn reload(&self, view: &SegmentView, file: &dyn DiskFile, range: Range<usize>) {
+        let starts = range.clone().step_by(RELOAD_PIECE_BYTES);
+        let count = starts.len();
+        let pieces = starts.map(|start| start..range.end.min(start + RELOAD_PIECE_BYTES));
+        let missing =
+            Vec::from_iter(pieces.filter(|it| !file.is_cached(it.start as u64, it.len())));
+        let is_cold = missing.len() == count && range.end < view.end as usize;
+        let Some(last) = missing.last().filter(|_| !is_cold) else {
+            return;
+        };
+        let after = view.offset_beyond(last.end as u32);
+        let mut inner = self.inner.lock();
+        let segment = inner.segment_of_offset(view.header.base_offset);
+        let Some(after) = after.or(segment.map(|it| it.next_offset)) else {
+            return;
+        };
+        inner.recent_writes.reload_below(after);
+        drop(inner);
+        for piece in missing {
+            file.load(piece.start as u64, piece.len());
+        }
     }
 
     fn search_verified(
@@ -127,7 +184,7 @@ impl LogShared {
             let from = end.saturating_sub(len + EVICT_OVERLAP_BYTES);
             file.evict(from as u64, end - from);
         })?;
-        let found = collect(view, walk, offset, limits, Checksums::Verified)?;
+        let found = collect(view, walk, offset, limits, Offset::MAX)?;
         if found.size_bytes
             > limits
                 .max_bytes
@@ -147,7 +204,8 @@ impl LogShared {
         let end = inner
             .segment_of_offset(base_offset)
             .map(|it| it.next_offset);
-        let has_recent = |end: &Offset| inner.recent_writes.contains(end.saturating_add(-1), now);
+        let recent = &inner.recent_writes;
+        let has_recent = |end: &Offset| recent.is_beyond_readahead(end.saturating_add(-1), now);
         let Some(end) = end.filter(has_recent) else {
             return;
         };
@@ -312,43 +370,39 @@ fn search_cached(
     // Reading a header costs less than mapping its page.
     let bytes = LogBytes::Cached(view.log_file()?);
     let walk = view.seek_offset(&bytes, offset, |walk| walk.set_read_ahead(limits.max_bytes))?;
-    collect(view, walk, offset, limits, Checksums::Trusted)
+    collect(view, walk, offset, limits, Offset(0))
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Checksums {
-    Trusted,
-    Verified,
-}
-
-/// The batches from `offset` on, for a cursor that is not beyond it.
+/// The batches from `offset` on, for a cursor that is not beyond it. Those that begin below `verified_below` are verified.
 fn collect(
     view: &SegmentView,
     mut walk: FrameCursor,
     offset: Offset,
     limits: &ReadLimits,
-    checksums: Checksums,
+    verified_below: Offset,
 ) -> io::Result<BatchRanges> {
     let mut found = BatchRanges::default();
-    let mut may_skip = checksums == Checksums::Trusted && limits.max_bytes >= LARGE_READ_BYTES;
+    let mut may_skip = limits.max_bytes >= LARGE_READ_BYTES;
     let mut next = walk.find(|step| step.header.next_offset() > offset)?;
     while let Some(step) = next.take() {
         let offsets = step.header.base_offset..step.header.next_offset();
+        let is_verified = offsets.start < verified_below;
         let verify = || walk.frame(&step)?.verify_crc().map_err(corrupt);
         if step.is_raft_only() {
             found.skip(offsets.end);
         } else if !found.take(step.position..step.end(), offsets.clone(), limits) {
-            if found.first_offset.is_none() && checksums == Checksums::Verified {
+            if found.first_offset.is_none() && is_verified {
                 // the size in its header may be corrupt
                 verify()?;
             }
             return Ok(found);
         }
-        if checksums == Checksums::Verified {
+        if is_verified {
             verify()?;
         }
         let room = limits.max_bytes.saturating_sub(found.size_bytes);
-        if std::mem::take(&mut may_skip)
+        if !is_verified
+            && std::mem::take(&mut may_skip)
             && let Some(batch) = view.skip_batches(&mut walk, room, limits.below)
         {
             if !found.take(

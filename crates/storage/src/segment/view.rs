@@ -156,12 +156,14 @@ impl SegmentView {
 
     /// An offset whose batch begins after this position, if the index has one nearby.
     pub(crate) fn offset_beyond(&self, position: u32) -> Option<Offset> {
-        const NEARBY_BYTES: u32 = 2 << 20;
-        let floor = self.offset_floor(Offset::MAX, position.saturating_add(NEARBY_BYTES));
-        floor
-            .ok()?
-            .filter(|it| it.position >= position)?
-            .last_offset
+        const NEARBY_BYTES: [u32; 2] = [128 << 10, 2 << 20];
+        NEARBY_BYTES.into_iter().find_map(|bytes| {
+            let floor = self.offset_floor(Offset::MAX, position.saturating_add(bytes));
+            floor
+                .ok()?
+                .filter(|it| it.position >= position)?
+                .last_offset
+        })
     }
 
     /// A cursor that starts at or before the frame with this Raft index, or at a frame whose

@@ -136,6 +136,26 @@ fn an_evicted_range_is_verified_and_the_records_far_beyond_it_stay_recent() {
 }
 
 #[test]
+fn a_few_evicted_pages_are_verified_and_the_next_read_is_not() {
+    const MIB: usize = 1 << 20;
+    for is_changed in [false, true] {
+        let written = WrittenLog::new(300, 100_000);
+        if is_changed {
+            written.file.write_all_at(b"rot", 5 << 20).unwrap();
+        }
+        written.file.sync_data().unwrap();
+        written.file.evict(4 << 20, 2 * MIB);
+        assert!(!written.file.is_cached(5 << 20, 1));
+        let read = written.log.read(Offset(20), 8 * MIB, true, Offset::MAX);
+        assert_eq!(read.is_err_and(|it| it.is_corruption()), is_changed);
+        assert!(written.would_block(52));
+        // The kernel may have evicted more by itself.
+        let is_cached = written.file.is_cached(6 << 20, 8 * MIB);
+        assert!(is_changed || !written.would_block(110) || !is_cached);
+    }
+}
+
+#[test]
 fn recent_batches_are_verified_once_the_scrubber_has_found_corruption() {
     let written = WrittenLog::new(100, 2_000);
     written.file.write_all_at(b"rot", 61_000).unwrap();
