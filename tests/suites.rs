@@ -43,6 +43,7 @@ const SUITES: &[NamedSuite] = &[
     ("tiering", product::tiering::suite),
     ("backups", product::backups::suite),
     ("mirrors", product::mirrors::suite),
+    ("lifecycle", product::lifecycle::suite),
     ("jobs", product::jobs::suite),
     ("functions", product::functions::suite),
     ("capture", product::capture::suite),

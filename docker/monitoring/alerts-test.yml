@@ -296,6 +296,19 @@ tests:
               runbook: docs/operate/alerts.md#ottlalinkbehind
   - interval: 1m
     input_series:
+      - { series: 'ottla_link_offsets_age_seconds{link="a"}', values: 0+60x30 }
+      - { series: 'ottla_link_offsets_age_seconds{link="b"}', values: 4+0x30 }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: OttlaLinkOffsetsOld }
+      - eval_time: 10m
+        alertname: OttlaLinkOffsetsOld
+        exp_alerts:
+          - exp_labels: { severity: warning, link: a }
+            exp_annotations:
+              summary: "Link a has not copied the offsets of groups for five minutes."
+              runbook: docs/operate/alerts.md#ottlalinkoffsetsold
+  - interval: 1m
+    input_series:
       - { series: 'ottla_tenant_used{instance="b1", tenant="acme", limit="storage"}', values: 70+1x30 }
       - { series: 'ottla_tenant_limit{instance="b1", tenant="acme", limit="storage"}', values: 100+0x30 }
       - { series: 'ottla_tenant_used{instance="b1", tenant="globex", limit="storage"}', values: 70+1x30 }

@@ -156,6 +156,13 @@ groups:
         annotations:
           summary: "Link {{ $labels.link }} is not keeping up with its source."
           runbook: docs/operate/alerts.md#ottlalinkbehind
+      - alert: OttlaLinkOffsetsOld
+        expr: max by (job, link) (ottla_link_offsets_age_seconds) > 300
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Link {{ $labels.link }} has not copied the offsets of groups for five minutes."
+          runbook: docs/operate/alerts.md#ottlalinkoffsetsold
       - alert: OttlaTenantStorageFilling
         expr: >-
           max by (job, tenant) (ottla_tenant_used{limit="storage"})

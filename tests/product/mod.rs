@@ -12,6 +12,7 @@ pub(crate) mod gateway;
 pub(crate) mod growth;
 pub(crate) mod jobs;
 pub(crate) mod kerberos;
+pub(crate) mod lifecycle;
 pub(crate) mod machine;
 pub(crate) mod manual;
 pub(crate) mod mirrors;

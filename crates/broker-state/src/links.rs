@@ -103,7 +103,7 @@ impl BrokerContext {
             Some(MirrorPhase::Outdated) => (
                 MirrorState::Stopped,
                 Some(
-                    "it was behind for longer than delete.retention.ms, so it may have missed tombstones",
+                    "it was behind for longer than delete.retention.ms, so it may have missed tombstones: raise that config in the source, or accept the risk with `ottla link alter --accept-missed-tombstones`, and then run `ottla link rejoin`",
                 ),
             ),
             None if watermarks.last_stable_offset < watermarks.high_watermark => {
@@ -131,6 +131,9 @@ impl BrokerContext {
             reason: reason.map(str::to_owned),
             is_read_only: config.is_mirror && mirror.as_ref().is_some_and(is_committed),
             leader_epoch: partition.leader_epoch(),
+            diverged_epoch: mirror
+                .filter(|it| it.mark.phase == MirrorPhase::Diverged)
+                .map(|it| it.mark.batch_epoch),
             end_offset: promotion.map_or(watermarks.high_watermark, |it| it.start_offset),
             source_end_offset: progress.source_end,
             contact_age_ms,

@@ -11,6 +11,7 @@ use ottla_broker_state::links::CopyProgress;
 use ottla_broker_state::partitions::PartitionId;
 use ottla_client::TopicPartition;
 use ottla_metadata::config::MirrorConfig;
+use ottla_protocol::extensions::links::LinkSettings;
 use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_protocol::records::copied::{continue_log, fill_hole};
 use ottla_protocol::records::{Batch, CheckedBatch};
@@ -19,10 +20,10 @@ use ottla_replication::{AppendTicket, Partition};
 use ottla_storage::{AppendCondition, MirrorChange, MirrorMark, MirrorPhase};
 use tokio::time::timeout;
 
+use crate::error::{LinkError, cannot_read, invalid, message};
 use crate::phases::has_open_transaction;
-use crate::plan::{Continuation, SourceFacts, continuation};
+use crate::rules::logs::{Continuation, SourceFacts, continuation};
 use crate::service::LinkRunner;
-use crate::source::{cannot_read, message};
 
 const PROPOSALS_MAX: usize = 128;
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -62,7 +63,7 @@ impl PartitionCopy {
         id: PartitionId,
         source: TopicPartition,
         config: &MirrorConfig,
-        has_own_retention: bool,
+        link: &LinkSettings,
     ) -> Option<Self> {
         let replica = runner.broker.partitions.find(id.0, id.1).ok();
         let Some((term, replica)) =
@@ -90,11 +91,10 @@ impl PartitionCopy {
                 mark,
                 end: state.log_end_offset,
                 proposals: VecDeque::new(),
-                source_start: (!has_own_retention).then_some(Offset::ZERO),
+                source_start: (!link.has_own_retention).then_some(Offset::ZERO),
                 source_end: None,
                 has_response: false,
-                tombstone_life_ms: log_config
-                    .compact
+                tombstone_life_ms: (log_config.compact && !link.accepts_missed_tombstones)
                     .then_some(log_config.delete_retention_ms.max(TOMBSTONE_LIFE_MS_MIN)),
                 complete_ms: if state.log_end_offset == Offset::ZERO {
                     runner.broker.clock.now_ms()
@@ -140,10 +140,11 @@ impl PartitionCopy {
                 });
                 return Some(self);
             }
-            Continuation::Wait(why) => self.fail(why.to_owned()),
+            Continuation::AwaitPromotion => self.fail(&LinkError::OwnRecords),
+            Continuation::AwaitEpoch => self.fail(&LinkError::UnknownEpoch),
             Continuation::Stop(phase) => {
                 let why = self.stop(phase);
-                self.fail(why);
+                self.fail(&why);
             }
         }
         None
@@ -154,7 +155,7 @@ impl PartitionCopy {
         &mut self,
         data: PartitionData,
         contact: &Arc<AtomicI64>,
-    ) -> Result<(), String> {
+    ) -> Result<(), LinkError> {
         match ErrorCode::from_code(data.error_code) {
             ErrorCode::None => {}
             code => {
@@ -198,7 +199,7 @@ impl PartitionCopy {
         for batch in batches {
             self.propose(batch).await?;
         }
-        result.map_err(message)?;
+        result.map_err(invalid)?;
         (self.fetch_offset, self.has_response) = (self.fetch_offset.max(self.end), true);
         self.source_start = self
             .source_start
@@ -216,7 +217,7 @@ impl PartitionCopy {
     }
 
     /// Waits until all proposals are committed, and deletes what the source has deleted.
-    pub(crate) async fn settle(&mut self) -> Result<(), String> {
+    pub(crate) async fn settle(&mut self) -> Result<(), LinkError> {
         self.wait_for_all_but(0).await?;
         if let Some(start) = self.source_start.map(|it| it.min(self.end))
             && start > self.partition.log().state().log_start_offset
@@ -256,7 +257,8 @@ impl PartitionCopy {
             && step == Some((self.mark.generation, MirrorPhase::Following))
     }
 
-    pub(crate) fn fail(self, why: String) {
+    pub(crate) fn fail(self, why: &LinkError) {
+        let why = message(why);
         tracing::debug!(partition = %self.partition.log().name(), why, "A mirror has to wait");
         self.report(|it| {
             // The other partitions of the fetch continue.
@@ -265,7 +267,7 @@ impl PartitionCopy {
         });
     }
 
-    async fn propose(&mut self, batch: Batch) -> Result<(), String> {
+    async fn propose(&mut self, batch: Batch) -> Result<(), LinkError> {
         self.wait_for_all_but(PROPOSALS_MAX).await?;
         let batch_epoch = batch.header.partition_leader_epoch;
         if batch_epoch >= LeaderEpoch(0) && batch_epoch != self.mark.batch_epoch {
@@ -301,16 +303,16 @@ impl PartitionCopy {
     }
 
     /// Stops the partition for good. Returns the reason to show until the log has the mark.
-    fn stop(&mut self, phase: MirrorPhase) -> String {
+    fn stop(&mut self, phase: MirrorPhase) -> LinkError {
         tracing::error!(
             partition = %self.partition.log().name(), end_offset = self.end.0, cause = ?phase,
             "A mirror has stopped, and keeps its records. Run `ottla link describe` to see why"
         );
         self.set_mark(MirrorMark { phase, ..self.mark });
-        "it is being stopped".to_owned()
+        LinkError::Stopping
     }
 
-    async fn wait_for_all_but(&mut self, left: usize) -> Result<(), String> {
+    async fn wait_for_all_but(&mut self, left: usize) -> Result<(), LinkError> {
         while self.proposals.len() > left
             && let Some(ticket) = self.proposals.pop_front()
         {
@@ -336,6 +338,6 @@ impl PartitionCopy {
     }
 }
 
-fn cannot_write(error: impl std::fmt::Display) -> String {
-    format!("cannot write to the mirror: {error}")
+fn cannot_write(error: impl std::fmt::Display) -> LinkError {
+    LinkError::Mirror(error.to_string())
 }

@@ -18,9 +18,9 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
 use crate::copy::PartitionCopy;
+use crate::error::{LinkError, cannot_read};
 use crate::metrics::BufferedBytes;
 use crate::service::{LinkRunner, POLL_INTERVAL};
-use crate::source::cannot_read;
 
 /// Partitions that are added have to wait for the running fetch.
 const WAIT_MS_MAX: i32 = 250;
@@ -139,16 +139,13 @@ pub(crate) async fn fetch_from(
             checked_at = Instant::now();
         }
     };
-    fetcher
-        .copies
-        .into_values()
-        .for_each(|it| it.fail(why.clone()));
+    fetcher.copies.into_values().for_each(|it| it.fail(&why));
 }
 
 async fn send(
     connection: &BrokerConnection,
     request: &FetchRequest,
-) -> Result<FetchResponse, String> {
+) -> Result<FetchResponse, LinkError> {
     let has_names = request.topics.iter().any(|it| it.topic_id.is_nil());
     let version = connection
         .versions()
@@ -218,7 +215,7 @@ impl Fetcher {
         &mut self,
         response: FetchResponse,
         sent_epoch: i32,
-    ) -> Result<Option<FetchResponse>, String> {
+    ) -> Result<Option<FetchResponse>, LinkError> {
         match ErrorCode::from_code(response.error_code) {
             // A partition may have been dropped meanwhile. A throttled source responds without the session's ID.
             ErrorCode::None if self.session.1 != sent_epoch || response.session_id == 0 => {
@@ -270,7 +267,7 @@ impl Fetcher {
     /// Returns the partitions that have not failed.
     fn put_back(
         &mut self,
-        results: Vec<(Result<(), String>, PartitionCopy)>,
+        results: Vec<(Result<(), LinkError>, PartitionCopy)>,
     ) -> BTreeSet<TopicPartition> {
         let mut kept = BTreeSet::new();
         for (result, copy) in results {
@@ -280,7 +277,7 @@ impl Fetcher {
                     self.copies.insert(copy.source.clone(), copy);
                 }
                 Err(why) => {
-                    copy.fail(why);
+                    copy.fail(&why);
                     self.session.1 = 0;
                 }
             }

@@ -9,21 +9,17 @@ use futures::future::join_all;
 use ottla_broker_state::partitions::PartitionId;
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
 use ottla_protocol::extensions::links::LinkSettings;
-use ottla_protocol::messages::offset_for_leader_epoch_request::{
-    OffsetForLeaderPartition, OffsetForLeaderTopic,
-};
-use ottla_protocol::messages::{BrokerId, OffsetForLeaderEpochRequest, StrBytes, TopicName};
-use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicId};
-use ottla_storage::EpochEnd;
+use ottla_protocol::{ErrorCode, NodeId, Offset, TopicId};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::copy::PartitionCopy;
+use crate::error::{LinkError, cannot_read};
 use crate::fetcher::{FetchLimits, fetch_from};
-use crate::plan::SourceFacts;
+use crate::rules::logs::SourceFacts;
 use crate::service::{LinkRunner, POLL_INTERVAL};
-use crate::source::{Source, cannot_read, message};
+use crate::source::{Source, epoch_ends};
 
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
 
@@ -83,13 +79,9 @@ impl Follower {
                     continue;
                 }
                 let source = TopicPartition::new(self.settings.source_name(&topic.name), number);
-                if let Some(copy) = PartitionCopy::new(
-                    &self.runner,
-                    id,
-                    source,
-                    &config,
-                    self.settings.has_own_retention,
-                ) {
+                if let Some(copy) =
+                    PartitionCopy::new(&self.runner, id, source, &config, &self.settings)
+                {
                     let delay =
                         last.map_or(POLL_INTERVAL / 2, |it| (it.delay * 2).min(RETRY_DELAY_MAX));
                     self.attempts.insert(
@@ -117,14 +109,14 @@ impl Follower {
             .await
         {
             Ok(found) => found,
-            Err(why) => return copies.into_iter().for_each(|it| it.fail(why.clone())),
+            Err(why) => return copies.into_iter().for_each(|it| it.fail(&why)),
         };
         self.limits.set_source_brokers(client.view().brokers.len());
         let mut by_leader = BTreeMap::<NodeId, Vec<PartitionCopy>>::new();
         for mut copy in copies {
             match locate(&client, &mut copy, &errors) {
                 Ok(leader) => by_leader.entry(leader).or_default().push(copy),
-                Err(why) => copy.fail(why),
+                Err(why) => copy.fail(&why),
             }
         }
         let client = &client;
@@ -156,21 +148,20 @@ fn locate(
     client: &Client,
     copy: &mut PartitionCopy,
     errors: &BTreeMap<Arc<str>, ErrorCode>,
-) -> Result<NodeId, String> {
-    const REPLACED: &str = "the source's topic has been deleted; this mirror keeps its records until you promote or delete it";
+) -> Result<NodeId, LinkError> {
     let (view, name) = (client.view(), &copy.source.topic);
     let topic = match (view.topics.get(name), errors.get(name)) {
         (Some(topic), _) if copy.source_id == TopicId::ZERO || copy.source_id == topic.id => topic,
         (Some(_), _) | (None, None | Some(ErrorCode::UnknownTopicOrPartition)) => {
-            return Err(REPLACED.to_owned());
+            return Err(LinkError::TopicDeleted);
         }
         (None, Some(code)) => return Err(cannot_read(code)),
     };
     let partition = view
         .partition(name, copy.source.partition)
-        .ok_or("the source's topic has no such partition")?;
+        .ok_or(LinkError::NoSuchPartition)?;
     (copy.source_id, copy.source_epoch) = (topic.id, partition.leader_epoch);
-    Ok(partition.leader.ok_or("it has no leader in the source")?)
+    partition.leader.ok_or(LinkError::NoLeader)
 }
 
 /// Returns those that can continue.
@@ -179,10 +170,14 @@ async fn check_all(
     leader: NodeId,
     copies: Vec<PartitionCopy>,
 ) -> Vec<PartitionCopy> {
-    let mut ends = match epoch_ends(client, leader, &copies).await {
+    let asked = copies
+        .iter()
+        .filter_map(|it| Some((it.source.clone(), it.batch_epoch()?, it.source_epoch)));
+    let asked = Vec::from_iter(asked);
+    let mut ends = match epoch_ends(client, leader, &asked).await {
         Ok(ends) => ends,
         Err(why) => {
-            copies.into_iter().for_each(|it| it.fail(why.clone()));
+            copies.into_iter().for_each(|it| it.fail(&why));
             return Vec::new();
         }
     };
@@ -209,8 +204,8 @@ async fn check_all(
             // The response has −1 if there is no offset.
             let start = start
                 .filter(|it| *it >= Offset::ZERO)
-                .ok_or_else(|| message("the source does not report its first offset"))?;
-            Ok::<_, String>(SourceFacts {
+                .ok_or(LinkError::NoFirstOffset)?;
+            Ok::<_, LinkError>(SourceFacts {
                 leader_epoch: copy.source_epoch,
                 start,
                 epoch_end,
@@ -220,63 +215,10 @@ async fn check_all(
         match facts() {
             Ok(facts) => copy.begin(facts),
             Err(why) => {
-                copy.fail(why);
+                copy.fail(&why);
                 None
             }
         }
     };
     copies.into_iter().filter_map(check).collect()
-}
-
-async fn epoch_ends(
-    client: &Client,
-    leader: NodeId,
-    copies: &[PartitionCopy],
-) -> Result<BTreeMap<TopicPartition, Result<EpochEnd, ErrorCode>>, String> {
-    let mut topics = BTreeMap::<&str, Vec<_>>::new();
-    for (copy, epoch) in copies.iter().filter_map(|it| Some((it, it.batch_epoch()?))) {
-        let asked = OffsetForLeaderPartition::default()
-            .with_partition(copy.source.partition)
-            .with_leader_epoch(epoch.0);
-        topics
-            .entry(&copy.source.topic)
-            .or_default()
-            .push(asked.with_current_leader_epoch(copy.source_epoch.0));
-    }
-    if topics.is_empty() {
-        return Ok(BTreeMap::new());
-    }
-    let topics = topics.into_iter().map(|(name, partitions)| {
-        OffsetForLeaderTopic::default()
-            .with_topic(TopicName(StrBytes::from_string(name.to_owned())))
-            .with_partitions(partitions)
-    });
-    let request = OffsetForLeaderEpochRequest::default().with_topics(topics.collect());
-    let build = |version| {
-        if version < 3 {
-            request.clone()
-        } else {
-            request.clone().with_replica_id(BrokerId(-1))
-        }
-    };
-    let response = client
-        .connection(leader)
-        .await
-        .map_err(cannot_read)?
-        .call_with(build)
-        .await
-        .map_err(cannot_read)?;
-    let ends = response.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|it| {
-            let end = match ErrorCode::from_code(it.error_code) {
-                ErrorCode::None => Ok(EpochEnd {
-                    epoch: LeaderEpoch(it.leader_epoch),
-                    end_offset: Offset(it.end_offset),
-                }),
-                code => Err(code),
-            };
-            (TopicPartition::new(topic.topic.as_str(), it.partition), end)
-        })
-    });
-    Ok(ends.collect())
 }

@@ -97,6 +97,21 @@ impl LinkRunner {
                 report.problems.len() + usize::from(is_needed && report.source_error.is_some()),
             );
         }
+        let (reports, now_ms) = (
+            self.broker.statuses.links.reports.lock(),
+            self.broker.clock.now_ms(),
+        );
+        let mut family = page.family("ottla_link_offsets_age_seconds");
+        for (name, read_ms) in reports
+            .iter()
+            .filter_map(|(name, it)| Some((name, it.offsets_read_ms?)))
+        {
+            family.sample(&[("link", name)], (now_ms - read_ms).max(0) as f64 / 1000.0);
+        }
+        let mut family = page.family("ottla_link_differences");
+        for (name, report) in reports.iter() {
+            family.sample(&[("link", name)], report.differences.len());
+        }
         page.sample("ottla_link_bytes_total", self.metrics.bytes.get());
         page.sample(
             "ottla_link_missed_offsets_total",

@@ -15,7 +15,7 @@ use ottla_storage::{AppendCondition, MirrorChange, MirrorMark, MirrorPhase};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use crate::plan::{LogFacts, PhaseStep, next_step};
+use crate::rules::logs::{LogFacts, PhaseStep, next_step};
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 const FAILURE_PAUSE: Duration = Duration::from_millis(100);

@@ -1,23 +1,27 @@
 //! The connection to the source of a link.
 
 use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::context::BrokerContext;
 use ottla_client::backoff::Backoff;
-use ottla_client::text::escape::escaped;
-use ottla_client::{Address, Client, ClientConfig};
-use ottla_protocol::ErrorCode;
+use ottla_client::{Address, Client, ClientConfig, TopicPartition};
 use ottla_protocol::extensions::links::LinkSettings;
+use ottla_protocol::messages::offset_for_leader_epoch_request::{
+    OffsetForLeaderPartition, OffsetForLeaderTopic,
+};
+use ottla_protocol::messages::{BrokerId, OffsetForLeaderEpochRequest, StrBytes, TopicName};
+use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
+use ottla_storage::EpochEnd;
+
+use crate::error::{LinkError, cannot_read, invalid};
 
 pub(crate) const CLIENT_ID: &str = "ottla-link";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// A partition without a leader must not hold up the others for long.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
-const MESSAGE_CHARACTERS_MAX: usize = 300;
 
 /// It connects when it is first used.
 #[derive(Default)]
@@ -33,7 +37,7 @@ impl Source {
         broker: &BrokerContext,
         link: &LinkSettings,
         topics: &[&str],
-    ) -> Result<(Client, BTreeMap<Arc<str>, ErrorCode>), String> {
+    ) -> Result<(Client, BTreeMap<Arc<str>, ErrorCode>), LinkError> {
         let client = match self.0.take() {
             Some(client) => client,
             None => Client::connect(client_config(broker, link)?)
@@ -46,17 +50,18 @@ impl Source {
             .map_err(cannot_read)?;
         let found = client.view().cluster_id.clone().unwrap_or_default();
         if found != link.cluster_id {
-            return Err(message(format!(
-                "{} leads to cluster {found}, but the source is cluster {}",
-                link.servers, link.cluster_id
-            )));
+            return Err(LinkError::OtherCluster {
+                servers: link.servers.clone(),
+                found,
+                expected: link.cluster_id.clone(),
+            });
         }
         self.0 = Some(client.clone());
         Ok((client, errors))
     }
 }
 
-fn client_config(broker: &BrokerContext, link: &LinkSettings) -> Result<ClientConfig, String> {
+fn client_config(broker: &BrokerContext, link: &LinkSettings) -> Result<ClientConfig, LinkError> {
     let mut config = ClientConfig {
         client_id: CLIENT_ID.to_owned(),
         connect_timeout: CONNECT_TIMEOUT,
@@ -68,26 +73,66 @@ fn client_config(broker: &BrokerContext, link: &LinkSettings) -> Result<ClientCo
             max: Duration::from_millis(500),
         },
         seed: Some(broker.random.lock().next_u64()),
-        ..ClientConfig::new(Address::parse_list(&link.servers).map_err(message)?)
+        ..ClientConfig::new(Address::parse_list(&link.servers).map_err(invalid)?)
     };
     for (name, value) in &link.client {
-        if !config.security.set(name, value).map_err(message)? {
-            return Err(message(format!(
-                "the link's config {name} is not supported: remove it"
-            )));
+        if !config.security.set(name, value).map_err(invalid)? {
+            return Err(LinkError::UnsupportedConfig(name.clone()));
         }
     }
     Ok(config)
 }
 
-pub(crate) fn cannot_read(error: impl Display) -> String {
-    message(format!("cannot read from the source: {error}"))
-}
-
-/// The text can come from the source, and goes to logs and reports.
-pub(crate) fn message(text: impl Display) -> String {
-    escaped(&text.to_string())
-        .chars()
-        .take(MESSAGE_CHARACTERS_MAX)
-        .collect()
+/// Asks a leader where leader epochs end. Each partition comes with that epoch and its current one.
+pub(crate) async fn epoch_ends(
+    client: &Client,
+    leader: NodeId,
+    asked: &[(TopicPartition, LeaderEpoch, LeaderEpoch)],
+) -> Result<BTreeMap<TopicPartition, Result<EpochEnd, ErrorCode>>, LinkError> {
+    let mut topics = BTreeMap::<&str, Vec<_>>::new();
+    for (source, epoch, current) in asked {
+        let asked = OffsetForLeaderPartition::default()
+            .with_partition(source.partition)
+            .with_leader_epoch(epoch.0);
+        topics
+            .entry(&source.topic)
+            .or_default()
+            .push(asked.with_current_leader_epoch(current.0));
+    }
+    if topics.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let topics = topics.into_iter().map(|(name, partitions)| {
+        OffsetForLeaderTopic::default()
+            .with_topic(TopicName(StrBytes::from_string(name.to_owned())))
+            .with_partitions(partitions)
+    });
+    let request = OffsetForLeaderEpochRequest::default().with_topics(topics.collect());
+    let build = |version| {
+        if version < 3 {
+            request.clone()
+        } else {
+            request.clone().with_replica_id(BrokerId(-1))
+        }
+    };
+    let response = client
+        .connection(leader)
+        .await
+        .map_err(cannot_read)?
+        .call_with(build)
+        .await
+        .map_err(cannot_read)?;
+    let ends = response.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|it| {
+            let end = match ErrorCode::from_code(it.error_code) {
+                ErrorCode::None => Ok(EpochEnd {
+                    epoch: LeaderEpoch(it.leader_epoch),
+                    end_offset: Offset(it.end_offset),
+                }),
+                code => Err(code),
+            };
+            (TopicPartition::new(topic.topic.as_str(), it.partition), end)
+        })
+    });
+    Ok(ends.collect())
 }

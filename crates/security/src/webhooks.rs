@@ -15,6 +15,12 @@ pub fn new_signing_secret(random: [u8; 32]) -> Secret {
     Secret::new(format!("{SECRET_PREFIX}{}", BASE64_STANDARD.encode(random)))
 }
 
+/// A short text by which two secrets can be compared. It reveals no more than the signature of a request does.
+pub fn fingerprint_of_secret(secret: &str) -> String {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, secret.trim().as_bytes());
+    BASE64_STANDARD.encode(&hmac::sign(&key, b"fingerprint").as_ref()[..9])
+}
+
 impl SigningKey {
     /// # Errors
     /// The secret has another form. The text does not quote it.

@@ -21,7 +21,8 @@ pub struct LinkedLogs {
 pub struct CopiedPosition {
     /// The record that the application has written in the transaction that committed this offset.
     pub output: String,
-    /// The last stable offset of the output's mirror, read afterward.
+    /// The last stable offset of the output's mirror, read afterward. Once the link has stopped waiting for the open
+    /// transactions of other producers, it is the high watermark.
     pub stable_end: i64,
 }
 

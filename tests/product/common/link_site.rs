@@ -18,6 +18,16 @@ pub(crate) fn settings() -> BrokerSettings {
         .with("log.cleaner.backoff.ms", "200")
 }
 
+/// Anonymous clients may still do everything.
+pub(crate) fn with_authorizer() -> BrokerSettings {
+    settings()
+        .with(
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
+        .with("super.users", "User:ANONYMOUS")
+}
+
 pub(crate) fn start(settings: BrokerSettings) -> (BrokerProcess, Site) {
     start_kind(BrokerKind::Ottla, settings)
 }

@@ -93,10 +93,9 @@ fn failover() {
     source.start_again().expect("the broker starts again");
     east.wait_for("link describe dr", "t-0");
     east.expect_error("produce t --value split", "read-only mirror");
-    east.run("transaction abort x --yes");
     east.run("link rejoin dr --yes")
         .expect_error_text("t.unsent");
-    expect_numbers(&east.0, "t.unsent", 0..1000);
+    expect_numbers(&east.0, "t.unsent", 800..1000);
     produce_numbers(&west.0, "same", 10..20);
     ["t", "same", "open"]
         .into_iter()

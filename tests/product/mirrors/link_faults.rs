@@ -96,7 +96,10 @@ fn absent_source() {
     new.wait_for("link describe dr", "t-0: cannot read from the source");
     assert_eq!(new.link()["lag"], Value::Null);
     assert!(metric(&broker, r#"ottla_link_lag_records{link="dr"}"#).is_err());
-    new.expect_error("link promote dr --timeout 1s", "t-0 is waiting");
+    new.expect_error(
+        "link promote dr --timeout 1s",
+        "cannot read from the source",
+    );
     expect_numbers(&new.0, "t", 0..10);
     source.start_again().expect("the broker starts again");
     produce_numbers(&old.0, "t", 10..20);
@@ -142,6 +145,7 @@ fn overtaken() {
     old.run("topic create plain open");
     produce_numbers(&old.0, "plain", 0..10);
     old.transaction("x", "open", None);
+    produce_numbers(&old.0, "open", 0..50);
     new.link_to(&old, "--own-retention");
     new.wait_until_caught_up();
     pause(&new);
@@ -149,7 +153,7 @@ fn overtaken() {
     produce_numbers(&old.0, "plain", 10..20);
     produce_numbers(&old.0, "plain", 20..30);
     old.run("topic trim plain --before 25 --yes");
-    old.run("topic trim open --before 3 --yes");
+    old.run("topic trim open --before 53 --yes");
     new.run("link resume dr");
     new.wait_for(
         "link describe dr",
@@ -158,6 +162,8 @@ fn overtaken() {
     eventually("the rest is copied", || new.values("plain").len() == 20);
     assert_eq!(metric(&broker, "ottla_link_missed_offsets_total"), Ok(10.0));
     new.expect_error("link promote dr", "open-0 is stopped");
+    new.run("link rejoin dr --yes");
+    expect_numbers(&new.0, "open.unsent", 0..50);
 }
 
 fn outdated() {
@@ -165,6 +171,8 @@ fn outdated() {
     old.run("topic create t -c cleanup.policy=compact -c segment.ms=100 -c min.cleanable.dirty.ratio=0.01 -c delete.retention.ms=100");
     old.run("produce t --key gone --value old");
     new.link_to(&old, "");
+    new.run("link describe dr")
+        .expect_text("--accept-missed-tombstones");
     new.expect_records_of(&old, "t");
     pause(&new);
     old.tool("produce t -k : --null NULL")

@@ -3,14 +3,9 @@
 use ottla_tests::metrics_page::metric;
 use ottla_tests::{BrokerKind, ClusterProcesses, Requirement, Suite};
 
-use crate::product::common::link_site::{Site, settings, start, start_kind};
+use crate::product::common::link_site::{Site, settings, start, start_kind, with_authorizer};
 use crate::product::common::run::{expect_numbers, json_lines, produce_numbers};
 use crate::product::common::tiered_topic::eventually;
-
-const AUTHORIZER: (&str, &str) = (
-    "authorizer.class.name",
-    "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-);
 
 pub(crate) fn add(suite: &mut Suite) {
     suite.standalone("link_migrates_from_ottla", || migration(BrokerKind::Ottla));
@@ -128,12 +123,7 @@ fn killed_leaders() {
 }
 
 fn security() {
-    let secured = || {
-        settings()
-            .with(AUTHORIZER.0, AUTHORIZER.1)
-            .with("super.users", "User:ANONYMOUS")
-    };
-    let ((_source, old), (_broker, new)) = (start(secured()), start(secured()));
+    let ((_source, old), (_broker, new)) = (start(with_authorizer()), start(with_authorizer()));
     for (site, user) in [
         (&old, "ann"),
         (&old, "both"),
@@ -200,7 +190,7 @@ fn schemas() {
     register(&new, &new_url, "own")
         .stdin(r#""long""#)
         .succeed()
-        .expect_text("schema 4");
+        .expect_text("0001");
 }
 
 fn prefixes() {

@@ -2,6 +2,7 @@
 //!
 //! The suite is not named `links`, because the filter `links::` also selects cases of the suite `manual`.
 
+mod link_differences;
 mod link_failovers;
 mod link_faults;
 mod link_seams;
@@ -14,6 +15,7 @@ pub(crate) fn suite() -> Suite {
     links::add(&mut suite);
     link_faults::add(&mut suite);
     link_failovers::add(&mut suite);
+    link_differences::add(&mut suite);
     link_seams::add(&mut suite);
     suite
 }

@@ -7,7 +7,7 @@
 #[allow(dead_code, reason = "the recipe writes, the test reads")]
 mod contents;
 #[allow(dead_code, reason = "the recipe writes, the test reads")]
-mod features;
+pub(crate) mod features;
 #[allow(dead_code, reason = "the recipe writes, the test reads")]
 mod ledger;
 #[allow(dead_code, reason = "the recipe writes, the test reads")]

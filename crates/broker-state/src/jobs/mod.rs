@@ -10,5 +10,5 @@ mod runs;
 
 pub use board::{DefinitionCheck, JobBoard, PublishedStatus, TableLoader};
 pub(crate) use principal::reserved_verdict;
-pub use principal::{JobPrincipal, is_paused, job_configs};
+pub use principal::{JobPrincipal, is_paused, job_configs, secret_fingerprint};
 pub use runs::maintain_runs;

@@ -11,10 +11,11 @@ use ottla_network::http_port::http_peer;
 use ottla_network::server::ClientPeer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
-    FUNCTION_WASM, MODULES_TOPIC, job_source, job_targets,
+    FUNCTION_WASM, MODULES_TOPIC, PUSH_SECRET, job_source, job_targets,
 };
 use ottla_protocol::extensions::jobs::{ID_PREFIX, PAUSED, forwarded_topic};
 use ottla_security::principal::Principal;
+use ottla_security::webhooks::fingerprint_of_secret;
 use serde::{Deserialize, Serialize};
 
 use crate::authorizer::{AclResource, Operation};
@@ -255,6 +256,13 @@ pub fn job_configs<'a>(image: &'a MetadataImage, group: &str) -> Option<&'a Conf
         .map(|it| &**it)
 }
 
+/// Whether a job has been paused, or stands by because its topics are mirrors.
 pub fn is_paused(image: &MetadataImage, group: &str) -> bool {
     is_true(job_configs(image, group).and_then(|it| it.get(PAUSED)))
+        || image.link_holding_job(group).is_some()
+}
+
+/// The value of [`PUSH_SECRET_FINGERPRINT`](ottla_protocol::extensions::job_definition::PUSH_SECRET_FINGERPRINT).
+pub fn secret_fingerprint(configs: &Configs) -> Option<String> {
+    Some(fingerprint_of_secret(configs.get(PUSH_SECRET)?))
 }

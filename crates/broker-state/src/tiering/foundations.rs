@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use ottla_group_coordinator::machine::GroupStateMachine;
 use ottla_group_coordinator::record::GroupRecord;
+use ottla_metadata::config::MirrorConfig;
 use ottla_metadata::image::TopicOrigin;
 use ottla_metadata::reconcile::{LocalReplica, ReplicaOrigin};
 use ottla_metadata::topic_name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use ottla_platform::clock::Clock;
 use ottla_platform::work::blocking;
+use ottla_protocol::extensions::links::SET_ASIDE;
 use ottla_protocol::records::Batch;
 use ottla_protocol::{LeaderEpoch, NodeId, Offset};
 use ottla_replication::cluster::Cluster;
@@ -192,7 +194,12 @@ impl Foundations {
             .find(*topic_id, number)
             .map_err(|_| not_yet("the clone's source partition is offline"))?
             .partition;
-        let stable = source.watermarks().last_stable_offset;
+        // The transactions of a mirror that is set aside will never end.
+        let stable = if new.replica.configs.contains_key(SET_ASIDE) {
+            source.watermarks().high_watermark
+        } else {
+            source.watermarks().last_stable_offset
+        };
         if stable < new.end {
             return Err(not_yet(format!(
                 "cannot clone up to offset {}, because the last stable offset of the source partition is \
@@ -250,8 +257,12 @@ impl Foundations {
             end = end.min(timeout(STORE_TIMEOUT, batch).await??.first_offset);
         }
         let members = encode_members(&replica_keys(new.members.iter().copied()));
+        // Only a mirror that replaces another one is created with a later generation.
+        let mirror = MirrorConfig::of(&new.replica.configs)
+            .map(|it| it.generation)
+            .filter(|it| *it > 1);
         Ok(Box::new(move |it| {
-            it.found_clone(&log, &leader, (first_local, end), members)
+            it.found_clone(&log, &leader, (first_local, end), members, mirror)
         }))
     }
 

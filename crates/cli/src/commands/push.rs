@@ -88,6 +88,10 @@ pub(crate) struct RotateSecretArgs {
     /// Stop signing with the previous secret, and keep the current one
     #[arg(long)]
     finish: bool,
+
+    /// Use the secret in this file instead of a new one, such as that of the primary cluster
+    #[arg(long, value_name = "FILE", conflicts_with = "finish")]
+    secret_file: Option<PathBuf>,
 }
 
 #[derive(Args, Debug)]
@@ -204,7 +208,22 @@ impl PushCommand {
                 );
             }
             PushCommand::Update(command) => return command.run().await,
-            PushCommand::RotateSecret(RotateSecretArgs { job, finish }) => {
+            PushCommand::RotateSecret(RotateSecretArgs {
+                job,
+                secret_file: Some(path),
+                ..
+            }) => {
+                let setting = (PUSH_SECRET, Some(read_text(&path)?.trim().to_owned()));
+                let (client, job) = job.open_as(JobKind::Push).await?;
+                update(&client, &job, &[setting].into()).await?;
+                eprintln!(
+                    "the requests of {} are now signed with the secret in {}",
+                    job.name,
+                    path.display()
+                );
+                return Ok(());
+            }
+            PushCommand::RotateSecret(RotateSecretArgs { job, finish, .. }) => {
                 let (client, job) = job.open_as(JobKind::Push).await?;
                 update(
                     &client,

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
-use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::links::{
     LINK_RESOURCE, LinkReport, LinkSettings, LinkedTopicStatus, MirrorState, MirrorStatus,
     PARTITION_STATUS_PREFIX, REPORT, TOPIC_STATUS_PREFIX,
 };
 use ottla_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use ottla_protocol::messages::{IncrementalAlterConfigsRequest, ListConfigResourcesRequest};
+use ottla_protocol::{ErrorCode, TopicId};
 use tokio::time::timeout;
 
 use super::authorization::check;
@@ -40,6 +40,8 @@ pub struct LinkDescription {
 pub struct LinkedTopic {
     pub is_mirror: bool,
     pub partitions: Vec<MirrorStatus>,
+    /// The ID of the topic that it copies or has copied.
+    pub source_id: Option<TopicId>,
 }
 
 impl LinkedTopic {
@@ -139,11 +141,13 @@ impl LinkDescription {
             let LinkedTopicStatus {
                 is_mirror,
                 partitions,
+                source_id,
             } = serde_json::from_str(it.value.as_deref()?).ok()?;
             Some((
                 name,
                 LinkedTopic {
                     is_mirror,
+                    source_id: source_id.and_then(|it| it.parse().ok()),
                     partitions: vec![leaderless.clone(); partitions.min(1 << 20)],
                 },
             ))
@@ -198,12 +202,17 @@ impl Admin<'_> {
         self.client.retry(attempt).await
     }
 
+    /// Asks one broker, so the result has no report and no status of partitions. Returns `None` if the link does not exist.
+    pub async fn link_settings(&self, name: &str) -> Result<Option<LinkDescription>, ClientError> {
+        let resource = ConfigResource::Link(name.to_owned());
+        let entries = self.describe_configs(&resource, false).await?;
+        Ok(LinkDescription::new(name, &entries))
+    }
+
     /// Asks all brokers. Returns `None` if the link does not exist.
     pub async fn describe_link(&self, name: &str) -> Result<Option<LinkDescription>, ClientError> {
         let resource = ConfigResource::Link(name.to_owned());
-        let Some(mut link) =
-            LinkDescription::new(name, &self.describe_configs(&resource, false).await?)
-        else {
+        let Some(mut link) = self.link_settings(name).await? else {
             return Ok(None);
         };
         let view = self.client.view();

@@ -75,7 +75,7 @@ impl SchemasTopic {
                 .flat_map(BTreeMap::into_values)
                 .collect(),
             settings: self.settings.into_iter().collect(),
-            is_dry_run: false,
+            ..ImportSchemas::default()
         }
     }
 

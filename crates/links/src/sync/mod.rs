@@ -1,16 +1,27 @@
-//! The controller's task for a link, which copies everything but records.
+//! The controller's task for a link, which copies everything but records. Each round compares the source with this cluster.
 //!
-//! - `round`: the order of the work, and its report;
+//! - `round`: the order of the work;
+//! - `report`: what a round says of itself;
+//! - `pair`: whether the source is the primary of this cluster, and what the link owns;
 //! - `topics`: topics, partitions and configs, and what the other side has promoted;
-//! - `offsets`: the offsets of groups;
-//! - `security`: ACLs, quotas and the names of users;
+//! - `set_aside`: mirrors that cannot follow the source any more;
+//! - `schemas`: the schema registry;
 //! - `tenants`: tenants and namespaces;
-//! - `schemas`: the schema registry.
+//! - `security`: ACLs, quotas and the names of users;
+//! - `configs`: the configs of groups, and those of brokers;
+//! - `jobs`: the definitions of jobs;
+//! - `offsets` and `commits`: the offsets of groups, when they may be committed and how.
 
+mod commits;
+mod configs;
+mod jobs;
 mod offsets;
+mod pair;
+mod report;
 mod round;
 mod schemas;
 mod security;
+mod set_aside;
 mod tenants;
 mod topics;
 

@@ -1,24 +1,31 @@
 //! Runs a round every few seconds, and at once when the link's config `request` or its role changes.
 
-use std::fmt::Display;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_client::Client;
 use ottla_client::admin::{AlterConfigOp, ConfigResource};
+use ottla_client::cluster::TopicMetadata;
 use ottla_metadata::image::MetadataImage;
-use ottla_protocol::extensions::links::{FAILOVER_REQUEST, LinkReport, LinkSettings};
+use ottla_protocol::extensions::links::{
+    LinkDifference, LinkReport, LinkSettings, RoundKind, RoundRequest,
+};
+use ottla_protocol::extensions::state::StateKind;
 use tokio::time::sleep;
 
+use super::configs::SourceGroups;
+use super::jobs::JobCopier;
 use super::offsets::OffsetCopier;
+use super::pair::Pairing;
+use super::report::publish;
 use super::schemas::SchemaCopier;
-use super::{security, tenants, topics};
+use super::{configs, security, tenants, topics};
+use crate::error::{LinkError, cannot_read, message};
 use crate::service::{LinkRunner, POLL_INTERVAL};
-use crate::source::{CLIENT_ID, Source, cannot_read, message};
+use crate::source::{CLIENT_ID, Source};
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(5);
-/// Of each list in a report, which has to fit in one string of the protocol.
-const ITEMS_MAX: usize = 10;
 
 /// One round of one link.
 pub(super) struct Round<'a> {
@@ -27,16 +34,26 @@ pub(super) struct Round<'a> {
     pub(super) link: &'a LinkSettings,
     /// This cluster, with all permissions.
     pub(super) here: Client,
+    /// It is the default unless a command has asked for this round.
+    pub(super) request: RoundRequest,
+    pub(super) is_requested: bool,
+    pub(super) pairing: Pairing,
+    /// The source's topics that have mirrors, by their names in the source.
+    pub(super) followed: BTreeMap<Arc<str>, Arc<TopicMetadata>>,
+    pub(super) groups: SourceGroups,
     pub(super) report: LinkReport,
 }
 
-/// What a link remembers between rounds. A new controller starts without it.
+/// What a link remembers between rounds. A new controller starts without it, so nothing here may stand for the state of a cluster.
 #[derive(Default)]
 struct Memory {
     source: Source,
     offsets: OffsetCopier,
     schemas: SchemaCopier,
+    jobs: JobCopier,
     request: Option<String>,
+    /// Those of the last round that has reached the source, which a failover wants to know.
+    differences: Vec<LinkDifference>,
 }
 
 pub(crate) async fn synchronize(runner: Arc<LinkRunner>, name: String) {
@@ -55,20 +72,34 @@ pub(crate) async fn synchronize(runner: Arc<LinkRunner>, name: String) {
             continue;
         };
         here = runner.relay.refreshed(&here);
-        let report = LinkReport {
-            request: link.request.clone(),
-            ..LinkReport::default()
-        };
+        let mut request = RoundRequest::parse(&link.request);
+        let is_requested = memory
+            .request
+            .as_ref()
+            .is_some_and(|it| *it != link.request);
+        // A new controller cannot tell whether anybody still waits for the request, so it does nothing that is hard to undo.
+        if !is_requested {
+            request = RoundRequest::default();
+        }
         let round = Round {
             runner: &runner,
             name: &name,
             link: &link,
             here: here.clone(),
-            report,
+            request,
+            is_requested,
+            pairing: Pairing::default(),
+            followed: BTreeMap::new(),
+            groups: SourceGroups::default(),
+            report: LinkReport {
+                request: link.request.clone(),
+                ..LinkReport::default()
+            },
         };
         let working = async {
+            let patterns = round.request.topics.clone();
             let report = Box::pin(round.run(&mut memory)).await;
-            publish(&runner, &name, report);
+            publish(&runner, &name, report, &patterns);
             sleep(ROUND_INTERVAL).await;
         };
         tokio::select! { biased; () = until_changed(&runner, &name, &link) => {}, () = working => {} }
@@ -89,116 +120,98 @@ async fn until_changed(runner: &LinkRunner, name: &str, link: &LinkSettings) {
     }
 }
 
-fn publish(runner: &LinkRunner, link: &str, mut report: LinkReport) {
-    for list in [
-        &mut report.problems,
-        &mut report.notes,
-        &mut report.active_in_source,
-        &mut report.active_here,
-    ] {
-        let more = list.len().saturating_sub(ITEMS_MAX);
-        *list = list
-            .iter()
-            .take(ITEMS_MAX)
-            .map(message)
-            .chain((more > 0).then(|| format!("{more} more")))
-            .collect();
-    }
-    let before = runner
-        .broker
-        .statuses
-        .links
-        .reports
-        .lock()
-        .insert(link.to_owned(), report.clone())
-        .unwrap_or_default();
-    match (before.source_error, report.source_error) {
-        (None, Some(reason)) => {
-            tracing::warn!(link, reason, "A link cannot read from its source; retrying")
-        }
-        (Some(_), None) => tracing::info!(link, "A link can read from its source again"),
-        _ => {}
-    }
-    for problem in report
-        .problems
-        .iter()
-        .filter(|it| !before.problems.contains(it))
-    {
-        tracing::warn!(link, problem, "A link has a problem");
-    }
-}
-
 impl Round<'_> {
     async fn run(mut self, memory: &mut Memory) -> LinkReport {
-        let is_requested = memory
-            .request
-            .as_ref()
-            .is_some_and(|it| *it != self.link.request);
-        if is_requested && self.link.request.starts_with(FAILOVER_REQUEST) {
-            let result = memory.offsets.fail_over(&mut self).await;
-            self.note_failure("the offsets of groups", result);
-        } else if let Err(why) = self.copy(memory, is_requested).await {
-            self.report.source_error = Some(why);
-            // The mirrors may have reached the ends that were read last.
-            let result = memory.offsets.commit_if_reached(&mut self).await;
-            self.note_failure("the offsets of groups", result.map(drop));
+        if self.request.kind == RoundKind::Failover {
+            let result = Box::pin(memory.offsets.fail_over(&mut self)).await;
+            self.note_failure(StateKind::Offsets, "the offsets of groups", result);
+        } else if let Err(why) = Box::pin(self.copy(memory)).await {
+            self.report.source_error = Some(message(why));
+            let result = Box::pin(memory.offsets.continue_without_source(&mut self)).await;
+            self.note_failure(StateKind::Offsets, "the offsets of groups", result);
+            self.report.differences.clone_from(&memory.differences);
+        } else {
+            memory.differences.clone_from(&self.report.differences);
         }
+        memory.offsets.describe(&mut self);
         memory.request = Some(self.link.request.clone());
         self.report
     }
 
-    async fn copy(&mut self, memory: &mut Memory, is_requested: bool) -> Result<(), String> {
+    /// An error means that the source cannot be read.
+    async fn copy(&mut self, memory: &mut Memory) -> Result<(), LinkError> {
         let (source, _) = memory
             .source
             .look_up(&self.runner.broker, self.link, &[])
             .await?;
-        let followed = topics::copy(self, &source).await.map_err(cannot_read)?;
-        if self.link.is_primary {
-            memory.offsets = OffsetCopier::default();
-            return Ok(());
+        self.find_pairing(&source).await.map_err(cannot_read)?;
+        Box::pin(topics::copy(self, &source))
+            .await
+            .map_err(cannot_read)?;
+        if self.pairing.leads {
+            let result = Box::pin(self.note_what_both_have(&source)).await;
+            self.note_failure(StateKind::Jobs, "the names of jobs and users", result);
         }
-        if self.link.copies_schemas {
-            let result = memory.schemas.copy(self, &source).await;
-            self.note_failure("the schemas", result);
+        for kind in StateKind::ALL {
+            let result = Box::pin(self.copy_kind(kind, &source, memory)).await;
+            self.note_failure(kind, &format!("the {}", kind.name()), result);
         }
-        if self.link.copies_acls {
-            let result = tenants::copy_tenants(self, &source).await;
-            self.note_failure("the tenants", result);
-            let result = security::copy_acls(self, &source).await;
-            self.note_failure("the ACLs", result);
-            security::list_missing_users(self, &source).await;
-        }
-        if self.link.copies_quotas {
-            let result = security::copy_quotas(self, &source).await;
-            self.note_failure("the quotas", result);
-        }
-        let result = memory
-            .offsets
-            .copy(self, &source, &followed, is_requested)
-            .await;
-        self.note_failure("the offsets of groups", result);
         Ok(())
     }
 
-    pub(super) fn note_failure(&mut self, what: &str, result: Result<(), impl Display>) {
-        self.report
-            .problems
-            .extend(result.err().map(|why| format!("cannot copy {what}: {why}")));
+    /// A primary copies only what belongs to its mirrors, of which it has some after a switchover of chosen topics.
+    async fn copy_kind(
+        &mut self,
+        kind: StateKind,
+        source: &Client,
+        memory: &mut Memory,
+    ) -> Result<(), LinkError> {
+        let (link, follows) = (self.link, !self.pairing.leads);
+        match kind {
+            StateKind::Schemas if follows && link.copies_schemas => {
+                Box::pin(memory.schemas.copy(self, source)).await
+            }
+            StateKind::Tenants if follows && link.copies_acls => {
+                Box::pin(tenants::copy_tenants(self, source)).await
+            }
+            StateKind::Acls if follows && link.copies_acls => {
+                Box::pin(security::copy_acls(self, source)).await
+            }
+            StateKind::Users if follows && link.copies_acls => {
+                Box::pin(security::compare_users(self, source)).await
+            }
+            StateKind::Quotas if follows && link.copies_quotas => {
+                Box::pin(security::copy_quotas(self, source)).await
+            }
+            StateKind::BrokerDefaults | StateKind::TopicRules if follows => {
+                Box::pin(configs::compare_defaults(self, source, kind)).await
+            }
+            StateKind::GroupConfigs => Box::pin(configs::copy_group_configs(self, source)).await,
+            StateKind::Jobs => Box::pin(memory.jobs.copy(self)).await,
+            StateKind::Offsets => Box::pin(memory.offsets.copy(self, source)).await,
+            // The link was not asked to copy these.
+            StateKind::Schemas
+            | StateKind::Tenants
+            | StateKind::Acls
+            | StateKind::Users
+            | StateKind::Quotas
+            | StateKind::BrokerDefaults
+            | StateKind::TopicRules => Ok(()),
+            // Topics came first, the followers copy the records, and secrets are compared with their jobs.
+            StateKind::Topics | StateKind::Records | StateKind::JobSecrets => Ok(()),
+            // Each cluster has its own.
+            StateKind::DelegationTokens | StateKind::Links => Ok(()),
+        }
     }
 
     pub(super) fn image(&self) -> Arc<MetadataImage> {
         self.runner.broker.metadata_cache.current()
     }
 
-    pub(super) async fn alter_link(
-        &self,
-        changes: &[AlterConfigOp],
-    ) -> Result<(), ottla_client::ClientError> {
+    pub(super) async fn alter_link(&self, changes: &[AlterConfigOp]) -> Result<(), LinkError> {
+        let link = ConfigResource::Link(self.name.to_owned());
         for some in changes.chunks(500) {
-            self.here
-                .admin()
-                .alter_configs(&ConfigResource::Link(self.name.to_owned()), some, false)
-                .await?;
+            self.here.admin().alter_configs(&link, some, false).await?;
         }
         Ok(())
     }

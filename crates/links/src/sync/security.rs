@@ -1,181 +1,155 @@
-//! Copies ACLs and quotas. A link notes in its configs what it has made, and changes or removes nothing else.
+//! Copies ACLs and quotas, and compares the users.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use ottla_client::Client;
 use ottla_client::admin::{
-    AclBinding, AclBindingFilter, AlterConfigOp, EntityQuotas, QuotaChange, QuotaEntityParts,
+    AclBinding, AclBindingFilter, EntityQuotas, PasswordChange, QuotaChange, QuotaEntityParts,
+    ScramAlteration,
 };
-use ottla_client::{Client, ClientError};
-use ottla_metadata::image::ConfigResourceId;
-use ottla_protocol::extensions::links::MADE_PREFIX;
+use ottla_protocol::extensions::links::Remedy;
+use ottla_protocol::extensions::state::StateKind::{Acls, Quotas, Users};
 use serde_json::json;
 
 use super::round::Round;
+use crate::error::LinkError;
+use crate::rules::ownership::Relation;
 
 const ACLS_AT_ONCE_MAX: usize = 500;
 
-pub(super) async fn copy_acls(round: &mut Round<'_>, source: &Client) -> Result<(), ClientError> {
-    let by_key = |all: Vec<AclBinding>| {
-        let key = |it: &AclBinding| {
-            json!([
-                it.resource_type,
-                it.pattern_type,
-                it.resource_name,
-                it.principal,
-                it.host,
-                it.operation,
-                it.permission
-            ])
-        };
-        BTreeMap::from_iter(
-            all.into_iter()
-                .map(|it| (format!("{MADE_PREFIX}acl.{}", key(&it)), it)),
-        )
+pub(super) fn acls_by_name(all: Vec<AclBinding>) -> BTreeMap<String, AclBinding> {
+    let name = |it: &AclBinding| {
+        json!([
+            it.resource_type,
+            it.pattern_type,
+            it.resource_name,
+            it.principal,
+            it.host,
+            it.operation,
+            it.permission
+        ])
     };
-    let (wanted, here) = (
-        by_key(source.admin().describe_acls().await?),
-        by_key(round.here.admin().describe_acls().await?),
-    );
-    let (keys, missing): (Vec<_>, Vec<_>) = wanted
-        .iter()
-        .filter(|it| !here.contains_key(it.0))
-        .map(|it| (it.0, it.1.clone()))
-        .unzip();
-    note_made(round, keys, true).await?;
-    for some in missing.chunks(ACLS_AT_ONCE_MAX) {
-        for result in round.here.admin().create_acls(some).await? {
-            round.note_failure("an ACL", result);
-        }
-    }
-    let obsolete = Vec::from_iter(
-        made(round, "acl.")
-            .into_iter()
-            .filter(|it| !wanted.contains_key(it)),
-    );
-    let filters =
-        Vec::from_iter(
-            obsolete
-                .iter()
-                .filter_map(|it| here.get(it))
-                .map(|it| AclBindingFilter {
-                    resource_type: it.resource_type,
-                    pattern_type: it.pattern_type,
-                    resource_name: Some(it.resource_name.clone()),
-                    principal: Some(it.principal.clone()),
-                    host: Some(it.host.clone()),
-                    operation: it.operation,
-                    permission: it.permission,
-                }),
-        );
-    for some in filters.chunks(ACLS_AT_ONCE_MAX) {
-        round
-            .here
-            .admin()
-            .delete_acls(some)
-            .await?
-            .into_iter()
-            .try_for_each(|it| it.map(drop))?;
-    }
-    note_made(round, obsolete.iter().collect(), false).await
+    all.into_iter()
+        .map(|it| (name(&it).to_string(), it))
+        .collect()
 }
 
-pub(super) async fn copy_quotas(round: &mut Round<'_>, source: &Client) -> Result<(), ClientError> {
-    let (wanted, here) = (
-        quotas_by_key(source.admin().describe_client_quotas().await?),
-        quotas_by_key(round.here.admin().describe_client_quotas().await?),
-    );
-    let made = made(round, "quota.");
-    for (key, (entity, name, value)) in wanted.iter().filter(|it| here.get(it.0) != Some(it.1)) {
-        if here.contains_key(key) && !made.contains(key) {
-            round.report.notes.push(format!(
-                "the quota {name} of {entity} is not copied, because it has been set here"
-            ));
-            continue;
-        }
-        note_made(round, vec![key], true).await?;
-        let change = [QuotaChange {
-            key: name.clone(),
-            value: Some(*value),
-        }];
-        let result = round
-            .here
-            .admin()
-            .alter_client_quotas(entity, &change, false)
-            .await;
-        round.note_failure("a quota", result);
-    }
-    let obsolete = Vec::from_iter(made.iter().filter(|it| !wanted.contains_key(*it)));
-    for (entity, name, _) in obsolete.iter().filter_map(|it| here.get(*it)) {
-        round
-            .here
-            .admin()
-            .alter_client_quotas(
-                entity,
-                &[QuotaChange {
-                    key: name.clone(),
-                    value: None,
-                }],
-                false,
-            )
-            .await?;
-    }
-    note_made(round, obsolete, false).await
-}
-
-/// No broker gives out passwords. A source that does not list its users has none that could be named.
-pub(super) async fn list_missing_users(round: &mut Round<'_>, source: &Client) {
-    let (image, users) = (
-        round.image(),
-        source
-            .admin()
-            .describe_scram_users()
-            .await
-            .unwrap_or_default(),
-    );
-    let missing = Vec::from_iter(
-        users
-            .iter()
-            .map(|it| it.name.as_str())
-            .filter(|it| image.scram_user(it).is_none()),
-    );
-    if !missing.is_empty() {
-        round.report.notes.push(format!(
-            "passwords cannot be copied, so add these users with `ottla user create`: {}",
-            missing.join(", ")
-        ));
-    }
-}
-
-fn quotas_by_key(all: Vec<EntityQuotas>) -> BTreeMap<String, (QuotaEntityParts, String, f64)> {
+pub(super) fn quotas_by_name(
+    all: Vec<EntityQuotas>,
+) -> BTreeMap<String, (QuotaEntityParts, String, f64)> {
     let each = all.iter().flat_map(|it| {
         it.values
             .iter()
             .map(|(name, value)| (it.entity.clone(), name.clone(), *value))
     });
-    each.map(|it| (format!("{MADE_PREFIX}quota.{}", json!([it.0.0, it.1])), it))
+    each.map(|it| (json!([it.0.0, it.1]).to_string(), it))
         .collect()
 }
 
-pub(super) fn made(round: &Round<'_>, kind: &str) -> BTreeSet<String> {
-    let (image, prefix) = (round.image(), format!("{MADE_PREFIX}{kind}"));
-    let keys = image
-        .config(&ConfigResourceId::link(round.name))
-        .into_iter()
-        .flat_map(|it| it.keys());
-    keys.filter(|it| it.starts_with(&prefix)).cloned().collect()
+pub(super) async fn copy_acls(round: &mut Round<'_>, source: &Client) -> Result<(), LinkError> {
+    let wanted = acls_by_name(source.admin().describe_acls().await?);
+    let here = acls_by_name(round.here.admin().describe_acls().await?);
+    let changes = round.plan(Acls, (&wanted, &here), |_| true).await?;
+    for some in changes.set.chunks(ACLS_AT_ONCE_MAX) {
+        let acls = Vec::from_iter(some.iter().map(|it| wanted[it].clone()));
+        for result in round.here.admin().create_acls(&acls).await? {
+            round.note_failure(Acls, "an ACL", result);
+        }
+    }
+    let filter = |it: &AclBinding| AclBindingFilter {
+        resource_type: it.resource_type,
+        pattern_type: it.pattern_type,
+        resource_name: Some(it.resource_name.clone()),
+        principal: Some(it.principal.clone()),
+        host: Some(it.host.clone()),
+        operation: it.operation,
+        permission: it.permission,
+    };
+    for some in changes.removed.chunks(ACLS_AT_ONCE_MAX) {
+        let filters = Vec::from_iter(some.iter().map(|it| filter(&here[it])));
+        let results = round.here.admin().delete_acls(&filters).await?;
+        results.into_iter().try_for_each(|it| it.map(drop))?;
+    }
+    round.set_owned(Acls, &changes.removed, false).await
 }
 
-/// The note is written before a thing is made, and removed after the thing is, so that a crash leaves none without a note.
-pub(super) async fn note_made(
-    round: &Round<'_>,
-    keys: Vec<&String>,
-    is_made: bool,
-) -> Result<(), ClientError> {
-    let noted = made(round, "");
-    let changed = keys.into_iter().filter(|it| noted.contains(*it) != is_made);
-    round
-        .alter_link(&Vec::from_iter(
-            changed.map(|it| AlterConfigOp::new(it, is_made.then_some(""))),
-        ))
-        .await
+pub(super) async fn copy_quotas(round: &mut Round<'_>, source: &Client) -> Result<(), LinkError> {
+    let client = round.here.clone();
+    let wanted = quotas_by_name(source.admin().describe_client_quotas().await?);
+    let here = quotas_by_name(client.admin().describe_client_quotas().await?);
+    let changes = round.plan(Quotas, (&wanted, &here), |_| true).await?;
+    for (entity, name, value) in changes.set.iter().map(|it| &wanted[it]) {
+        let change = [QuotaChange {
+            key: name.clone(),
+            value: Some(*value),
+        }];
+        let result = client
+            .admin()
+            .alter_client_quotas(entity, &change, false)
+            .await;
+        round.note_failure(Quotas, "a quota", result);
+    }
+    for (entity, name, _) in changes.conflicts.iter().map(|it| &wanted[it]) {
+        let text = format!(
+            "the quota {name} of {entity} is not copied, because it has been set here: make it equal to the source's, or delete it"
+        );
+        round.add_difference(Quotas, None, Remedy::Other, text);
+    }
+    for (entity, name, _) in changes.removed.iter().map(|it| &here[it]) {
+        let change = [QuotaChange {
+            key: name.clone(),
+            value: None,
+        }];
+        client
+            .admin()
+            .alter_client_quotas(entity, &change, false)
+            .await?;
+    }
+    round.set_owned(Quotas, &changes.removed, false).await
+}
+
+/// No broker gives out passwords, so users cannot be copied. A standby deletes those that its primary has deleted.
+pub(super) async fn compare_users(round: &mut Round<'_>, source: &Client) -> Result<(), LinkError> {
+    let is_standby = round.relation() == Relation::Primary;
+    let wanted = match source.admin().describe_scram_users().await {
+        // A source that does not list its users has none that could be named.
+        Err(_) if !is_standby => return Ok(()),
+        users => users?,
+    };
+    let here = round.here.admin().describe_scram_users().await?;
+    let names = wanted.iter().map(|it| it.name.clone());
+    let (shared, missing): (Vec<_>, Vec<_>) =
+        names.partition(|name| here.iter().any(|it| it.name == *name));
+    let text = format!(
+        "passwords cannot be copied, so add these users with `ottla user create`: {}",
+        missing.join(", ")
+    );
+    if !is_standby {
+        round
+            .report
+            .notes
+            .extend((!missing.is_empty()).then_some(text));
+        return Ok(());
+    } else if !missing.is_empty() {
+        round.add_difference(Users, None, Remedy::Other, text);
+    }
+    round.set_owned(Users, &shared, true).await?;
+    let obsolete = Vec::from_iter(
+        round
+            .owned(Users)
+            .into_iter()
+            .filter(|it| !shared.contains(it)),
+    );
+    for user in here.iter().filter(|it| obsolete.contains(&it.name)) {
+        for mechanism in user.mechanisms.keys() {
+            let deletion = [ScramAlteration {
+                user: user.name.clone(),
+                mechanism: *mechanism,
+                password: PasswordChange::Delete,
+            }];
+            let results = round.here.admin().alter_scram_users(&deletion).await?;
+            results.into_values().collect::<Result<(), _>>()?;
+        }
+    }
+    round.set_owned(Users, &obsolete, false).await
 }

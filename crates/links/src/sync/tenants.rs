@@ -1,19 +1,17 @@
-//! Copies tenants, which give permissions as ACLs do. A link changes or deletes only the tenants that it has made.
+//! Copies tenants, which give permissions as ACLs do.
 
+use std::collections::BTreeMap;
+
+use ottla_client::Client;
 use ottla_client::admin::TenantConfigs;
-use ottla_client::{Client, ClientError};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::extensions::links::MADE_PREFIX;
+use ottla_protocol::extensions::links::Remedy;
+use ottla_protocol::extensions::state::StateKind::Tenants;
 
 use super::round::Round;
-use super::security::{made, note_made};
+use crate::error::LinkError;
 
-const KIND: &str = "tenant.";
-
-pub(super) async fn copy_tenants(
-    round: &mut Round<'_>,
-    source: &Client,
-) -> Result<(), ClientError> {
+pub(super) async fn copy_tenants(round: &mut Round<'_>, source: &Client) -> Result<(), LinkError> {
     let wanted = match source.admin().describe_tenants().await {
         // The ACLs need only DESCRIBE, and a source without tenants must not need more.
         Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
@@ -22,45 +20,42 @@ pub(super) async fn copy_tenants(
         }
         wanted => wanted?,
     };
-    let (image, made) = (round.image(), made(round, KIND));
-    let prefix = format!("{MADE_PREFIX}{KIND}");
-    // A namespace sorts after its tenant, and has to be deleted before it. Its topics stay.
-    for key in made
-        .iter()
-        .rev()
-        .filter(|it| !wanted.contains_key(&it[prefix.len()..]))
-    {
-        match round
-            .here
+    let (image, client) = (round.image(), round.here.clone());
+    let stored =
+        |name: String| Some((name.clone(), (*image.tenants().get(&name)?.configs).clone()));
+    let here = BTreeMap::from_iter(
+        client
             .admin()
-            .delete_tenant(&key[prefix.len()..], true, false)
-            .await
-        {
-            Ok(()) => note_made(round, vec![key], false).await?,
-            failed => round.note_failure("the deletion of a tenant", failed),
+            .list_tenants()
+            .await?
+            .into_iter()
+            .filter_map(stored),
+    );
+    let changes = round.plan(Tenants, (&wanted, &here), |_| true).await?;
+    // A namespace sorts after its tenant, and has to be deleted before it. Its topics stay.
+    for name in changes.removed.iter().rev() {
+        match client.admin().delete_tenant(name, true, false).await {
+            Ok(()) => {
+                round
+                    .set_owned(Tenants, std::slice::from_ref(name), false)
+                    .await?
+            }
+            failed => {
+                round.note_failure(Tenants, &format!("the deletion of tenant {name}"), failed)
+            }
         }
     }
     let none = TenantConfigs::new();
-    for (name, configs) in &wanted {
-        let (key, here) = (
-            format!("{prefix}{name}"),
-            image.tenants().get(name).map(|it| &*it.configs),
+    for name in &changes.set {
+        let change = (here.get(name).unwrap_or(&none), &wanted[name]);
+        let result = client.admin().alter_tenant(name, change, false).await;
+        round.note_failure(Tenants, &format!("tenant {name}"), result);
+    }
+    for name in changes.conflicts {
+        let text = format!(
+            "tenant {name} is not copied, because it has been defined here: make it equal to the source's, or delete it"
         );
-        if here == Some(configs) {
-            continue;
-        } else if here.is_some() && !made.contains(&key) {
-            round.report.notes.push(format!(
-                "tenant {name} is not copied, because it has been defined here"
-            ));
-            continue;
-        }
-        note_made(round, vec![&key], true).await?;
-        let result = round
-            .here
-            .admin()
-            .alter_tenant(name, (here.unwrap_or(&none), configs), false)
-            .await;
-        round.note_failure("a tenant", result);
+        round.add_difference(Tenants, None, Remedy::Other, text);
     }
     Ok(())
 }

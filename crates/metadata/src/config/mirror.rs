@@ -1,7 +1,7 @@
 //! The topic configs of mirrors, and of topics that are being restored.
 
 use ottla_protocol::TopicId;
-use ottla_protocol::extensions::links::{MIRROR, MIRROR_SOURCE_ID};
+use ottla_protocol::extensions::links::{MIRROR, MIRROR_SOURCE_ID, SET_ASIDE};
 use ottla_protocol::records::restored::RESTORING;
 
 use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};
@@ -30,6 +30,11 @@ pub(super) const SOURCE_ID: TopicConfigKey = TopicConfigKey {
     name: MIRROR_SOURCE_ID,
     visibility: ConfigVisibility::Hidden,
     documentation: "The ID of the topic that a mirror copies.",
+    ..LINK
+};
+pub(super) const ASIDE: TopicConfigKey = TopicConfigKey {
+    name: SET_ASIDE,
+    documentation: "The mirror whose records a link has set aside in this topic. Links do not copy such a topic.",
     ..LINK
 };
 pub(super) const RESTORE: TopicConfigKey = TopicConfigKey {

@@ -294,6 +294,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
     schema_rules::KEY_VALIDATION,
     super::mirror::LINK,
     super::mirror::HISTORY,
+    super::mirror::ASIDE,
     super::mirror::SOURCE_ID,
     super::growth::HELD,
     super::growth::HOLD,

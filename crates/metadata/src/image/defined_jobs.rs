@@ -14,6 +14,7 @@ impl MetadataImage {
     /// must not ignore.
     pub(super) fn uses_job_options(&self) -> bool {
         self.job_topics().any(|it| is_strict(&it.configs))
+            || self.holds_copied_jobs()
             || self
                 .defined_jobs()
                 .any(|it| it.1.keys().any(|key| is_job_option(key)))

@@ -3,10 +3,16 @@
 use std::sync::Arc;
 
 use ottla_protocol::TopicId;
-use ottla_protocol::extensions::links::{LinkSettings, PRIMARY, ROLE, STANDBY_LISTENERS};
+use ottla_protocol::extensions::job_definition::{job_source, job_targets};
+use ottla_protocol::extensions::jobs::forwarded_topic;
+use ottla_protocol::extensions::links::{
+    LinkSettings, MADE_JOB_PREFIX, MIRROR, PREFIX, PRIMARY, ROLE, STANDBY_LISTENERS,
+    UNSENT_SUBJECT_SUFFIX, WAS_PRIMARY,
+};
 
 use super::{ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage};
-use crate::config::MirrorConfig;
+use crate::config::{MirrorConfig, forwarding_targets};
+use crate::registry::SubjectName;
 
 impl ConfigResourceId {
     pub fn link(name: &str) -> ConfigResourceId {
@@ -71,6 +77,56 @@ impl MetadataImage {
     ) -> impl Iterator<Item = (&'a Arc<TopicImage>, MirrorConfig)> {
         self.linked_topics()
             .filter(move |(_, it)| it.is_mirror && it.link == link)
+    }
+
+    /// The link because of which a job does not run here: the job writes to a mirror, or its twin reads the mirror's source.
+    /// Any other job that was created for a mirror runs.
+    pub fn link_holding_job(&self, group: &str) -> Option<&str> {
+        let link_of = |topic: &str| Some(self.topic(topic)?.configs.get(MIRROR)?.trim());
+        let (source, written) = match forwarded_topic(group) {
+            Some(topic) => (
+                topic,
+                forwarding_targets(&self.topic(topic)?.configs).find_map(link_of),
+            ),
+            None => {
+                let configs = self.group_configs(group)?;
+                (job_source(configs)?, job_targets(configs).find_map(link_of))
+            }
+        };
+        let has_twin = |link: &&str| {
+            self.config(&ConfigResourceId::link(link))
+                .is_some_and(|configs| {
+                    configs.get(PREFIX).is_none_or(|it| it.trim().is_empty())
+                        && (forwarded_topic(group).is_some()
+                            || configs.contains_key(WAS_PRIMARY)
+                            || configs.contains_key(&format!("{MADE_JOB_PREFIX}{group}")))
+                })
+        };
+        written.or_else(|| link_of(source).filter(has_twin))
+    }
+
+    /// Whether a subject belongs to this cluster although a link copies schemas: its topic has been promoted, or all topics have.
+    /// That is also so for the subjects in which the link has kept schemas that were never sent.
+    pub fn has_subject_moved(&self, link: &str, subject: &SubjectName) -> bool {
+        let name = subject.name();
+        let topic = name
+            .strip_suffix("-value")
+            .or_else(|| name.strip_suffix("-key"));
+        let config = topic.and_then(|it| MirrorConfig::of(&self.topic(it)?.configs));
+        match config.filter(|it| it.link == link) {
+            Some(config) => !config.is_mirror,
+            None if name.ends_with(UNSENT_SUBJECT_SUFFIX) => true,
+            None => {
+                self.mirrors_of(link).next().is_none()
+                    && self.linked_topics().any(|it| it.1.link == link)
+            }
+        }
+    }
+
+    /// Whether a link holds a job that an older broker would run.
+    pub(super) fn holds_copied_jobs(&self) -> bool {
+        self.defined_jobs()
+            .any(|it| self.link_holding_job(it.0).is_some())
     }
 
     /// Whether a new mirror can have the ID of its source. The object store knows a topic only by its ID.

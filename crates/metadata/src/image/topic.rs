@@ -105,7 +105,7 @@ impl TopicImage {
     }
 
     /// Whether the topic is tiered or has been. Switching tiering off requires `remote.log.delete.on.disable`.
-    pub(super) fn may_have_objects(&self) -> bool {
+    pub(crate) fn may_have_objects(&self) -> bool {
         let keys = ["remote.storage.enable", "remote.log.delete.on.disable"];
         keys.iter().any(|key| self.configs.contains_key(*key))
     }

@@ -3,12 +3,13 @@
 //! `config` validates the values; this module decides which keys change and which records that
 //! takes. Unchanged keys write nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_protocol::error::ErrorCode;
 use ottla_protocol::extensions::growth::PARTITIONS_MAX;
 use ottla_protocol::extensions::job_definition::job_source;
+use ottla_protocol::extensions::links::MIRROR;
 use ottla_protocol::extensions::tenants::TenantLimit;
 use ottla_protocol::types::NodeId;
 use serde::{Deserialize, Serialize};
@@ -18,7 +19,7 @@ use super::doubling::settle_growth;
 use super::forwarding::ForwardingPlan;
 use super::job_topics::keep_placements;
 use super::limits::UNKNOWN_SETTINGS_MAX;
-use super::links::{keep_mirror, move_producer_ids, settle_link, settle_mirror};
+use super::links::{keep_mirror, move_producer_ids, settle_link, settle_mirror, skip_schema_ids};
 use super::partition_plan::too_large;
 use super::tenants::{TenantPlan, check_brokers_know_tenants};
 use super::tiering::check_tiering;
@@ -82,6 +83,7 @@ struct ConfigPlan<'a> {
     tenants: TenantPlan<'a>,
     policies: TopicPolicies<'a>,
     jobs: TenantBudget<'a>,
+    promoting_links: BTreeSet<String>,
 }
 
 impl AlterConfigs {
@@ -99,6 +101,7 @@ impl AlterConfigs {
             tenants: TenantPlan::new(image),
             policies: TopicPolicies::new(image, &self.defaults),
             jobs: TenantBudget::new(image, TenantLimit::Jobs),
+            promoting_links: BTreeSet::new(),
         };
         for ResourceChange { resource, change } in &self.resources {
             outcomes.push(
@@ -175,6 +178,12 @@ impl AlterConfigs {
             && current.contains_key(PARTITIONS_MAX) != next.contains_key(PARTITIONS_MAX)
         {
             records.extend(keep_placements(image, &resource.name));
+        }
+        if resource.kind == ResourceType::Topic
+            && let (Some(link), None) = (current.get(MIRROR), next.get(MIRROR))
+            && plan.promoting_links.insert(link.clone())
+        {
+            records.extend(skip_schema_ids(image, link));
         }
         if resource.kind == ResourceType::Link && !next.is_empty() {
             records.extend(move_producer_ids(image));

@@ -10,13 +10,17 @@ use crate::topic_name::{TopicName, is_internal};
 
 /// The config of a CreateTopics request that asks for a clone. It is not kept.
 pub const CLONE_CONFIG: &str = "ottla.clone.of";
-pub(super) const GENERATIONS_MAX: usize = 64;
+/// The most topics in a chain of clones.
+pub const GENERATIONS_MAX: usize = 64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CloneSource {
     pub topic: String,
     /// By partition.
     pub end_offsets: Vec<Offset>,
+    /// The clone takes the place of the mirror with its name. Only a link asks for that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replaces_mirror: bool,
 }
 
 fn invalid(reason: impl std::fmt::Display) -> MetadataError {
@@ -42,6 +46,7 @@ impl CloneSource {
         Ok(CloneSource {
             topic: TopicName::parse(topic.trim())?.as_str().to_owned(),
             end_offsets,
+            replaces_mirror: false,
         })
     }
 
@@ -75,6 +80,8 @@ impl CloneSource {
             .topic(name)
             .ok_or_else(|| invalid(format!("topic '{name}' does not exist")))?;
         let earlier = source.origin.iter().flat_map(|it| &it.sources).copied();
+        // A mirror can get its old ID again if the object store has nothing of it.
+        let earlier = earlier.filter(|_| !self.replaces_mirror || source.may_have_objects());
         let sources: Vec<_> = std::iter::once(source.id).chain(earlier).collect();
         if is_internal(name) || is_internal(&clone.name) {
             return Err(invalid(
@@ -121,7 +128,9 @@ impl CloneSource {
             .iter()
             // Both topics would forward the same records.
             .filter(|(key, _)| {
-                !is_job_config(key) && !ottla_protocol::extensions::links::is_mirror_config(key)
+                !self.replaces_mirror
+                    && !is_job_config(key)
+                    && !ottla_protocol::extensions::links::is_mirror_config(key)
             })
             .map(|(key, value)| (key.clone(), Some(value.clone())));
         let spec = TopicSpec {

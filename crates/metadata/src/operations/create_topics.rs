@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use ottla_protocol::extensions::links::SET_ASIDE;
 use ottla_protocol::{ErrorCode, NodeId, TopicId};
 use serde::{Deserialize, Serialize};
 
 use super::duplicates::{Occurrence, Occurrences};
 use super::partition_plan::too_large;
+use super::rejoin::replace_mirror;
 use super::topic_plan::TopicPlan;
 use super::{CloneSource, CreationDefaults, MetadataError, duplicates};
 use crate::image::{Configs, MetadataImage};
@@ -77,7 +79,24 @@ impl CreateTopics {
         image: &MetadataImage,
         fits: impl Fn(&[MetadataRecord]) -> bool,
     ) -> (Vec<MetadataRecord>, Vec<CreateTopicOutcome>) {
-        let mut plan = TopicPlan::new(image, &self.defaults);
+        if let [topic] = &self.topics[..]
+            && topic.clone_of.as_ref().is_some_and(|it| it.replaces_mirror)
+        {
+            let (records, result) = match replace_mirror(image, &self.defaults, topic, fits) {
+                Ok((records, created)) => (records, Ok(created)),
+                Err(error) => (Vec::new(), Err(error)),
+            };
+            let name = topic.name.clone();
+            return (records, vec![CreateTopicOutcome { name, result }]);
+        }
+        // No rule or limit of a tenant may keep a cluster from following its primary again.
+        let sets_aside =
+            |it: &TopicSpec| it.clone_of.is_some() && it.configs.iter().any(|it| it.0 == SET_ASIDE);
+        let mut plan = if self.topics.iter().all(sets_aside) {
+            TopicPlan::for_restore(image, &self.defaults)
+        } else {
+            TopicPlan::new(image, &self.defaults)
+        };
         self.topics
             .iter()
             .for_each(|it| plan.forwarding.expect(&it.name));

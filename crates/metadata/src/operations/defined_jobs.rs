@@ -2,12 +2,11 @@
 
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
-    CAPTURE_CATALOG, CAPTURE_PARTITION_BY, CAPTURE_PREFIX, CAPTURE_TOPIC, DEFAULT_FORMAT,
-    FUNCTION_PREFIX, FUNCTION_TO, FUNCTION_TOPIC, JobDefinition, MODULES_TOPIC, PUSH_CLIENT_SECRET,
-    PUSH_HEADERS, PUSH_PREFIX, PUSH_PREVIOUS_SECRET, PUSH_SECRET, PUSH_TOKEN_URL, PUSH_TOPIC,
-    PUSH_URL, PartFormat, REDRIVE_SUFFIX, REDRIVE_TOPIC, TARGET_SCHEMAS, TEXT_BYTES_MAX,
-    check_capture_name, check_job_name, defines_job, is_job_secret, job_source, job_targets,
-    redrive_topic,
+    CAPTURE_PREFIX, DEFAULT_FORMAT, FIXED_CONFIGS, FUNCTION_PREFIX, FUNCTION_TO, JobDefinition,
+    MODULES_TOPIC, PUSH_CLIENT_SECRET, PUSH_HEADERS, PUSH_PREFIX, PUSH_PREVIOUS_SECRET,
+    PUSH_SECRET, PUSH_TOKEN_URL, PUSH_URL, PartFormat, REDRIVE_SUFFIX, REDRIVE_TOPIC,
+    TARGET_SCHEMAS, TEXT_BYTES_MAX, check_capture_name, check_job_name, defines_job, is_job_secret,
+    job_source, job_targets, redrive_topic,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
@@ -115,15 +114,9 @@ fn check_source(
     next: &Configs,
 ) -> Result<(), MetadataError> {
     if job_source(current).is_some() {
-        let changed = [
-            FUNCTION_TOPIC,
-            PUSH_TOPIC,
-            CAPTURE_TOPIC,
-            CAPTURE_CATALOG,
-            CAPTURE_PARTITION_BY,
-        ]
-        .into_iter()
-        .find(|it| current.get(*it) != next.get(*it));
+        let changed = FIXED_CONFIGS
+            .into_iter()
+            .find(|it| current.get(*it) != next.get(*it));
         changed.map_or(Ok(()), |key| {
             Err(invalid(format!(
                 "{key} cannot be changed: delete the job, and create a new one"
@@ -161,7 +154,11 @@ fn check_targets(
         let why = match image.topic(target) {
             _ if is_internal(target) || target == MODULES_TOPIC => "it is an internal topic",
             None => "that topic does not exist: create it first",
-            Some(topic) if MirrorConfig::of(&topic.configs).is_some_and(|it| it.is_mirror) => {
+            // The job then stands by until the promotion, which only an older broker would not know.
+            Some(topic)
+                if MirrorConfig::of(&topic.configs).is_some_and(|it| it.is_mirror)
+                    && image.broker_below(JOB_OPTIONS_LEVEL).is_some() =>
+            {
                 "it is a read-only mirror"
             }
             Some(_) => continue,

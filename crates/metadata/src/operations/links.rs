@@ -1,8 +1,11 @@
 //! The rules for the configs of links and mirrors.
 
+use std::collections::BTreeMap;
+
 use ottla_protocol::extensions::links::{
-    CLUSTER_ID, LinkSettings, MIRROR, MIRROR_SOURCE_ID, PREFIX, REGISTRY_URL, SERVERS,
-    check_link_name, is_client_setting, is_mirror_config, is_secret,
+    ACCEPT_MISSED_TOMBSTONES, CLUSTER_ID, DELETED_TOPICS, LinkSettings, MIRROR, MIRROR_SOURCE_ID,
+    PREFIX, REGISTRY_URL, SERVERS, SET_ASIDE, WAS_PRIMARY, check_link_name, is_client_setting,
+    is_mirror_config, is_secret,
 };
 use ottla_protocol::records::restored::RESTORING;
 use ottla_protocol::{BrokerEpoch, ErrorCode, NodeId, TopicId};
@@ -11,7 +14,10 @@ use super::old_brokers::check_brokers_support;
 use super::{ConfigAlteration, MetadataError};
 use crate::config::{MIRROR_HISTORY, MirrorConfig};
 use crate::image::{Configs, MetadataImage};
-use crate::record::{LINKS_LEVEL, MetadataRecord, ProducerIdsRecord};
+use crate::record::{
+    JOB_OPTIONS_LEVEL, LINKS_LEVEL, MetadataRecord, ProducerIdsRecord, SchemaContextRecord,
+};
+use crate::registry::DEFAULT_CONTEXT;
 use crate::topic_name::is_internal;
 
 const LINKS_MAX: usize = 64;
@@ -19,6 +25,8 @@ const LINKS_MAX: usize = 64;
 pub const LINKED_PRODUCER_IDS_MIN: i64 = 1 << 32;
 /// Such clusters begin at one of this many multiples of 2²⁸, all of which leave room for the mark of jobs.
 const PRODUCER_ID_STARTS: u64 = 500_000;
+/// Two linked clusters hand out schema IDs from alternating blocks of this size.
+const SCHEMA_ID_BLOCK: i32 = 10_000;
 
 fn invalid(text: impl Into<String>) -> MetadataError {
     MetadataError::new(ErrorCode::InvalidConfig, text)
@@ -26,6 +34,15 @@ fn invalid(text: impl Into<String>) -> MetadataError {
 
 fn check_brokers(image: &MetadataImage) -> Result<(), MetadataError> {
     check_brokers_support(image, LINKS_LEVEL, "links and mirrors")
+}
+
+/// An error if a broker would run the jobs of a standby, or could not set a mirror aside.
+pub fn check_brokers_change_roles(image: &MetadataImage) -> Result<(), MetadataError> {
+    check_brokers_support(
+        image,
+        JOB_OPTIONS_LEVEL,
+        "links that copy jobs or set records aside",
+    )
 }
 
 /// Checks the next configs of a link, and completes them. A link is deleted by removing its servers.
@@ -50,6 +67,12 @@ pub(super) fn settle_link(
     }
     check_brokers(image)?;
     let differs = |key: &str| current.get(key) != next.get(key);
+    if [DELETED_TOPICS, ACCEPT_MISSED_TOMBSTONES]
+        .iter()
+        .any(|it| next.contains_key(*it))
+    {
+        check_brokers_change_roles(image)?;
+    }
     if let Some(key) = [CLUSTER_ID, PREFIX]
         .into_iter()
         .find(|it| differs(it) && mirror.is_some())
@@ -80,7 +103,49 @@ pub(super) fn settle_link(
             "the limit of {LINKS_MAX} links has been reached: delete one first"
         )));
     }
+    if [current, next]
+        .iter()
+        .any(|it| LinkSettings::parse(it).is_ok_and(|it| it.is_primary))
+    {
+        next.insert(WAS_PRIMARY.to_owned(), String::new());
+    }
     Ok(())
+}
+
+/// The source of a promoted mirror may have given out schema IDs that were not copied, and may go on. So this cluster continues
+/// with IDs that the source will not reach, and that it does not choose at its own promotion.
+pub(super) fn skip_schema_ids(image: &MetadataImage, link: &str) -> Vec<MetadataRecord> {
+    let Some(link) = image.link(link.trim()).filter(|it| it.copies_schemas) else {
+        return Vec::new();
+    };
+    let (registry, is_odd) = (
+        image.registry(),
+        image.cluster_id() < Some(&link.cluster_id),
+    );
+    let mut highest = BTreeMap::from([(DEFAULT_CONTEXT, 0)]);
+    for subject in registry.subjects() {
+        let known = highest.entry(subject.context()).or_default();
+        *known = registry
+            .versions(subject)
+            .map(|it| it.id)
+            .fold(*known, i32::max);
+    }
+    let record = |(context, highest): (&str, i32)| {
+        let last_id =
+            own_block_after(highest, is_odd).filter(|it| *it > registry.last_id(context))?;
+        Some(MetadataRecord::SchemaContext(SchemaContextRecord {
+            context: context.to_owned(),
+            last_id,
+            is_deleted: false,
+        }))
+    };
+    highest.into_iter().filter_map(record).collect()
+}
+
+/// The start of the first block of this cluster that lies a whole block beyond an ID.
+fn own_block_after(id: i32, is_odd: bool) -> Option<i32> {
+    let block = id / SCHEMA_ID_BLOCK + 2;
+    (block + i32::from((block % 2 == 1) != is_odd)).checked_mul(SCHEMA_ID_BLOCK)
 }
 
 /// Producers that move between clusters keep their IDs, and two producers with one ID would lose records as duplicates. So
@@ -122,6 +187,9 @@ pub(super) fn settle_mirror(
         None => next.remove(name),
     };
     keep(MIRROR_HISTORY, next);
+    if next.contains_key(SET_ASIDE) && !current.contains_key(SET_ASIDE) {
+        check_brokers_change_roles(image)?;
+    }
     // An older replica may not be able to read the batches of a restore.
     if next.contains_key(RESTORING) && !current.contains_key(RESTORING) {
         check_brokers(image)?;
@@ -209,6 +277,16 @@ mod tests {
             settle_link(&with_link(), "dr", &change, (&configs(LINK), &mut next)).unwrap();
             assert_eq!(next.contains_key("sasl.password"), is_kept, "{text}");
         }
+    }
+
+    #[test]
+    fn two_clusters_never_continue_in_the_same_block_of_schema_ids() {
+        for id in [0, 3, 9_999, 20_001, 35_000] {
+            let [odd, even] = [true, false].map(|it| own_block_after(id, it).unwrap());
+            assert!(odd.min(even) > id + SCHEMA_ID_BLOCK);
+            assert_eq!([odd, even].map(|it| it / SCHEMA_ID_BLOCK % 2), [1, 0]);
+        }
+        assert_eq!(own_block_after(i32::MAX - 5, true), None);
     }
 
     #[test]

@@ -26,6 +26,7 @@ mod partition_plan;
 mod producer_ids;
 mod recovery;
 mod registry;
+mod rejoin;
 mod replicas;
 mod scram_users;
 mod snapshots;
@@ -41,7 +42,7 @@ pub use alter_configs::{AlterConfigs, ConfigAlteration, KeyChange, ResourceChang
 pub use bootstrap::{BootstrapCluster, FoundingUser, is_founding_acl};
 pub use brokers::{AdvanceGeneration, FenceBroker, RegisterBroker, UnregisterBroker};
 pub use client_quotas::{AlterClientQuotas, QuotaAlteration, QuotaOutcome, RequestedEntity};
-pub use clones::{CLONE_CONFIG, CloneSource};
+pub use clones::{CLONE_CONFIG, CloneSource, GENERATIONS_MAX};
 pub use cluster_secret::{CreateClusterSecret, check_brokers_read_security};
 pub use create_partitions::{CreatePartitions, CreatePartitionsOutcome, PartitionCountIncrease};
 pub use create_topics::{
@@ -54,7 +55,7 @@ pub use doubling::{AlterGrowth, GrowthStep};
 pub use error::MetadataError;
 pub use forwarding::check_brokers_run_jobs;
 pub use limits::{AUTO_REPLICATION_FACTOR_MAX, CreationDefaults, TopicLimits};
-pub use links::LINKED_PRODUCER_IDS_MIN;
+pub use links::{LINKED_PRODUCER_IDS_MIN, check_brokers_change_roles};
 pub use mutation_quota::{MutationBuckets, MutationGrant, TakeMutations};
 pub use producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock};
 pub use recovery::{
@@ -65,6 +66,7 @@ pub use registry::{
     AlterRegistry, AlterRegistrySettings, DeleteVersions, ImportSchemas, ImportedVersion,
     RegisterSchema, RegistryChange, RegistryOutcome, check_brokers_read_schemas,
 };
+pub use rejoin::is_set_aside_from;
 pub use replicas::{
     AlterReassignments, CompleteReassignment, PARTITIONS_PER_REQUEST_MAX, ReplaceLogDirectory,
     ReportLostReplicas, TargetReplicas, replicas_in_lost_directories,

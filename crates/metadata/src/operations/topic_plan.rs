@@ -13,6 +13,8 @@ use super::partition_plan::PartitionPlan;
 use super::tiering::check_tiering;
 use super::{CreatedTopicDescription, CreationDefaults, MetadataError, TopicSpec};
 use crate::config::InvalidConfig;
+use crate::config::MIRROR_HISTORY;
+use crate::image::TopicOrigin;
 use crate::image::{Configs, MetadataImage, ResourceType, TopicImage};
 use crate::placement::PartitionAssignment;
 use crate::policy::{TopicFacts, TopicPolicies};
@@ -28,6 +30,8 @@ pub(super) struct TopicPlan<'a> {
     /// It is `None` for topics that return from the object store as they were.
     policies: Option<TopicPolicies<'a>>,
     pub(super) forwarding: ForwardingPlan<'a>,
+    /// The mirror whose place the plan's only topic takes.
+    replaced: Option<&'a TopicImage>,
 }
 
 impl<'a> TopicPlan<'a> {
@@ -40,6 +44,7 @@ impl<'a> TopicPlan<'a> {
             ids: BTreeSet::new(),
             policies: Some(TopicPolicies::new(image, defaults)),
             forwarding: ForwardingPlan::new(image),
+            replaced: None,
         }
     }
 
@@ -48,6 +53,18 @@ impl<'a> TopicPlan<'a> {
         Self {
             policies: None,
             ..Self::new(image, defaults)
+        }
+    }
+
+    /// `image` lacks the mirror that is replaced.
+    pub(super) fn for_replacement(
+        image: &'a MetadataImage,
+        defaults: &'a CreationDefaults,
+        replaced: &'a TopicImage,
+    ) -> Self {
+        Self {
+            replaced: Some(replaced),
+            ..Self::for_restore(image, defaults)
         }
     }
 
@@ -68,7 +85,11 @@ impl<'a> TopicPlan<'a> {
             .as_ref()
             .map_or((None, topic), |it| (Some(it.0), &it.1));
         let mut configs = self.check_configs(topic, source)?;
-        settle_mirror(self.image, &topic.name, &Configs::new(), &mut configs)?;
+        // A replacement is the next generation of its mirror.
+        let earlier = self.replaced.iter().flat_map(|it| it.configs.iter());
+        let history = earlier.filter(|it| it.0 == MIRROR_HISTORY);
+        let history = history.map(|(name, value)| (name.clone(), value.clone()));
+        settle_mirror(self.image, &topic.name, &history.collect(), &mut configs)?;
         settle_growth(self.image, &topic.name, &mut configs)?;
         let id = mirrored_id(self.image, &configs).unwrap_or(topic.id);
         let assignments = self.assign(topic)?;
@@ -96,7 +117,10 @@ impl<'a> TopicPlan<'a> {
         let grows = topic.auto_replication_factor
             || topic.replication_factor == -1 && topic.assignments.is_empty();
         self.write(&name, &created, assignments, grows);
-        if let Some((.., origin)) = clone {
+        let shares_records = |it: &TopicOrigin| {
+            self.replaced.is_none() || it.end_offsets.iter().any(|end| end.0 > 0)
+        };
+        if let Some(origin) = clone.map(|it| it.2).filter(shares_records) {
             self.partitions
                 .write(MetadataRecord::TopicOrigin(TopicOriginRecord {
                     topic_id: created.id,

@@ -30,6 +30,8 @@ pub const PUSH_TIMEOUT: &str = "ottla.push.timeout.ms";
 pub const PUSH_VALUE_FORMAT: &str = "ottla.push.value.format";
 pub const PUSH_SECRET: &str = "ottla.push.secret";
 pub const PUSH_PREVIOUS_SECRET: &str = "ottla.push.previous.secret";
+/// A read-only config with a hash of the signing secret, by which a link can tell whether both clusters have the same one.
+pub const PUSH_SECRET_FINGERPRINT: &str = "ottla.job.secret.fingerprint";
 pub const PUSH_HEADERS: &str = "ottla.push.headers";
 pub const PUSH_FILTER: &str = "ottla.push.filter";
 pub const PUSH_OAUTH_PREFIX: &str = "ottla.push.oauth.";
@@ -449,6 +451,15 @@ pub fn defines_job(name: &str) -> bool {
 
 /// The configs with which commands and the controller operate a job. They are no part of its definition.
 pub const OPERATING_CONFIGS: [&str; 6] = [PAUSED, SKIP, FLUSH, RESTART, PLACEMENT, REDRIVE_TOPIC];
+
+/// The configs that cannot be changed once a job exists.
+pub const FIXED_CONFIGS: [&str; 5] = [
+    FUNCTION_TOPIC,
+    PUSH_TOPIC,
+    CAPTURE_TOPIC,
+    CAPTURE_CATALOG,
+    CAPTURE_PARTITION_BY,
+];
 
 /// Whether a group config is never described, logged, backed up or saved in the object store.
 pub fn is_job_secret(name: &str) -> bool {

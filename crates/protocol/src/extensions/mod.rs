@@ -6,6 +6,7 @@
 //! - [`links`] and [`tenants`] define two more types of config resources.
 //! - [`jobs`], [`job_kind`], [`job_definition`] and [`growth`] define configs of groups and topics, and the status
 //!   that they return.
+//! - [`state`] lists the kinds of state, and which of them backups and links contain.
 
 pub mod connection_report;
 pub mod delay_report;
@@ -18,6 +19,7 @@ pub mod links;
 pub mod memory_report;
 pub mod placement;
 pub mod recovery;
+pub mod state;
 pub mod store_command;
 pub mod store_report;
 pub mod table;

@@ -25,7 +25,8 @@ use crate::dir::{FutureDirectory, JournaledState, LogDir};
 use crate::segment::{Segment, SegmentFileKind, SegmentFiles, SegmentHeader};
 use crate::write_path::create_segment;
 use crate::{
-    EntryKind, Frame, LogId, LogIndex, PartitionIdentity, RaftOnly, RemoteList, SegmentSnapshot,
+    EntryKind, Frame, LogId, LogIndex, MirrorChange, MirrorMark, MirrorPhase, PartitionIdentity,
+    RaftOnly, RemoteList, SegmentSnapshot,
 };
 
 /// A log that is being made. All calls block; those that fail with `WouldBlock` can be repeated a moment later.
@@ -114,12 +115,20 @@ impl LogFoundation {
             log_start_offset,
             list: Arc::new(list),
         };
-        let frames = founding_frames(&prefix, last.term, batches, members);
+        let frames = founding_frames(
+            &prefix,
+            last.term,
+            (batches, RaftOnly::ForgetProducers),
+            members,
+        );
         self.finish(&prefix, frames)
     }
 
     /// Founds a clone of the batches that end at or before `end`, which is at most the source's last stable offset and, if
     /// it is below `first_local`, between two batches. `leader` is a new [outline](Log::outline) of the source's leader.
+    ///
+    /// With `mirror_generation`, the log goes on as a mirror: it keeps its producers and their open transactions, whose markers
+    /// will be copied. Such a log begins empty if its batches cannot be linked, because they can be copied again.
     ///
     /// # Errors
     /// The disk fails or is full, or the source is compacted beyond `end`.
@@ -129,6 +138,7 @@ impl LogFoundation {
         leader: &SegmentSnapshot,
         (first_local, end): (Offset, Offset),
         members: Bytes,
+        mirror_generation: Option<i32>,
     ) -> io::Result<()> {
         let committed = source
             .read_committed()
@@ -147,7 +157,10 @@ impl LogFoundation {
         if source.first_local_offset() != first_local {
             return Err(busy("had segments deleted during cloning"));
         }
-        if end <= own.next_offset.max(log_start_offset) {
+        let is_remote = end <= own.next_offset.max(log_start_offset);
+        if mirror_generation.is_some() && (is_remote || source.compacted_to()? > end) {
+            return self.found_remote(&SegmentSnapshot::default(), committed, Vec::new(), members);
+        } else if is_remote {
             let start = SegmentSnapshot {
                 next_offset: end,
                 log_start_offset,
@@ -171,8 +184,14 @@ impl LogFoundation {
         if first.first_index > LogIndex::ZERO {
             prefix.list = Arc::new(leader.remote.cut_at(end));
         }
-        let markers = closing_markers(source, &prefix.end)?;
-        let frames = founding_frames(&prefix, committed.term, markers, members);
+        let (markers, restart) = match mirror_generation {
+            Some(generation) => (Vec::new(), continued_mirror(generation, end)),
+            None => (
+                closing_markers(source, &prefix.end)?,
+                RaftOnly::ForgetProducers,
+            ),
+        };
+        let frames = founding_frames(&prefix, committed.term, (markers, restart), members);
         self.finish(&prefix, frames)
     }
 
@@ -432,8 +451,23 @@ fn busy(what: &str) -> io::Error {
     )
 }
 
-/// Ends the transactions that are open at a cut as they ended in the source.
+/// The link has checked that the source has all records below `end`, so the mirror needs no epoch to continue.
+fn continued_mirror(generation: i32, end: Offset) -> RaftOnly {
+    RaftOnly::Mirror(Box::new(MirrorChange {
+        log_end_offset: end,
+        mark: MirrorMark {
+            generation,
+            phase: MirrorPhase::Following,
+            batch_epoch: LeaderEpoch::UNKNOWN,
+            leader_epoch: LeaderEpoch(0),
+            complete_ms: 0,
+        },
+    }))
+}
+
+/// Ends the transactions that are open at a cut as they ended in the source. Those that have not ended are aborted.
 fn closing_markers(source: &Log, cut: &SegmentSnapshot) -> io::Result<Vec<Batch>> {
+    let now = source.producers();
     let aborted = source.aborted_in(cut.next_offset..cut.next_offset)?;
     let open = cut
         .producers
@@ -443,7 +477,10 @@ fn closing_markers(source: &Log, cut: &SegmentSnapshot) -> io::Result<Vec<Batch>
         let marker = EndTransactionMarker {
             commits: aborted
                 .iter()
-                .all(|it| it.producer_id != producer.producer_id),
+                .all(|it| it.producer_id != producer.producer_id)
+                && now
+                    .iter()
+                    .all(|it| it.transaction_start != producer.transaction_start),
             coordinator_epoch: producer.coordinator_epoch,
         };
         marker.batch(
@@ -459,7 +496,7 @@ fn closing_markers(source: &Log, cut: &SegmentSnapshot) -> io::Result<Vec<Batch>
 fn founding_frames(
     prefix: &Prefix,
     term: LeaderEpoch,
-    batches: Vec<Batch>,
+    (batches, restart): (Vec<Batch>, RaftOnly),
     members: Bytes,
 ) -> Vec<Frame> {
     let (term, mut offset) = (
@@ -482,11 +519,7 @@ fn founding_frames(
     let log_start = RaftOnly::LogStart {
         offset: prefix.log_start_offset,
     };
-    for content in [
-        log_start,
-        RaftOnly::ForgetProducers,
-        RaftOnly::Membership(members),
-    ] {
+    for content in [log_start, restart, RaftOnly::Membership(members)] {
         frames.push(Frame::raft_only(id(frames.len()), offset, &content));
     }
     frames

@@ -2,16 +2,18 @@
 
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
-use ottla_broker_state::jobs::job_configs;
+use ottla_broker_state::jobs::{job_configs, secret_fingerprint};
 use ottla_metadata::config::{ConfigType, ConfigValueSource, JOB_PRINCIPAL, forwarding_targets};
 use ottla_metadata::image::{Configs, ResourceType};
 use ottla_metadata::operations::{ConfigAlteration, KeyChange, MetadataError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
-    DEFAULT_FORMAT, TARGET_SCHEMAS, TEXT_BYTES_MAX, WORKER_LOG, defines_job, job_source,
-    keeps_job_user, redrive_topic,
+    DEFAULT_FORMAT, PUSH_SECRET_FINGERPRINT, TARGET_SCHEMAS, TEXT_BYTES_MAX, WORKER_LOG,
+    defines_job, job_source, keeps_job_user, redrive_topic,
 };
-use ottla_protocol::extensions::jobs::{FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, STATUS_PREFIX};
+use ottla_protocol::extensions::jobs::{
+    FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, JobState, STATUS_PREFIX, forwarded_topic,
+};
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
@@ -109,10 +111,30 @@ pub(super) fn status_entries(
     let chosen = [DEFAULT_FORMAT, TARGET_SCHEMAS].into_iter();
     let chosen =
         chosen.filter_map(|name| Some(read_only(name.to_owned(), configs.get(name)?.clone())));
+    // A link gives the copy of a job the same user, and compares the secrets.
+    let image = call.metadata_image();
+    let waiting = forwarded_topic(group).and_then(|it| image.topic(it));
+    let principal = waiting
+        .map_or(configs, |it| &it.configs)
+        .get(JOB_PRINCIPAL)
+        .cloned();
+    let for_links = [
+        (JOB_PRINCIPAL, principal),
+        (PUSH_SECRET_FINGERPRINT, secret_fingerprint(configs)),
+    ];
+    let for_links = for_links
+        .into_iter()
+        .filter_map(|(name, value)| Some(read_only(name.to_owned(), value?)));
+    let holder = image.link_holding_job(group);
     let statuses = call.broker.statuses.jobs.statuses.lock();
     let of_group = statuses.range((group.to_owned(), i32::MIN)..=(group.to_owned(), i32::MAX));
     let entries = of_group.map(|((_, partition), status)| {
         let mut status = status.current();
+        if let Some(link) = holder.filter(|_| status.state == JobState::Paused) {
+            status.reason = Some(format!(
+                "it stands by until the mirrors of link {link} are promoted"
+            ));
+        }
         if let (Some(reason), Some(detail)) = (
             &mut status.reason,
             status.detail.as_ref().filter(|_| may_read),
@@ -124,7 +146,7 @@ pub(super) fn status_entries(
             serde_json::to_string(&status).unwrap_or_default(),
         )
     });
-    chosen.chain(entries).collect()
+    chosen.chain(for_links).chain(entries).collect()
 }
 
 /// The output of a function's workers on this broker. It can quote the records of the source.

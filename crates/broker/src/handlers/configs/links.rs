@@ -7,8 +7,8 @@ use ottla_metadata::image::{ConfigResourceId, ResourceType};
 use ottla_metadata::operations::{ConfigAlteration, MetadataError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::links::{
-    LinkSettings, LinkedTopicStatus, MADE_PREFIX, MIRROR, PARTITION_STATUS_PREFIX, REPORT,
-    TOPIC_STATUS_PREFIX, is_mirror_config, is_secret,
+    LinkReport, LinkSettings, LinkedTopicStatus, MADE_PREFIX, MIRROR, PARTITION_STATUS_PREFIX,
+    REPORT, TOPIC_STATUS_PREFIX, is_mirror_config, is_secret,
 };
 
 use super::entries::{ConfigEntries, plain_entry};
@@ -91,6 +91,7 @@ pub(super) fn entries(call: RequestContext<'_>, link: &str) -> ConfigEntries {
         let status = LinkedTopicStatus {
             is_mirror: config.is_mirror,
             partitions: topic.partitions.len(),
+            source_id: config.source_id.map(|it| it.to_string()),
         };
         add(
             format!("{TOPIC_STATUS_PREFIX}{}", topic.name),
@@ -107,7 +108,12 @@ pub(super) fn entries(call: RequestContext<'_>, link: &str) -> ConfigEntries {
         }
     }
     if let Some(report) = call.broker.statuses.links.reports.lock().get(link) {
-        add(REPORT.to_owned(), serde_json::to_string(report));
+        let now_ms = call.broker.clock.now_ms();
+        let report = LinkReport {
+            offsets_age_ms: report.offsets_read_ms.map(|it| (now_ms - it).max(0)),
+            ..report.clone()
+        };
+        add(REPORT.to_owned(), serde_json::to_string(&report));
     }
     all
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use ottla_client::Client;
+use ottla_protocol::extensions::state::CopyMethod;
 
 use super::definitions::{ClusterDefinitions, DefinitionKind};
 use super::dependents::dependent_topics;
@@ -244,6 +245,10 @@ async fn export_all(client: &Client) -> Result<(), CommandError> {
             escaped(&error.to_string())
         ),
     }
+    eprintln!(
+        "note: an export never contains {}",
+        CopyMethod::Export.left_out()
+    );
     let mut output = Output::new();
     output.bytes(export::to_toml(&present).as_bytes())?;
     Ok(output.finish()?)

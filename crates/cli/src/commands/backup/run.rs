@@ -9,6 +9,7 @@ use clap::Args;
 use ottla_client::Client;
 use ottla_metadata::acl::Operation;
 use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_protocol::extensions::state::CopyMethod;
 use serde_json::json;
 
 use super::brokers::ClusterBrokers;
@@ -124,6 +125,12 @@ impl BackupArgs {
             eprintln!(
                 "ottla: secret configs are not in the backup: {}",
                 some_of(&manifest.secret_configs)
+            );
+        }
+        if self.topic.is_empty() && !self.json {
+            eprintln!(
+                "note: a backup never contains {}",
+                CopyMethod::Backup.left_out()
             );
         }
         let omitted = manifest.omitted_partitions();

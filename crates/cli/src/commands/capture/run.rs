@@ -45,7 +45,7 @@ pub(crate) enum CaptureCommand {
 ///
 /// The table gets the name of the job. If an earlier job with this name has left a table, the new job continues it.
 #[derive(Args, Debug)]
-#[command(mut_arg("from", |it| it.default_value("earliest")), after_help = "\
+#[command(mut_arg("from", |it| it.default_value("earliest").help("Where to start: earliest, latest, or a time such as -2h or 2027-01-04T09:00:00Z")), after_help = "\
 Examples:
   ottla capture create orders --topic orders --dry-run
   ottla capture create orders --topic orders --every 1m")]
@@ -186,7 +186,9 @@ impl CreateCaptureArgs {
         configs.extend([
             (
                 CAPTURE_FROM,
-                (*from != ConsumeStart::Earliest).then(|| start_config(from)),
+                from.as_ref()
+                    .filter(|it| **it != ConsumeStart::Earliest)
+                    .map(start_config),
             ),
             (CAPTURE_PARTITION_BY, self.partition_by),
             (CAPTURE_CATALOG, self.catalog.then(|| "true".to_owned())),

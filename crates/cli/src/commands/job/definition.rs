@@ -40,9 +40,10 @@ pub(in crate::commands) struct NewJobArgs {
     #[arg(short, long, value_name = "TOPIC")]
     pub(in crate::commands) topic: String,
 
-    /// Where to start: latest, earliest, or a time such as -2h or 2027-01-04T09:00:00Z
-    #[arg(long, value_name = "START", default_value = "latest", value_parser = parse_from, allow_hyphen_values = true)]
-    pub(in crate::commands) from: ConsumeStart,
+    /// Where to start: latest, earliest, or a time such as -2h or 2027-01-04T09:00:00Z [default: the position that a link has
+    /// copied for a job of this name, or else latest]
+    #[arg(long, value_name = "START", value_parser = parse_from, allow_hyphen_values = true)]
+    pub(in crate::commands) from: Option<ConsumeStart>,
 
     #[command(flatten)]
     pub(in crate::commands) connect: ConnectArgs,
@@ -94,7 +95,17 @@ impl NewJobArgs {
             configs.entry(name).or_insert(None);
         }
         prepare(client, (&group, &self.topic), &configs).await?;
+        let keeps_position = self.from.is_none() && self.has_position(client, kind, &group).await;
+        if keeps_position {
+            eprintln!(
+                "job {} continues at its stored position; use --from to choose another start",
+                self.name
+            );
+        }
         let stored = async {
+            if keeps_position {
+                return Ok(());
+            }
             if admin
                 .list_groups(&[])
                 .await?
@@ -129,6 +140,29 @@ impl NewJobArgs {
             .await?)
     }
 
+    /// Whether the job's group has offsets in its topic. Deleting a job deletes them, but a link or a restore can bring them.
+    async fn has_position(&self, client: &Client, kind: JobKind, group: &str) -> bool {
+        let admin = client.admin();
+        let partitions = match kind {
+            JobKind::Push => Vec::from_iter(
+                admin
+                    .share_offsets(group)
+                    .await
+                    .unwrap_or_default()
+                    .into_keys(),
+            ),
+            JobKind::Function => Vec::from_iter(
+                admin
+                    .group_offsets(group)
+                    .await
+                    .unwrap_or_default()
+                    .into_keys(),
+            ),
+            JobKind::Forward | JobKind::Capture => Vec::new(),
+        };
+        partitions.iter().any(|it| *it.topic == self.topic)
+    }
+
     async fn start_offsets(
         &self,
         client: &Client,
@@ -141,7 +175,7 @@ impl NewJobArgs {
         let offsets = async |spec| {
             scan::offsets(client, &partitions, spec, IsolationLevel::ReadCommitted).await
         };
-        Ok(match &self.from {
+        Ok(match self.from.as_ref().unwrap_or(&ConsumeStart::Latest) {
             ConsumeStart::Earliest => offsets(OffsetSpec::Earliest).await?,
             ConsumeStart::Latest => offsets(OffsetSpec::Latest).await?,
             ConsumeStart::Moment(time) => {

@@ -6,9 +6,10 @@ use std::time::Duration;
 use clap::Args;
 use ottla_client::admin::{AlterConfigOp, ConfigResource};
 use ottla_client::text::quantities::{counted, parse_quantity};
+use ottla_links::operator::{LinkHandle, names_of_links};
 use ottla_protocol::extensions::links::{self, LinkSettings, check_link_name};
 
-use super::handle::{Link, LinkArgs, SourceArgs, connect_to_source, names_of_links, warn_of};
+use super::handle::{LinkArgs, SourceArgs, connect_to_source, context, show_round};
 use crate::confirm::ConfirmArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
@@ -89,7 +90,7 @@ struct LinkOptions {
     #[arg(long, value_name = "TOPIC,…", value_delimiter = ',')]
     exclude_topic: Vec<String>,
 
-    /// The groups whose offsets are copied; * matches any text
+    /// The groups whose offsets and configs are copied; * matches any text
     #[arg(short, long, value_name = "GROUP,…", value_delimiter = ',')]
     group: Vec<String>,
 
@@ -97,7 +98,7 @@ struct LinkOptions {
     #[arg(long, value_name = "TEXT")]
     prefix: Option<String>,
 
-    /// Copy ACLs and roles
+    /// Copy ACLs, roles and tenants
     #[arg(long)]
     acls: bool,
 
@@ -116,6 +117,14 @@ struct LinkOptions {
     /// Keep records for as long as the retention here says, even if the source deletes them
     #[arg(long)]
     own_retention: bool,
+
+    /// What becomes of a mirror whose source topic is deleted [default: set-aside on a standby, and otherwise keep]
+    #[arg(long, value_name = "POLICY", value_parser = ["keep", "set-aside"])]
+    deleted_topics: Option<String>,
+
+    /// Keep copying a compacted topic that is behind for longer than its delete.retention.ms; deleted keys may then remain
+    #[arg(long)]
+    accept_missed_tombstones: bool,
 
     /// The most that each broker fetches per second, such as 100M
     #[arg(long, value_name = "BYTES", value_parser = parse_quantity)]
@@ -165,6 +174,11 @@ impl LinkOptions {
                     .transpose()?,
             ),
             (links::OWN_RETENTION, flag(self.own_retention)),
+            (links::DELETED_TOPICS, self.deleted_topics.clone()),
+            (
+                links::ACCEPT_MISSED_TOMBSTONES,
+                flag(self.accept_missed_tombstones),
+            ),
             (links::RATE, bytes(self.rate)),
             (links::BUFFER, bytes(self.buffer)),
             (links::STANDBY_LISTENERS, list(&self.standby_listener)),
@@ -260,12 +274,8 @@ impl CreateLinkArgs {
             report: None,
             topics: BTreeMap::new(),
         };
-        let mut link = Link {
-            client,
-            now,
-            timeout: WAIT_MAX,
-        };
-        warn_of(&link.round("create").await?);
+        let mut link = LinkHandle::new(client, now, WAIT_MAX, context());
+        show_round(&mut link).await?;
         link.wait(|_| Ok(None)).await?;
         eprintln!(
             "created link {name} with {}; run `ottla link describe {name}` to see its progress",
@@ -307,7 +317,7 @@ impl AlterLinkArgs {
         }
         link.alter(&changes, options.dry_run).await?;
         if !options.dry_run && !link.now.settings.is_paused {
-            warn_of(&link.round("alter").await?);
+            show_round(&mut link).await?;
         }
         eprintln!(
             "{} link {}",

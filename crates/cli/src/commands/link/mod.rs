@@ -1,12 +1,14 @@
 //! `ottla link`.
 //!
 //! - `run`: the subcommands;
-//! - `handle`: one link of a cluster: reading it, changing it, and waiting for its brokers;
+//! - `handle`: the options that they share, and how they open a link;
 //! - `define`: create, alter, pause, resume and delete;
 //! - `show`: list and describe;
-//! - `verify`: compare the records of both sides;
+//! - `verify`: compare both sides;
 //! - `promote`: promote and failover;
 //! - `reverse`: switchover and rejoin.
+//!
+//! The steps of the last two are in `ottla_links::operator`.
 
 mod define;
 mod handle;

@@ -6,12 +6,11 @@ use clap::Args;
 use ottla_client::admin::LinkDescription;
 use ottla_client::text::durations::{format_seconds, parse_duration};
 use ottla_client::text::quantities::counted;
-use ottla_protocol::Offset;
-use ottla_protocol::extensions::links::{FAILOVER_REQUEST, LinkReport, MirrorStatus};
-use tokio::time::Instant;
+use ottla_links::operator::{ChangeOptions, LinkHandle, OffsetChoice};
+use ottla_protocol::extensions::links::MirrorStatus;
 
-use super::handle::{ChangeArgs, Link, LinkArgs, not_following, warn_of};
-use super::show::describe_time_left;
+use super::handle::{ChangeArgs, LinkArgs, failed_with};
+use super::show::describe_offsets;
 use crate::confirm::ConfirmArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
@@ -21,7 +20,8 @@ use crate::output::Output;
 /// Finish a migration: wait until everything is copied, and make the mirrors writable
 ///
 /// Stop the producers and consumers of the source first. This command waits until the source has stopped growing and all its
-/// records are here, copies the offsets of groups once more, and then promotes the mirrors to ordinary topics.
+/// records are here, copies the offsets of groups once more, and then promotes the mirrors to ordinary topics. If the
+/// clusters differ in anything that the link copies, it names the differences and fails.
 #[derive(Args, Debug)]
 pub(crate) struct PromoteArgs {
     #[command(flatten)]
@@ -30,6 +30,14 @@ pub(crate) struct PromoteArgs {
     /// How long the source must have had no new records
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
     idle: Duration,
+
+    /// Where groups continue that have read further here than in the source, for example in a rehearsal
+    #[arg(long, value_name = "SIDE", value_parser = ["source", "here"])]
+    offsets: Option<String>,
+
+    /// Promote the mirrors even if the clusters differ
+    #[arg(long)]
+    accept_differences: bool,
 
     #[command(flatten)]
     link: LinkArgs,
@@ -54,78 +62,56 @@ pub(crate) struct FailoverArgs {
 impl PromoteArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let mut link = self.link.open(self.change.timeout).await?;
+        let options = ChangeOptions {
+            accepts_differences: self.accept_differences,
+            offsets: self.offsets.map(|it| {
+                if it == "source" {
+                    OffsetChoice::Source
+                } else {
+                    OffsetChoice::Here
+                }
+            }),
+            ..self.change.options()
+        };
         if self.change.dry_run {
-            link.now.report.iter().for_each(warn_of);
-            show_lag(&link.now, &self.change.mirrors(&link.now)?)?;
-            eprintln!("would promote {}", named(&self.change.mirrors(&link.now)?));
+            let differences = link.differences(&options).await?;
+            let mirrors = link.mirrors(&options.topics)?;
+            show_lag(&link.now, &mirrors)?;
+            check_dry_run(&differences, &options)?;
+            eprintln!("would promote {}", named(&mirrors));
             return Ok(());
         }
-        let mirrors = loop {
-            let mirrors = self.change.mirrors(&link.now)?;
-            if mirrors.is_empty() {
-                break mirrors;
-            }
-            self.wait_until_idle(&mut link, &mirrors).await?;
-            let ends = source_ends(&link.now, &mirrors);
-            let report = copy_offsets(&mut link).await?;
-            if ends == source_ends(&link.now, &self.change.mirrors(&link.now)?) {
-                warn_of(&report);
-                if !report.active_in_source.is_empty() {
-                    let groups = escaped(&report.active_in_source.join(", "));
-                    eprintln!(
-                        "warning: these groups still have members in the source, and will repeat here what they process there from now on: {groups}"
-                    );
-                }
-                break mirrors;
-            }
-        };
-        link.promote(&mirrors, &self.change).await?;
+        let mirrors = Box::pin(link.promote(&options, self.idle)).await?;
         eprintln!("promoted {}", named(&mirrors));
+        show_jobs(&link, &mirrors).await;
         Ok(())
-    }
-
-    async fn wait_until_idle(
-        &self,
-        link: &mut Link,
-        mirrors: &[String],
-    ) -> Result<(), CommandError> {
-        let (mut ends, mut changed_at, mut first) = (Vec::new(), Instant::now(), None);
-        link.wait(|link| {
-            let now = source_ends(link, mirrors);
-            let obstacle = not_following(link, mirrors)?;
-            if obstacle.is_some() || now != ends {
-                (ends, changed_at) = (now, Instant::now());
-            }
-            let lag: u64 = partitions(link, mirrors)
-                .filter_map(MirrorStatus::lag)
-                .sum();
-            Ok(obstacle.or_else(|| {
-                let (before, began) = *first.get_or_insert((lag, Instant::now()));
-                if lag > 0 {
-                    return Some(format!(
-                        "{} to copy; time left: {}",
-                        counted(lag, "offset"),
-                        describe_time_left((before, lag), began.elapsed())
-                    ));
-                }
-                (changed_at.elapsed() < self.idle).then(|| {
-                    format!(
-                        "the source must have no new records for {}",
-                        format_seconds(self.idle.as_secs_f64())
-                    )
-                })
-            }))
-        })
-        .await
     }
 }
 
 impl FailoverArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
-        let mut link = self.link.open(self.change.timeout).await?;
-        let mirrors = self.change.mirrors(&link.now)?;
+        let (mut link, options) = (
+            self.link.open(self.change.timeout).await?,
+            self.change.options(),
+        );
+        let mirrors = link.mirrors(&options.topics)?;
         show_lag(&link.now, &mirrors)?;
-        if partitions(&link.now, &mirrors).any(|it| it.lag().is_some()) {
+        let report = link.now.report.clone().unwrap_or_default();
+        describe_offsets(&report)
+            .into_iter()
+            .for_each(|it| eprintln!("the offsets of groups are {}", escaped(&it)));
+        for difference in report
+            .differences
+            .iter()
+            .filter(|it| it.concerns(&options.topics))
+        {
+            eprintln!("warning: {}", escaped(&difference.text));
+        }
+        if link
+            .now
+            .mirrors()
+            .any(|it| mirrors.contains(it.0) && it.1.partitions.iter().any(|it| it.lag().is_some()))
+        {
             eprintln!(
                 "warning: the source is still responding, so both clusters may take writes after a failover"
             );
@@ -135,60 +121,59 @@ impl FailoverArgs {
             return Ok(());
         }
         if !mirrors.is_empty() {
-            self.confirm.ask_on_cluster(
-                &link.client,
-                &format!(
-                    "fail over {} without the records that were not copied",
-                    counted(mirrors.len(), "topic")
-                ),
-            )?;
-            if !link.now.settings.is_paused {
-                warn_of(&link.round(FAILOVER_REQUEST).await?);
-            }
+            let question = format!(
+                "fail over {} without the records that were not copied",
+                counted(mirrors.len(), "topic")
+            );
+            self.confirm.ask_on_cluster(&link.client, &question)?;
         }
-        link.promote(&mirrors, &self.change).await?;
+        Box::pin(link.fail_over(&mirrors, &options)).await?;
         eprintln!("promoted {}", named(&mirrors));
+        show_jobs(&link, &mirrors).await;
         Ok(())
     }
 }
 
-/// Repeats rounds until one has copied the current offsets of all groups.
-pub(super) async fn copy_offsets(link: &mut Link) -> Result<LinkReport, CommandError> {
-    let began = Instant::now();
-    loop {
-        let report = link.round("promote").await?;
-        if report.has_copied_offsets {
-            return Ok(report);
-        }
-        let why = report.source_error.or(report.problems.last().cloned());
-        let why = escaped(
-            why.as_deref()
-                .unwrap_or("a mirror is behind, or has an open transaction"),
-        );
-        if began.elapsed() > link.timeout {
-            return Err(CommandError::Failed(format!(
-                "timed out: the offsets of groups are not copied: {why}"
-            )));
-        }
-        eprintln!("waiting: the offsets of groups are not copied yet: {why}");
-        tokio::time::sleep(Duration::from_secs(1)).await;
+/// A dry run fails if the command would.
+pub(super) fn check_dry_run(
+    differences: &[String],
+    options: &ChangeOptions,
+) -> Result<(), CommandError> {
+    if options.accepts_differences {
+        differences
+            .iter()
+            .for_each(|it| eprintln!("warning: {}", escaped(it)));
+    } else if !differences.is_empty() {
+        return Err(failed_with(
+            differences,
+            "the clusters differ, so the command would wait or fail",
+        ));
     }
+    Ok(())
 }
 
-pub(super) fn partitions<'a>(
-    link: &'a LinkDescription,
-    mirrors: &'a [String],
-) -> impl Iterator<Item = &'a MirrorStatus> {
-    mirrors
-        .iter()
-        .filter_map(|it| link.topics.get(it))
-        .flat_map(|it| &it.partitions)
-}
-
-fn source_ends(link: &LinkDescription, mirrors: &[String]) -> Vec<Option<Offset>> {
-    partitions(link, mirrors)
-        .map(|it| it.source_end_offset)
-        .collect()
+/// The promotion has succeeded even if this fails.
+pub(super) async fn show_jobs(link: &LinkHandle, topics: &[String]) {
+    match Box::pin(link.jobs_of(topics)).await {
+        Ok(jobs) => {
+            if !jobs.running.is_empty() {
+                eprintln!(
+                    "these jobs now run here: {}",
+                    escaped(&some_of(&jobs.running))
+                );
+            }
+            if !jobs.paused.is_empty() {
+                eprintln!(
+                    "these jobs are paused; start each with `ottla job resume` unless it still runs elsewhere: {}",
+                    escaped(&some_of(&jobs.paused))
+                );
+            }
+        }
+        Err(error) => eprintln!(
+            "warning: cannot list the jobs, so check them with `ottla job list`: {}",
+            escaped(&error.to_string())
+        ),
+    }
 }
 
 pub(super) fn named(topics: &[String]) -> String {

@@ -5,11 +5,13 @@ use std::time::Duration;
 use clap::Args;
 use ottla_client::admin::LinkDescription;
 use ottla_client::text::durations::format_seconds;
-use ottla_protocol::extensions::links::{PRIMARY, REQUEST, STANDBY};
+use ottla_links::operator::{describe_time_left, names_of_links};
+use ottla_protocol::extensions::links::{LinkReport, PRIMARY, REQUEST, STANDBY};
+use ottla_protocol::extensions::state::CopyMethod;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::handle::{LinkArgs, names_of_links};
+use super::handle::LinkArgs;
 use crate::connect::ConnectArgs;
 use crate::escape::escaped;
 use crate::failure::CommandError;
@@ -108,6 +110,13 @@ impl DescribeLinkArgs {
         for (label, value) in facts
             .into_iter()
             .chain(time_left.map(|it| ("time left", it)))
+            .chain(
+                link.report
+                    .as_ref()
+                    .and_then(describe_offsets)
+                    .map(|it| ("offsets", it)),
+            )
+            .chain([("not copied", CopyMethod::Link.left_out())])
             .chain(configs)
         {
             output.line(&format!("{label:10} {}", escaped(&value)))?;
@@ -140,12 +149,13 @@ impl DescribeLinkArgs {
             .iter()
             .chain(&report.problems)
             .map(|it| format!("problem: {it}"));
-        let active = (!report.active_here.is_empty()).then(|| {
-            format!(
-                "these groups have members here, so their offsets are not copied: {}",
-                report.active_here.join(", ")
-            )
-        });
+        let active =
+            (!report.active_here.is_empty() && report.is_paired != Some(true)).then(|| {
+                format!(
+                    "these groups have members here, so their offsets are not copied: {}",
+                    report.active_here.join(", ")
+                )
+            });
         for line in reasons.chain(problems).chain(
             report
                 .notes
@@ -159,14 +169,14 @@ impl DescribeLinkArgs {
     }
 }
 
-pub(super) fn describe_time_left((before, now): (u64, u64), elapsed: Duration) -> String {
-    match before.saturating_sub(now) {
-        0 => "unknown, because the lag is not shrinking".to_owned(),
-        copied => format!(
-            "about {}",
-            format_seconds(elapsed.as_secs_f64() * now as f64 / copied as f64)
-        ),
-    }
+/// How old the copied offsets are, and what newer ones wait for.
+pub(super) fn describe_offsets(report: &LinkReport) -> Option<String> {
+    let age = format_seconds(report.offsets_age_ms? as f64 / 1000.0);
+    let obstacle = report
+        .offsets_obstacle
+        .as_ref()
+        .map(|it| format!(", because {it}"));
+    Some(format!("{age} old{}", obstacle.unwrap_or_default()))
 }
 
 fn role(link: &LinkDescription) -> &'static str {
@@ -197,5 +207,6 @@ fn to_json(link: &LinkDescription) -> Value {
     json!({
         "name": link.name, "role": role(link), "state": link.state(), "configs": link.configs, "lag": link.lag(), "lag_ms": link.lag_ms(),
         "topics": Vec::from_iter(topics), "source_error": report.source_error, "problems": report.problems, "notes": report.notes,
+        "differences": report.differences, "offsets_age_ms": report.offsets_age_ms,
     })
 }

@@ -8,20 +8,25 @@ use clap::Args;
 use ottla_client::limits::RESPONSE_BYTES_MAX;
 use ottla_client::text::quantities::counted;
 use ottla_client::{Client, IsolationLevel, TopicPartition};
+use ottla_links::operator::ChangeOptions;
 use ottla_protocol::Offset;
 use ottla_protocol::records::{Batch, Record};
 use serde_json::json;
 
-use super::handle::{ChangeArgs, LinkArgs, SourceArgs};
+use super::handle::{LinkArgs, SourceArgs, failed_with};
 use crate::countdown::Countdown;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::scan;
 use crate::topic_configs::ConfigValues;
 
-/// Compare the records of the mirrors with those of the source
+/// How long the command waits for the controller to compare the clusters.
+const WAIT_MAX: Duration = Duration::from_secs(300);
+
+/// Compare this cluster with the source
 ///
-/// This command reads all offsets that both sides have, and exits with status 1 if a record differs. In a compacted topic, a
+/// This command compares everything that the link copies, and reads all records that both sides have. It exits with status 1 if
+/// anything differs. In a compacted topic, a
 /// record that only one side has is not a difference, because each side compacts at its own time.
 #[derive(Args, Debug)]
 pub(crate) struct VerifyArgs {
@@ -59,23 +64,34 @@ struct BatchReader<'a> {
 
 impl VerifyArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
-        let link = self.link.open(Duration::ZERO).await?;
+        let mut link = self.link.open(WAIT_MAX).await?;
         let source = self.source.connect(&link.now).await?;
+        let options = ChangeOptions {
+            topics: self.topic,
+            ..ChangeOptions::default()
+        };
         let (mut output, mut rows, mut differences) = (Output::new(), Vec::new(), Vec::new());
-        for name in (ChangeArgs {
-            topic: self.topic,
-            dry_run: true,
-            timeout: Duration::ZERO,
-        })
-        .mirrors(&link.now)?
-        {
+        // The records of a paused link can still be compared.
+        if link.now.settings.is_paused {
+            eprintln!("warning: the link is paused, so only the records are compared");
+        } else {
+            differences = link.differences(&options).await?;
+        }
+        for name in link.mirrors(&options.topics)? {
             let names = [name.as_str(), link.now.settings.source_name(&name)];
-            let it = compare_topic(
+            let compared = compare_topic(
                 [&link.client, &source],
                 names,
                 link.now.topics[&name].partitions.len() as i32,
             )
-            .await?;
+            .await;
+            let it = match compared {
+                Err(CommandError::Failed(why)) => Comparison {
+                    differences: vec![format!("cannot compare topic {name}: {why}")],
+                    ..Comparison::default()
+                },
+                compared => compared?,
+            };
             if self.json {
                 output.json(&json!({"topic": name, "equal": it.equal, "compacted": it.compacted, "not_copied": it.not_copied, "differences": it.differences}))?;
             } else {
@@ -108,7 +124,7 @@ impl VerifyArgs {
         if differences.is_empty() {
             Ok(())
         } else {
-            Err(CommandError::rejected(&differences))
+            Err(failed_with(&differences, "the clusters differ"))
         }
     }
 }

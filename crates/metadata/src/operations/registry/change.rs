@@ -1,5 +1,6 @@
 //! The input for all changes of the registry. A change is made completely or not at all.
 
+use ottla_protocol::extensions::links::LinkSettings;
 use ottla_protocol::extensions::tenants::TenantLimit;
 use serde::{Deserialize, Serialize};
 
@@ -73,10 +74,13 @@ impl AlterRegistry {
             return Ok((draft.records, outcome));
         }
         check_brokers_read_schemas(image)?;
-        if let Some((link, _)) = image
-            .links()
-            .find(|(_, it)| it.copies_schemas && !it.is_primary && !is_import)
-        {
+        let is_copying = |(name, it): &(&str, LinkSettings)| {
+            it.copies_schemas
+                && !it.is_primary
+                && !is_import
+                && !concerns_only_moved_subjects(image, name, &draft.records)
+        };
+        if let Some((link, _)) = image.links().find(is_copying) {
             let message = format!(
                 "The registry is read-only while link {link} copies the schemas of another cluster."
             );
@@ -126,6 +130,19 @@ impl RegistryDraft {
             Ok(())
         }
     }
+}
+
+fn concerns_only_moved_subjects(
+    image: &MetadataImage,
+    link: &str,
+    records: &[MetadataRecord],
+) -> bool {
+    records.iter().all(|record| match record {
+        MetadataRecord::SubjectVersion(it) => image.has_subject_moved(link, &it.subject),
+        MetadataRecord::RegistrySetting(it) => image.has_subject_moved(link, &it.scope),
+        // A schema is added with its version.
+        _ => true,
+    })
 }
 
 /// An error if a registered broker would stop at the records of the registry.

@@ -9,6 +9,7 @@ use super::change::RegistryDraft;
 use super::register::add_version;
 use super::settings::set_setting;
 use crate::image::Configs;
+use crate::record::{MetadataRecord, SubjectVersionRecord};
 use crate::registry::{RegistryError, StoredSchema, SubjectName, SubjectVersion};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,6 +17,11 @@ pub struct ImportSchemas {
     pub versions: Vec<ImportedVersion>,
     pub settings: Vec<(SubjectName, Configs)>,
     pub is_dry_run: bool,
+    /// The versions that a link deletes permanently, before anything is added.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_versions: Vec<(SubjectName, SubjectVersion)>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_settings: Vec<(SubjectName, String)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +36,16 @@ impl ImportSchemas {
         self,
         draft: &mut RegistryDraft,
     ) -> Result<RegistryOutcome, RegistryError> {
+        for (subject, version) in self.removed_versions {
+            draft.append(MetadataRecord::SubjectVersion(SubjectVersionRecord {
+                subject,
+                version,
+                is_removed: true,
+            }));
+        }
+        for (scope, name) in &self.removed_settings {
+            set_setting(draft, scope, name, None);
+        }
         let mut changed = 0;
         for imported in self.versions {
             imported.subject.check()?;

@@ -19,6 +19,10 @@ pub(super) const LINKS: &[MetricDefinition] = &[
         .by(&["link"]),
     gauge("ottla_link_problems", "Problems in the link's last round of copying topics, offsets, ACLs, quotas and schemas. Only the controller has it.")
         .by(&["link"]),
+    gauge("ottla_link_offsets_age_seconds", "The age of the offsets of groups that a link has copied. A failover would move groups back by this much. Only the controller has it.")
+        .by(&["link"]),
+    gauge("ottla_link_differences", "Differences between the clusters that would stop a promotion or a switchover. Only the controller has it.")
+        .by(&["link"]),
     counter("ottla_link_bytes_total", "Bytes of records that links have fetched."),
     counter("ottla_link_missed_offsets_total", "Offsets that a source deleted before they were copied."),
     gauge("ottla_link_buffer_bytes", "Fetched records that are not yet committed here (limit: buffer.bytes of each link)."),

@@ -4,10 +4,13 @@
 //! source's offsets, timestamps and batches. A *promotion* makes a mirror an ordinary topic.
 //!
 //! - `settings`: the configs of a link and of a mirror;
+//! - `request`: what a command asks of the controller;
 //! - `status`: what brokers report about them.
 
+mod request;
 mod settings;
 mod status;
 
+pub use request::*;
 pub use settings::*;
 pub use status::*;

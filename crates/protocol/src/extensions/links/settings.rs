@@ -9,6 +9,10 @@ pub const LINK_RESOURCE: i8 = 111;
 pub const MIRROR: &str = "ottla.mirror";
 /// The ID of the source topic. It is given when a mirror is created or converted, and is never shown.
 pub const MIRROR_SOURCE_ID: &str = "ottla.mirror.source.id";
+/// The topic config of a clone with the records that a link has set aside. Its value is the name of the mirror.
+pub const SET_ASIDE: &str = "ottla.mirror.set.aside";
+/// After a failover, the former primary keeps the schemas that the other cluster lacks in subjects with this suffix.
+pub const UNSENT_SUBJECT_SUFFIX: &str = ".ottla-unsent";
 /// A promotion raises the leader epoch by this much, so that clients of the source accept the new leader.
 pub const EPOCH_JUMP: i32 = 10_000;
 
@@ -23,17 +27,21 @@ pub const QUOTAS: &str = "quotas";
 pub const SCHEMAS: &str = "schemas";
 pub const REGISTRY_URL: &str = "schema.registry.url";
 pub const OWN_RETENTION: &str = "own.retention";
+pub const DELETED_TOPICS: &str = "deleted.topics";
+pub const ACCEPT_MISSED_TOMBSTONES: &str = "accept.missed.tombstones";
 pub const RATE: &str = "bytes.per.second";
 pub const BUFFER: &str = "buffer.bytes";
 pub const PAUSED: &str = "paused";
 pub const ROLE: &str = "role";
 pub const STANDBY_LISTENERS: &str = "standby.listeners";
-/// Setting it to a new value starts a round at once. See [`LinkReport::request`](super::LinkReport::request).
+/// Setting it to a new [`RoundRequest`](super::RoundRequest) starts a round at once.
 pub const REQUEST: &str = "request";
-/// A [`REQUEST`] with this prefix gives offsets to the groups that have none here, without asking the source.
-pub const FAILOVER_REQUEST: &str = "failover";
-/// The prefix of the configs in which a link notes the ACLs and quotas that it has made. They are never shown.
+/// The prefix of the configs in which a link notes what it owns, and may therefore change or remove. They are never shown.
 pub const MADE_PREFIX: &str = "made.";
+/// Followed by the group of a job: the link owns the job, which therefore does not run while its topic is a mirror.
+pub const MADE_JOB_PREFIX: &str = "made.job.";
+/// This cluster is the primary, or was, and the link has not yet taken over what it had.
+pub const WAS_PRIMARY: &str = "made.primary";
 
 pub const PRIMARY: &str = "primary";
 pub const STANDBY: &str = "standby";
@@ -72,6 +80,9 @@ pub struct LinkSettings {
     pub copies_schemas: bool,
     pub registry_url: Option<String>,
     pub has_own_retention: bool,
+    /// Whether a mirror is set aside when its source topic is deleted. By default, that is so on a standby.
+    pub sets_deleted_aside: Option<bool>,
+    pub accepts_missed_tombstones: bool,
     /// For each broker.
     pub bytes_per_second: Option<u64>,
     /// For each broker.
@@ -134,6 +145,8 @@ impl LinkSettings {
             }
             REGISTRY_URL => self.registry_url = Some(text.trim_end_matches('/').to_owned()),
             OWN_RETENTION => self.has_own_retention = choice("false", "true")?,
+            DELETED_TOPICS => self.sets_deleted_aside = Some(choice("keep", "set-aside")?),
+            ACCEPT_MISSED_TOMBSTONES => self.accepts_missed_tombstones = choice("false", "true")?,
             RATE => self.bytes_per_second = Some(number(1)?),
             BUFFER => self.buffer_bytes = number(BUFFER_BYTES_MIN)?,
             PAUSED => self.is_paused = choice("false", "true")?,

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::selects;
+use crate::extensions::state::StateKind;
 use crate::{LeaderEpoch, Offset};
 
 /// Followed by a topic's name: a [`LinkedTopicStatus`].
@@ -12,11 +14,13 @@ pub const PARTITION_STATUS_PREFIX: &str = "status.partition.";
 pub const REPORT: &str = "status.report";
 
 /// A topic that is or was a mirror of the link.
-#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(default)]
 pub struct LinkedTopicStatus {
     pub is_mirror: bool,
     pub partitions: usize,
+    /// The ID of the topic that it copies or has copied.
+    pub source_id: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -28,6 +32,8 @@ pub struct MirrorStatus {
     /// Only the link can write to the partition, and no transaction of a local producer is open.
     pub is_read_only: bool,
     pub leader_epoch: LeaderEpoch,
+    /// If it has stopped because it has records that the source lacks: the leader epoch of its last batch.
+    pub diverged_epoch: Option<LeaderEpoch>,
     /// The high watermark here. After a promotion, where the copied records end.
     pub end_offset: Offset,
     /// The source's high watermark when it last responded.
@@ -114,4 +120,47 @@ pub struct LinkReport {
     pub active_in_source: Vec<String>,
     /// Some of the groups whose offsets were not copied because they have members here.
     pub active_here: Vec<String>,
+    /// In what the clusters still differ. Each is also among the problems or the notes.
+    pub differences: Vec<LinkDifference>,
+    /// Whether the link treats the clusters as a primary and its standby. Released brokers do not report it.
+    pub is_paired: Option<bool>,
+    /// The source's link to this cluster has the role of the primary.
+    pub is_source_primary: bool,
+    /// When the offsets that all groups have here were read, by the controller's clock. It is `None` if none are copied.
+    pub offsets_read_ms: Option<i64>,
+    /// How long ago that was when the link was described.
+    pub offsets_age_ms: Option<i64>,
+    /// Why newer offsets are not committed yet.
+    pub offsets_obstacle: Option<String>,
+}
+
+/// Something that an application would find changed after a promotion.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct LinkDifference {
+    pub kind: StateKind,
+    /// The mirror that it concerns. Without one, it concerns all.
+    pub topic: Option<String>,
+    pub remedy: Remedy,
+    /// What differs, and what to do.
+    pub text: String,
+}
+
+/// What ends a difference, as far as a command has to know.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Remedy {
+    /// It usually ends by itself.
+    Wait,
+    Rejoin,
+    /// The operator chooses between the offsets of the source and those here.
+    ChooseOffsets,
+    #[serde(other)]
+    Other,
+}
+
+impl LinkDifference {
+    /// Whether it concerns a topic that fits one of a command's patterns.
+    pub fn concerns(&self, patterns: &[String]) -> bool {
+        self.topic.as_ref().is_none_or(|it| selects(patterns, it))
+    }
 }

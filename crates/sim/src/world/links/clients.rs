@@ -1,16 +1,17 @@
 //! The clients of both clusters. Each request is repeated until it succeeds, so their callers set the time limits.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ottla_client::admin::NewTopic;
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_protocol::Offset;
 use ottla_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use ottla_protocol::messages::{OffsetForLeaderEpochRequest, StrBytes, TopicName};
 use ottla_protocol::records::{BatchBuilder, Compression};
-use tokio::time::sleep;
+use ottla_protocol::{ErrorCode, Offset};
+use tokio::time::{Instant, sleep};
 
 use super::regions::{Region, Stage};
 use crate::link_history::{CopiedPosition, LinkedLog};
@@ -26,6 +27,8 @@ const GROUP: &str = "application";
 const PAUSE_MS_MAX: u64 = 150;
 /// Long enough that a transaction is often open when a cluster is lost or offsets are copied.
 const TRANSACTION_MS_MAX: u64 = 600;
+/// After this time, a link no longer waits for the open transactions of other producers.
+const SETTLING_TIME: Duration = Duration::from_secs(5);
 
 /// Calls `attempt` with a new client until it returns something.
 pub(super) async fn repeat<T>(
@@ -93,13 +96,14 @@ fn output_for(position: i64) -> String {
 }
 
 /// Commits each position of its group in one transaction with a record of the output.
-pub(super) async fn process() {
+pub(super) async fn process(stage: &Stage) {
     let mut position = 0;
     repeat(Region::East, async |client| {
         let mut producer =
             SimTransactionalProducer::begin(client, GROUP, TransactionVersion::Two).await?;
         loop {
             position += 1;
+            stage.begun_at.borrow_mut().insert(position, Instant::now());
             producer
                 .write(OUTPUT, 0, &output_for(position))
                 .await
@@ -139,7 +143,13 @@ pub(super) async fn watch_positions(stage: &Stage) {
                 .and_then(Result::ok)
                 .map(|it| it.offset.0);
             if let Some(position) = position.filter(|it| *it > 0 && *it != last) {
-                let stable_end = stable_end(client, OUTPUT).await?;
+                let has_settled = stage.begun_at.borrow()[&position].elapsed() >= SETTLING_TIME;
+                let isolation = if has_settled {
+                    IsolationLevel::ReadUncommitted
+                } else {
+                    IsolationLevel::ReadCommitted
+                };
+                let stable_end = end(client, OUTPUT, isolation).await?;
                 stage.history.borrow_mut().positions.push(CopiedPosition {
                     output: output_for(position),
                     stable_end,
@@ -152,18 +162,58 @@ pub(super) async fn watch_positions(stage: &Stage) {
     .await
 }
 
-pub(super) async fn stable_end(client: &Client, topic: &str) -> Option<i64> {
-    let specs = BTreeMap::from([(TopicPartition::new(topic, 0), OffsetSpec::Latest)]);
-    let listed = client
+/// The offset of the application's group.
+pub(super) async fn position(region: Region) -> Option<i64> {
+    repeat(region, async |client| {
+        match client.admin().group_offsets(GROUP).await {
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Some(None),
+            offsets => offsets
+                .ok()?
+                .into_values()
+                .next()
+                .map(|it| it.map(|it| it.offset.0))
+                .transpose()
+                .ok(),
+        }
+    })
+    .await
+}
+
+/// The records of all topics into which a rejoin has moved some of this one.
+pub(super) async fn read_set_aside(client: &Client, topic: &str) -> Option<LinkedLog> {
+    let (mut all, prefix) = (LinkedLog::new(), format!("{topic}.unsent"));
+    for aside in client
         .admin()
-        .list_offsets(specs, IsolationLevel::ReadCommitted)
-        .await;
+        .list_topics()
+        .await
+        .ok()?
+        .iter()
+        .filter(|it| it.name.starts_with(&prefix))
+    {
+        all.extend(read(client, &aside.name).await?.0);
+    }
+    Some(all)
+}
+
+pub(super) async fn stable_end(client: &Client, topic: &str) -> Option<i64> {
+    end(client, topic, IsolationLevel::ReadCommitted).await
+}
+
+async fn end(client: &Client, topic: &str, isolation: IsolationLevel) -> Option<i64> {
+    let specs = BTreeMap::from([(TopicPartition::new(topic, 0), OffsetSpec::Latest)]);
+    let listed = client.admin().list_offsets(specs, isolation).await;
     Some(listed.into_values().next()?.ok()?.offset.0)
 }
 
 /// The whole log, and the leader epochs of its batches.
 pub(super) async fn read(client: &Client, topic: &str) -> Option<(LinkedLog, BTreeSet<i32>)> {
-    let (mut log, mut epochs, mut next) = (LinkedLog::new(), BTreeSet::new(), Offset(0));
+    let specs = BTreeMap::from([(TopicPartition::new(topic, 0), OffsetSpec::Earliest)]);
+    let starts = client
+        .admin()
+        .list_offsets(specs, IsolationLevel::ReadUncommitted)
+        .await;
+    let mut next = starts.into_values().next()?.ok()?.offset;
+    let (mut log, mut epochs) = (LinkedLog::new(), BTreeSet::new());
     loop {
         let read = client
             .admin()

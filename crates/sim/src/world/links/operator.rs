@@ -1,12 +1,14 @@
-//! The steps of a run. Keep those of a switchover and a failover in step with `ottla link`.
+//! The steps of a run. The changes of roles are those of `ottla link`, and are interrupted and repeated at random.
 
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_client::Client;
 use ottla_client::admin::{AlterConfigOp, ConfigResource, LinkDescription};
+use ottla_links::operator::{ChangeOptions, LinkHandle, Notifier, OperatorError, Switchover};
 use ottla_protocol::extensions::links::{
-    CLUSTER_ID, GROUPS, MIRROR, MIRROR_SOURCE_ID, MirrorState, MirrorStatus, PRIMARY, ROLE,
-    SERVERS, TOPICS,
+    CLUSTER_ID, GROUPS, MirrorState, MirrorStatus, PRIMARY, ROLE, SERVERS, TOPICS,
 };
 use tokio::time::{sleep, timeout};
 
@@ -14,15 +16,17 @@ use super::clients::{self, INPUT, OUTPUT, repeat};
 use super::regions::{Region, Stage};
 use crate::link_history::LinkedLogs;
 use crate::world::broker::CLIENT_PORT;
-use crate::world::workload::random_duration;
+use crate::world::workload::{chance, client_config, random_duration};
 
 const LINK: &str = "link";
 const MIRRORS: [&str; 2] = [INPUT, OUTPUT];
 const SWITCHOVERS: usize = 3;
 /// The time limit for each step, during which faults can go on.
-const STEP_MAX: Duration = Duration::from_secs(90);
+const STEP_MAX: Duration = Duration::from_secs(180);
 /// The controller copies the offsets of groups about twice in this time.
 const COPYING_MS_MAX: u64 = 12_000;
+/// A command that is killed has run for at most this long.
+const KILL_MS_MAX: u64 = 1_500;
 
 type Outcome<T = ()> = Result<T, String>;
 
@@ -72,8 +76,14 @@ pub(super) async fn run(stage: Rc<Stage>, fails_over: bool) -> turmoil::Result {
         read_both(OUTPUT, failover_offsets.map(|it| it[1])),
     )
     .await?;
-    let history = &mut stage.history.borrow_mut();
-    (history.input, history.output) = (input, output);
+    {
+        let history = &mut stage.history.borrow_mut();
+        (history.input, history.output) = (input, output);
+    }
+    if let Some([input_end, _]) = failover_offsets {
+        stage.has_faults.set(true);
+        rejoin(&stage, input_end).await?;
+    }
     Ok(())
 }
 
@@ -81,7 +91,7 @@ pub(super) async fn run(stage: Rc<Stage>, fails_over: bool) -> turmoil::Result {
 async fn with_application<T>(stage: &Stage, work: impl Future<Output = T>) -> T {
     tokio::select! {
         biased;
-        _ = async { tokio::join!(clients::process(), clients::hold_back_output(), clients::watch_positions(stage)) } => unreachable!("the clients never stop"),
+        _ = async { tokio::join!(clients::process(stage), clients::hold_back_output(), clients::watch_positions(stage)) } => unreachable!("the clients never stop"),
         done = work => done,
     }
 }
@@ -107,7 +117,7 @@ async fn fail_over(stage: &Stage) -> Outcome<[i64; 2]> {
 async fn switch_over_repeatedly(stage: &Stage) -> Outcome {
     let first = async {
         sleep(random_duration(COPYING_MS_MAX)).await;
-        switch_over(Region::West).await
+        switch_over(stage, Region::West).await
     };
     with_application(stage, first).await?;
     for standby in [Region::East, Region::West]
@@ -116,48 +126,66 @@ async fn switch_over_repeatedly(stage: &Stage) -> Outcome {
         .take(SWITCHOVERS - 1)
     {
         sleep(random_duration(2_000)).await;
-        switch_over(standby).await?;
+        switch_over(stage, standby).await?;
     }
     Ok(())
 }
 
-async fn switch_over(standby: Region) -> Outcome {
-    let primary = standby.other();
-    step(
-        "the standby follows",
-        wait_for(standby, |it| it.state == MirrorState::Following),
-    )
-    .await?;
-    let closing = async {
-        alter(
-            primary,
-            ConfigResource::Link(LINK.to_owned()),
-            &[(ROLE, None)],
-        )
-        .await;
-        for topic in MIRRORS {
-            let id = repeat(standby, async |client| {
-                client.admin().describe_topic(topic).await.ok()
-            })
+/// Runs a command for the link of a region until it succeeds. The first attempts may be killed at any point.
+async fn command<T>(
+    region: Region,
+    mut work: impl AsyncFnMut(LinkHandle) -> Result<T, OperatorError>,
+) -> T {
+    let mut kills = if chance(2) { 2 } else { 0 };
+    repeat(region, async |client| {
+        let notify: Notifier = Arc::new(|line| tracing::info!(line, "Operator"));
+        let now_ms = turmoil::sim_elapsed().unwrap_or_default().as_millis() as i64;
+        let running = async {
+            work(LinkHandle::open(client.clone(), LINK, STEP_MAX, (notify, now_ms)).await?).await
+        };
+        let limit = if kills > 0 {
+            random_duration(KILL_MS_MAX)
+        } else {
+            STEP_MAX
+        };
+        kills -= 1;
+        let outcome = timeout(limit, Box::pin(running)).await.ok()?;
+        outcome
+            .inspect_err(|error| tracing::info!(%error, "Operator: the command has failed"))
+            .ok()
+    })
+    .await
+}
+
+async fn switch_over(stage: &Stage, standby: Region) -> Outcome {
+    let switching = command(standby, async |link| {
+        let source = Client::connect(client_config(standby.other().hosts())).await?;
+        Switchover::new(link, source, ChangeOptions::default())
+            .await?
+            .run()
             .await
-            .id
-            .to_string();
-            alter(
-                primary,
-                ConfigResource::Topic(topic.to_owned()),
-                &[(MIRROR, Some(LINK)), (MIRROR_SOURCE_ID, Some(&id))],
-            )
-            .await;
-        }
-        wait_for(primary, |it| it.is_read_only).await
-    };
-    let ends = step("the primary becomes read-only", closing).await?;
-    let copying =
-        async { while wait_for(standby, |it| it.state == MirrorState::Following).await != ends {} };
-    step("the last records are copied", copying).await?;
-    step("the standby is promoted", promote(standby))
-        .await
-        .map(drop)
+    });
+    step("the clusters switch over", switching).await?;
+    step(
+        "the offset of the application is read",
+        expect_position(stage, standby),
+    )
+    .await?
+}
+
+/// The application runs only in the east, so its group must have the same offset on each new primary.
+async fn expect_position(stage: &Stage, primary: Region) -> Outcome {
+    let [here, before] = [
+        clients::position(primary).await,
+        clients::position(primary.other()).await,
+    ];
+    let expected = *stage.switched_position.get_or_init(|| before);
+    if here != expected {
+        return Err(format!(
+            "after a switchover to {primary:?}, the group has offset {here:?} instead of {expected:?}"
+        ));
+    }
+    Ok(())
 }
 
 async fn create_link(region: Region, role: Option<&str>) {
@@ -190,22 +218,42 @@ async fn create_link(region: Region, role: Option<&str>) {
 
 /// Returns where the mirrors ended.
 async fn promote(region: Region) -> [i64; 2] {
-    for topic in MIRRORS {
-        alter(
-            region,
-            ConfigResource::Topic(topic.to_owned()),
-            &[(MIRROR, None)],
-        )
-        .await;
-    }
-    let ends = wait_for(region, |it| it.state == MirrorState::Promoted).await;
-    alter(
-        region,
-        ConfigResource::Link(LINK.to_owned()),
-        &[(ROLE, Some(PRIMARY))],
-    )
+    command(region, async |mut link| {
+        link.fail_over(&link.mirrors(&[])?, &ChangeOptions::default())
+            .await
+    })
     .await;
-    ends
+    wait_for(region, |it| it.state == MirrorState::Promoted).await
+}
+
+/// The east has to end up with the west's records, and must keep all that it has acknowledged in a topic of their own.
+async fn rejoin(stage: &Stage, failover_offset: i64) -> Outcome {
+    let rejoining = command(Region::East, async |mut link| {
+        link.plan_rejoin(&[], true).await?;
+        link.rejoin(&[]).await
+    });
+    step("the east rejoins", rejoining).await?;
+    stage.has_faults.set(false);
+    for topic in MIRRORS {
+        let logs = step("the east catches up", read_both(topic, None)).await?;
+        if logs.source != logs.mirror {
+            return Err(format!(
+                "after the rejoin, {topic} differs between the clusters"
+            ));
+        }
+    }
+    let unsent = step(
+        "the unsent records are read",
+        repeat(Region::East, async |client| {
+            clients::read_set_aside(client, INPUT).await
+        }),
+    )
+    .await?;
+    let history = stage.history.borrow();
+    let mut written = history.input.source.range(failover_offset..);
+    written
+        .find(|it| unsent.get(it.0) != Some(it.1))
+        .map_or(Ok(()), |it| Err(format!("the rejoin has lost {it:?}")))
 }
 
 async fn alter(region: Region, resource: ConfigResource, configs: &[(&str, Option<&str>)]) {

@@ -1,6 +1,6 @@
 //! The hosts of both clusters, and the faults that are injected while the operator works.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
@@ -53,6 +53,10 @@ pub(super) struct Stage {
     /// All brokers of the east are down while this is set.
     pub(super) is_east_lost: Cell<bool>,
     pub(super) history: RefCell<LinkHistory>,
+    /// When the application began the transaction for each of its positions.
+    pub(super) begun_at: RefCell<BTreeMap<i64, tokio::time::Instant>>,
+    /// The application's offset after the first switchover, if it had one.
+    pub(super) switched_position: OnceCell<Option<i64>>,
 }
 
 enum Fault {

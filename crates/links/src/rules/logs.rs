@@ -1,9 +1,8 @@
-//! The decisions about a mirror's log, its configs and the offsets of its groups. Pure.
+//! The phases of a mirror's log, and where it continues.
 
-use ottla_client::admin::CommittedOffset;
 use ottla_metadata::config::MirrorConfig;
-use ottla_protocol::extensions::links::{EPOCH_JUMP, is_mirror_config};
-use ottla_protocol::records::restored::RESTORING;
+use ottla_protocol::extensions::links::EPOCH_JUMP;
+use ottla_protocol::records::BatchHeader;
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_storage::{EpochEnd, MirrorMark, MirrorPhase};
 
@@ -90,7 +89,10 @@ pub(crate) struct SourceFacts {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Continuation {
     FetchFrom(Offset),
-    Wait(&'static str),
+    /// The source's topic has not been promoted from the records that this one has of its own.
+    AwaitPromotion,
+    /// The source does not know the epoch of the last batch.
+    AwaitEpoch,
     Stop(MirrorPhase),
 }
 
@@ -105,14 +107,10 @@ pub(crate) fn continuation(
         mark.leader_epoch == LeaderEpoch::UNKNOWN && mark.batch_epoch != LeaderEpoch::UNKNOWN;
     match source.epoch_end {
         _ if has_own_records && !is_promoted_above(source.leader_epoch, mark.batch_epoch) => {
-            Continuation::Wait(
-                "it has records of its own, and the source's topic has not been promoted from them",
-            )
+            Continuation::AwaitPromotion
         }
         Some(it) if it.end_offset < Offset::ZERO && source.leader_epoch >= mark.batch_epoch => {
-            Continuation::Wait(
-                "the source does not know the leader epoch of the last copied record",
-            )
+            Continuation::AwaitEpoch
         }
         Some(it) if it.end_offset < end || it.epoch < mark.batch_epoch => {
             Continuation::Stop(MirrorPhase::Diverged)
@@ -127,50 +125,30 @@ pub(crate) fn continuation(
     }
 }
 
-/// Whether a link copies a topic config. The others describe the machines of a cluster, not its records.
-pub(crate) fn copies_config(name: &str, has_own_retention: bool) -> bool {
-    const LOCAL: [&str; 9] = [
-        "min.insync.",
-        "remote.",
-        "local.retention.",
-        "leader.replication.",
-        "follower.replication.",
-        "unclean.",
-        "flush.",
-        "ottla.flush",
-        RESTORING,
-    ];
-    let is_local = LOCAL.iter().any(|it| name.starts_with(it))
-        || (has_own_retention && name.starts_with("retention."));
-    !is_local && !is_mirror_config(name)
+/// The offset below which a partition that has diverged can share its records with the source.
+pub(crate) fn shared_end(end: Offset, epoch_end: Option<EpochEnd>) -> Offset {
+    epoch_end.map_or(end, |it| it.end_offset.clamp(Offset::ZERO, end))
 }
 
-/// Whether the source's default for a config is copied too, because it decides which records are kept or accepted.
-pub(crate) fn copies_default(name: &str) -> bool {
-    name.starts_with("retention.")
-        || name.ends_with(".compaction.lag.ms")
-        || [
-            "cleanup.policy",
-            "delete.retention.ms",
-            "message.timestamp.type",
-            "max.message.bytes",
-        ]
-        .contains(&name)
-}
-
-/// Whether a group's offset in the source replaces the one here. `copied` is what the link has committed last. An offset that
-/// the group has committed here never moves back.
-pub(crate) fn replaces_offset(
-    source: &CommittedOffset,
-    here: Option<&CommittedOffset>,
-    copied: Option<&CommittedOffset>,
+/// Whether the batches that both sides return for the last shared offset contradict each other. Either side may have deleted or
+/// compacted its batch.
+pub(crate) fn contradict(
+    last: Offset,
+    here: Option<&BatchHeader>,
+    source: Option<&BatchHeader>,
 ) -> bool {
-    here.is_none_or(|here| here != source && (source.offset >= here.offset || Some(here) == copied))
+    let is_whole =
+        |it: &&BatchHeader| it.base_offset <= last && it.record_count > it.last_offset_delta;
+    let pair = here.filter(is_whole).zip(source.filter(is_whole));
+    pair.is_some_and(|(here, source)| {
+        (here.base_offset, here.crc) != (source.base_offset, source.crc)
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use MirrorPhase::*;
+    use ottla_protocol::records::{BatchBuilder, Compression};
 
     use super::*;
 
@@ -298,7 +276,7 @@ mod tests {
             ),
             Stop(Diverged)
         );
-        assert!(matches!(copy(source(7, 0, (-1, -1)), false), Wait(_)));
+        assert!(matches!(copy(source(7, 0, (-1, -1)), false), AwaitEpoch));
         assert_eq!(
             copy(source(7, 300, (5, 300)), false),
             FetchFrom(Offset(300))
@@ -306,7 +284,10 @@ mod tests {
         assert_eq!(copy(source(7, 300, (5, 300)), true), Stop(Overtaken));
         let former_source =
             |source| continuation(&mark(1, Following, 5, -1), Offset(100), false, source);
-        assert!(matches!(former_source(source(9, 0, (4, 20))), Wait(_)));
+        assert!(matches!(
+            former_source(source(9, 0, (4, 20))),
+            AwaitPromotion
+        ));
         assert_eq!(
             former_source(source(10_006, 0, (5, 100))),
             FetchFrom(Offset(100))
@@ -315,13 +296,29 @@ mod tests {
     }
 
     #[test]
-    fn only_a_copied_offset_moves_back() {
-        let at = |offset| CommittedOffset::new(Offset(offset));
-        assert!(replaces_offset(&at(5), None, None) && replaces_offset(&at(9), Some(&at(7)), None));
-        assert!(replaces_offset(&at(5), Some(&at(7)), Some(&at(7))));
-        assert!(
-            !replaces_offset(&at(5), Some(&at(7)), Some(&at(4)))
-                && !replaces_offset(&at(5), Some(&at(5)), None)
+    fn a_mirror_shares_only_what_the_epochs_and_the_last_batch_confirm() {
+        let end = |it| {
+            Some(EpochEnd {
+                epoch: LeaderEpoch(5),
+                end_offset: Offset(it),
+            })
+        };
+        assert_eq!(
+            [80, 120, -1].map(|it| shared_end(Offset(100), end(it)).0),
+            [80, 100, 0]
         );
+        let header = |value: &[u8]| {
+            let mut batch = BatchBuilder::new(Compression::None);
+            batch.push(0, None, Some(value), &[]);
+            batch.build().unwrap().header
+        };
+        let (one, other) = (header(b"one"), header(b"other"));
+        let later = BatchHeader {
+            base_offset: Offset(1),
+            ..other
+        };
+        let results = [Some(&one), Some(&other), Some(&later), None]
+            .map(|it| contradict(Offset(0), Some(&one), it));
+        assert_eq!(results, [false, true, false, false]);
     }
 }

@@ -1,0 +1,327 @@
+//! Sets aside the records of a mirror that cannot follow its source any more. Each step can be repeated after a crash.
+//!
+//! 1. The whole mirror is cloned, which copies no records.
+//! 2. If the source's topic is gone, the mirror is deleted. Otherwise, it is replaced by a clone of what it shares with the source.
+//! 3. The first clone is trimmed to the records that the new mirror lacks.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ottla_client::admin::{AlterConfigOp, LinkedTopic};
+use ottla_client::cluster::TopicMetadata;
+use ottla_client::{Client, IsolationLevel, TopicPartition};
+use ottla_metadata::image::TopicImage;
+use ottla_metadata::operations::{
+    CloneSource, CreateTopics, GENERATIONS_MAX, TopicSpec, is_set_aside_from,
+};
+use ottla_protocol::extensions::job_definition::CAPTURE_TOPIC;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_protocol::extensions::links::{
+    MIRROR, MIRROR_SOURCE_ID, MirrorState, MirrorStatus, SET_ASIDE,
+};
+use ottla_protocol::{ErrorCode, Offset, TopicId};
+use tokio::time::{Instant, sleep};
+
+use super::offsets::ends;
+use super::round::Round;
+use crate::error::{LinkError, cannot_read};
+use crate::rules::logs::{contradict, shared_end};
+use crate::source::epoch_ends;
+
+const WAIT_MAX: Duration = Duration::from_secs(30);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// Leaves room for a suffix in the 249 characters that a topic's name can have.
+const NAME_PART_MAX: usize = 230;
+/// Nothing may delete the records that were set aside.
+const KEEPING_CONFIGS: [(&str, &str); 3] = [
+    ("retention.ms", "-1"),
+    ("retention.bytes", "-1"),
+    ("cleanup.policy", "delete"),
+];
+
+/// Replaces a mirror that has stopped by one that can follow `source_topic`.
+pub(super) async fn rejoin(
+    round: &mut Round<'_>,
+    source: &Client,
+    mirror: &TopicImage,
+    source_topic: &TopicMetadata,
+) -> Result<(), LinkError> {
+    let status = wait_for(round, &mirror.name, |it| {
+        matches!(it.state, MirrorState::Following | MirrorState::Stopped)
+    })
+    .await?;
+    let (aside, own_ends) = clone_whole(round, mirror, &status, "unsent").await?;
+    let mut shared = Vec::new();
+    // The next two clones would be too many generations.
+    let may_link = mirror
+        .origin
+        .as_ref()
+        .is_none_or(|it| it.sources.len() + 4 < GENERATIONS_MAX);
+    for ((number, status), end) in (0..).zip(&status.partitions).zip(&own_ends) {
+        shared.push(match status.state {
+            _ if !may_link => Offset::ZERO,
+            MirrorState::Following => *end,
+            _ => {
+                find_shared_end(
+                    round,
+                    (source, source_topic),
+                    TopicPartition::new(mirror.name.clone(), number),
+                    (status, *end),
+                )
+                .await?
+            }
+        });
+    }
+    let clone_of = CloneSource {
+        topic: aside.clone(),
+        end_offsets: shared.clone(),
+        replaces_mirror: true,
+    };
+    create_clone(round, &mirror.name, clone_of, &[]).await?;
+    tracing::warn!(link = round.name, topic = %mirror.name, aside, "A link has set aside the records of a mirror");
+    round.report.notes.push(format!(
+        "the records of {} that the source lacks are in {aside}",
+        mirror.name
+    ));
+    let image = round.image();
+    for (group, _) in image.defined_jobs().filter(|it| {
+        it.1.get(CAPTURE_TOPIC)
+            .is_some_and(|it| it.trim() == &*mirror.name)
+    }) {
+        let name = &group[ID_PREFIX.len()..];
+        round.report.notes.push(format!("the table of capture {name} here may have rows of those records, and would then skip others: run `ottla job resume {name} --from TIME` with the time of the failover"));
+    }
+    // A compacted mirror may have begun empty, and its source may no longer have all that it had.
+    if !mirror
+        .configs
+        .get("cleanup.policy")
+        .is_some_and(|it| it.contains("compact"))
+    {
+        wait_for_ends(round, &mirror.name, &shared).await?;
+        let before = (0..)
+            .zip(shared)
+            .map(|(number, end)| (TopicPartition::new(aside.as_str(), number), end));
+        let results = round.here.admin().delete_records(before.collect()).await;
+        results.into_values().try_for_each(|it| it.map(drop))?;
+    }
+    Ok(())
+}
+
+/// Deletes a mirror whose source topic is gone, once a clone has its records. A writable topic is made read-only first.
+pub(super) async fn remove(
+    round: &mut Round<'_>,
+    topic: &TopicImage,
+    suffix: &str,
+) -> Result<(), LinkError> {
+    let name = &*topic.name;
+    if !topic.configs.contains_key(MIRROR) {
+        // With its own ID as that of its source, it follows nothing.
+        let changes = [
+            (MIRROR, round.name),
+            (MIRROR_SOURCE_ID, &topic.id.to_string()),
+        ]
+        .map(|it| AlterConfigOp::new(it.0, Some(it.1)));
+        let errors = round
+            .here
+            .admin()
+            .alter_topic_configs(&[(name.to_owned(), changes.into())])
+            .await?;
+        errors.into_iter().try_for_each(Err)?;
+    }
+    let status = wait_for(round, name, |it| it.is_read_only).await?;
+    if status
+        .partitions
+        .iter()
+        .any(|it| it.end_offset > Offset::ZERO)
+    {
+        let aside = clone_whole(round, topic, &status, suffix).await?.0;
+        tracing::warn!(
+            link = round.name,
+            topic = name,
+            aside,
+            "A link has set aside the records of a mirror"
+        );
+        round.report.notes.push(format!("the source no longer has the topic {name} of this cluster, whose records are now in {aside}"));
+    }
+    let results = round.here.admin().delete_topics(&[name]).await?;
+    Ok(results.into_iter().collect::<Result<(), _>>()?)
+}
+
+/// Returns the name of a clone with all records of the mirror that no source has, and where it ends.
+async fn clone_whole(
+    round: &Round<'_>,
+    mirror: &TopicImage,
+    status: &LinkedTopic,
+    suffix: &str,
+) -> Result<(String, Vec<Offset>), LinkError> {
+    let image = round.image();
+    let own_ends = wait_for_ends(
+        round,
+        &mirror.name,
+        &vec![Offset::ZERO; mirror.partitions.len()],
+    )
+    .await?;
+    let has_all = |ends: &[Offset]| {
+        let mut pairs = ends.iter().zip(&own_ends).zip(&status.partitions);
+        pairs.all(|((cloned, own), it)| cloned >= own || it.state == MirrorState::Following)
+    };
+    let earlier = image.topics().filter(|it| is_set_aside_from(it, mirror));
+    let mut earlier = earlier
+        .filter_map(|it| Some((it.name.to_string(), it.origin.as_ref()?.end_offsets.clone())));
+    let (name, cloned_ends) = match earlier.find(|it| has_all(&it.1)) {
+        Some(found) => found,
+        None => {
+            let first = format!(
+                "{}.{suffix}",
+                &mirror.name[..mirror.name.len().min(NAME_PART_MAX)]
+            );
+            let mut names =
+                std::iter::once(first.clone()).chain((2_u32..).map(|it| format!("{first}.{it}")));
+            let name = names
+                .find(|it| image.topic(it).is_none())
+                .expect("there are fewer topics");
+            let clone_of = CloneSource {
+                topic: mirror.name.to_string(),
+                end_offsets: own_ends.clone(),
+                replaces_mirror: false,
+            };
+            create_clone(
+                round,
+                &name,
+                clone_of,
+                &[&KEEPING_CONFIGS[..], &[(SET_ASIDE, &mirror.name)]].concat(),
+            )
+            .await?;
+            (name, own_ends)
+        }
+    };
+    wait_for_ends(round, &name, &cloned_ends).await?;
+    Ok((name, cloned_ends))
+}
+
+/// It is 0 unless the epochs say where the partition has diverged, and the last batch before that is the same on both sides.
+async fn find_shared_end(
+    round: &Round<'_>,
+    (source, topic): (&Client, &TopicMetadata),
+    partition: TopicPartition,
+    (status, end): (&MirrorStatus, Offset),
+) -> Result<Offset, LinkError> {
+    let Some(epoch) = status.diverged_epoch else {
+        return Ok(Offset::ZERO);
+    };
+    let in_source = TopicPartition::new(topic.name.clone(), partition.partition);
+    let described = topic
+        .partitions
+        .get(partition.partition as usize)
+        .ok_or(LinkError::NoSuchPartition)?;
+    let asked = [(in_source.clone(), epoch, described.leader_epoch)];
+    let mut found =
+        epoch_ends(source, described.leader.ok_or(LinkError::NoLeader)?, &asked).await?;
+    let epoch_end = found
+        .remove(&in_source)
+        .unwrap_or(Err(ErrorCode::UnknownServerError));
+    let shared = shared_end(end, Some(epoch_end.map_err(cannot_read)?));
+    if shared == Offset::ZERO {
+        return Ok(shared);
+    }
+    let last = shared.saturating_add(-1);
+    let header = async |client: &Client, partition| match client
+        .admin()
+        .read_one_batch(partition, last)
+        .await
+    {
+        Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => Ok(None),
+        read => read.map(|it| it.batches.first().map(|it| it.header)),
+    };
+    let (here, there) = (
+        header(&round.here, &partition).await?,
+        header(source, &in_source).await?,
+    );
+    Ok(if contradict(last, here.as_ref(), there.as_ref()) {
+        Offset::ZERO
+    } else {
+        shared
+    })
+}
+
+/// Asks the controller directly, because no client may clone an open transaction or replace a topic.
+async fn create_clone(
+    round: &Round<'_>,
+    name: &str,
+    clone_of: CloneSource,
+    configs: &[(&str, &str)],
+) -> Result<(), LinkError> {
+    let broker = &round.runner.broker;
+    let topic = TopicSpec {
+        name: name.to_owned(),
+        id: TopicId(broker.random_uuid()),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments: Vec::new(),
+        auto_replication_factor: false,
+        configs: configs
+            .iter()
+            .map(|it| (it.0.to_owned(), Some(it.1.to_owned())))
+            .collect(),
+        clone_of: Some(clone_of),
+    };
+    let creating = broker.metadata.create_topics(CreateTopics {
+        topics: vec![topic],
+        validate_only: false,
+        defaults: broker.dynamic_config.topic_defaults(),
+    });
+    let outcomes = creating.await.map_err(LinkError::Controller)?;
+    Ok(outcomes
+        .into_iter()
+        .try_for_each(|it| it.result.map(drop))?)
+}
+
+/// Waits until all partitions of a mirror have such a status.
+async fn wait_for(
+    round: &Round<'_>,
+    topic: &str,
+    is_met: impl Fn(&MirrorStatus) -> bool,
+) -> Result<LinkedTopic, LinkError> {
+    let began = Instant::now();
+    loop {
+        let link = round.here.admin().describe_link(round.name).await?;
+        let status = link
+            .and_then(|mut it| it.topics.remove(topic))
+            .filter(|it| it.is_mirror);
+        match status.as_ref().map_or(Some(0), |it| {
+            it.partitions.iter().position(|it| !is_met(it))
+        }) {
+            None => return Ok(status.unwrap_or_default()),
+            Some(number) if began.elapsed() > WAIT_MAX / 6 => {
+                return Err(LinkError::NotReady(format!("{topic}-{number}")));
+            }
+            Some(_) => sleep(CHECK_INTERVAL).await,
+        }
+    }
+}
+
+/// Waits until each partition has a leader, and at least these records. Returns the ends.
+async fn wait_for_ends(
+    round: &Round<'_>,
+    topic: &str,
+    least: &[Offset],
+) -> Result<Vec<Offset>, LinkError> {
+    let least = BTreeMap::from_iter(
+        (0..)
+            .zip(least)
+            .map(|(number, it)| (TopicPartition::new(topic, number), it)),
+    );
+    let (partitions, began) = (Vec::from_iter(least.keys().cloned()), Instant::now());
+    loop {
+        // The topic may be new, or have a new ID.
+        let client = round.runner.relay.refreshed(&round.here);
+        let found = ends(&client, &partitions, IsolationLevel::ReadUncommitted).await;
+        match least.iter().find(|(it, end)| found.get(it) < Some(end)) {
+            None => return Ok(found.into_values().collect()),
+            Some((partition, _)) if began.elapsed() > WAIT_MAX => {
+                return Err(LinkError::NotReady(partition.to_string()));
+            }
+            Some(_) => sleep(CHECK_INTERVAL).await,
+        }
+    }
+}

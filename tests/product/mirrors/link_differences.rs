@@ -1,0 +1,241 @@
+//! What links and their commands do when the clusters differ.
+
+use ottla_tests::Suite;
+use ottla_tests::metrics_page::{http_address, metric};
+
+use crate::product::common::link_site::{Site, settings, start, with_authorizer};
+use crate::product::common::run::{expect_numbers, produce_numbers};
+use crate::product::common::tiered_topic::{DirectoryStore, TIERED, TestTopic, eventually};
+
+pub(crate) fn add(suite: &mut Suite) {
+    suite.standalone(
+        "link_restores_a_deleted_group_and_names_a_rehearsal",
+        rehearsal,
+    );
+    suite.standalone("link_copies_a_reset_that_it_has_not_seen", reset);
+    suite.standalone(
+        "link_copies_offsets_past_a_transaction_and_a_deleted_topic",
+        unrelated_topic,
+    );
+    suite.standalone(
+        "link_names_a_topic_in_its_way_and_copies_a_mirror",
+        in_the_way,
+    );
+    suite.standalone(
+        "link_sets_aside_the_topics_that_its_primary_deletes",
+        deletions,
+    );
+    suite.standalone("link_rejoins_a_tiered_topic_with_its_local_configs", tiered);
+    suite.standalone(
+        "link_rejoins_inside_an_open_transaction_and_a_full_tenant",
+        open_transaction,
+    );
+    suite.standalone(
+        "link_lets_a_promoted_topic_change_its_schema",
+        partial_promotion,
+    );
+    suite.standalone("link_lets_a_job_be_defined_in_advance", job_in_advance);
+}
+
+fn pair(primary: &Site, standby: &Site, options: &str) {
+    standby.link_to(primary, options);
+    primary.link_to(standby, format!("{options} --primary").trim());
+}
+
+fn rehearsal() {
+    let ((_source, old), (_broker, new)) = (start(settings()), start(settings()));
+    produce_numbers(&old.0, "t", 0..100);
+    old.run("consume t -f earliest -g app -n 50");
+    old.run("consume t -f earliest -g quiet -n 7");
+    new.link_to(&old, "");
+    eventually("the offset is copied", || new.offset_of("quiet") == Some(7));
+    new.run("group delete quiet --yes");
+    new.run("consume t -g app -n 50");
+    let ahead = "group app is at offset 100 of t-0 here, but at 50 in the source";
+    for command in [
+        "verify dr",
+        "promote dr --dry-run",
+        "promote dr --idle 100ms",
+    ] {
+        new.expect_error(&format!("link {command}"), ahead);
+    }
+    new.run("link promote dr --idle 100ms --offsets source");
+    assert_eq!(
+        ["app", "quiet"].map(|it| new.offset_of(it)),
+        [Some(50), Some(7)]
+    );
+}
+
+fn reset() {
+    let ((_one, east), (mut broker, west)) = (start(settings()), start(settings()));
+    produce_numbers(&east.0, "t", 0..20);
+    east.run("consume t -f earliest -g app -n 10");
+    pair(&east, &west, "");
+    eventually("the offset is copied", || west.offset_of("app") == Some(10));
+    broker.kill();
+    east.run("group reset-offsets app --topic t --to 5 --execute");
+    broker.start_again().expect("the broker starts again");
+    west.run("link switchover dr");
+    assert_eq!(west.offset_of("app"), Some(5));
+}
+
+fn unrelated_topic() {
+    let ((_source, old), (broker, new)) = (start(settings()), start(settings()));
+    old.run("topic create a open gone");
+    produce_numbers(&old.0, "a", 0..100);
+    ["open", "gone"]
+        .into_iter()
+        .for_each(|it| old.transaction(it, it, None));
+    new.link_to(&old, "");
+    new.wait_until_caught_up();
+    old.run("topic delete gone --yes");
+    old.run("consume a -f earliest -g app -n 90");
+    new.run("link promote dr --topic a --idle 100ms --timeout 30s");
+    assert_eq!(new.offset_of("app"), Some(90));
+    assert!(metric(&broker, r#"ottla_link_offsets_age_seconds{link="dr"}"#).is_ok());
+    new.expect_error(
+        "link promote dr --topic open --idle 100ms --timeout 10s",
+        "open-0 has an open transaction",
+    );
+    new.expect_error("link verify dr", "the source has deleted topic gone");
+}
+
+fn in_the_way() {
+    let [(_first, a), (_second, b), (_third, c)] = [(); 3].map(|()| start(settings()));
+    produce_numbers(&a.0, "t", 0..100);
+    b.run("topic create t");
+    b.link_to(&a, "");
+    for command in ["verify dr", "promote dr --idle 100ms"] {
+        b.expect_error(
+            &format!("link {command}"),
+            "topic t is not copied, because it already exists here",
+        );
+    }
+    b.run("topic delete t --yes");
+    b.expect_records_of(&a, "t");
+    c.link_to(&b, "");
+    c.expect_records_of(&a, "t");
+}
+
+fn deletions() {
+    let ((_one, east), (_other, west)) = (start(settings()), start(settings()));
+    ["gone", "again"]
+        .into_iter()
+        .for_each(|it| _ = east.run(&format!("produce {it} --value old")));
+    pair(&east, &west, "");
+    west.wait_until_caught_up();
+    east.run("topic delete gone again --yes");
+    east.run("produce again --value new");
+    west.run("link switchover dr");
+    assert_eq!(
+        ["again", "again.deleted", "gone.deleted"].map(|it| west.values(it)),
+        [["new"], ["old"], ["old"]]
+    );
+    west.expect_error("topic describe gone", "gone");
+    east.run("link verify dr");
+    east.expect_error("topic describe gone.deleted", "gone.deleted");
+}
+
+fn tiered() {
+    let stores = [(); 2].map(|()| DirectoryStore::new());
+    let [(mut source, east), (_broker, west)] = stores.each_ref().map(|it| start(it.settings()));
+    let topic = TestTopic::create(&east.0, "t", &format!("{TIERED} -c ottla.flush=async"));
+    topic.produce(0..500);
+    pair(&east, &west, "");
+    west.expect_records_of(&east, "t");
+    west.run("config describe topic t")
+        .expect_text("remote.storage.enable");
+    west.run("link pause dr");
+    west.wait_for("link describe dr", "paused");
+    east.run("produce t --value unsent");
+    source.restart().expect("the broker restarts");
+    west.run("link failover dr --yes");
+    west.run("link resume dr");
+    TestTopic::existing(&west.0, "t").produce(500..600);
+    east.run("link rejoin dr --yes");
+    assert_eq!(east.values("t.unsent"), ["unsent"]);
+    east.run("link switchover dr");
+    TestTopic::existing(&east.0, "t").expect(0..600);
+    east.run("config describe topic t")
+        .expect_text("async")
+        .expect_text("local.retention.bytes");
+    west.run("link verify dr");
+    west.expect_error("topic describe t.unsent", "t.unsent");
+}
+
+fn open_transaction() {
+    let ((source, east), (_broker, west)) = (start(with_authorizer()), start(settings()));
+    east.run("tenant create acme --partitions 1");
+    east.run("topic create acme.t");
+    produce_numbers(&east.0, "acme.t", 0..5000);
+    east.transaction("x", "acme.t", None);
+    pair(&east, &west, "");
+    west.wait_for("link describe dr --json", r#""end_offset":5001,"#);
+    west.run("link pause dr");
+    west.wait_for("link describe dr", "paused");
+    east.run("produce acme.t --value unsent");
+    east.run("produce acme.t --value unsent");
+    west.run("link failover dr --yes");
+    produce_numbers(&west.0, "acme.t", 5000..5010);
+    let id = || {
+        east.run("topic describe acme.t --json")
+            .stdout
+            .split("\"id\"")
+            .nth(1)
+            .map(|it| it[..24].to_owned())
+    };
+    let before = id();
+    east.run("link rejoin dr --yes");
+    east.wait_until_caught_up();
+    assert_eq!(east.values("acme.t.unsent"), ["unsent"; 2]);
+    expect_numbers(&east.0, "acme.t", 0..5010);
+    assert!(before.is_some() && id() == before);
+    assert!(metric(&source, "ottla_link_bytes_total").is_ok_and(|it| it < 2000.0));
+}
+
+fn partial_promotion() {
+    let ((source, old), (broker, new)) = (start(settings()), start(settings()));
+    let [old_url, new_url] = [&source, &broker]
+        .map(|it| format!("http://{}", http_address(it).expect("the log names it")));
+    let register = |site: &Site, url: &str, subject: &str, schema: &str| {
+        site.tool(&format!(
+            "schema register {subject} - --type avro --registry {url}"
+        ))
+        .stdin(schema)
+    };
+    old.run("topic create moved stays");
+    register(&old, &old_url, "moved-value", r#""int""#).succeed();
+    new.link_to(&old, &format!("--source-registry {old_url}"));
+    new.run("link promote dr --topic moved --idle 100ms");
+    register(&new, &new_url, "moved-value", r#""long""#)
+        .succeed()
+        .expect_text("0001");
+    register(&new, &new_url, "stays-value", r#""long""#)
+        .fail()
+        .expect_error_text("read-only while link dr");
+    register(&old, &old_url, "stays-value", r#""string""#)
+        .succeed()
+        .expect_text("schema 2");
+    new.run("link verify dr");
+    new.run(&format!("schema get --id 2 --registry {new_url}"))
+        .expect_text("string");
+}
+
+fn job_in_advance() {
+    let ((_source, old), (_broker, new)) = (start(settings()), start(settings()));
+    old.run("topic create in out");
+    old.run("function create double --topic in --to out --jq .value*=2");
+    old.run("produce in --value 1");
+    eventually("the function has run", || old.values("out") == ["2"]);
+    old.run("job pause double");
+    old.wait_for("job list", "paused");
+    old.run("produce in --value 2");
+    new.run(&format!("link create dr --source {} --topic *", old.0));
+    new.run("group reset-offsets ottla.job.double --topic in --to 1 --execute");
+    new.run("function create double --topic in --to out --jq .value*=2")
+        .expect_error_text("continues at its stored position");
+    new.wait_for("job describe double", "stands by");
+    new.run("link promote dr --idle 100ms")
+        .expect_error_text("these jobs now run here: double");
+    eventually("it continues", || new.values("out") == ["2", "4"]);
+}
