@@ -13,6 +13,7 @@ use ottla_protocol::extensions::state::CopyMethod;
 use ottla_tests::Suite;
 
 use self::live::{JOBS, LiveCluster, LiveState};
+use crate::product::common::tiered_topic::eventually;
 
 const RANDOM_OPERATIONS: usize = 10;
 
@@ -144,7 +145,10 @@ impl Pair {
 
     fn wait_until_equal(&self) {
         self.standby.site.wait_until_caught_up();
-        self.standby.site.run("link verify dr");
+        // After a crash, the session of a push subscription has to expire first.
+        eventually("the clusters agree", || {
+            self.standby.site.tool("link verify dr").run().code == Some(0)
+        });
     }
 
     /// The HTTP port of a test broker changes when it starts.

@@ -7,6 +7,7 @@ use futures::StreamExt;
 use ottla_client::admin::{CommittedOffset, SHARE_GROUP};
 use ottla_client::limits::GROUPS_IN_FLIGHT_MAX;
 use ottla_client::{Client, ClientError, TopicPartition};
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::extensions::links::{Remedy, RoundKind};
 use ottla_protocol::extensions::state::StateKind::Offsets as OffsetsKind;
 use ottla_protocol::{ErrorCode, LeaderEpoch, Offset};
@@ -289,9 +290,14 @@ impl GroupOffsets {
             .iter()
             .filter(|it| is_standby && seen.insert((2, it.topic.clone())))
         {
-            let text = format!(
-                "group {id} has members in this cluster, so its offsets cannot be copied: stop them, or wait until their sessions expire"
-            );
+            let text = match id.strip_prefix(ID_PREFIX) {
+                Some(job) => format!(
+                    "job {job} has run in this cluster, and its position is copied when its session has expired"
+                ),
+                None => format!(
+                    "group {id} has members in this cluster, so its offsets cannot be copied: stop them, or wait until their sessions expire"
+                ),
+            };
             round.add_difference(OffsetsKind, Some(&partition.topic), Remedy::Wait, text);
         }
     }

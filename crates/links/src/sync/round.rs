@@ -78,7 +78,9 @@ pub(crate) async fn synchronize(runner: Arc<LinkRunner>, name: String) {
             .as_ref()
             .is_some_and(|it| *it != link.request);
         // A new controller cannot tell whether anybody still waits for the request, so it does nothing that is hard to undo.
-        if !is_requested {
+        // But a failover must not have to wait for a source that is gone.
+        let may_fail_over = memory.request.is_none() && request.kind == RoundKind::Failover;
+        if !is_requested && !may_fail_over {
             request = RoundRequest::default();
         }
         let round = Round {

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use ottla_client::admin::NewTopic;
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use ottla_protocol::messages::{OffsetForLeaderEpochRequest, StrBytes, TopicName};
 use ottla_protocol::records::{BatchBuilder, Compression};
-use ottla_protocol::{ErrorCode, Offset};
 use tokio::time::{Instant, sleep};
 
 use super::regions::{Region, Stage};
