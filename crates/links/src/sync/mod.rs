@@ -3,7 +3,7 @@
 //! - `round`: the order of the work;
 //! - `report`: what a round says of itself;
 //! - `pair`: whether the source is the primary of this cluster, and what the link owns;
-//! - `topics`: topics, partitions and configs, and what the other side has promoted;
+//! - `topics` and `topic_configs`: topics, partitions and configs, and what the other side has promoted;
 //! - `set_aside`: mirrors that cannot follow the source any more;
 //! - `schemas`: the schema registry;
 //! - `tenants`: tenants and namespaces;
@@ -23,6 +23,7 @@ mod schemas;
 mod security;
 mod set_aside;
 mod tenants;
+mod topic_configs;
 mod topics;
 
 pub(crate) use round::synchronize;

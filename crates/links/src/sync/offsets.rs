@@ -17,7 +17,7 @@ use ottla_protocol::extensions::links::{MirrorState, Remedy};
 use ottla_protocol::extensions::state::StateKind::{Jobs, Offsets as OffsetsKind};
 use tokio::time::{Instant, sleep};
 
-use super::commits::{Committer, GroupOffsets, read_offsets};
+use super::commits::{Committer, GroupOffsets, Offsets, read_offsets};
 use super::round::Round;
 use crate::error::LinkError;
 use crate::rules::offsets::{BlockedPartition, PartitionFacts, Reach, reach};
@@ -330,7 +330,7 @@ fn is_selected(round: &Round<'_>, id: &str, copied_jobs: &BTreeSet<String>) -> b
 
 /// A standby also asks for the groups that it has copied earlier, because a list can miss those of a coordinator that is down.
 async fn read_snapshot(round: &mut Round<'_>, source: &Client) -> Result<Snapshot, LinkError> {
-    let (image, read_ms) = (round.image(), round.runner.broker.clock.now_ms());
+    let read_ms = round.runner.broker.clock.now_ms();
     let mut listed = BTreeMap::new();
     if round.relation() == Relation::Primary {
         let owned = round.owned(OffsetsKind);
@@ -411,32 +411,7 @@ async fn read_snapshot(round: &mut Round<'_>, source: &Client) -> Result<Snapsho
         } else if repeated > 0 && !offsets.is_empty() {
             round.report.notes.push(format!("share group {id} will get up to {repeated} finished records again, because only its start offsets can be copied"));
         }
-        for (partition, offset) in offsets.iter_mut().filter(|_| id.starts_with(ID_PREFIX)) {
-            // The position of a job names the ID of its topic, which a mirror cannot always have.
-            if let Some(mirror) = image.topic(&partition.topic) {
-                offset.metadata = offset.metadata.replace(
-                    &round.followed[&partition.topic].id.to_string(),
-                    &mirror.id.to_string(),
-                );
-            }
-        }
-        let written = match forwarded_topic(&id).and_then(|it| image.topic(it)) {
-            Some(topic) => forwarding_targets(&topic.configs)
-                .map(str::to_owned)
-                .collect(),
-            None => image
-                .group_configs(&id)
-                .into_iter()
-                .flat_map(job_targets)
-                .map(str::to_owned)
-                .collect(),
-        };
-        groups.push(GroupOffsets {
-            id,
-            is_share: is_share(listing),
-            offsets,
-            written,
-        });
+        groups.push(for_this_cluster(round, id, is_share(listing), offsets));
     }
     let read_at = Instant::now();
     let ends = ends(source, &partitions, IsolationLevel::ReadUncommitted).await;
@@ -448,6 +423,41 @@ async fn read_snapshot(round: &mut Round<'_>, source: &Client) -> Result<Snapsho
         ends,
         settled_ends: None,
     })
+}
+
+fn for_this_cluster(
+    round: &Round<'_>,
+    id: String,
+    is_share: bool,
+    mut offsets: Offsets,
+) -> GroupOffsets {
+    let image = round.image();
+    for (partition, offset) in offsets.iter_mut().filter(|_| id.starts_with(ID_PREFIX)) {
+        // The position of a job names the ID of its topic, which a mirror cannot always have.
+        if let Some(mirror) = image.topic(&partition.topic) {
+            offset.metadata = offset.metadata.replace(
+                &round.followed[&partition.topic].id.to_string(),
+                &mirror.id.to_string(),
+            );
+        }
+    }
+    let written = match forwarded_topic(&id).and_then(|it| image.topic(it)) {
+        Some(topic) => forwarding_targets(&topic.configs)
+            .map(str::to_owned)
+            .collect(),
+        None => image
+            .group_configs(&id)
+            .into_iter()
+            .flat_map(job_targets)
+            .map(str::to_owned)
+            .collect(),
+    };
+    GroupOffsets {
+        id,
+        is_share,
+        offsets,
+        written,
+    }
 }
 
 pub(super) async fn ends(

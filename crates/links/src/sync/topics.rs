@@ -5,35 +5,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_broker_state::leader::find_leader;
-use ottla_client::admin::{
-    AlterConfigOp, ConfigEntry, ConfigSource, LinkedTopic, NewPartitions, NewTopic,
-};
+use ottla_client::admin::{AlterConfigOp, ConfigEntry, LinkedTopic, NewPartitions, NewTopic};
 use ottla_client::cluster::TopicMetadata;
 use ottla_client::{Client, ClientError, IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_metadata::config::{JOB_PRINCIPAL, MirrorConfig, topic_key};
-use ottla_metadata::image::{Configs, TopicImage};
+use ottla_metadata::config::MirrorConfig;
+use ottla_metadata::image::TopicImage;
 use ottla_metadata::topic_name::is_internal;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::extensions::jobs::{FORWARD_TO, is_job_config};
 use ottla_protocol::extensions::links::{
     MIRROR, MIRROR_SOURCE_ID, MirrorState, ROLE, Remedy, RoundKind, SET_ASIDE,
 };
-use ottla_protocol::extensions::state::StateKind::{Jobs, Records, Topics};
+use ottla_protocol::extensions::state::StateKind::{Records, Topics};
 
 use super::round::Round;
 use super::set_aside;
+use super::topic_configs::{ConfigChanges, value_of};
 use crate::error::LinkError;
 use crate::rules::logs::is_promoted_above;
 use crate::rules::ownership::Relation;
-use crate::rules::topics::{
-    LinkFacts, SourceRole, SourceTopic, TopicAction, copies_config, copies_default,
-    is_initial_tiering_config, topic_action,
-};
+use crate::rules::topics::{LinkFacts, SourceRole, SourceTopic, TopicAction, topic_action};
 
 const TOPICS_AT_ONCE_MAX: usize = 200;
-const TIERING_SWITCH: &str = "remote.storage.enable";
-/// The first copy of a compacted topic can take longer than a `delete.retention.ms` below this.
-const SHORT_TOMBSTONE_LIFE_MS: i64 = 600_000;
 
 /// The changes of one round.
 #[derive(Default)]
@@ -42,9 +34,6 @@ struct TopicChanges {
     statuses: BTreeMap<String, LinkedTopic>,
     created: Vec<NewTopic>,
     grown: Vec<NewPartitions>,
-    altered: Vec<(String, Vec<AlterConfigOp>)>,
-    /// The topics that get a job, which must not run on both sides.
-    paused: Vec<String>,
     fenced: Vec<(String, Vec<AlterConfigOp>)>,
     /// A topic that both sides have stays writable here.
     has_writable: bool,
@@ -52,17 +41,8 @@ struct TopicChanges {
     promoted: BTreeSet<String>,
     /// Mirrors whose source topic is gone, and topics that are in the way of a mirror.
     orphans: Vec<Arc<TopicImage>>,
-    unknown_configs: BTreeSet<String>,
-    untiered: Vec<String>,
-    short_lived: Vec<String>,
-}
-
-fn value_of<'a>(configs: &'a [ConfigEntry], name: &str) -> &'a str {
-    configs
-        .iter()
-        .find(|it| it.name == name)
-        .and_then(|it| it.value.as_deref())
-        .unwrap_or_default()
+    configs: ConfigChanges,
+    skipped_mirrors: Vec<String>,
 }
 
 /// Also finds the round's followed topics. An error means that the source cannot be read.
@@ -124,7 +104,19 @@ pub(super) async fn copy(round: &mut Round<'_>, source: &Client) -> Result<(), C
             Ok(_) => {}
         }
     }
-    changes.add_notes(round);
+    changes.configs.add_notes(round);
+    if !changes.skipped_mirrors.is_empty() {
+        let names = Vec::from_iter(
+            changes
+                .skipped_mirrors
+                .iter()
+                .map(|it| link.source_name(it)),
+        )
+        .join(", ");
+        round.report.notes.push(format!(
+            "these topics are not copied, because they are mirrors in the source: {names}"
+        ));
+    }
     changes.set_aside(round, source).await;
     let result = changes.carry_out(round).await;
     round.note_failure(Topics, "topics", result);
@@ -243,31 +235,15 @@ impl TopicChanges {
         ];
         let partitions = topic.partitions.len() as i32;
         let action = topic_action(link, source, here.map(|it| (it.id, mirror.as_ref())));
-        let is_short_lived = value_of(configs, "delete.retention.ms")
-            .parse()
-            .is_ok_and(|it: i64| it < SHORT_TOMBSTONE_LIFE_MS);
-        if matches!(action, TopicAction::Create | TopicAction::Follow)
-            && is_short_lived
-            && value_of(configs, "cleanup.policy").contains("compact")
-            && !round.link.accepts_missed_tombstones
-        {
-            self.short_lived.push(name.clone());
+        if matches!(action, TopicAction::Create | TopicAction::Follow) {
+            self.configs.check_tombstones(round, &name, configs);
         }
         match (action, here) {
             (TopicAction::Create, _) => {
-                // The targets of a job may not exist yet.
-                let mut wanted = self.wanted_configs(round, configs);
-                if wanted.contains_key(FORWARD_TO) {
-                    round.add_difference(
-                        Jobs,
-                        Some(&name),
-                        Remedy::Wait,
-                        format!("the job of topic {name} is copied in the next round"),
-                    );
-                }
-                wanted.retain(|name, _| !is_job_config(name));
-                let wanted = wanted.into_iter();
-                let wanted = wanted.chain(self.tiering_configs(round, &name, configs));
+                let wanted = self
+                    .configs
+                    .initial_configs(round, &name, configs)
+                    .into_iter();
                 let configs = wanted
                     .chain(as_mirror.map(|it| (it.0.to_owned(), it.1)))
                     .collect();
@@ -285,7 +261,7 @@ impl TopicChanges {
                 round
                     .followed
                     .insert(Arc::clone(&topic.name), Arc::clone(topic));
-                self.update(round, here, configs);
+                self.configs.update(round, here, configs);
                 let grown = NewPartitions {
                     topic: name,
                     total: partitions,
@@ -306,10 +282,7 @@ impl TopicChanges {
                 );
                 round.add_problem(Topics, Some(&name), Remedy::Other, text);
             }
-            (TopicAction::SkipMirror, _) if link.has_prefix => round.report.notes.push(format!(
-                "topic {} is not copied, because it is a mirror in the source",
-                topic.name
-            )),
+            (TopicAction::SkipMirror, _) if link.has_prefix => self.skipped_mirrors.push(name),
             (TopicAction::SkipMirror, _) => {
                 let text = format!(
                     "topic {name} is a mirror in the source: to copy it, give the link DESCRIBE_CONFIGS on the source cluster, or else exclude it"
@@ -328,29 +301,6 @@ impl TopicChanges {
             }
             (TopicAction::Lead, _) => self.has_writable = true,
             (TopicAction::Ignore, _) | (TopicAction::Follow | TopicAction::Replaced, None) => {}
-        }
-    }
-
-    fn add_notes(&self, round: &mut Round<'_>) {
-        let unknown = Vec::from_iter(self.unknown_configs.iter().cloned());
-        for (text, names) in [
-            (
-                "these topic configs are skipped, because Ottla does not have them",
-                &unknown,
-            ),
-            (
-                "these topics are tiered in the source, but this cluster has no object store and keeps all their records on its disks",
-                &self.untiered,
-            ),
-            (
-                "these compacted mirrors stop if they fall behind by more than their short delete.retention.ms; raise it in the source, or use --accept-missed-tombstones",
-                &self.short_lived,
-            ),
-        ] {
-            round
-                .report
-                .notes
-                .extend((!names.is_empty()).then(|| format!("{text}: {}", names.join(", "))));
         }
     }
 
@@ -417,104 +367,6 @@ impl TopicChanges {
         }
     }
 
-    /// The configs that make a mirror tiered if its source is.
-    fn tiering_configs(
-        &mut self,
-        round: &Round<'_>,
-        name: &str,
-        source: &[ConfigEntry],
-    ) -> Configs {
-        if !value_of(source, TIERING_SWITCH).eq_ignore_ascii_case("true") {
-            return Configs::new();
-        } else if round.runner.broker.storage.tiering.is_none() {
-            self.untiered.push(name.to_owned());
-            return Configs::new();
-        }
-        let is_copied = |it: &&ConfigEntry| {
-            // A local retention must not be longer than the whole one, which such a link does not copy.
-            it.source == ConfigSource::Topic
-                && is_initial_tiering_config(&it.name)
-                && (!round.link.has_own_retention || it.name == TIERING_SWITCH)
-        };
-        source
-            .iter()
-            .filter(is_copied)
-            .filter_map(|it| Some((it.name.clone(), it.value.clone()?)))
-            .collect()
-    }
-
-    fn wanted_configs(&mut self, round: &Round<'_>, source: &[ConfigEntry]) -> Configs {
-        let defaults = round
-            .runner
-            .broker
-            .dynamic_config
-            .topic_defaults()
-            .configs
-            .describe(&Configs::new());
-        let mut wanted = Configs::new();
-        for (entry, value) in source
-            .iter()
-            .filter(|it| is_copied(round, &it.name))
-            .filter_map(|it| Some((it, it.value.as_ref()?)))
-        {
-            let differs = || {
-                defaults
-                    .iter()
-                    .any(|it| it.name == entry.name && it.value.as_ref() != Some(value))
-            };
-            if entry.source == ConfigSource::Topic && topic_key(&entry.name).is_none() {
-                self.unknown_configs.insert(entry.name.clone());
-            } else if entry.source == ConfigSource::Topic
-                || (copies_default(&entry.name) && differs())
-            {
-                wanted.insert(entry.name.clone(), value.clone());
-            }
-        }
-        wanted
-    }
-
-    fn update(&mut self, round: &Round<'_>, here: &TopicImage, source: &[ConfigEntry]) {
-        let wanted = self.wanted_configs(round, source);
-        // The source describes values in their normal form.
-        let described = round
-            .runner
-            .broker
-            .dynamic_config
-            .topic_defaults()
-            .configs
-            .describe(&here.configs);
-        let is_set = |name: &String, value| {
-            here.configs.contains_key(name)
-                && described
-                    .iter()
-                    .any(|it| it.name == name && it.value.as_ref() == Some(value))
-        };
-        let set = wanted
-            .iter()
-            .filter(|(name, value)| !is_set(name, value))
-            .map(|(name, value)| AlterConfigOp::new(name, Some(value)));
-        let removed = here
-            .configs
-            .keys()
-            .filter(|it| is_copied(round, it) && !wanted.contains_key(*it));
-        let mut changes = Vec::from_iter(set.chain(removed.map(|it| AlterConfigOp::new(it, None))));
-        if !here.configs.contains_key(TIERING_SWITCH) {
-            let tiering = self.tiering_configs(round, &here.name, source);
-            changes.extend(
-                tiering
-                    .iter()
-                    .map(|(name, value)| AlterConfigOp::new(name, Some(value))),
-            );
-        }
-        if wanted.contains_key(FORWARD_TO) && !here.configs.contains_key(FORWARD_TO) {
-            // On a standby, the job starts by itself after a promotion.
-            self.paused
-                .extend((round.relation() == Relation::Independent).then(|| here.name.to_string()));
-        }
-        self.altered
-            .extend((!changes.is_empty()).then(|| (here.name.to_string(), changes)));
-    }
-
     async fn carry_out(&self, round: &mut Round<'_>) -> Result<(), LinkError> {
         let here = round.here.clone();
         let (admin, mut errors) = (here.admin(), Vec::new());
@@ -547,7 +399,7 @@ impl TopicChanges {
                     .filter_map(Result::err),
             );
         }
-        for topic in &self.paused {
+        for topic in &self.configs.paused {
             admin
                 .set_job_paused(
                     &ottla_protocol::extensions::jobs::forwarding_group(topic),
@@ -556,19 +408,12 @@ impl TopicChanges {
                 )
                 .await?;
         }
-        errors.extend(admin.alter_topic_configs(&self.altered).await?);
+        errors.extend(admin.alter_topic_configs(&self.configs.altered).await?);
         for error in errors {
             round.add_problem(Topics, None, Remedy::Other, format!("cannot copy {error}"));
         }
         Ok(())
     }
-}
-
-/// With a prefix, the targets of a job would have other names.
-fn is_copied(round: &Round<'_>, name: &str) -> bool {
-    copies_config(name, round.link.has_own_retention)
-        && name != JOB_PRINCIPAL
-        && (round.link.prefix.is_empty() || !is_job_config(name))
 }
 
 /// Until its own promotion is complete, a former mirror can still have the lower epoch.

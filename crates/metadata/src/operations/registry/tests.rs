@@ -228,6 +228,7 @@ fn an_import_is_made_completely_or_not_at_all_and_can_be_repeated() {
             versions: versions.collect(),
             settings: Vec::new(),
             is_dry_run,
+            ..ImportSchemas::default()
         })
     };
     assert_eq!(decide(harness, import(&[5, 5], false)), Err(42205));
