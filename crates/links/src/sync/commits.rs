@@ -1,6 +1,7 @@
 //! Compares the offsets of groups with those here, and commits or deletes what differs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -33,6 +34,8 @@ pub(super) struct GroupOffsets {
     pub(super) offsets: Offsets,
     /// The targets of a job.
     pub(super) written: Vec<String>,
+    /// The topics that the link copied when the offsets were read. Nothing is known of others.
+    pub(super) topics: Arc<BTreeSet<Arc<str>>>,
 }
 
 #[derive(Default)]
@@ -218,6 +221,7 @@ impl GroupOffsets {
         let is_obsolete = |it: &&TopicPartition| {
             follows_deletions
                 && round.followed.contains_key(&it.topic)
+                && self.topics.contains(&it.topic)
                 && !self.offsets.contains_key(it)
         };
         let obsolete = Vec::from_iter(here.keys().filter(is_obsolete).cloned());

@@ -388,7 +388,10 @@ async fn read_snapshot(round: &mut Round<'_>, source: &Client) -> Result<Snapsho
         .buffered(GROUPS_IN_FLIGHT_MAX)
         .collect()
         .await;
-    let mut groups = Vec::new();
+    let (mut groups, topics) = (
+        Vec::new(),
+        Arc::new(round.followed.keys().cloned().collect()),
+    );
     for (listing, read) in listed.values().zip(read) {
         let id = listing.id.clone();
         let (mut offsets, repeated) = match read {
@@ -411,7 +414,12 @@ async fn read_snapshot(round: &mut Round<'_>, source: &Client) -> Result<Snapsho
         } else if repeated > 0 && !offsets.is_empty() {
             round.report.notes.push(format!("share group {id} will get up to {repeated} finished records again, because only its start offsets can be copied"));
         }
-        groups.push(for_this_cluster(round, id, is_share(listing), offsets));
+        groups.push(for_this_cluster(
+            round,
+            &topics,
+            (id, is_share(listing)),
+            offsets,
+        ));
     }
     let read_at = Instant::now();
     let ends = ends(source, &partitions, IsolationLevel::ReadUncommitted).await;
@@ -427,8 +435,8 @@ async fn read_snapshot(round: &mut Round<'_>, source: &Client) -> Result<Snapsho
 
 fn for_this_cluster(
     round: &Round<'_>,
-    id: String,
-    is_share: bool,
+    topics: &Arc<BTreeSet<Arc<str>>>,
+    (id, is_share): (String, bool),
     mut offsets: Offsets,
 ) -> GroupOffsets {
     let image = round.image();
@@ -457,6 +465,7 @@ fn for_this_cluster(
         is_share,
         offsets,
         written,
+        topics: Arc::clone(topics),
     }
 }
 

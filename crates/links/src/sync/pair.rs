@@ -10,7 +10,9 @@ use ottla_client::admin::{AlterConfigOp, ConfigResource, LinkDescription};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::image::ConfigResourceId;
 use ottla_metadata::operations::check_brokers_change_roles;
-use ottla_protocol::extensions::links::{MADE_JOB_PREFIX, MIRROR, SET_ASIDE, WAS_PRIMARY};
+use ottla_protocol::extensions::links::{
+    IS_PAIRED, MADE_JOB_PREFIX, MIRROR, SET_ASIDE, WAS_PRIMARY,
+};
 use ottla_protocol::extensions::state::StateKind;
 
 use super::round::Round;
@@ -19,8 +21,6 @@ use crate::error::LinkError;
 use crate::rules::ownership::{Changes, Relation, compare};
 use crate::rules::schemas::subjects_of_registry;
 
-/// The link has seen its twin, which it has to remember while neither has the role of the primary.
-const IS_PAIRED: &str = "made.pair";
 /// The link has taken over, and has not yet looked for schemas that were never sent.
 pub(super) const MAY_HAVE_UNSENT_SCHEMAS: &str = "made.unsent";
 

@@ -6,7 +6,7 @@ use ottla_protocol::TopicId;
 use ottla_protocol::extensions::job_definition::{job_source, job_targets};
 use ottla_protocol::extensions::jobs::forwarded_topic;
 use ottla_protocol::extensions::links::{
-    LinkSettings, MADE_JOB_PREFIX, MIRROR, PREFIX, PRIMARY, ROLE, STANDBY_LISTENERS,
+    IS_PAIRED, LinkSettings, MADE_JOB_PREFIX, MIRROR, PREFIX, PRIMARY, ROLE, STANDBY_LISTENERS,
     UNSENT_SUBJECT_SUFFIX, WAS_PRIMARY,
 };
 
@@ -113,7 +113,11 @@ impl MetadataImage {
             .strip_suffix("-value")
             .or_else(|| name.strip_suffix("-key"));
         let config = topic.and_then(|it| MirrorConfig::of(&self.topic(it)?.configs));
-        match config.filter(|it| it.link == link) {
+        // The primary of a pair would not get a schema that is registered here.
+        let is_paired = self
+            .config(&ConfigResourceId::link(link))
+            .is_some_and(|it| it.contains_key(IS_PAIRED));
+        match config.filter(|it| it.link == link && !is_paired) {
             Some(config) => !config.is_mirror,
             None if name.ends_with(UNSENT_SUBJECT_SUFFIX) => true,
             None => {

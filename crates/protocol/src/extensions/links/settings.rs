@@ -40,6 +40,8 @@ pub const REQUEST: &str = "request";
 pub const MADE_PREFIX: &str = "made.";
 /// Followed by the group of a job: the link owns the job, which therefore does not run while its topic is a mirror.
 pub const MADE_JOB_PREFIX: &str = "made.job.";
+/// The source has a link back, and one of the two has been the primary.
+pub const IS_PAIRED: &str = "made.pair";
 /// This cluster is the primary, or was, and the link has not yet taken over what it had.
 pub const WAS_PRIMARY: &str = "made.primary";
 
