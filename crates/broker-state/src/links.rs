@@ -31,6 +31,8 @@ pub struct LinkStatuses {
 pub struct CopyProgress {
     /// Why the last attempt has failed.
     pub obstacle: Option<String>,
+    /// The obstacle is that the source has no such partition, or one that is no copy of this one.
+    pub is_unrelated: bool,
     /// The source has rejected this offset as out of range.
     pub rejected_offset: Option<Offset>,
     pub source_end: Option<Offset>,
@@ -134,6 +136,9 @@ impl BrokerContext {
             diverged_epoch: mirror
                 .filter(|it| it.mark.phase == MirrorPhase::Diverged)
                 .map(|it| it.mark.batch_epoch),
+            is_unrelated: state == MirrorState::Waiting
+                && progress.obstacle.is_some()
+                && progress.is_unrelated,
             end_offset: promotion.map_or(watermarks.high_watermark, |it| it.start_offset),
             source_end_offset: progress.source_end,
             contact_age_ms,

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 
 use crate::error::{LinkError, cannot_read, invalid, message};
 use crate::phases::has_open_transaction;
-use crate::rules::logs::{Continuation, SourceFacts, continuation};
+use crate::rules::logs::{Continuation, SourceFacts, continuation, has_own_records};
 use crate::service::LinkRunner;
 
 const PROPOSALS_MAX: usize = 128;
@@ -108,6 +108,11 @@ impl PartitionCopy {
     /// The epoch that our last batch has in the source.
     pub(crate) fn batch_epoch(&self) -> Option<LeaderEpoch> {
         Some(self.mark.batch_epoch).filter(|it| *it != LeaderEpoch::UNKNOWN)
+    }
+
+    /// The end of the log if its records were not copied from the source.
+    pub(crate) fn end_of_own_records(&self) -> Option<Offset> {
+        has_own_records(&self.mark).then_some(self.end)
     }
 
     pub(crate) fn is_new(&self) -> bool {
@@ -258,12 +263,13 @@ impl PartitionCopy {
     }
 
     pub(crate) fn fail(self, why: &LinkError) {
+        let is_unrelated = matches!(why, LinkError::NoSuchPartition | LinkError::OwnRecords);
         let why = message(why);
         tracing::debug!(partition = %self.partition.log().name(), why, "A mirror has to wait");
         self.report(|it| {
             // The other partitions of the fetch continue.
             it.contact = Arc::new(it.contact.load(Ordering::Relaxed).into());
-            it.obstacle = Some(why);
+            (it.obstacle, it.is_unrelated) = (Some(why), is_unrelated);
         });
     }
 

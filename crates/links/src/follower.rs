@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures::StreamExt;
 use futures::future::join_all;
 use ottla_broker_state::partitions::PartitionId;
 use ottla_client::{Client, IsolationLevel, OffsetSpec, TopicPartition};
@@ -19,9 +20,10 @@ use crate::error::{LinkError, cannot_read};
 use crate::fetcher::{FetchLimits, fetch_from};
 use crate::rules::logs::SourceFacts;
 use crate::service::{LinkRunner, POLL_INTERVAL};
-use crate::source::{Source, epoch_ends};
+use crate::source::{CLIENT_ID, Source, epoch_ends, last_batches_differ};
 
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
+const COMPARISONS_AT_ONCE_MAX: usize = 8;
 
 struct Follower {
     runner: Arc<LinkRunner>,
@@ -119,9 +121,13 @@ impl Follower {
                 Err(why) => copy.fail(&why),
             }
         }
-        let client = &client;
+        let here = self.runner.relay.administrator_client(CLIENT_ID);
+        let (client, here, prefix) = (&client, &here, &*self.settings.prefix);
         let checked = by_leader.into_iter().map(|(leader, copies)| async move {
-            (leader, check_all(client, leader, copies).await)
+            (
+                leader,
+                check_all((client, leader), (here, prefix), copies).await,
+            )
         });
         for (leader, copies) in join_all(Vec::from_iter(checked)).await {
             for copy in copies {
@@ -166,8 +172,8 @@ fn locate(
 
 /// Returns those that can continue.
 async fn check_all(
-    client: &Client,
-    leader: NodeId,
+    (client, leader): (&Client, NodeId),
+    (here, prefix): (&Client, &str),
     copies: Vec<PartitionCopy>,
 ) -> Vec<PartitionCopy> {
     let asked = copies
@@ -188,6 +194,19 @@ async fn check_all(
     let mut starts = client
         .admin()
         .list_offsets(asked, IsolationLevel::ReadUncommitted)
+        .await;
+    // The epochs cannot tell if each side has been promoted since they last agreed.
+    let own = copies
+        .iter()
+        .filter_map(|it| Some((it.source.clone(), it.end_of_own_records()?)));
+    let comparisons = Vec::from_iter(own.map(|(source, end)| async move {
+        let mirror = TopicPartition::new(format!("{prefix}{}", source.topic), source.partition);
+        let differ = last_batches_differ([(here, &mirror), (client, &source)], end).await;
+        (source, differ)
+    }));
+    let mut compared: BTreeMap<_, _> = futures::stream::iter(comparisons)
+        .buffered(COMPARISONS_AT_ONCE_MAX)
+        .collect()
         .await;
     let check = |copy: PartitionCopy| {
         let mut facts = || {
@@ -210,6 +229,7 @@ async fn check_all(
                 start,
                 epoch_end,
                 has_rejected_end: false,
+                contradicts: compared.remove(&copy.source).transpose()?.unwrap_or(false),
             })
         };
         match facts() {

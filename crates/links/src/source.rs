@@ -16,6 +16,7 @@ use ottla_protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 use ottla_storage::EpochEnd;
 
 use crate::error::{LinkError, cannot_read, invalid};
+use crate::rules::logs::contradict;
 
 pub(crate) const CLIENT_ID: &str = "ottla-link";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -135,4 +136,19 @@ pub(crate) async fn epoch_ends(
         })
     });
     Ok(ends.collect())
+}
+
+/// Whether two partitions have different batches just before an offset.
+pub(crate) async fn last_batches_differ(
+    sides: [(&Client, &TopicPartition); 2],
+    end: Offset,
+) -> Result<bool, LinkError> {
+    let (last, mut headers) = (end.saturating_add(-1), Vec::new());
+    for (client, partition) in sides.into_iter().filter(|_| end > Offset::ZERO) {
+        match client.admin().read_one_batch(partition, last).await {
+            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {}
+            read => headers.extend(read?.batches.first().map(|it| it.header)),
+        }
+    }
+    Ok(contradict(last, headers.first(), headers.get(1)))
 }

@@ -2,8 +2,10 @@
 
 use ottla_tests::Suite;
 use ottla_tests::metrics_page::{http_address, metric};
+use ottla_tests::transactional::TestTransactionalProducer;
 
 use crate::product::common::link_site::{Site, settings, start, with_authorizer};
+use crate::product::common::records::RecordAccess;
 use crate::product::common::run::{expect_numbers, produce_numbers};
 use crate::product::common::tiered_topic::{DirectoryStore, TIERED, TestTopic, eventually};
 
@@ -29,6 +31,14 @@ pub(crate) fn add(suite: &mut Suite) {
     suite.standalone(
         "link_rejoins_inside_an_open_transaction_and_a_full_tenant",
         open_transaction,
+    );
+    suite.standalone(
+        "link_rejoins_with_a_partition_a_commit_and_a_job_that_were_never_sent",
+        never_sent,
+    );
+    suite.standalone(
+        "link_notices_two_failovers_without_a_rejoin_between_them",
+        two_failovers,
     );
     suite.standalone(
         "link_lets_a_promoted_topic_change_its_schema",
@@ -191,6 +201,69 @@ fn open_transaction() {
     expect_numbers(&east.0, "acme.t", 0..5010);
     assert!(before.is_some() && id() == before);
     assert!(metric(&source, "ottla_link_bytes_total").is_ok_and(|it| it < 2000.0));
+}
+
+fn never_sent() {
+    let ((mut source, east), (_broker, west)) = (start(settings()), start(settings()));
+    east.run("topic create grown paid out");
+    produce_numbers(&east.0, "grown", 0..10);
+    let access = RecordAccess::at(&east.0);
+    let mut producer = access.runtime.block_on(async {
+        let producer = TestTransactionalProducer::begin(&access.client, "x", "paid", 0).await;
+        producer.write(1, b"committed").await;
+        producer
+    });
+    pair(&east, &west, "");
+    west.wait_for(
+        "link describe dr --json",
+        r#""name":"paid","partitions":[{"end_offset":1,"#,
+    );
+    west.expect_records_of(&east, "grown");
+    west.run("link pause dr");
+    west.wait_for("link describe dr", "paused");
+    access.runtime.block_on(producer.end(true));
+    east.run("topic alter grown --partitions 2");
+    east.run("produce grown --partition 1 --value unsent");
+    east.run("function create new --topic grown --to out --jq .");
+    source.kill();
+    west.run("link failover dr --yes");
+    west.run("link resume dr");
+    source.start_again().expect("the broker starts again");
+    east.run("link rejoin dr --yes --timeout 60s");
+    assert_eq!(
+        ["grown.unsent", "paid.unsent"].map(|it| east.values(it)),
+        [["unsent"], ["committed"]]
+    );
+    expect_numbers(&east.0, "grown", 0..10);
+    east.run("link switchover dr")
+        .expect_error_text("still runs elsewhere: new");
+    assert_eq!(east.offset_of("ottla.job.new"), Some(10));
+}
+
+fn two_failovers() {
+    let ((mut one, east), (mut other, west)) = (start(settings()), start(settings()));
+    east.run("produce t --value shared");
+    pair(&east, &west, "");
+    west.expect_records_of(&east, "t");
+    west.run("link pause dr");
+    west.wait_for("link describe dr", "paused");
+    east.run("produce t --value east");
+    one.kill();
+    west.run("link failover dr --yes");
+    west.run("link resume dr");
+    west.run("produce t --value west");
+    one.start_again().expect("the broker starts again");
+    east.wait_for(
+        "link describe dr",
+        "t-0: it has records that the source lacks",
+    );
+    other.kill();
+    east.run("link failover dr --yes");
+    east.run("produce t --value last");
+    other.start_again().expect("the broker starts again");
+    west.run("link rejoin dr --yes");
+    west.expect_records_of(&east, "t");
+    assert_eq!(west.values("t.unsent"), ["shared", "west"]);
 }
 
 fn partial_promotion() {

@@ -119,6 +119,19 @@ impl Admin<'_> {
             .await
     }
 
+    /// Where the first of the transactions begins that were open at an offset, and have been aborted since.
+    pub async fn first_aborted_at(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Result<Option<Offset>, ClientError> {
+        let read = self
+            .read_up_to(partition, offset, 1, IsolationLevel::ReadCommitted)
+            .await?;
+        let starts = read.aborted.iter().map(|it| it.first_offset);
+        Ok(starts.filter(|it| *it < offset).min())
+    }
+
     async fn read_up_to(
         &self,
         partition: &TopicPartition,

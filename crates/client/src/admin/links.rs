@@ -54,6 +54,10 @@ impl LinkedTopic {
             .unwrap_or_default()
     }
 
+    pub fn needs_rejoin(&self) -> bool {
+        self.partitions.iter().any(MirrorStatus::needs_rejoin)
+    }
+
     /// It is `None` if the lag of a partition is unknown.
     pub fn lag(&self) -> Option<u64> {
         self.partitions

@@ -22,6 +22,8 @@ use super::handle::{CHECK_INTERVAL, LinkHandle, Patience, not_following, partiti
 pub struct JobsAfterPromotion {
     pub running: Vec<String>,
     pub paused: Vec<String>,
+    /// They write to topics that are still mirrors.
+    pub standing_by: Vec<String>,
 }
 
 /// For a lag that has changed from `before` to `now` in this time.
@@ -110,8 +112,13 @@ impl LinkHandle {
             let is_paused = configs
                 .iter()
                 .any(|it| it.name == PAUSED && is_true(it.value.as_ref()));
+            let writes_mirror = job
+                .written_topics()
+                .any(|it| self.now.topics.get(it).is_some_and(|it| it.is_mirror));
             if is_paused {
                 &mut all.paused
+            } else if writes_mirror {
+                &mut all.standing_by
             } else {
                 &mut all.running
             }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ottla_client::admin::AlterConfigOp;
-use ottla_protocol::extensions::links::{LinkReport, MirrorState, ROLE, Remedy, RoundKind};
+use ottla_protocol::extensions::links::{LinkReport, ROLE, Remedy, RoundKind};
 use ottla_protocol::extensions::state::StateKind;
 
 use super::error::OperatorError;
@@ -29,7 +29,8 @@ impl LinkHandle {
         let report = self.checked_round(RoundKind::Check, patterns).await?;
         self.wait(|_| Ok(None)).await?;
         let mirrors = self.mirrors(patterns)?;
-        if mirrors.is_empty() && (self.now.settings.is_primary || !report.is_source_primary) {
+        // If the new primary has deleted all shared topics, only the operator can tell that this cluster is the former one.
+        if mirrors.is_empty() && (report.leads_shared_topics || !report.is_source_primary) {
             return Err(OperatorError::NothingToRejoin);
         }
         if prepares {
@@ -104,7 +105,7 @@ impl LinkHandle {
             let (stopped, mut others): (Vec<_>, Vec<_>) = self
                 .current_mirrors(patterns)
                 .into_iter()
-                .partition(|it| self.now.topics[it].state() == MirrorState::Stopped);
+                .partition(|it| self.now.topics[it].needs_rejoin());
             obstacles.extend(stopped);
             others.retain(|it| !obstacles.contains(it));
             let passing = report

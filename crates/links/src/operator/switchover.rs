@@ -72,6 +72,7 @@ impl Switchover {
     pub async fn differences(&mut self) -> Result<Vec<String>, OperatorError> {
         let mut found = self.link.differences(&self.options).await?;
         found.extend(self.differences_of_links());
+        found.extend(self.divided_jobs().await?);
         Ok(found)
     }
 
@@ -87,7 +88,7 @@ impl Switchover {
             return Ok((mirrors, Duration::ZERO));
         }
         self.link.agree(&options, false).await?;
-        let differences = self.differences_of_links();
+        let differences = [self.differences_of_links(), self.divided_jobs().await?].concat();
         if !differences.is_empty() && !options.accepts_differences {
             return Err(OperatorError::Differences(differences));
         }
@@ -137,6 +138,32 @@ impl Switchover {
             ));
         }
         Ok((mirrors, pause))
+    }
+
+    /// A job runs only where all of its topics are writable.
+    async fn divided_jobs(&self) -> Result<Vec<String>, OperatorError> {
+        let mut found = Vec::new();
+        if self.options.topics.is_empty() {
+            return Ok(found);
+        }
+        let (all, chosen) = (
+            self.link.current_mirrors(&[]),
+            self.link.current_mirrors(&self.options.topics),
+        );
+        for job in self.link.client.admin().jobs().await? {
+            let topics = job.written_topics().chain([&*job.topic]).map(str::to_owned);
+            let (moved, left): (Vec<_>, Vec<_>) = topics
+                .filter(|it| all.contains(it))
+                .partition(|it| chosen.contains(it));
+            if !moved.is_empty() && !left.is_empty() {
+                found.push(format!(
+                    "job {} would run in neither cluster: add its other topics to --topic: {}",
+                    job.name,
+                    left.join(",")
+                ));
+            }
+        }
+        Ok(found)
     }
 
     /// What the other link does not copy would be outdated at the next switchover.

@@ -84,6 +84,8 @@ pub(crate) struct SourceFacts {
     pub(crate) epoch_end: Option<EpochEnd>,
     /// It has rejected a fetch at our end as out of range.
     pub(crate) has_rejected_end: bool,
+    /// It has another batch where this log has its last one.
+    pub(crate) contradicts: bool,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -96,6 +98,11 @@ pub(crate) enum Continuation {
     Stop(MirrorPhase),
 }
 
+/// Whether the log was writable, and has not been compared with the source since.
+pub(crate) fn has_own_records(mark: &MirrorMark) -> bool {
+    mark.leader_epoch == LeaderEpoch::UNKNOWN && mark.batch_epoch != LeaderEpoch::UNKNOWN
+}
+
 /// Whether a log that ends at `end` is a prefix of the source's.
 pub(crate) fn continuation(
     mark: &MirrorMark,
@@ -103,10 +110,8 @@ pub(crate) fn continuation(
     has_open_transaction: bool,
     source: SourceFacts,
 ) -> Continuation {
-    let has_own_records =
-        mark.leader_epoch == LeaderEpoch::UNKNOWN && mark.batch_epoch != LeaderEpoch::UNKNOWN;
     match source.epoch_end {
-        _ if has_own_records && !is_promoted_above(source.leader_epoch, mark.batch_epoch) => {
+        _ if has_own_records(mark) && !is_promoted_above(source.leader_epoch, mark.batch_epoch) => {
             Continuation::AwaitPromotion
         }
         Some(it) if it.end_offset < Offset::ZERO && source.leader_epoch >= mark.batch_epoch => {
@@ -115,6 +120,7 @@ pub(crate) fn continuation(
         Some(it) if it.end_offset < end || it.epoch < mark.batch_epoch => {
             Continuation::Stop(MirrorPhase::Diverged)
         }
+        _ if source.contradicts => Continuation::Stop(MirrorPhase::Diverged),
         _ if source.start <= end && source.has_rejected_end => {
             Continuation::Stop(MirrorPhase::Diverged)
         }
@@ -137,8 +143,11 @@ pub(crate) fn contradict(
     here: Option<&BatchHeader>,
     source: Option<&BatchHeader>,
 ) -> bool {
-    let is_whole =
-        |it: &&BatchHeader| it.base_offset <= last && it.record_count > it.last_offset_delta;
+    let is_whole = |it: &&BatchHeader| {
+        it.base_offset <= last
+            && it.record_count > it.last_offset_delta
+            && !it.attributes.has_delete_horizon()
+    };
     let pair = here.filter(is_whole).zip(source.filter(is_whole));
     pair.is_some_and(|(here, source)| {
         (here.base_offset, here.crc) != (source.base_offset, source.crc)
@@ -258,6 +267,7 @@ mod tests {
                 end_offset: Offset(end),
             }),
             has_rejected_end: false,
+            contradicts: false,
         };
         let copy = |source, has_open| {
             continuation(&mark(1, Following, 5, 6), Offset(100), has_open, source)
@@ -293,6 +303,11 @@ mod tests {
             FetchFrom(Offset(100))
         );
         assert_eq!(former_source(source(10_006, 0, (5, 80))), Stop(Diverged));
+        let promoted_twice = SourceFacts {
+            contradicts: true,
+            ..source(30_006, 0, (5, 100))
+        };
+        assert_eq!(former_source(promoted_twice), Stop(Diverged));
     }
 
     #[test]

@@ -42,6 +42,7 @@ pub(super) struct OffsetCopier {
     waiting_since: BTreeMap<TopicPartition, Instant>,
     /// When the last snapshot was read of which nothing was held back, or when this controller began to copy.
     complete_ms: Option<i64>,
+    has_completed: bool,
     obstacle: Option<String>,
 }
 
@@ -125,6 +126,7 @@ impl OffsetCopier {
     }
 
     pub(super) fn describe(&self, round: &mut Round<'_>) {
+        round.report.knows_offsets_age = self.has_completed;
         round.report.offsets_read_ms = self.complete_ms;
         round.report.offsets_obstacle.clone_from(&self.obstacle);
     }
@@ -212,7 +214,7 @@ impl OffsetCopier {
             .await?;
         self.obstacle = held.map(|it| format!("{it} is blocked"));
         if self.obstacle.is_none() {
-            self.complete_ms = Some(snapshot.read_ms);
+            (self.complete_ms, self.has_completed) = (Some(snapshot.read_ms), true);
         }
         Ok(None)
     }

@@ -10,6 +10,8 @@ use ottla_client::admin::{AlterConfigOp, ConfigResource, LinkDescription};
 use ottla_client::{Client, ClientError};
 use ottla_metadata::image::ConfigResourceId;
 use ottla_metadata::operations::check_brokers_change_roles;
+use ottla_protocol::extensions::job_definition::job_source;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
 use ottla_protocol::extensions::links::{
     IS_PAIRED, MADE_JOB_PREFIX, MIRROR, SET_ASIDE, WAS_PRIMARY,
 };
@@ -153,9 +155,16 @@ impl Round<'_> {
                 | StateKind::Links => continue,
             };
             if matches!(kind, StateKind::GroupConfigs | StateKind::Offsets) {
-                names.retain(|it| twin.selects_group(it));
+                names.retain(|it| twin.selects_group(it) && !it.starts_with(ID_PREFIX));
             }
             self.set_owned(kind, &names, true).await?;
+        }
+        // Nobody has seen a job that was never sent, so it must not start by itself. The source decides about one that it has.
+        let owned = self.owned(StateKind::Jobs);
+        for (group, configs) in image.defined_jobs().filter(|it| !owned.contains(it.0)) {
+            if job_source(configs).is_some_and(|it| twin.selects_topic(it)) {
+                admin.set_job_paused(group, true, false).await?;
+            }
         }
         self.set_note(WAS_PRIMARY, false).await
     }

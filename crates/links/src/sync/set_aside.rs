@@ -5,9 +5,10 @@
 //! 3. The first clone is trimmed to the records that the new mirror lacks.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_client::admin::{AlterConfigOp, LinkedTopic};
+use ottla_client::admin::{AlterConfigOp, CommittedOffset, LinkedTopic, SHARE_GROUP};
 use ottla_client::cluster::TopicMetadata;
 use ottla_client::{Client, IsolationLevel, TopicPartition};
 use ottla_metadata::image::TopicImage;
@@ -15,18 +16,20 @@ use ottla_metadata::operations::{
     CloneSource, CreateTopics, GENERATIONS_MAX, TopicSpec, is_set_aside_from,
 };
 use ottla_protocol::extensions::job_definition::CAPTURE_TOPIC;
-use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_protocol::extensions::jobs::{ID_PREFIX, forwarded_topic};
 use ottla_protocol::extensions::links::{
     MIRROR, MIRROR_SOURCE_ID, MirrorState, MirrorStatus, SET_ASIDE,
 };
+use ottla_protocol::extensions::state::StateKind;
 use ottla_protocol::{ErrorCode, Offset, TopicId};
 use tokio::time::{Instant, sleep};
 
+use super::commits::{GroupOffsets, read_offsets};
 use super::offsets::ends;
 use super::round::Round;
 use crate::error::{LinkError, cannot_read};
-use crate::rules::logs::{contradict, shared_end};
-use crate::source::epoch_ends;
+use crate::rules::logs::shared_end;
+use crate::source::{epoch_ends, last_batches_differ};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -47,7 +50,7 @@ pub(super) async fn rejoin(
     source_topic: &TopicMetadata,
 ) -> Result<(), LinkError> {
     let status = wait_for(round, &mirror.name, |it| {
-        matches!(it.state, MirrorState::Following | MirrorState::Stopped)
+        it.state == MirrorState::Following || it.needs_rejoin()
     })
     .await?;
     let (aside, own_ends) = clone_whole(round, mirror, &status, "unsent").await?;
@@ -72,6 +75,9 @@ pub(super) async fn rejoin(
             }
         });
     }
+    shared.truncate(source_topic.partitions.len());
+    let trims = trim_offsets(source, source_topic, &shared).await?;
+    let own_groups = offsets_of_own_groups(round, &mirror.name, &shared).await?;
     let clone_of = CloneSource {
         topic: aside.clone(),
         end_offsets: shared.clone(),
@@ -91,6 +97,18 @@ pub(super) async fn rejoin(
         let name = &group[ID_PREFIX.len()..];
         round.report.notes.push(format!("the table of capture {name} here may have rows of those records, and would then skip others: run `ottla job resume {name} --from TIME` with the time of the failover"));
     }
+    wait_for_ends(round, &mirror.name, &vec![Offset::ZERO; shared.len()]).await?;
+    for group in own_groups {
+        if let Err(why) = group
+            .commit(&round.runner.relay.refreshed(&round.here), &group.offsets)
+            .await
+        {
+            round.report.notes.push(format!(
+                "group {} may have lost its offsets in {}: {why}",
+                group.id, mirror.name
+            ));
+        }
+    }
     // A compacted mirror may have begun empty, and its source may no longer have all that it had.
     if !mirror
         .configs
@@ -99,12 +117,87 @@ pub(super) async fn rejoin(
     {
         wait_for_ends(round, &mirror.name, &shared).await?;
         let before = (0..)
-            .zip(shared)
+            .zip(trims)
             .map(|(number, end)| (TopicPartition::new(aside.as_str(), number), end));
         let results = round.here.admin().delete_records(before.collect()).await;
         results.into_values().try_for_each(|it| it.map(drop))?;
     }
     Ok(())
+}
+
+/// Where the records begin that only this cluster has. A promotion aborts the transactions that are open in its copy, but this
+/// cluster may have committed them, so their records count too.
+async fn trim_offsets(
+    source: &Client,
+    topic: &TopicMetadata,
+    shared: &[Offset],
+) -> Result<Vec<Offset>, LinkError> {
+    let mut all = Vec::new();
+    for (number, &end) in (0..).zip(shared) {
+        all.push(
+            match source
+                .admin()
+                .first_aborted_at(&TopicPartition::new(topic.name.clone(), number), end)
+                .await
+            {
+                // The source has deleted what would tell.
+                Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => Offset::ZERO,
+                first => first?.unwrap_or(end),
+            },
+        );
+    }
+    Ok(all)
+}
+
+/// The offsets in a mirror that the link would not copy again, moved back into the shared records. A group loses them when the
+/// mirror is replaced.
+async fn offsets_of_own_groups(
+    round: &Round<'_>,
+    topic: &str,
+    shared: &[Offset],
+) -> Result<Vec<GroupOffsets>, LinkError> {
+    let (owned, mut all) = (round.owned(StateKind::Offsets), Vec::new());
+    for group in round
+        .here
+        .admin()
+        .list_groups(&[])
+        .await?
+        .into_iter()
+        .filter(|it| !owned.contains(&it.id))
+    {
+        let is_share = group.group_type.eq_ignore_ascii_case(SHARE_GROUP);
+        let (read, _) = read_offsets(&round.here, &group.id, is_share, &BTreeMap::new()).await?;
+        let offsets = BTreeMap::from_iter(
+            read.into_iter()
+                .filter(|it| *it.0.topic == *topic)
+                .filter_map(|(partition, it)| {
+                    let end = *shared
+                        .get(partition.partition as usize)
+                        .filter(|it| **it > Offset::ZERO)?;
+                    // The position of a job names the topic's ID, which may change.
+                    let is_kept = it.offset <= end && !group.id.starts_with(ID_PREFIX);
+                    Some((
+                        partition,
+                        if is_kept {
+                            it
+                        } else {
+                            CommittedOffset::new(it.offset.min(end))
+                        },
+                    ))
+                }),
+        );
+        // A waiting topic's position is more than an offset, and the link always copies it.
+        if !offsets.is_empty() && forwarded_topic(&group.id).is_none() {
+            all.push(GroupOffsets {
+                id: group.id,
+                is_share,
+                offsets,
+                written: Vec::new(),
+                topics: Arc::default(),
+            });
+        }
+    }
+    Ok(all)
 }
 
 /// Deletes a mirror whose source topic is gone, once a clone has its records. A writable topic is made read-only first.
@@ -221,27 +314,9 @@ async fn find_shared_end(
         .remove(&in_source)
         .unwrap_or(Err(ErrorCode::UnknownServerError));
     let shared = shared_end(end, Some(epoch_end.map_err(cannot_read)?));
-    if shared == Offset::ZERO {
-        return Ok(shared);
-    }
-    let last = shared.saturating_add(-1);
-    let header = async |client: &Client, partition| match client
-        .admin()
-        .read_one_batch(partition, last)
-        .await
-    {
-        Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => Ok(None),
-        read => read.map(|it| it.batches.first().map(|it| it.header)),
-    };
-    let (here, there) = (
-        header(&round.here, &partition).await?,
-        header(source, &in_source).await?,
-    );
-    Ok(if contradict(last, here.as_ref(), there.as_ref()) {
-        Offset::ZERO
-    } else {
-        shared
-    })
+    let differs =
+        last_batches_differ([(&round.here, &partition), (source, &in_source)], shared).await?;
+    Ok(if differs { Offset::ZERO } else { shared })
 }
 
 /// Asks the controller directly, because no client may clone an open transaction or replace a topic.

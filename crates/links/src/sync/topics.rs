@@ -13,7 +13,7 @@ use ottla_metadata::image::TopicImage;
 use ottla_metadata::topic_name::is_internal;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::links::{
-    MIRROR, MIRROR_SOURCE_ID, MirrorState, ROLE, Remedy, RoundKind, SET_ASIDE,
+    LinkDifference, MIRROR, MIRROR_SOURCE_ID, MirrorState, ROLE, Remedy, RoundKind, SET_ASIDE,
 };
 use ottla_protocol::extensions::state::StateKind::{Records, Topics};
 
@@ -104,6 +104,7 @@ pub(super) async fn copy(round: &mut Round<'_>, source: &Client) -> Result<(), C
             Ok(_) => {}
         }
     }
+    round.report.leads_shared_topics = changes.has_writable;
     changes.configs.add_notes(round);
     if !changes.skipped_mirrors.is_empty() {
         let names = Vec::from_iter(
@@ -345,14 +346,16 @@ impl TopicChanges {
         let stopped = self
             .statuses
             .iter()
-            .filter(|it| it.1.is_mirror && it.1.state() == MirrorState::Stopped);
+            .filter(|it| it.1.is_mirror && it.1.needs_rejoin());
         for (name, mirror) in stopped.filter_map(|it| Some((it.0, image.topic(it.0)?))) {
             let Some(source_topic) = round.followed.get(round.link.source_name(name)).cloned()
             else {
                 continue;
             };
             if !is_asked(name) {
-                let text = format!("mirror {name} has stopped: run `ottla link rejoin`");
+                let text = format!(
+                    "mirror {name} has records or partitions that the source lacks, or has stopped: run `ottla link rejoin`"
+                );
                 round.add_difference(Records, Some(name), Remedy::Rejoin, text);
             } else if let Err(why) =
                 Box::pin(set_aside::rejoin(round, source, mirror, &source_topic)).await
@@ -410,6 +413,17 @@ impl TopicChanges {
         }
         errors.extend(admin.alter_topic_configs(&self.configs.altered).await?);
         for error in errors {
+            // An interrupted round has created it, or a client has. The next round can tell.
+            if error.code() == Some(ErrorCode::TopicAlreadyExists) {
+                let text = "a new topic is compared in the next round".to_owned();
+                round.report.differences.push(LinkDifference {
+                    kind: Topics,
+                    topic: None,
+                    remedy: Remedy::Wait,
+                    text,
+                });
+                continue;
+            }
             round.add_problem(Topics, None, Remedy::Other, format!("cannot copy {error}"));
         }
         Ok(())

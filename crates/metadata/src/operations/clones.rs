@@ -68,6 +68,11 @@ impl CloneSource {
         }
     }
 
+    /// A former primary may have added partitions that the other cluster never got.
+    fn drops_partitions_of(&self, source: &TopicImage) -> bool {
+        self.replaces_mirror && (1..source.partitions.len()).contains(&self.end_offsets.len())
+    }
+
     /// The source, and the clone as an ordinary topic with its origin.
     pub(super) fn resolve<'a>(
         &self,
@@ -87,7 +92,9 @@ impl CloneSource {
             return Err(invalid(
                 "internal topics cannot be the source or the target of a clone",
             ));
-        } else if source.partitions.len() != self.end_offsets.len() {
+        } else if source.partitions.len() != self.end_offsets.len()
+            && !self.drops_partitions_of(source)
+        {
             return Err(invalid(format!(
                 "topic '{name}' has {} partitions: specify exactly one end offset for each",
                 source.partitions.len()
@@ -111,6 +118,7 @@ impl CloneSource {
         let assignments = source
             .partitions
             .iter()
+            .take(self.end_offsets.len())
             .zip(0..)
             .map(|(registration, partition)| {
                 let replicas = replicas_of_clone(image, registration).ok_or_else(|| {

@@ -162,6 +162,12 @@ pub(super) async fn show_jobs(link: &LinkHandle, topics: &[String]) {
                     escaped(&some_of(&jobs.running))
                 );
             }
+            if !jobs.standing_by.is_empty() {
+                eprintln!(
+                    "these jobs stand by until the topics that they write to are promoted too: {}",
+                    escaped(&some_of(&jobs.standing_by))
+                );
+            }
             if !jobs.paused.is_empty() {
                 eprintln!(
                     "these jobs are paused; start each with `ottla job resume` unless it still runs elsewhere: {}",

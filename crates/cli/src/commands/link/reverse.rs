@@ -63,6 +63,13 @@ impl SwitchoverArgs {
             eprintln!("would switch over {}", named(&mirrors));
             return Ok(());
         }
+        if switchover.link.now.settings.is_primary && switchover.link.now.mirrors().next().is_none()
+        {
+            eprintln!(
+                "nothing was changed, because this cluster is already the primary: to swap the roles, run the command against the other cluster"
+            );
+            return Ok(());
+        }
         let (mirrors, pause) = Box::pin(switchover.run()).await.inspect_err(|_| {
             if switchover.has_closed_source() {
                 eprintln!("warning: neither cluster accepts writes now: repeat this command, or run it against the other cluster to go back");

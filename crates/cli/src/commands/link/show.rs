@@ -176,7 +176,12 @@ pub(super) fn describe_offsets(report: &LinkReport) -> Option<String> {
         .offsets_obstacle
         .as_ref()
         .map(|it| format!(", because {it}"));
-    Some(format!("{age} old{}", obstacle.unwrap_or_default()))
+    let age = if report.knows_offsets_age {
+        format!("{age} old")
+    } else {
+        format!("of unknown age, and not copied for at least {age}")
+    };
+    Some(age + &obstacle.unwrap_or_default())
 }
 
 fn role(link: &LinkDescription) -> &'static str {

@@ -34,6 +34,8 @@ pub struct MirrorStatus {
     pub leader_epoch: LeaderEpoch,
     /// If it has stopped because it has records that the source lacks: the leader epoch of its last batch.
     pub diverged_epoch: Option<LeaderEpoch>,
+    /// It waits because the source has no such partition, or one that is no copy of this one.
+    pub is_unrelated: bool,
     /// The high watermark here. After a promotion, where the copied records end.
     pub end_offset: Offset,
     /// The source's high watermark when it last responded.
@@ -45,6 +47,11 @@ pub struct MirrorStatus {
 }
 
 impl MirrorStatus {
+    /// Whether it can follow the source only after its records have been set aside.
+    pub fn needs_rejoin(&self) -> bool {
+        self.state == MirrorState::Stopped || (self.is_unrelated && self.is_read_only)
+    }
+
     /// The offsets that are still to be copied. It is `None` unless the source is responding.
     pub fn lag(&self) -> Option<u64> {
         self.last_known_lag()
@@ -130,6 +137,10 @@ pub struct LinkReport {
     pub offsets_read_ms: Option<i64>,
     /// How long ago that was when the link was described.
     pub offsets_age_ms: Option<i64>,
+    /// Otherwise, this controller has not copied any yet, and they are older than the two fields above say.
+    pub knows_offsets_age: bool,
+    /// A topic that both clusters have is writable here.
+    pub leads_shared_topics: bool,
     /// Why newer offsets are not committed yet.
     pub offsets_obstacle: Option<String>,
 }
