@@ -41,6 +41,14 @@ pub(crate) fn add(suite: &mut Suite) {
         two_failovers,
     );
     suite.standalone(
+        "link_promotes_the_target_of_a_job_before_its_source",
+        target_first,
+    );
+    suite.standalone(
+        "link_holds_a_capture_that_may_have_unsent_records",
+        unsent_rows,
+    );
+    suite.standalone(
         "link_lets_a_promoted_topic_change_its_schema",
         partial_promotion,
     );
@@ -243,6 +251,7 @@ fn never_sent() {
 fn two_failovers() {
     let ((mut one, east), (mut other, west)) = (start(settings()), start(settings()));
     east.run("produce t --value shared");
+    east.run("consume t -f earliest -g app -n 1");
     pair(&east, &west, "");
     west.expect_records_of(&east, "t");
     west.run("link pause dr");
@@ -252,18 +261,58 @@ fn two_failovers() {
     west.run("link failover dr --yes");
     west.run("link resume dr");
     west.run("produce t --value west");
+    west.run("consume t -f earliest -g app -e");
     one.start_again().expect("the broker starts again");
     east.wait_for(
         "link describe dr",
         "t-0: it has records that the source lacks",
     );
+    east.expect_error("link verify dr", "the offsets of group app are held back");
     other.kill();
     east.run("link failover dr --yes");
+    assert_eq!(east.offset_of("app"), Some(1));
     east.run("produce t --value last");
     other.start_again().expect("the broker starts again");
     west.run("link rejoin dr --yes");
     west.expect_records_of(&east, "t");
     assert_eq!(west.values("t.unsent"), ["shared", "west"]);
+}
+
+fn target_first() {
+    let ((_source, old), (_broker, new)) = (start(settings()), start(settings()));
+    old.run("topic create in out");
+    old.run("function create copy --topic in --to out --jq .");
+    new.link_to(&old, "");
+    new.run("link promote dr --topic out --idle 100ms");
+    new.run("link promote dr --idle 100ms")
+        .expect_error_text("still runs elsewhere: copy");
+}
+
+fn unsent_rows() {
+    let folders = [(); 2].map(|()| tempfile::tempdir().expect("there is room"));
+    let [(_one, east), (_other, west)] = folders.each_ref().map(|it| {
+        start(settings().with(
+            "ottla.capture.url",
+            &format!("file://{}", it.path().display()),
+        ))
+    });
+    east.run("produce t --value 1");
+    east.run("capture create table --topic t");
+    pair(&east, &west, "");
+    west.run("link verify dr");
+    west.expect_records_of(&east, "t");
+    west.run("link pause dr");
+    west.wait_for("link describe dr", "paused");
+    east.run("produce t --value 2");
+    east.run("capture flush table");
+    west.run("link failover dr --yes");
+    west.run("link resume dr");
+    west.run("produce t --value 3");
+    east.run("link rejoin dr --yes");
+    east.expect_error("link switchover dr", "ottla job resume table --from");
+    east.run("job resume table --from earliest --yes");
+    east.run("link switchover dr")
+        .expect_error_text("these jobs now run here: table");
 }
 
 fn partial_promotion() {

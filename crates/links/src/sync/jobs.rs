@@ -1,20 +1,21 @@
 //! Copies the definitions of jobs. A copy stands by while its topics are mirrors, and its position is copied with the offsets.
 //!
 //! A job runs with the permissions of its user. So that a source cannot use that to reach other topics of this cluster, only jobs
-//! are copied that read and write nothing but mirrors of the link.
+//! are copied that read and write nothing but topics that the link has copied.
 
 use std::collections::BTreeMap;
 
 use ottla_broker_state::jobs::{JobPrincipal, secret_fingerprint};
-use ottla_metadata::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, forwarding_targets};
+use ottla_metadata::config::{BROKER_JOB_CONFIGS, JOB_PRINCIPAL, MirrorConfig, forwarding_targets};
 use ottla_metadata::image::{Configs, ResourceType};
 use ottla_metadata::operations::{ConfigAlteration, KeyChange, check_brokers_change_roles};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
-    FUNCTION_WASM, MODULES_TOPIC, PUSH_HEADERS, PUSH_SECRET, job_source, job_targets, redrive_topic,
+    CAPTURE_TOPIC, FUNCTION_WASM, MODULES_TOPIC, PUSH_HEADERS, PUSH_SECRET, RESTART, job_source,
+    job_targets, redrive_topic,
 };
 use ottla_protocol::extensions::jobs::{ID_PREFIX, PAUSED, forwarded_topic};
-use ottla_protocol::extensions::links::Remedy;
+use ottla_protocol::extensions::links::{MADE_PREFIX, Remedy};
 use ottla_protocol::extensions::state::StateKind::{JobSecrets, Jobs};
 
 use super::round::Round;
@@ -31,6 +32,39 @@ pub(super) struct JobCopier {
 /// The name of the job with this group.
 fn name_of(group: &str) -> &str {
     group.strip_prefix(ID_PREFIX).unwrap_or(group)
+}
+
+/// The note that keeps a capture paused. Its name changes when the operator chooses where the capture continues.
+fn hold_note(group: &str, configs: &Configs) -> String {
+    format!(
+        "{MADE_PREFIX}held.{group} {}",
+        configs.get(RESTART).map_or("", String::as_str)
+    )
+}
+
+fn capture_advice(group: &str) -> String {
+    let name = name_of(group);
+    format!(
+        "capture {name} is paused, because its table here may have rows of records that were set aside, and it would then skip or repeat others: run `ottla job resume {name} --from TIME` here, with the time of the failover"
+    )
+}
+
+/// Pauses the captures of a topic whose records are about to be set aside.
+pub(super) async fn hold_captures(round: &mut Round<'_>, topic: &str) -> Result<(), LinkError> {
+    let image = round.image();
+    for (group, configs) in image
+        .defined_jobs()
+        .filter(|it| it.1.get(CAPTURE_TOPIC).is_some_and(|it| it.trim() == topic))
+    {
+        round.set_note(&hold_note(group, configs), true).await?;
+        round
+            .here
+            .admin()
+            .set_job_paused(group, true, false)
+            .await?;
+        round.report.notes.push(capture_advice(group));
+    }
+    Ok(())
 }
 
 impl JobCopier {
@@ -121,7 +155,15 @@ impl JobCopier {
         let mut needed = job_targets(&source.configs)
             .chain(redrive_topic(&source.configs))
             .chain(modules);
-        let obstacle = match needed.find(|it| !round.followed.contains_key(*it)) {
+        let image = round.image();
+        let was_copied = |name: &str| {
+            image
+                .topic(name)
+                .and_then(|it| MirrorConfig::of(&it.configs))
+                .is_some_and(|it| it.link == round.name)
+        };
+        let obstacle = match needed.find(|it| !round.followed.contains_key(*it) && !was_copied(it))
+        {
             Some(other) => Some(format!("the link does not copy its topic {other}")),
             None if !source.configs.contains_key(JOB_PRINCIPAL) => {
                 Some("the source runs an older release, which has to be upgraded".to_owned())
@@ -141,6 +183,10 @@ impl JobCopier {
         // The copy of an independent source's job is paused, and its operator completes it.
         if relation == Relation::Independent {
             return Some(copy.configs);
+        }
+        if round.has_note(&hold_note(id, own)) {
+            round.add_difference(Jobs, Some(topic), Remedy::Other, capture_advice(id));
+            copy.configs.insert(PAUSED.to_owned(), "true".to_owned());
         }
         for secret in &copy.missing_secrets {
             let command = match *secret {

@@ -54,6 +54,8 @@ struct Snapshot {
     partitions: Vec<TopicPartition>,
     ends: Ends,
     settled_ends: Option<Ends>,
+    /// Their ends here prove nothing.
+    doubtful: BTreeSet<TopicPartition>,
 }
 
 impl OffsetCopier {
@@ -149,12 +151,16 @@ impl OffsetCopier {
         for group in &mut snapshot.groups {
             group.offsets.retain(|it, _| is_followed(&it.topic));
         }
-        let stable_ends = ends(
+        if source.is_some() {
+            snapshot.doubtful.clone_from(&round.doubtful);
+        }
+        let mut stable_ends = ends(
             &round.here,
             &snapshot.partitions,
             IsolationLevel::ReadCommitted,
         )
         .await;
+        stable_ends.retain(|it, _| !snapshot.doubtful.contains(it));
         let facts = |snapshot: &Snapshot, it: &TopicPartition| PartitionFacts {
             source_end: snapshot.ends.get(it).copied(),
             settled_source_end: snapshot
@@ -178,7 +184,8 @@ impl OffsetCopier {
         } else if source.is_some() {
             self.waiting_since.clear();
         }
-        let own_ends = ends(&round.here, &open, IsolationLevel::ReadUncommitted).await;
+        let mut own_ends = ends(&round.here, &open, IsolationLevel::ReadUncommitted).await;
+        own_ends.retain(|it, _| !snapshot.doubtful.contains(it));
         let (mut blocked, mut waiting) = (Vec::<BlockedPartition>::new(), None);
         for partition in open
             .into_iter()
@@ -225,12 +232,13 @@ impl OffsetCopier {
         let Some(snapshot) = self.pending.take() else {
             return Ok(());
         };
-        let stable = ends(
+        let mut stable = ends(
             &round.here,
             &snapshot.partitions,
             IsolationLevel::ReadCommitted,
         )
         .await;
+        stable.retain(|it, _| !snapshot.doubtful.contains(it));
         for mut group in snapshot.groups {
             let here = read_offsets(&round.here, &group.id, group.is_share, &Ends::new())
                 .await?
@@ -432,6 +440,7 @@ async fn read_snapshot(round: &mut Round<'_>, source: &Client) -> Result<Snapsho
         partitions,
         ends,
         settled_ends: None,
+        doubtful: round.doubtful.clone(),
     })
 }
 

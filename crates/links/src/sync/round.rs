@@ -1,12 +1,12 @@
 //! Runs a round every few seconds, and at once when the link's config `request` or its role changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_client::Client;
 use ottla_client::admin::{AlterConfigOp, ConfigResource};
 use ottla_client::cluster::TopicMetadata;
+use ottla_client::{Client, TopicPartition};
 use ottla_metadata::image::MetadataImage;
 use ottla_protocol::extensions::links::{
     LinkDifference, LinkReport, LinkSettings, RoundKind, RoundRequest,
@@ -40,6 +40,8 @@ pub(super) struct Round<'a> {
     pub(super) pairing: Pairing,
     /// The source's topics that have mirrors, by their names in the source.
     pub(super) followed: BTreeMap<Arc<str>, Arc<TopicMetadata>>,
+    /// The partitions whose offsets may stand for other records here than in the source.
+    pub(super) doubtful: BTreeSet<TopicPartition>,
     pub(super) groups: SourceGroups,
     pub(super) report: LinkReport,
 }
@@ -92,6 +94,7 @@ pub(crate) async fn synchronize(runner: Arc<LinkRunner>, name: String) {
             is_requested,
             pairing: Pairing::default(),
             followed: BTreeMap::new(),
+            doubtful: BTreeSet::new(),
             groups: SourceGroups::default(),
             report: LinkReport {
                 request: link.request.clone(),

@@ -15,7 +15,6 @@ use ottla_metadata::image::TopicImage;
 use ottla_metadata::operations::{
     CloneSource, CreateTopics, GENERATIONS_MAX, TopicSpec, is_set_aside_from,
 };
-use ottla_protocol::extensions::job_definition::CAPTURE_TOPIC;
 use ottla_protocol::extensions::jobs::{ID_PREFIX, forwarded_topic};
 use ottla_protocol::extensions::links::{
     MIRROR, MIRROR_SOURCE_ID, MirrorState, MirrorStatus, SET_ASIDE,
@@ -25,6 +24,7 @@ use ottla_protocol::{ErrorCode, Offset, TopicId};
 use tokio::time::{Instant, sleep};
 
 use super::commits::{GroupOffsets, read_offsets};
+use super::jobs::hold_captures;
 use super::offsets::ends;
 use super::round::Round;
 use crate::error::{LinkError, cannot_read};
@@ -76,6 +76,7 @@ pub(super) async fn rejoin(
         });
     }
     shared.truncate(source_topic.partitions.len());
+    hold_captures(round, &mirror.name).await?;
     let trims = trim_offsets(source, source_topic, &shared).await?;
     let own_groups = offsets_of_own_groups(round, &mirror.name, &shared).await?;
     let clone_of = CloneSource {
@@ -89,14 +90,6 @@ pub(super) async fn rejoin(
         "the records of {} that the source lacks are in {aside}",
         mirror.name
     ));
-    let image = round.image();
-    for (group, _) in image.defined_jobs().filter(|it| {
-        it.1.get(CAPTURE_TOPIC)
-            .is_some_and(|it| it.trim() == &*mirror.name)
-    }) {
-        let name = &group[ID_PREFIX.len()..];
-        round.report.notes.push(format!("the table of capture {name} here may have rows of those records, and would then skip others: run `ottla job resume {name} --from TIME` with the time of the failover"));
-    }
     wait_for_ends(round, &mirror.name, &vec![Offset::ZERO; shared.len()]).await?;
     for group in own_groups {
         if let Err(why) = group
@@ -235,6 +228,8 @@ pub(super) async fn remove(
             "A link has set aside the records of a mirror"
         );
         round.report.notes.push(format!("the source no longer has the topic {name} of this cluster, whose records are now in {aside}"));
+    } else {
+        round.report.notes.push(format!("topic {name} has been deleted, because the source does not have it and it had no records"));
     }
     let results = round.here.admin().delete_topics(&[name]).await?;
     Ok(results.into_iter().collect::<Result<(), _>>()?)

@@ -61,6 +61,7 @@ pub(super) async fn copy(round: &mut Round<'_>, source: &Client) -> Result<(), C
             .map(|it| it.topics)
             .unwrap_or_default();
     }
+    round.doubtful = doubtful_partitions(round, &changes.statuses);
     let mut topics = source.admin().list_topics().await?;
     changes.orphans = own_topics(round, &topics).await;
     topics.retain(|it| {
@@ -176,6 +177,26 @@ async fn own_topics(
             .extend((!names.is_empty()).then(|| format!("{text}: {}", names.join(", "))));
     }
     left_over
+}
+
+/// A mirror that has been writable counts as a copy only while it follows its source.
+fn doubtful_partitions(
+    round: &Round<'_>,
+    statuses: &BTreeMap<String, LinkedTopic>,
+) -> BTreeSet<TopicPartition> {
+    let (image, mut all) = (round.image(), BTreeSet::new());
+    for (topic, config) in image.mirrors_of(round.name) {
+        for number in 0..topic.partitions.len() {
+            let status = statuses
+                .get(&*topic.name)
+                .and_then(|it| it.partitions.get(number));
+            let follows = status.is_some_and(|it| it.state == MirrorState::Following);
+            if status.is_some_and(|it| it.needs_rejoin()) || (config.generation > 1 && !follows) {
+                all.insert(TopicPartition::new(Arc::clone(&topic.name), number as i32));
+            }
+        }
+    }
+    all
 }
 
 fn source_role(round: &Round<'_>, configs: &[ConfigEntry]) -> SourceRole {
@@ -305,7 +326,7 @@ impl TopicChanges {
         }
     }
 
-    /// Only a mirror whose source topic is gone is set aside without a command.
+    /// Only a topic that the source does not have any more, or has never got, is set aside without a command.
     async fn set_aside(&mut self, round: &mut Round<'_>, source: &Client) {
         let (image, request) = (round.image(), round.request.clone());
         let is_asked = |name: &str| request.kind == RoundKind::SetAside && request.selects(name);
@@ -313,9 +334,12 @@ impl TopicChanges {
             .link
             .sets_deleted_aside
             .unwrap_or(round.relation() == Relation::Primary);
+        let left_over = round.owned(Topics);
         for topic in &self.orphans {
             let (name, is_mirror) = (&*topic.name, topic.configs.contains_key(MIRROR));
-            let problem = if is_asked(name) || (is_mirror && follows_deletions) {
+            let problem = if is_asked(name)
+                || ((is_mirror || left_over.contains(&topic.id.to_string())) && follows_deletions)
+            {
                 let result = Box::pin(set_aside::remove(
                     round,
                     topic,

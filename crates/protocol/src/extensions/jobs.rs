@@ -43,6 +43,9 @@ pub const SKIP: &str = "ottla.job.skip";
 /// partitions that it leads. The partitions of a redrive topic have the numbers of [`redrive_number`].
 pub const STATUS_PREFIX: &str = "ottla.job.status.";
 
+/// How the reason of a job begins that is paused because its topics are mirrors.
+pub const STANDS_BY: &str = "it stands by until";
+
 /// The upper 16 bits of the producer IDs of jobs. The controller hands out IDs from 0 upward, and never reaches them.
 const PRODUCER_MARK: i64 = 0x4a4f;
 
@@ -100,6 +103,14 @@ impl TableStatus {
             "select * from iceberg_scan('{}') limit 10",
             location.replace('\'', "''")
         )
+    }
+}
+
+impl JobStatus {
+    pub fn stands_by(&self) -> bool {
+        self.reason
+            .as_ref()
+            .is_some_and(|it| it.starts_with(STANDS_BY))
     }
 }
 

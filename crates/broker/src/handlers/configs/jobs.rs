@@ -12,7 +12,7 @@ use ottla_protocol::extensions::job_definition::{
     defines_job, job_source, keeps_job_user, redrive_topic,
 };
 use ottla_protocol::extensions::jobs::{
-    FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, JobState, STATUS_PREFIX, forwarded_topic,
+    FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, JobState, STANDS_BY, STATUS_PREFIX, forwarded_topic,
 };
 use ottla_protocol::messages::StrBytes;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
@@ -132,7 +132,7 @@ pub(super) fn status_entries(
         let mut status = status.current();
         if let Some(link) = holder.filter(|_| status.state == JobState::Paused) {
             status.reason = Some(format!(
-                "it stands by until the mirrors of link {link} are promoted"
+                "{STANDS_BY} the mirrors of link {link} are promoted"
             ));
         }
         if let (Some(reason), Some(detail)) = (

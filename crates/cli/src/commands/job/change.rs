@@ -169,7 +169,8 @@ async fn wait_for(
         job = client.admin().describe_job(job.job).await?;
         let Some((number, late)) = (0..)
             .zip(job.partitions.iter().chain(&job.redrives))
-            .find(|(number, it)| !is_done(*number, it))
+            // A job that stands by carries out the change after the promotion.
+            .find(|(number, it)| !is_done(*number, it) && !it.status.stands_by())
         else {
             return Ok(job);
         };

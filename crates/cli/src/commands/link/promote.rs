@@ -116,6 +116,11 @@ impl FailoverArgs {
                 "warning: the source is still responding, so both clusters may take writes after a failover"
             );
         }
+        if mirrors.is_empty() && link.now.settings.is_primary {
+            eprintln!(
+                "warning: this cluster is already the primary, as far as it knows. If the other one has been promoted in the meantime, this one becomes read-only when that one returns, and `ottla link rejoin` then sets aside what is written here from now on"
+            );
+        }
         if self.change.dry_run {
             eprintln!("would fail over {}", named(&mirrors));
             return Ok(());
