@@ -339,8 +339,10 @@ fn is_selected(round: &Round<'_>, id: &str, copied_jobs: &BTreeSet<String>) -> b
 }
 
 /// A standby also asks for the groups that it has copied earlier, because a list can miss those of a coordinator that is down.
-async fn read_snapshot(round: &mut Round<'_>, source: &Client) -> Result<Snapshot, LinkError> {
-    let read_ms = round.runner.broker.clock.now_ms();
+async fn list_selected(
+    round: &Round<'_>,
+    source: &Client,
+) -> Result<BTreeMap<String, GroupListing>, LinkError> {
     let mut listed = BTreeMap::new();
     if round.relation() == Relation::Primary {
         let owned = round.owned(OffsetsKind);
@@ -378,6 +380,12 @@ async fn read_snapshot(round: &mut Round<'_>, source: &Client) -> Result<Snapsho
     );
     round.set_owned(OffsetsKind, &gone, false).await?;
     listed.retain(|id, _| is_selected(round, id, &copied_jobs));
+    Ok(listed)
+}
+
+async fn read_snapshot(round: &mut Round<'_>, source: &Client) -> Result<Snapshot, LinkError> {
+    let read_ms = round.runner.broker.clock.now_ms();
+    let listed = list_selected(round, source).await?;
     let all = round.followed.values().flat_map(|topic| {
         (0..)
             .take(topic.partitions.len())
