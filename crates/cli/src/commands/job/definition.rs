@@ -95,7 +95,7 @@ impl NewJobArgs {
             configs.entry(name).or_insert(None);
         }
         prepare(client, (&group, &self.topic), &configs).await?;
-        let keeps_position = self.from.is_none() && self.has_position(client, kind, &group).await;
+        let keeps_position = self.from.is_none() && self.has_position(client, kind, &group).await?;
         if keeps_position {
             eprintln!(
                 "job {} continues at its stored position; use --from to choose another start",
@@ -141,26 +141,29 @@ impl NewJobArgs {
     }
 
     /// Whether the job's group has offsets in its topic. Deleting a job deletes them, but a link or a restore can bring them.
-    async fn has_position(&self, client: &Client, kind: JobKind, group: &str) -> bool {
+    async fn has_position(
+        &self,
+        client: &Client,
+        kind: JobKind,
+        group: &str,
+    ) -> Result<bool, CommandError> {
         let admin = client.admin();
-        let partitions = match kind {
-            JobKind::Push => Vec::from_iter(
-                admin
-                    .share_offsets(group)
-                    .await
-                    .unwrap_or_default()
-                    .into_keys(),
-            ),
-            JobKind::Function => Vec::from_iter(
-                admin
-                    .group_offsets(group)
-                    .await
-                    .unwrap_or_default()
-                    .into_keys(),
-            ),
-            JobKind::Forward | JobKind::Capture => Vec::new(),
+        let partitions: Result<Vec<_>, _> = match kind {
+            JobKind::Push => (admin.share_offsets(group).await).map(|it| it.into_keys().collect()),
+            JobKind::Function => {
+                (admin.group_offsets(group).await).map(|it| it.into_keys().collect())
+            }
+            JobKind::Forward | JobKind::Capture => return Ok(false),
         };
-        partitions.iter().any(|it| *it.topic == self.topic)
+        match partitions {
+            Ok(partitions) => Ok(partitions.iter().any(|it| *it.topic == self.topic)),
+            // A group of the other type has this error too.
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(false),
+            Err(error) => Err(CommandError::Failed(format!(
+                "cannot read the stored position of job {}: {error}",
+                self.name
+            ))),
+        }
     }
 
     async fn start_offsets(
