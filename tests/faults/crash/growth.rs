@@ -11,7 +11,7 @@ use ottla_tests::ClusterProcesses;
 use ottla_tests::client::{connect_to, create_topic, end_offsets};
 
 use crate::faults::crash::check::Checker;
-use crate::faults::crash::cluster::{BROKERS, wait_until_in_sync};
+use crate::faults::crash::cluster::BROKERS;
 use crate::faults::crash::load::{AcknowledgementLog, ProducerLoad};
 use crate::faults::crash::run::{CrashPlan, PARTITIONS, SEGMENT, TOPIC, read_all};
 
@@ -69,7 +69,7 @@ async fn grow(plan: &CrashPlan) {
         let began = Instant::now();
         tokio::task::block_in_place(|| cluster.brokers()[index].start_again())
             .unwrap_or_else(|reason| panic!("{reason}"));
-        wait_until_in_sync(&client).await;
+        wait_until_replicated(&client).await;
         println!(
             "broker {} killed{}: in sync again {:?} after its start, longest time without an acknowledgement {:?}",
             index + 1,
@@ -110,10 +110,21 @@ async fn offsets(client: &Client) -> BTreeMap<TopicPartition, i64> {
     response.into_iter().map(offset).collect()
 }
 
-/// Waits until all partitions, including those of the offsets topic, have in-sync replicas on all
-/// brokers.
+/// Waits until all brokers vote in the metadata quorum, and have in-sync replicas of all partitions, including those of the
+/// offsets topic.
 async fn wait_until_replicated(client: &Client) {
     let began = Instant::now();
+    loop {
+        let quorum = client.admin().describe_quorum().await;
+        if (quorum.as_ref()).is_ok_and(|it| it.voters.len() == BROKERS && it.observers.is_empty()) {
+            break;
+        }
+        assert!(
+            began.elapsed() < REPLICATED_WITHIN,
+            "not all brokers vote: {quorum:?}"
+        );
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
     for topic in [TOPIC, "__consumer_offsets"] {
         loop {
             let described = client.admin().describe_topic(topic).await;

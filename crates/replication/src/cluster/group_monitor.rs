@@ -101,6 +101,7 @@ impl GroupMonitor {
             // A long pass is not a delay of this broker, because the heartbeats run between its steps.
             cluster.liveness.lock().check_delay(now);
             forget_known_commits(&replicas, &restarted);
+            self.in_sync.note_restarts(&replicas, &restarted);
             if has_returned {
                 retry_followers(&replicas, &returned);
             }
@@ -336,6 +337,7 @@ impl Cluster {
                 sync.is_in_sync(group, *node, now, self.timing.replica_lag_max)
                     && !gate.has_passed_over(*node, epoch)
                     && !has_new_disk(node)
+                    && !replica.partition.state.membership.is_joining(*node)
                     && !self.is_unusable(*node, group)
             };
             alive(node) && (*node == me || keeps_up())

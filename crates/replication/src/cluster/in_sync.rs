@@ -1,6 +1,6 @@
 //! Which replicas of the groups led here are in sync.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,8 +30,8 @@ struct GroupProgress {
 /// A follower that has caught up with the leader's log as of one check before.
 #[derive(Clone, Copy)]
 struct FollowerProgress {
-    /// When it last had caught up; `None` if its log is shorter now: then it is a new replica that has
-    /// started from the beginning, and what the one before it had does not count.
+    /// When it last had caught up. It is `None` if its broker has restarted since, or if its log is shorter now: then it is
+    /// a new replica that has started from the beginning, and what the one before it had does not count.
     caught_up: Option<Duration>,
     /// The end of its log.
     next_index: LogIndex,
@@ -56,6 +56,21 @@ impl InSyncTracker {
             });
             let next_index = replica.partition.log().state().next_index;
             progress.record(replica.partition.follower_next_indexes(), next_index, now);
+        }
+    }
+
+    /// The replicas on brokers that have restarted are not in sync until they have copied what they have missed.
+    pub(super) fn note_restarts(
+        &mut self,
+        replicas: &[(u64, Arc<HostedReplica>)],
+        restarted: &BTreeSet<NodeId>,
+    ) {
+        for broker in restarted {
+            for (group, _) in replicas {
+                if let Some(progress) = self.groups.get_mut(group) {
+                    progress.note_restart(*broker);
+                }
+            }
         }
     }
 
@@ -135,6 +150,14 @@ impl GroupProgress {
         self.next_index = Some(end);
     }
 
+    fn note_restart(&mut self, node: NodeId) {
+        let unknown = FollowerProgress {
+            caught_up: None,
+            next_index: LogIndex(0),
+        };
+        self.followers.insert(node, unknown);
+    }
+
     fn is_in_sync(&self, node: NodeId, now: Duration, lag_max: Duration) -> bool {
         match self.followers.get(&node) {
             Some(follower) => self.is_within_lag(follower, now, lag_max),
@@ -199,6 +222,18 @@ mod tests {
         assert!(progress.has_caught_up(ONE, LogIndex(10), second(31), LAG_MAX));
         assert!(!progress.has_caught_up(ONE, LogIndex(10), second(32), LAG_MAX));
         assert!(!progress.is_in_sync(ONE, second(32), LAG_MAX));
+    }
+
+    #[test]
+    fn a_restarted_follower_is_in_sync_only_when_it_has_copied_its_backlog() {
+        let mut progress = GroupProgress::default();
+        progress.record(vec![(ONE, LogIndex(10))], LogIndex(10), second(0));
+        progress.record(vec![(ONE, LogIndex(10))], LogIndex(90), second(1));
+        progress.note_restart(ONE);
+        progress.record(vec![(ONE, LogIndex(50))], LogIndex(95), second(2));
+        assert!(!progress.is_in_sync(ONE, second(2), LAG_MAX));
+        progress.record(vec![(ONE, LogIndex(95))], LogIndex(99), second(3));
+        assert!(progress.is_in_sync(ONE, second(3), LAG_MAX));
     }
 
     #[test]

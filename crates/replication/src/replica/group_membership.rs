@@ -25,6 +25,8 @@ pub(crate) struct GroupMembership {
 struct KnownMembers {
     voters: Arc<[NodeId]>,
     members: Arc<MemberSet>,
+    /// The voters that only the new half of a joint configuration has.
+    joining: Vec<NodeId>,
     /// This replica is planned to be the only one.
     is_sole_replica_planned: bool,
     role: ReplicaRole,
@@ -70,6 +72,11 @@ impl GroupMembership {
         Arc::clone(&self.known.read().members)
     }
 
+    /// Whether a member is still becoming a voter. Until then, the group needs a majority of the earlier voters too.
+    pub(crate) fn is_joining(&self, member: NodeId) -> bool {
+        self.known.read().joining.contains(&member)
+    }
+
     /// Whether this very replica votes, not an earlier one of this broker in another log directory.
     pub(crate) fn is_voter(&self) -> bool {
         self.is_among_voters(&self.members())
@@ -101,6 +108,10 @@ impl GroupMembership {
         let members = to_member_set(membership);
         let mut known = self.known.write();
         known.voters = members.voters.keys().copied().collect();
+        known.joining = match membership.get_joint_config().as_slice() {
+            [old, new] => new.difference(old).map(|it| NodeId(it.0)).collect(),
+            _ => Vec::new(),
+        };
         known.members = Arc::new(members);
         known.role = self.role(&known);
         drop(known);
@@ -144,6 +155,22 @@ mod tests {
             .collect();
         membership.set_members(&Membership::new(vec![config], nodes).unwrap());
         membership.known.read().role
+    }
+
+    #[test]
+    fn a_new_voter_is_joining_until_the_joint_configuration_has_ended() {
+        let joining = |halves: &[&[i32]]| {
+            let membership = GroupMembership::new(RaftNodeId(1), HERE, Arc::default());
+            let config = halves
+                .iter()
+                .map(|half| half.iter().copied().map(RaftNodeId).collect());
+            let nodes = BTreeMap::from([1, 2, 3].map(|it| (RaftNodeId(it), DirectoryId(HERE))));
+            membership.set_members(&Membership::new(config.collect(), nodes).unwrap());
+            Vec::from_iter((1..=3).filter(|it| membership.is_joining(NodeId(*it))))
+        };
+        assert_eq!(joining(&[&[1, 2], &[1, 2, 3]]), [3]);
+        assert!(joining(&[&[1, 2, 3]]).is_empty());
+        assert!(joining(&[&[1, 2, 3], &[1, 2]]).is_empty());
     }
 
     #[test]
