@@ -23,21 +23,25 @@ enum Operation {
     Switchover,
     FailoverAndRejoin,
     BackupAndRestore,
+    RestoreFromStore,
     ExportAndPrune,
     GrowAndRecreateTopic,
     SuspendTenant,
+    DeleteOwnerOfJob,
 }
 
 use Operation::*;
 
-const OPERATIONS: [Operation; 7] = [
+const OPERATIONS: [Operation; 9] = [
     Crash,
     Switchover,
     FailoverAndRejoin,
     BackupAndRestore,
+    RestoreFromStore,
     ExportAndPrune,
     GrowAndRecreateTopic,
     SuspendTenant,
+    DeleteOwnerOfJob,
 ];
 
 pub(crate) fn suite() -> Suite {
@@ -66,6 +70,9 @@ pub(crate) fn suite() -> Suite {
             ]);
         },
     );
+    suite.standalone("state_survives_a_store_restore_and_a_deleted_user", || {
+        run(&[DeleteOwnerOfJob, RestoreFromStore])
+    });
     if let Ok(seed) = std::env::var("LIFECYCLE_SEED") {
         let mut random = Random::new(seed.parse().expect("LIFECYCLE_SEED is a number"));
         let operations = [(); RANDOM_OPERATIONS]
@@ -96,6 +103,8 @@ fn run(operations: &[Operation]) {
             Switchover => pair.switch_over(),
             FailoverAndRejoin => pair.fail_over(),
             BackupAndRestore => pair.restore(),
+            RestoreFromStore => pair.restore_from_store(),
+            DeleteOwnerOfJob => pair.delete_owner_of_job(),
             ExportAndPrune => pair.export_and_prune(),
             GrowAndRecreateTopic => pair.grow_and_recreate(),
             SuspendTenant => pair.suspend_tenant(),
@@ -286,6 +295,56 @@ impl Pair {
             .check_definitions(&restored, Some(CopyMethod::Backup));
         self.state.check_results(&restored);
         None
+    }
+
+    /// The topics of the jobs are not tiered, so only the definitions come back.
+    fn restore_from_store(&mut self) -> Option<CopyMethod> {
+        let restored = self.state.restore_store_of(&self.primary);
+        self.state
+            .check_definitions(&restored, Some(CopyMethod::ObjectStore));
+        restored.site.wait_for("job describe acme.double", "paused");
+        restored.site.run("job resume acme.double");
+        restored.site.run("produce acme.in --value 21");
+        restored
+            .site
+            .run("produce acme.later --value due --delay 1s");
+        for (topic, value) in [("acme.out", "42"), ("acme.now", "due")] {
+            eventually("the job continues", || {
+                restored.site.values(topic) == [value]
+            });
+        }
+        None
+    }
+
+    /// The job must not run on either cluster until another user takes it over, and then continues where it has stopped.
+    fn delete_owner_of_job(&mut self) -> Option<CopyMethod> {
+        let site = &self.primary.site;
+        site.run("topic create owned.in owned.out");
+        site.run("acl create --allow User:owner --operation all --topic * --group *");
+        self.standby.site.run("user create owner --iterations 4096");
+        let password = site.run("user create owner --iterations 4096").stdout;
+        let create = "function create owned --topic owned.in --to owned.out --jq .";
+        let creation = self.primary.command_of("owner", password.trim(), create);
+        creation.succeed();
+        site.run("produce owned.in --value 11");
+        site.wait_for("consume owned.out -f earliest -e", "11");
+        self.wait_until_equal();
+        site.run("user delete owner --yes");
+        let stopped = "the user User:owner has been deleted";
+        site.wait_for("job describe owned", stopped);
+        site.run("produce owned.in --value 22");
+        let method = self.switch_over();
+        let site = &self.primary.site;
+        site.wait_for("job describe owned", stopped);
+        assert_eq!(site.values("owned.out"), ["11"]);
+        site.run("function update owned --jq (.)");
+        eventually("the job continues", || {
+            site.values("owned.out") == ["11", "22"]
+        });
+        site.run("job delete owned --yes");
+        site.run("acl delete --allow User:owner --topic * --group * --yes");
+        site.run("topic delete owned.in owned.out --yes");
+        method
     }
 
     fn export_and_prune(&mut self) -> Option<CopyMethod> {

@@ -54,18 +54,22 @@ impl SavedPosition {
         };
         let stretches: Vec<Stretch> = words.map(stretch).collect::<Option<_>>()?;
         let is_valid = stretches.len() <= STRETCHES_MAX
-            && stretches.is_sorted_by(|one, next| one.from <= next.from && one.mark >= next.mark)
-            && stretches.last()?.from <= offset;
+            && stretches.is_sorted_by(|one, next| one.from <= next.from && one.mark >= next.mark);
+        let mut position = Position {
+            seen: offset.max(stretches.last()?.from),
+            stretches,
+        };
+        // A restore from the object store lowers the offset to the end of the restored log, and keeps the metadata.
+        if position.seen > offset {
+            position.truncate(offset);
+        }
         is_valid.then_some(SavedPosition {
             topic_id,
             transaction: (
                 producer_id.parse().ok()?,
                 ProducerEpoch(epoch.parse().ok()?),
             ),
-            position: Position {
-                seen: offset,
-                stretches,
-            },
+            position,
         })
     }
 }
@@ -98,6 +102,13 @@ mod tests {
     }
 
     #[test]
+    fn a_position_whose_offset_was_lowered_is_truncated() {
+        let mut expected = position_in("abc", Offset(10), TEXT).unwrap();
+        expected.truncate(Offset(3));
+        assert_eq!(position_in("abc", Offset(3), TEXT), Some(expected));
+    }
+
+    #[test]
     fn a_reset_and_a_new_topic_start_again_and_other_text_is_rejected() {
         assert_eq!(
             position_in("abc", Offset(4), ""),
@@ -110,7 +121,6 @@ mod tests {
         for text in [
             "2 abc 7:3 0:1:2",
             "1 abc 7:3",
-            "1 abc 7:3 11:1:2",
             "1 abc 7:3 0:1:2 1:5:2",
             "note",
         ] {

@@ -10,8 +10,13 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use crate::product::common::link_site::{self, Site};
+use crate::product::common::run::{offline, ottla_at};
+use crate::product::common::tiered_topic::{DirectoryStore, files_in};
+use crate::product::tiering::tiered_restore::{RESTORE, owner_of};
+use crate::product::tiering::tiered_safety::copy_directory;
 use crate::product::upgrade::features::commands::{eventually, table};
 
+const SASL_LISTENER: &str = "SASL_PLAINTEXT";
 const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 pub(crate) const JOBS: [&str; 4] = [
     "acme.double",
@@ -26,6 +31,7 @@ pub(crate) struct LiveCluster {
     pub(crate) broker: BrokerProcess,
     pub(crate) site: Site,
     pub(crate) folder: TempDir,
+    store: DirectoryStore,
 }
 
 /// The commands for the thing of one kind that each generation replaces. `#` stands for the number in its name.
@@ -132,6 +138,18 @@ impl LiveCluster {
             .stdin(schema.to_string())
     }
 
+    /// A command of a user who authenticates.
+    pub(crate) fn command_of(&self, user: &str, password: &str, line: &str) -> Tool {
+        let settings = [
+            ("security.protocol", SASL_LISTENER),
+            ("sasl.mechanism", "SCRAM-SHA-512"),
+            ("sasl.username", user),
+            ("sasl.password", password),
+        ];
+        let tool = ottla_at(&self.broker.bootstrap_with(SASL_LISTENER), line);
+        tool.args(settings.map(|(name, value)| format!("--property={name}={value}")))
+    }
+
     /// No copy contains the secret of a job.
     pub(crate) fn set_push_secret(&self) {
         let file = self.folder.path().join("secret");
@@ -158,19 +176,59 @@ impl LiveState {
 
     /// An empty cluster that can run the jobs.
     pub(crate) fn start_cluster(&self) -> LiveCluster {
+        self.start_with(DirectoryStore::new(), None)
+    }
+
+    /// A new cluster that is restored from a copy of the object store of another.
+    pub(crate) fn restore_store_of(&self, lost: &LiveCluster) -> LiveCluster {
+        let name = |generation: u32| (FIRST_NAME + generation).to_string();
+        let (new, old) = (name(self.generation), name(self.generation - 1));
+        lost.site.run(&format!(
+            "topic create last{new} -c remote.storage.enable=true"
+        ));
+        eventually(&json!([true, true, false]), || {
+            let dump = offline(&["dump", &lost.store.url()]).run().stdout;
+            let files = files_in(&lost.store.0.path().join("v1/offsets")).into_iter();
+            let offsets = files.filter_map(|it| std::fs::read(it.0).ok()).flatten();
+            let offsets = String::from_utf8_lossy(&Vec::from_iter(offsets)).into_owned();
+            json!([
+                dump.contains(&format!("last{new}")),
+                offsets.contains(&format!("g{new}")),
+                offsets.contains(&format!("g{old}"))
+            ])
+        });
+        let copy = DirectoryStore::new();
+        lost.broker.pause();
+        copy_directory(lost.store.0.path(), copy.0.path());
+        lost.broker.unpause();
+        let lost_id = owner_of(&copy);
+        self.start_with(copy, Some(&lost_id))
+    }
+
+    fn start_with(&self, store: DirectoryStore, lost_id: Option<&str>) -> LiveCluster {
         let folder = tempfile::tempdir().expect("there is room");
-        let settings = link_site::with_authorizer()
+        let mut settings = link_site::with_authorizer()
+            .with_listener(SASL_LISTENER)
+            .with("sasl.enabled.mechanisms", "SCRAM-SHA-512")
+            .with_store(&store.url())
+            // After a crash, the session of the push subscription has to expire.
+            .with("group.share.min.session.timeout.ms", "10000")
+            .with("group.share.session.timeout.ms", "10000")
             .with("ottla.http.access", "anonymous")
             .with(
                 "ottla.capture.url",
                 &format!("file://{}", folder.path().display()),
             )
             .with("ottla.push.allowed.urls", &self.endpoint.url);
+        if let Some(id) = lost_id {
+            settings = settings.with(RESTORE, id);
+        }
         let (broker, site) = link_site::start(settings);
         LiveCluster {
             broker,
             site,
             folder,
+            store,
         }
     }
 

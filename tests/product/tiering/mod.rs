@@ -3,7 +3,7 @@
 mod clones;
 mod tiered_directory;
 mod tiered_ownership;
-mod tiered_restore;
+pub(crate) mod tiered_restore;
 mod tiered_s3;
 pub(crate) mod tiered_safety;
 mod tiered_topic_restore;

@@ -19,6 +19,7 @@ pub(super) struct ForwardingPlan<'a> {
     planned: BTreeMap<String, Vec<String>>,
     /// The source and a target of each function or push subscription that the request creates or changes.
     planned_jobs: Vec<(String, String)>,
+    needs_targets: bool,
 }
 
 /// An error if these configs need brokers that are newer than a registered one.
@@ -54,6 +55,15 @@ impl<'a> ForwardingPlan<'a> {
             image,
             planned: BTreeMap::new(),
             planned_jobs: Vec::new(),
+            needs_targets: true,
+        }
+    }
+
+    /// The target of a restored topic may be restored after it, or may have been deleted.
+    pub(super) fn for_restore(image: &'a MetadataImage) -> ForwardingPlan<'a> {
+        ForwardingPlan {
+            needs_targets: false,
+            ..ForwardingPlan::new(image)
         }
     }
 
@@ -84,7 +94,10 @@ impl<'a> ForwardingPlan<'a> {
                 return invalid(format!(
                     "records cannot be forwarded to {target}, because they would come back to {topic}"
                 ));
-            } else if self.image.topic(target).is_none() && !self.planned.contains_key(target) {
+            } else if self.needs_targets
+                && self.image.topic(target).is_none()
+                && !self.planned.contains_key(target)
+            {
                 return invalid(format!(
                     "records cannot be forwarded to {target}, because that topic does not exist: create it first"
                 ));

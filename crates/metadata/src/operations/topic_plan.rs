@@ -52,6 +52,7 @@ impl<'a> TopicPlan<'a> {
     pub(super) fn for_restore(image: &'a MetadataImage, defaults: &'a CreationDefaults) -> Self {
         Self {
             policies: None,
+            forwarding: ForwardingPlan::for_restore(image),
             ..Self::new(image, defaults)
         }
     }
