@@ -1,8 +1,11 @@
 //! What links and their commands do when the clusters differ.
 
-use ottla_tests::Suite;
+use std::time::Duration;
+
 use ottla_tests::metrics_page::{http_address, metric};
 use ottla_tests::transactional::TestTransactionalProducer;
+use ottla_tests::wait::{poll_at, until};
+use ottla_tests::{ClusterProcesses, Suite};
 
 use crate::product::common::link_site::{Site, settings, start, with_authorizer};
 use crate::product::common::records::RecordAccess;
@@ -19,6 +22,11 @@ pub(crate) fn add(suite: &mut Suite) {
         "link_copies_offsets_past_a_transaction_and_a_deleted_topic",
         unrelated_topic,
     );
+    suite.standalone(
+        "link_copies_offsets_past_a_partition_without_a_leader",
+        unrelated_offline_partition,
+    );
+    suite.standalone("link_keeps_an_unchanged_offset_from_expiring", quiet_offset);
     suite.standalone(
         "link_names_a_topic_in_its_way_and_copies_a_mirror",
         in_the_way,
@@ -116,6 +124,44 @@ fn unrelated_topic() {
         "open-0 has an open transaction",
     );
     new.expect_error("link verify dr", "the source has deleted topic gone");
+}
+
+fn unrelated_offline_partition() {
+    let mut cluster = ClusterProcesses::start(3, settings()).expect("the cluster starts");
+    let (old, (_broker, new)) = (Site(cluster.bootstrap()), start(settings()));
+    old.run("topic create a -r 3");
+    old.run("topic create single -p 3 -r 1");
+    produce_numbers(&old.0, "a", 0..100);
+    old.run("consume a -f earliest -g app -n 10");
+    new.link_to(&old, "");
+    eventually("the offset is copied", || new.offset_of("app") == Some(10));
+    cluster.brokers()[2].kill();
+    old.run("consume a -g app -n 80");
+    until("the new offset is copied", Duration::from_secs(90), || {
+        (new.offset_of("app") == Some(90)).then_some(())
+    });
+}
+
+/// The offset of a group that exists only on the standby shows when the copied one would have expired.
+fn quiet_offset() {
+    let expiring = settings()
+        .with("offsets.retention.minutes", "1")
+        .with("offsets.retention.check.interval.ms", "1000");
+    let ((_one, east), (_other, west)) = (start(settings()), start(expiring));
+    produce_numbers(&east.0, "t", 0..20);
+    east.run("consume t -f earliest -g app -n 7");
+    west.run(&format!(
+        "link create dr --source {} --topic * --group app",
+        east.0
+    ));
+    eventually("the offset is copied", || west.offset_of("app") == Some(7));
+    west.run("consume t -f earliest -g local -n 1");
+    let expiry = poll_at(Duration::from_secs(1), Duration::from_secs(120), || {
+        west.offset_of("local").is_none().then_some(())
+    });
+    assert!(expiry.is_some(), "the local offset does not expire");
+    west.run("link promote dr --idle 100ms");
+    assert_eq!(west.offset_of("app"), Some(7));
 }
 
 fn in_the_way() {
@@ -353,6 +399,10 @@ fn job_in_advance() {
     old.wait_for("job list", "paused");
     old.run("produce in --value 2");
     new.run(&format!("link create dr --source {} --topic *", old.0));
+    // An offset beyond the end of the mirror would be lowered.
+    ["in", "out"]
+        .into_iter()
+        .for_each(|it| new.expect_records_of(&old, it));
     new.run("group reset-offsets ottla.job.double --topic in --to 1 --execute");
     new.run("function create double --topic in --to out --jq .value*=2")
         .expect_error_text("continues at its stored position");

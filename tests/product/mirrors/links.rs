@@ -1,9 +1,11 @@
 //! Mirrors, what else a link copies, and a migration.
 
 use ottla_tests::metrics_page::metric;
+use ottla_tests::share_member::{ShareAnswer, ShareMember};
 use ottla_tests::{BrokerKind, ClusterProcesses, Requirement, Suite};
 
 use crate::product::common::link_site::{Site, settings, start, start_kind, with_authorizer};
+use crate::product::common::records::RecordAccess;
 use crate::product::common::run::{expect_numbers, json_lines, produce_numbers};
 use crate::product::common::tiered_topic::eventually;
 
@@ -13,6 +15,12 @@ pub(crate) fn add(suite: &mut Suite) {
         &[Requirement::KafkaTools],
         "link_migrates_from_kafka",
         || migration(BrokerKind::Kafka),
+    );
+    suite.standalone("link_moves_a_queue_from_ottla", || queue(BrokerKind::Ottla));
+    suite.standalone_needing(
+        &[Requirement::KafkaTools],
+        "link_moves_a_queue_from_kafka",
+        || queue(BrokerKind::Kafka),
     );
     suite.standalone(
         "link_continues_while_leaders_are_killed_on_both_sides",
@@ -36,7 +44,9 @@ pub(crate) fn add(suite: &mut Suite) {
 
 fn migration(kind: BrokerKind) {
     let ((_source, old), (mut broker, new)) = (start_kind(kind, settings()), start(settings()));
-    old.run("topic create trimmed paid -c retention.ms=30d");
+    old.run("topic create trimmed -c retention.ms=30d");
+    // The records of its transactions have the timestamp 0.
+    old.run("topic create paid -c retention.ms=-1");
     old.run("topic create stamped -c message.timestamp.type=LogAppendTime");
     old.run("topic create latest -c cleanup.policy=compact -c segment.ms=100 -c min.cleanable.dirty.ratio=0.01");
     produce_numbers(&old.0, "trimmed", 0..1000);
@@ -83,7 +93,14 @@ fn migration(kind: BrokerKind) {
     broker.kill();
     broker.start_again().expect("the broker starts again");
     old.run("consume trimmed -g billing -n 5");
-    new.run("link promote dr --idle 500ms")
+    // A rehearsal reads records that the application in the source has yet to process.
+    eventually("the offset is copied", || {
+        new.offset_of("billing") == Some(715)
+    });
+    new.run("consume trimmed -g billing -n 100");
+    let ahead = "group billing is at offset 815 of trimmed-0 here, but at 715 in the source";
+    new.expect_error("link promote dr --idle 500ms", ahead);
+    new.run("link promote dr --idle 500ms --offsets source")
         .expect_error_text("promoted 5 topics");
     assert!(
         !new.run("config describe topic trimmed")
@@ -101,6 +118,36 @@ fn migration(kind: BrokerKind) {
     new.run("link delete dr --yes");
     broker.restart().expect("the broker restarts");
     new.run("produce paid --value later");
+}
+
+/// The share group must not get the aborted record, nor the acknowledged ones without a warning.
+fn queue(kind: BrokerKind) {
+    let ((source, old), (broker, new)) = (start_kind(kind, settings()), start(settings()));
+    produce_numbers(&old.0, "work", 0..10);
+    old.run("config alter group workers --set share.auto.offset.reset=earliest --set share.isolation.level=read_committed");
+    let mut worker = ShareMember::join(&source, "workers", "work");
+    worker.answer(10, |_| ShareAnswer::Accept);
+    worker.leave();
+    old.transaction("aborted", "work", Some(false));
+    old.run("produce work --value new");
+    new.link_to(&old, "");
+    let promoted = new.run("link promote dr --idle 500ms");
+    new.run("config describe group workers")
+        .expect_text("read_committed");
+    let access = RecordAccess::at(&new.0);
+    let offsets = access
+        .runtime
+        .block_on(access.client.admin().share_offsets("workers"));
+    let start = offsets.expect("the group is copied").pop_first();
+    let start = start.and_then(|it| it.1.start).expect("it has a start").0;
+    if start < 10 {
+        promoted.expect_error_text("workers");
+    }
+    let mut worker = ShareMember::join(&broker, "workers", "work");
+    worker.answer(10 - start + 1, |offset| {
+        assert!(offset < 10 || offset == 12, "offset {offset} is delivered");
+        ShareAnswer::Accept
+    });
 }
 
 fn killed_leaders() {
