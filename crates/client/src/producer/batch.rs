@@ -131,6 +131,13 @@ impl PendingBatch {
         }
     }
 
+    /// Allocates the memory for this many more bytes of records, if the batch is open.
+    pub(super) fn reserve(&mut self, bytes: usize) {
+        if let BatchContent::Open(builder) = &mut self.content {
+            builder.reserve(bytes);
+        }
+    }
+
     /// Adds a record. Only for a batch that is still open.
     pub(super) fn push(
         &mut self,

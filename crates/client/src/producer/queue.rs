@@ -119,6 +119,8 @@ impl PartitionQueue {
             (true, true) => PushResult::ClosedAndOpened,
             (true, false) => PushResult::Opened,
         };
+        // A batch that follows a full one will probably be as large, and is then not copied while it grows.
+        let expected_bytes = self.open.as_ref().map(PendingBatch::size_bytes);
         if pushed != PushResult::Joined {
             self.close_open_batch();
         }
@@ -134,6 +136,9 @@ impl PartitionQueue {
                 settings.compression_level,
             )
         });
+        if let (PushResult::ClosedAndOpened, Some(bytes)) = (pushed, expected_bytes) {
+            open.reserve(bytes.min(settings.batch_bytes));
+        }
         (open.push(record, timestamp, size_bytes), pushed)
     }
 

@@ -70,6 +70,11 @@ impl BatchBuilder {
         self
     }
 
+    /// Allocates the memory for this many more bytes of records at once.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.uncompressed.reserve_exact(bytes);
+    }
+
     /// Adds a record. `timestamp` is in ms since the epoch, or −1 for none.
     pub fn push(
         &mut self,
