@@ -46,9 +46,10 @@ done
 link() { mkdir -p "$(dirname "shell$2")" && ln -s "$1" "shell$2"; }
 link /bin/busybox /usr/bin/env
 link /bin/bash /usr/bin/bash
-link /bin/ottla /usr/bin/cub
-for tool in broker-api-versions cluster configs console-consumer console-producer storage topics; do
-  link /bin/ottla "/usr/bin/kafka-$tool"
+for directory in /bin /usr/bin; do link /bin/ottla "$directory/cub"; done
+for tool in acls broker-api-versions cluster configs console-consumer console-producer consumer-groups metadata-quorum \
+  storage topics; do
+  for directory in /bin /usr/bin; do link /bin/ottla "$directory/kafka-$tool"; done
   for directory in /usr/bin /opt/kafka/bin /opt/bitnami/kafka/bin /kafka/bin; do
     link /bin/ottla "$directory/kafka-$tool.sh"
   done

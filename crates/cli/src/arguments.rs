@@ -64,6 +64,8 @@ pub(crate) enum OttlaCommand {
         /// The name of the function, for the list of processes
         name: String,
     },
+    #[command(hide = true)]
+    KubernetesRack(serve::KubernetesRackArgs),
     #[command(subcommand)]
     Push(push::PushCommand),
     #[command(subcommand)]

@@ -6,13 +6,17 @@ use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use ottla_client::config::InvalidSetting;
 use ottla_config::nearest::most_similar;
-use ottla_config::properties;
+use ottla_config::{FileReader, properties, replace_placeholders};
 use ottla_metadata::config::{TOPIC_KEYS, topic_key};
+use ottla_platform::files;
 use ottla_security::secret::Secret;
 
 use crate::escape::escaped;
 use crate::failure::CommandError;
 use crate::quantities::without_unit;
+
+/// The maximum size of a file with values for placeholders.
+const PROVIDED_BYTES_MAX: u64 = 1 << 20;
 
 /// Name and value of a setting.
 pub(crate) type Property = (String, String);
@@ -100,10 +104,27 @@ pub(crate) fn read_file(path: &Path) -> Result<Vec<ClientProperty>, CommandError
         |error: &dyn std::fmt::Display| CommandError::Usage(format!("{}: {error}", path.display()));
     let bytes = std::fs::read(path).map_err(|error| usage(&error))?;
     let entries = properties::parse(&bytes).map_err(|error| usage(&error))?;
-    Ok(entries
-        .into_iter()
-        .map(|entry| ClientProperty::new(entry.key, entry.value))
+    let settings = entries.into_iter().map(|it| (it.key, it.value)).collect();
+    let settings = replace_placeholders(settings, environment(), SYSTEM_FILES)
+        .map_err(|(name, error)| usage(&format_args!("{name}: {error}")))?;
+    let settings = settings.into_iter();
+    Ok(settings
+        .map(|(name, value)| ClientProperty::new(name, value))
         .collect())
+}
+
+/// Reads the files of placeholders such as `${file:path:key}`.
+pub(crate) const SYSTEM_FILES: FileReader = FileReader {
+    read: |path| files::read_limited(path, PROVIDED_BYTES_MAX),
+    resolve: |path| std::fs::canonicalize(path),
+};
+
+/// The environment variables. One that is not valid Unicode cannot be a setting.
+pub(crate) fn environment() -> Vec<(String, String)> {
+    let variables = std::env::vars_os();
+    variables
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .collect()
 }
 
 /// Passes each setting to the first of `takers` that knows it. Returns the names that none of them knows.

@@ -43,7 +43,16 @@ pub(crate) struct SurveyArgs {
 pub(crate) enum Unanswered {
     /// The user lacks a right, or the broker the API. It says nothing about the cluster's health.
     Rejected(String),
+    /// The broker is running, but has rejected the credentials, or the TLS handshake has failed.
+    Unauthenticated(String),
     Failed(String),
+}
+
+impl Unanswered {
+    pub(crate) fn reason(&self) -> &str {
+        let (Self::Rejected(reason) | Self::Unauthenticated(reason) | Self::Failed(reason)) = self;
+        reason
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -87,8 +96,7 @@ impl SurveyArgs {
 
     pub(crate) async fn take_from(&self, client: &Client) -> Result<ClusterSurvey, CommandError> {
         let admin = client.admin();
-        let required =
-            |(Unanswered::Rejected(text) | Unanswered::Failed(text))| CommandError::Failed(text);
+        let required = |error: Unanswered| CommandError::Failed(error.reason().to_owned());
         let cluster = self.ask(admin.describe_cluster()).await.map_err(required)?;
         let topics = self.ask(admin.list_topics()).await.map_err(required)?;
         // Before anything that may wait: a broker answers the requests of a connection in order.
@@ -160,6 +168,9 @@ impl SurveyArgs {
         match timeout(self.timeout, question).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) if is_rejection(&error) => Err(Unanswered::Rejected(error.to_string())),
+            Ok(Err(error)) if error.is_authentication() => {
+                Err(Unanswered::Unauthenticated(error.to_string()))
+            }
             Ok(Err(error)) => Err(Unanswered::Failed(error.to_string())),
             Err(_) => Err(Unanswered::Failed(self.silence())),
         }
@@ -334,6 +345,7 @@ pub(crate) mod testing {
             directory: Default::default(),
             log_end_offset: Offset(9),
             last_fetch_ms: 60_000,
+            last_caught_up_ms: 60_000,
         };
         let partition = |ids: &&[i32]| PartitionMetadata {
             leader: Some(NodeId(ids[0])),

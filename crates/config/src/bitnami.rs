@@ -27,6 +27,7 @@ const CONFIG_DIRECTORIES: [&str; 2] = ["/opt/bitnami/kafka/config", "/bitnami/ka
 pub(super) fn is_bitnami_variable(name: &str) -> bool {
     let name = name.strip_suffix("_FILE").unwrap_or(name);
     let others = [
+        "KAFKA_CLIENT_LISTENER_NAME",
         "KAFKA_CONTROLLER_USER",
         "KAFKA_CONTROLLER_PASSWORD",
         "KAFKA_INTER_BROKER_USER",

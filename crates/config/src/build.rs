@@ -96,6 +96,7 @@ impl Config {
         let config = Config {
             node_id: NodeId(int(settings.number(settings.effective_name("node.id")))),
             rack: settings.text("broker.rack"),
+            shutdown_wait: time(settings.number("ottla.shutdown.wait.ms")),
             is_broker: node::is_broker(&settings),
             cluster_id,
             follows_kafka_quorum,

@@ -166,20 +166,16 @@ fn from_kafka_variables(
         } else {
             name
         };
-        if let Some(other) = given.iter().find(|it| it.key == name && it.value != *value) {
-            report.problem(ConfigProblem::Contradiction {
-                key: name,
-                first: other.source.clone(),
-                second: variable.clone(),
-            });
+        // Kafka's images write the value to a properties file, where a backslash continues a line.
+        let value = &value.replace("\\\n", "");
+        let setting = RawSetting::of_variable(&name, value, variable);
+        if let Some(other) = given
+            .iter_mut()
+            .find(|it| it.key == name && it.value != *value)
+        {
+            resolve_contradiction(other, setting, (variable, prefix), report);
         } else if !matches!(setting_support(&name), SettingSupport::Unknown) {
-            given.push(RawSetting {
-                key: name,
-                value: value.clone(),
-                source: SettingSource::Environment {
-                    variable: variable.clone(),
-                },
-            });
+            given.push(setting);
         } else if let Some(nearest) = suggestion(&name) {
             let meant = nearest.replace('_', "__").replace('.', "_").to_uppercase();
             report.warn(format!(
@@ -188,6 +184,52 @@ fn from_kafka_variables(
         }
     }
     given
+}
+
+/// A setting has one value with Bitnami's prefix, and another with Kafka's. Kafka's applies if a wrong choice does little harm.
+fn resolve_contradiction(
+    earlier: &mut RawSetting,
+    later: RawSetting,
+    (variable, prefix): (&str, &str),
+    report: &mut ConfigReport,
+) {
+    let (key, first) = (earlier.key.clone(), earlier.source.clone());
+    if is_critical(&key) {
+        let second = variable.to_owned();
+        return report.problem(ConfigProblem::Contradiction { key, first, second });
+    }
+    if prefix == KAFKA_PREFIX {
+        *earlier = later;
+    }
+    report.warn(format!(
+        "{key} has different values in {first} and in {variable}; the broker uses {}",
+        earlier.source
+    ));
+}
+
+/// Whether a setting concerns security, the location of data, or other nodes.
+fn is_critical(key: &str) -> bool {
+    const WORDS: [&str; 17] = [
+        "acl",
+        "authorizer",
+        "controller",
+        "dir",
+        "dirs",
+        "id",
+        "listener",
+        "listeners",
+        "peer",
+        "principal",
+        "roles",
+        "sasl",
+        "security",
+        "ssl",
+        "token",
+        "url",
+        "zookeeper",
+    ];
+    let is_security = super::keys::is_security(key);
+    is_security || key.split('.').any(|it| WORDS.contains(&it))
 }
 
 /// The JAAS file in the options of a JVM. A second `=` tells Java to read no other file.
@@ -230,6 +272,16 @@ pub(super) fn read_secret_file(
     files: FileReader,
     report: &mut ConfigReport,
 ) -> Option<String> {
+    read_named_file(&format!("{variable} (environment)"), path, files, report)
+}
+
+/// The same for any source of the file's name.
+pub(super) fn read_named_file(
+    origin: &str,
+    path: &Path,
+    files: FileReader,
+    report: &mut ConfigReport,
+) -> Option<String> {
     let read = || {
         let bytes = (files.read)(path).map_err(|error| error.to_string())?;
         let decoded = decode(&bytes).map_err(|error| error.to_string())?;
@@ -237,7 +289,7 @@ pub(super) fn read_secret_file(
     };
     let unreadable = |reason| {
         report.problem(ConfigProblem::UnreadableFile {
-            origin: format!("{variable} (environment)"),
+            origin: origin.to_owned(),
             path: path.display().to_string(),
             reason,
         });

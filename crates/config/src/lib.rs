@@ -100,7 +100,7 @@ pub use memory::MemoryLimit;
 pub use observability::ObservabilitySettings;
 pub use peers::{PeerKeys, PeerSecuritySettings, PeerSettings};
 pub use print::template;
-pub use providers::{FileReader, PlaceholderError};
+pub use providers::{FileReader, PlaceholderError, replace_placeholders};
 pub use raw_setting::SettingSource;
 pub use settings::DescribedSetting;
 pub use share::ShareGroupSettings;

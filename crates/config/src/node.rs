@@ -1,9 +1,15 @@
 //! The identity and the roles of this node.
 
+use std::path::Path;
+
+use super::environment::read_named_file;
 use super::error::InvalidValueReason;
+use super::providers::FileReader;
 use super::report::ConfigReport;
 use super::settings::MergedSettings;
 
+const RACK: &str = "broker.rack";
+const RACK_FILE: &str = "ottla.rack.file";
 const CLUSTER_ID: &str = "ottla.cluster.id";
 const CLUSTER_ID_LEN_MAX: usize = 64;
 
@@ -13,6 +19,23 @@ pub(super) fn is_broker(settings: &MergedSettings) -> bool {
         .items("process.roles")
         .iter()
         .any(|it| it == "broker")
+}
+
+/// Sets `broker.rack` from `ottla.rack.file`.
+pub(super) fn read_rack(
+    settings: &mut MergedSettings,
+    files: FileReader,
+    report: &mut ConfigReport,
+) {
+    let path = settings.text(RACK_FILE);
+    let Some(path) = path.filter(|_| settings.text(RACK).is_none()) else {
+        return;
+    };
+    let text = read_named_file(RACK_FILE, Path::new(&path), files, report).unwrap_or_default();
+    if !text.trim().is_empty() {
+        let source = settings.source(RACK_FILE).clone();
+        settings.derive(RACK, text.trim(), &source);
+    }
 }
 
 pub(super) fn check_ids(settings: &mut MergedSettings, report: &mut ConfigReport) {

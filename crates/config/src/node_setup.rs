@@ -53,6 +53,7 @@ impl NodeSetup {
             image::keep_node_id(&mut settings, existing, report);
         }
         node::check_ids(&mut settings, report);
+        node::read_rack(&mut settings, files, report);
         log_dirs::check(&settings, report);
 
         let setup = NodeSetup {

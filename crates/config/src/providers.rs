@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use regex::Regex;
 
 use super::properties;
-use super::raw_setting::RawSetting;
+use super::raw_setting::{RawSetting, SettingSource};
 use super::text::decode;
 
 const PROVIDERS: &str = "config.providers";
@@ -73,6 +73,29 @@ pub enum PlaceholderError {
     NoPath { provider: String },
     #[error("a placeholder for {provider} cannot have a path: ${{{provider}:VARIABLE}}")]
     PathOfVariable { provider: String },
+}
+
+/// Replaces the placeholders in the settings of a client, and removes the settings of the providers.
+///
+/// # Errors
+/// The name of the first setting whose placeholder has no value, and the reason.
+pub fn replace_placeholders(
+    settings: Vec<(String, String)>,
+    environment: Vec<(String, String)>,
+    files: FileReader,
+) -> Result<Vec<(String, String)>, (String, PlaceholderError)> {
+    let mut given = Vec::from_iter(settings.into_iter().map(|(key, value)| RawSetting {
+        key,
+        value,
+        source: SettingSource::Default,
+    }));
+    let providers = ConfigProviders::take(&mut given, environment, files);
+    let own = given.into_iter().filter(|it| it.key != PROVIDERS);
+    own.map(|it| match providers.replace(&it.value) {
+        Ok(replaced) => Ok((it.key, replaced.text)),
+        Err(error) => Err((it.key, error)),
+    })
+    .collect()
 }
 
 /// The providers, with what they read from.

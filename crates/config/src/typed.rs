@@ -30,6 +30,8 @@ pub struct Config {
     pub node_id: NodeId,
     /// `broker.rack`.
     pub rack: Option<String>,
+    /// `ottla.shutdown.wait.ms`.
+    pub shutdown_wait: Duration,
     /// `process.roles` includes `broker`. Otherwise the node has no listeners and no partitions.
     pub is_broker: bool,
     /// `ottla.cluster.id`.

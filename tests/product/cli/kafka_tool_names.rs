@@ -3,18 +3,23 @@
 use std::os::unix::fs::symlink;
 
 use ottla_tests::broker::ottla_program;
-use ottla_tests::{BrokerKind, BrokerProcess, Requirement, Suite, Tool, wait};
+use ottla_tests::metrics_page::http_address;
+use ottla_tests::{BrokerProcess, Requirement, Suite, Tool, wait};
 use tempfile::TempDir;
 
-use crate::product::common::run::{SETTLED_WITHIN, expect_usage_error, own_broker};
+use crate::product::common::link_site::{start, with_authorizer};
+use crate::product::common::run::{SETTLED_WITHIN, expect_usage_error};
 
-const TOOLS: [(&str, &str); 6] = [
+const TOOLS: [(&str, &str); 9] = [
     ("topics", "TopicCommand"),
     ("configs", "ConfigCommand"),
     ("console-producer", "ConsoleProducer"),
     ("console-consumer", "consumer.ConsoleConsumer"),
     ("broker-api-versions", "BrokerApiVersionsCommand"),
     ("cluster", "ClusterTool"),
+    ("acls", "AclCommand"),
+    ("consumer-groups", "consumer.group.ConsumerGroupCommand"),
+    ("metadata-quorum", "MetadataQuorumCommand"),
 ];
 
 pub(crate) fn add(suite: &mut Suite) {
@@ -24,6 +29,12 @@ pub(crate) fn add(suite: &mut Suite) {
             "tools_print_what_kafkas_tools_print",
             same_output,
         )
+        .standalone_needing(
+            &[Requirement::KafkaTools],
+            "tools_for_acls_groups_and_the_quorum_print_the_same_words",
+            same_words,
+        )
+        .standalone("cub_waits_for_the_schema_registry", registry)
         .standalone(
             "the_console_consumer_continues_where_its_group_stopped",
             group,
@@ -47,7 +58,7 @@ impl ToolLinks {
         }
         ToolLinks {
             directory,
-            broker: own_broker(BrokerKind::Ottla),
+            broker: start(with_authorizer()).0,
         }
     }
 
@@ -67,8 +78,14 @@ impl ToolLinks {
 
     fn with_arguments(&self, line: &str, tool: impl Fn(&str) -> Tool) -> Tool {
         let mut words = line.split_whitespace();
-        let tool = tool(words.next().unwrap()).args(words);
-        tool.args(["--bootstrap-server", &self.broker.bootstrap()])
+        let (name, servers) = (
+            words.next().unwrap(),
+            ["--bootstrap-server", &self.broker.bootstrap()].map(str::to_owned),
+        );
+        match name {
+            "metadata-quorum" => tool(name).args(servers).args(words),
+            _ => tool(name).args(words).args(servers),
+        }
     }
 }
 
@@ -105,6 +122,77 @@ fn same_output() {
         let (ours, kafkas) = (tools.ours(line).succeed(), tools.kafkas(line).succeed());
         assert_eq!(ours.stdout, kafkas.stdout, "{line}");
     }
+}
+
+/// Kafka's tools print ACLs in no particular order, and pad their columns differently.
+fn words_of(tool: Tool) -> Vec<String> {
+    let output = tool.succeed().stdout;
+    let lines = output
+        .lines()
+        .map(|it| Vec::from_iter(it.split_whitespace()).join(" "));
+    let mut lines = Vec::from_iter(lines.filter(|it| !it.is_empty()));
+    lines.sort();
+    lines
+}
+
+fn same_words() {
+    let (one, other) = (ToolLinks::new(), ToolLinks::new());
+    for tools in [&one, &other] {
+        tools
+            .ours("console-producer --topic t")
+            .stdin("1\n2\n3\n")
+            .succeed();
+    }
+    for line in [
+        "acls --add --allow-principal User:ann --producer --idempotent --consumer --topic t --group g --transactional-id x",
+        "acls --add --allow-principal User:ann --deny-principal User:bob --deny-host 10.0.0.1 --operation Read --topic t",
+        "acls --add --allow-principal User:bob --topic t --resource-pattern-type PREFIXED --cluster",
+        "acls --remove --force --allow-principal User:ann --operation Write --topic t",
+        "acls --remove --force --group g",
+        "acls --list",
+        "acls --list --topic t2 --resource-pattern-type match --principal User:bob",
+        "consumer-groups --reset-offsets --group g --topic t --to-offset 2 --execute",
+        "consumer-groups --reset-offsets --all-groups --all-topics --shift-by -1 --dry-run",
+        "consumer-groups --describe --group g",
+        "consumer-groups --list",
+        "consumer-groups --delete --group g",
+    ] {
+        assert_eq!(
+            words_of(one.ours(line)),
+            words_of(other.kafkas(line)),
+            "{line}"
+        );
+    }
+    for line in [
+        "metadata-quorum describe --status",
+        "metadata-quorum describe --replication",
+    ] {
+        let [ours, kafkas] = [one.ours(line), one.kafkas(line)].map(|tool| {
+            let starts = words_of(tool).into_iter();
+            Vec::from_iter(starts.map(|it| Vec::from_iter(it.split(' ').take(2)).join(" ")))
+        });
+        assert_eq!(ours, kafkas, "{line}");
+    }
+}
+
+fn registry() {
+    let mut tools = ToolLinks::new();
+    let (cub, address) = (
+        tools.directory.path().join("cub"),
+        http_address(&tools.broker).unwrap(),
+    );
+    symlink(ottla_program().unwrap(), &cub).unwrap();
+    let wait = |seconds| {
+        Tool::program(&cub)
+            .arg("sr-ready")
+            .args(address.split(':'))
+            .arg(seconds)
+    };
+    wait("60").succeed();
+    tools.broker.kill();
+    wait("1")
+        .fail()
+        .expect_error_text("was not ready after 1 s");
 }
 
 fn group() {

@@ -17,7 +17,7 @@ use rustix::fs::{CWD, FileType, Mode, mknodat};
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::product::common::run::offline;
+use crate::product::common::run::{expect_usage_error, offline};
 
 /// Longer than a start or a stop takes.
 const START_OR_STOP_MAX: Duration = Duration::from_secs(30);
@@ -33,6 +33,8 @@ pub(crate) fn add(suite: &mut Suite) {
         )
         .case("a_broker_that_waits_for_others_is_alive", waits_for_others)
         .case("the_number_of_worker_threads_can_be_set", worker_threads)
+        .standalone("a_check_names_what_would_stop_a_broker", check)
+        .case("a_client_file_can_have_placeholders", client_placeholders)
         .case("sighup_shuts_a_broker_down", hangup)
         .case("nohup_keeps_a_broker_running", nohup);
     if can_create_network_namespaces() {
@@ -238,4 +240,47 @@ fn all_addresses(_: &BrokerProcess) {
         };
         wait::until(host, START_OR_STOP_MAX, responds);
     }
+}
+
+fn check() {
+    let directory = tempfile::tempdir().expect("there is room");
+    let data = directory.path().join("data");
+    let check = |settings: &[&str]| {
+        let tool = offline(&["serve", "--check", "--data"]).arg(&data);
+        tool.args(settings.iter().map(|it| format!("--set={it}")))
+    };
+    check(&[])
+        .succeed()
+        .expect_error_text("the settings are valid");
+    let tls = [
+        "listeners=SSL://127.0.0.1:9092",
+        "ssl.keystore.location=/no/keys.pem",
+    ];
+    for (settings, reason) in [
+        (&["log.retention.hour=1"][..], "log.retention.hours"),
+        (
+            &["ottla.initial.definitions=/no/topics.toml"],
+            "/no/topics.toml",
+        ),
+        (&tls, "/no/keys.pem"),
+    ] {
+        let output = check(settings).run();
+        assert_ne!(output.expect_error_text(reason).code, Some(0));
+    }
+    assert!(!data.exists());
+}
+
+fn client_placeholders(broker: &BrokerProcess) {
+    let file = tempfile::NamedTempFile::new().expect("there is room");
+    let text = "config.providers=env\n\
+                config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n\
+                bootstrap.servers=${env:SERVERS}\n";
+    std::fs::write(&file, text).expect("there is room");
+    let list = || offline(&["topic", "list", "--command-config"]).arg(file.path());
+    let listed = list().env("SERVERS", broker.bootstrap()).succeed();
+    assert!(!listed.stderr.contains("ignored"), "{listed}");
+    expect_usage_error(
+        list(),
+        "bootstrap.servers: there is no environment variable SERVERS",
+    );
 }

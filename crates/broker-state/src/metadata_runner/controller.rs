@@ -287,7 +287,7 @@ const VOTERS_MAX: usize = 5;
 ///
 /// An administrator's choice takes precedence: a removed voter does not vote unless nobody else
 /// could; an added one votes, however many voters that makes.
-fn plan_voters(voters: &[NodeId], image: &MetadataImage) -> (Vec<NodeId>, Vec<NodeId>) {
+pub fn plan_voters(voters: &[NodeId], image: &MetadataImage) -> (Vec<NodeId>, Vec<NodeId>) {
     let brokers: BTreeSet<NodeId> = image.brokers().map(|broker| broker.id).collect();
     let has = |node: &NodeId, vote| {
         image

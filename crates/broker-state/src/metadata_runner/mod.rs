@@ -35,7 +35,7 @@ mod snapshotter;
 mod stored_snapshots;
 
 pub use balancer::Balancer;
-pub use controller::Controller;
+pub use controller::{Controller, plan_voters};
 pub use controller_service::ControllerService;
 pub(crate) use controller_service::{ControllerRequest, ask_peer, encode_request};
 pub use growth_controller::GrowthController;

@@ -16,6 +16,7 @@
 //! - [`founding_user`]: the user that a new cluster begins with;
 //! - [`lost_directories`]: further log directories that are missing;
 //! - [`disk_status`]: makes offline replicas and stalled disks known;
+//! - [`replica_status`]: whether the replicas have caught up, and whether the broker can be stopped;
 //! - [`strays`]: logs of partitions that the broker does not host any more;
 //! - [`controlled_shutdown`]: controlled shutdown: leadership moves to other brokers;
 //! - [`stop`]: the shutdown sequence;
@@ -48,6 +49,7 @@ mod metrics_users;
 mod peer_keys;
 mod peer_requests;
 mod recovery;
+mod replica_status;
 mod start;
 mod startup_context;
 mod stop;

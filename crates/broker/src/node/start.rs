@@ -191,10 +191,7 @@ impl Node {
             http_port,
         };
         start_services(&services, &context, &mut subsystems);
-        if broker.config.initial.is_empty() {
-            health.set_ready();
-        }
-        Ok(Node {
+        let node = Node {
             relay: context.relay,
             broker,
             listeners,
@@ -203,7 +200,21 @@ impl Node {
             storage,
             subsystems,
             failure,
-        })
+        };
+        node.report_catch_up();
+        if node.broker.config.initial.is_empty() {
+            node.set_ready();
+        }
+        Ok(node)
+    }
+
+    /// Reads the keys and certificates that a configuration names, without opening a port or a log directory.
+    ///
+    /// # Errors
+    /// A broker could not start with them.
+    pub fn check_keys(config: &Config) -> Result<(), StartError> {
+        peer_security(config, &ListenerKeys::load(config)?)?;
+        Keytabs::check(config, &clock::system()).map(drop)
     }
 
     /// Reports the broker as ready. If the configuration has initial resources, the caller creates them first.

@@ -42,6 +42,10 @@ pub(crate) struct HealthArgs {
     #[arg(long, requires = "http")]
     live: bool,
 
+    /// Query /readyz/replicas instead of /readyz; this check also fails until the broker's replicas have caught up
+    #[arg(long, requires = "http", conflicts_with = "live")]
+    replicas: bool,
+
     /// The timeout for the whole check
     #[arg(short, long, value_name = "TIME", default_value = "5s", value_parser = parse_duration)]
     timeout: Duration,
@@ -95,7 +99,11 @@ impl HealthArgs {
     }
 
     fn probe(&self) -> &'static Probe {
-        if self.live { &LIVENESS } else { &READINESS }
+        match (self.live, self.replicas) {
+            (true, _) => &LIVENESS,
+            (_, true) => &REPLICA_READINESS,
+            _ => &READINESS,
+        }
     }
 
     async fn query_kafka(
@@ -136,6 +144,10 @@ const LIVENESS: Probe = Probe {
 const READINESS: Probe = Probe {
     path: "/readyz",
     yes: "ready",
+};
+const REPLICA_READINESS: Probe = Probe {
+    path: "/readyz/replicas",
+    yes: "ready, and its replicas have caught up",
 };
 
 fn one_address(text: &str) -> Result<Address, CommandError> {

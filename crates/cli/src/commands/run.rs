@@ -29,6 +29,7 @@ pub(crate) fn run(command: OttlaCommand) -> Result<(), CommandError> {
         OttlaCommand::FunctionWorker { .. } => {
             ottla_function_worker::run().map_err(CommandError::failed)
         }
+        OttlaCommand::KubernetesRack(rack) => as_client(rack.run()),
         OttlaCommand::Push(push) => as_client(push.run()),
         OttlaCommand::Capture(capture) => as_client(Box::pin(capture.run())),
         OttlaCommand::Link(link) => as_client(link.run()),

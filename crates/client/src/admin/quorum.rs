@@ -48,6 +48,8 @@ pub struct QuorumMember {
     pub log_end_offset: Offset,
     /// When the leader last heard from it, by the leader's clock; −1 if unknown.
     pub last_fetch_ms: i64,
+    /// When it last had all records, in the same form.
+    pub last_caught_up_ms: i64,
 }
 
 impl Admin<'_> {
@@ -130,5 +132,6 @@ fn member(state: &ReplicaState) -> QuorumMember {
         directory: state.replica_directory_id,
         log_end_offset: Offset(state.log_end_offset),
         last_fetch_ms: state.last_fetch_timestamp,
+        last_caught_up_ms: state.last_caught_up_timestamp,
     }
 }

@@ -14,4 +14,5 @@ mod tiering;
 mod topics;
 mod transactions;
 
+pub(crate) use table::is_security;
 pub use table::{all, find};

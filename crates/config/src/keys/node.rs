@@ -43,6 +43,23 @@ pub(super) static KEYS: &[SettingDefinition] = &[
          consumers can fetch from a replica in their own rack.",
     ),
     SettingDefinition::new(
+        "ottla.rack.file",
+        SettingType::String,
+        None,
+        SettingValidator::NotEmpty,
+        "A file that contains the rack of this broker, and is read at the start unless broker.rack is set. If the file \
+         is empty, the broker has no rack.",
+    ),
+    SettingDefinition::new(
+        "ottla.shutdown.wait.ms",
+        SettingType::Long,
+        Some("0"),
+        SettingValidator::Between(0, 86_400_000),
+        "The longest time for which a broker continues to serve after a signal to stop, while it is an in-sync replica \
+         of a partition that has another replica out of sync. This keeps an automatic rolling restart from stopping a \
+         second broker. The value 0 turns the wait off.",
+    ),
+    SettingDefinition::new(
         "ottla.initial.topics",
         SettingType::List,
         Some(""),

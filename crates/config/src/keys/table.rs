@@ -31,6 +31,11 @@ pub fn find(name: &str) -> Option<&'static SettingDefinition> {
     all().find(|key| key.name == name)
 }
 
+/// Whether a supported setting belongs to encryption, authentication or authorization.
+pub(crate) fn is_security(name: &str) -> bool {
+    security::KEYS.iter().any(|key| key.name == name)
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;

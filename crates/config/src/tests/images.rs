@@ -157,14 +157,46 @@ fn bitnamis_security_settings_apply() {
 }
 
 #[test]
-fn contradictory_variables_are_rejected() {
-    assert_one_contains(
-        &rejected(container(
-            "KAFKA_NUM_PARTITIONS=1 KAFKA_CFG_NUM_PARTITIONS=2",
+fn contradictory_variables_are_rejected_only_if_a_wrong_choice_could_do_harm() {
+    for name in ["LOG_DIRS", "NODE_ID", "SUPER_USERS", "ADVERTISED_LISTENERS"] {
+        let variables = format!("KAFKA_{name}=1 KAFKA_CFG_{name}=2");
+        assert_one_contains(
+            &rejected(container(&variables, &[])),
+            "has different values",
+        );
+    }
+    // The variables are read in the order of their names.
+    for name in ["NUM_PARTITIONS", "BACKGROUND_THREADS"] {
+        let chosen = built(container(
+            &format!("KAFKA_{name}=4 KAFKA_CFG_{name}=2"),
             &[],
-        )),
-        "num.partitions has different values",
+        ));
+        assert_one_contains(&chosen.warnings, &format!("the broker uses KAFKA_{name}"));
+    }
+}
+
+#[test]
+fn a_backslash_continues_the_line_of_a_variable() {
+    let mut sources = container("", &[]);
+    let variable = ("KAFKA_BROKER_RACK".to_owned(), "zone-\\\na".to_owned());
+    sources.environment.push(variable);
+    assert_eq!(built(sources).config.rack.as_deref(), Some("zone-a"));
+}
+
+#[test]
+fn the_rack_comes_from_a_file_unless_it_is_set() {
+    let rack = |variables: &str, text| {
+        let variables = format!("OTTLA_RACK_FILE=/rack {variables}");
+        built(container(&variables, &[("/rack", text)])).config.rack
+    };
+    assert_eq!(rack("", "\u{feff}zone-a \r\n").as_deref(), Some("zone-a"));
+    assert_eq!(rack("", ""), None);
+    assert_eq!(
+        rack("OTTLA_BROKER_RACK=own", "zone-a").as_deref(),
+        Some("own")
     );
+    let missing = rejected(container("OTTLA_RACK_FILE=/rack", &[]));
+    assert_one_contains(&missing, "ottla.rack.file: /rack cannot be read");
 }
 
 #[test]

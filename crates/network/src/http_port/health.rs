@@ -3,12 +3,15 @@
 //! Ready: clients can be served. Alive: no restart is needed. A broker that is starting or stopping is alive but not
 //! ready. A dead broker is not ready either, and stays dead until it is restarted.
 
+use std::sync::OnceLock;
+
 use parking_lot::RwLock;
 
 /// The broker's health. Shared by `Arc`; no other work is done while the lock is held.
 pub struct Health {
     state: RwLock<HealthState>,
     readiness_checks: RwLock<Vec<ReadinessCheck>>,
+    replica_check: OnceLock<ReadinessCheck>,
 }
 
 type ReadinessCheck = Box<dyn Fn() -> Option<String> + Send + Sync>;
@@ -34,6 +37,7 @@ impl Health {
                 reason: "starting".to_owned(),
             }),
             readiness_checks: RwLock::default(),
+            replica_check: OnceLock::new(),
         }
     }
 
@@ -41,6 +45,15 @@ impl Health {
     /// and must not block.
     pub fn add_readiness_check(&self, check: impl Fn() -> Option<String> + Send + Sync + 'static) {
         self.readiness_checks.write().push(Box::new(check));
+    }
+
+    /// Sets the further check of `/readyz/replicas`, under the same rules. Only the first call has an effect.
+    pub fn set_replica_check(&self, check: impl Fn() -> Option<String> + Send + Sync + 'static) {
+        self.replica_check.get_or_init(|| Box::new(check));
+    }
+
+    pub fn is_ready(&self) -> bool {
+        self.readiness().is_ok()
     }
 
     /// Marks the broker as ready.
@@ -85,6 +98,13 @@ impl Health {
         }
         let checks = self.readiness_checks.read();
         checks.iter().find_map(|check| check()).map_or(Ok(()), Err)
+    }
+
+    /// `Ok`, or why the broker is not ready or has replicas that are behind.
+    pub(super) fn replica_readiness(&self) -> Result<(), String> {
+        self.readiness()?;
+        let behind = self.replica_check.get().and_then(|check| check());
+        behind.map_or(Ok(()), Err)
     }
 }
 

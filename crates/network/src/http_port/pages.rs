@@ -37,7 +37,7 @@ pub struct Pages {
 /// Empty while the broker starts and stops.
 pub type ApplicationSlot = Arc<Mutex<Option<Arc<dyn HttpApplication>>>>;
 
-const OWN_PATHS: [&str; 4] = ["/", "/metrics", "/livez", "/readyz"];
+const OWN_PATHS: [&str; 5] = ["/", "/metrics", "/livez", "/readyz", "/readyz/replicas"];
 
 const TEXT: &str = "text/plain; charset=utf-8";
 const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -50,6 +50,7 @@ ottla
 /metrics  metrics in Prometheus text format
 /livez    200 if the process is healthy, 503 if it must be restarted
 /readyz   200 if the broker is ready for clients, otherwise 503 with the reason
+/readyz/replicas  the same, but only after the broker's replicas have caught up
 /subjects the schema registry (Confluent-compatible API)
 /topics   the REST gateway
 /ui/      the web console
@@ -105,6 +106,7 @@ impl Pages {
             }
             "/livez" => probe(self.health.liveness()),
             "/readyz" => probe(self.health.readiness()),
+            "/readyz/replicas" => probe(self.health.replica_readiness()),
             _ if asks_for_html(request) => {
                 let mut response = page(StatusCode::SEE_OTHER, TEXT, INDEX);
                 let console = HeaderValue::from_static("/ui/");

@@ -212,6 +212,12 @@ impl Cluster {
         self.liveness.lock().is_dead(node, self.clock.boottime())
     }
 
+    /// The voters of a group, as its replica here knows them.
+    pub fn voters_of(&self, group: u64) -> Arc<[NodeId]> {
+        let replica = self.registry.get(group);
+        replica.map(|it| it.partition.voters()).unwrap_or_default()
+    }
+
     pub(crate) fn replica_count(&self) -> usize {
         self.registry.len()
     }

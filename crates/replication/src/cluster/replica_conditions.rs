@@ -44,7 +44,7 @@ impl ReplicaCondition {
         matches!(self, ReplicaCondition::Stalled | ReplicaCondition::Offline)
     }
 
-    pub(super) fn is_full(self) -> bool {
+    pub fn is_full(self) -> bool {
         matches!(self, ReplicaCondition::Full | ReplicaCondition::Exhausted)
     }
 }

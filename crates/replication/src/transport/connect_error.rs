@@ -15,8 +15,8 @@ pub(super) enum PeerConnectError {
     #[error(transparent)]
     Tls(PeerTlsFailure),
     #[error(
-        "the other broker closed the connection during the TLS handshake and might not be using TLS: check \
-         ottla.peer.security"
+        "the other broker closed the connection during the TLS handshake and might not be using TLS: give all \
+         nodes, including controllers, the same ottla.peer.secret or the same ottla.peer.security"
     )]
     HandshakeLost,
     #[error("the connection attempt timed out")]

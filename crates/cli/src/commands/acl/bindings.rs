@@ -30,7 +30,7 @@ fn entry(acl: &AclBinding) -> Option<AclEntry> {
     })
 }
 
-pub(super) fn binding(acl: &AclEntry) -> AclBinding {
+pub(in crate::commands) fn binding(acl: &AclEntry) -> AclBinding {
     AclBinding {
         resource_type: acl.resource_type.code(),
         pattern_type: acl.pattern_type.code(),
@@ -43,7 +43,7 @@ pub(super) fn binding(acl: &AclEntry) -> AclBinding {
 }
 
 /// Fits only this ACL.
-pub(super) fn exact_filter(acl: &AclEntry) -> AclBindingFilter {
+pub(in crate::commands) fn exact_filter(acl: &AclEntry) -> AclBindingFilter {
     let acl = binding(acl);
     AclBindingFilter {
         resource_type: acl.resource_type,

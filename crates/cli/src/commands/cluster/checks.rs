@@ -75,6 +75,13 @@ fn brokers(survey: &ClusterSurvey) -> Vec<CheckFinding> {
                      (advertised.listeners)"
                 ),
             ));
+        } else if let Some(Err(Unanswered::Unauthenticated(reason))) = survey.log_dirs.get(&node) {
+            found.push(Warning.finding(
+                "broker-unchecked",
+                format!("broker {node} is running, but could not be checked because authentication failed ({reason})"),
+                "use a user and a CA certificate that are valid for all brokers; the file admin.properties is valid \
+                 only for the broker that wrote it",
+            ));
         }
     }
     found
@@ -92,7 +99,7 @@ fn quorum(survey: &ClusterSurvey) -> Vec<CheckFinding> {
     };
     let voters = match &survey.quorum {
         Ok(quorum) => quorum.voters.len(),
-        Err(Unanswered::Rejected(_)) => return Vec::new(),
+        Err(Unanswered::Rejected(_) | Unanswered::Unauthenticated(_)) => return Vec::new(),
         Err(Unanswered::Failed(reason)) => return no_leader(reason),
     };
     let missing: Vec<String> = survey
@@ -367,6 +374,20 @@ mod tests {
             it.reassigning.insert(TopicPartition::new("t", 0));
         };
         expect(moving, "healthy", &["reassigning"]);
+    }
+
+    #[test]
+    fn a_broker_that_rejects_the_password_is_not_taken_for_lost() {
+        let rejected = |it: &mut ClusterSurvey| {
+            let error = Unanswered::Unauthenticated("wrong password".to_owned());
+            it.log_dirs.extend(
+                nodes(&[2, 3])
+                    .into_iter()
+                    .map(|it| (it, Err(error.clone()))),
+            );
+            assert!(summary(it).starts_with("3 of 3 brokers in service"));
+        };
+        expect(rejected, "degraded", &["broker-unchecked"; 2]);
     }
 
     #[test]

@@ -157,6 +157,7 @@ mod tests {
     fn a_broker_on_a_new_disk_is_an_observer_while_its_old_one_is_still_a_voter() {
         let member = |node| QuorumMember {
             last_fetch_ms: -1,
+            last_caught_up_ms: -1,
             node: NodeId(node),
             directory: Default::default(),
             log_end_offset: Offset(0),

@@ -73,7 +73,7 @@ pub(super) async fn cluster(
 fn or_error<T>(answer: &Result<T, Unanswered>, to_json: impl FnOnce(&T) -> Value) -> Value {
     match answer {
         Ok(answer) => to_json(answer),
-        Err(Unanswered::Rejected(reason) | Unanswered::Failed(reason)) => json!({"error": reason}),
+        Err(error) => json!({"error": error.reason()}),
     }
 }
 

@@ -14,7 +14,7 @@ mod describe;
 mod lag;
 mod list;
 mod offsets_file;
-mod positions;
+pub(super) mod positions;
 mod record_age;
 mod reset_offsets;
 mod run;

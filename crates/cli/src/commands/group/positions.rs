@@ -49,7 +49,7 @@ pub(super) fn cells(position: &GroupPosition) -> Vec<String> {
 pub(super) const HEADS: [&str; 5] = ["TOPIC", ">PARTITION", ">COMMITTED", ">END", ">LAG"];
 
 /// The number, or a dash if there is none.
-pub(super) fn number_or_dash(number: Option<impl ToString>) -> String {
+pub(in crate::commands) fn number_or_dash(number: Option<impl ToString>) -> String {
     number.map_or("-".to_owned(), |number| number.to_string())
 }
 

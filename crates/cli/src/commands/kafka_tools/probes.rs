@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Parser;
 use ottla_client::Client;
 use ottla_client::cluster::BrokerNode;
+use ottla_http_client::{fetch, parse_url};
 use ottla_platform::seed::Random;
 use ottla_protocol::TopicId;
 use ottla_protocol::api::ApiSpec;
@@ -101,43 +102,74 @@ pub(super) enum CubTool {
         #[command(flatten)]
         connection: ToolConnection,
     },
+    /// Wait until a schema registry responds over HTTP
+    SrReady {
+        host: String,
+        port: u16,
+        /// How long to wait, in seconds
+        seconds: u32,
+    },
 }
 
 impl CubTool {
     pub(super) async fn run(self) -> Result<(), CommandError> {
-        let CubTool::KafkaReady {
-            brokers,
-            seconds,
-            connection,
-        } = self;
-        let patience = Duration::from_secs(seconds.into());
-        let setting =
-            ClientProperty::new("default.api.timeout.ms", patience.as_millis().to_string());
-        let waiting = async {
-            let client = connection
-                .with(vec![setting])?
-                .client_without_settings()
-                .await?;
-            while client
-                .admin()
-                .describe_cluster()
-                .await?
-                .brokers
-                .iter()
-                .filter(|it| !it.is_fenced)
-                .count()
-                < brokers
-            {
-                sleep(POLL_INTERVAL).await;
-            }
-            Ok(())
-        };
-        timeout(patience, waiting).await.unwrap_or_else(|_| {
-            Err(CommandError::Failed(format!(
-                "fewer than {brokers} brokers were available after {seconds} s"
-            )))
-        })
+        match self {
+            CubTool::KafkaReady {
+                brokers,
+                seconds,
+                connection,
+            } => wait_for_brokers(brokers, seconds, &connection).await,
+            CubTool::SrReady {
+                host,
+                port,
+                seconds,
+            } => wait_for_registry(&format!("http://{host}:{port}/config"), seconds).await,
+        }
     }
+}
+
+async fn wait_for_brokers(
+    brokers: usize,
+    seconds: u32,
+    connection: &ToolConnection,
+) -> Result<(), CommandError> {
+    let patience = Duration::from_secs(seconds.into());
+    let setting = ClientProperty::new("default.api.timeout.ms", patience.as_millis().to_string());
+    let waiting = async {
+        let client = connection
+            .with(vec![setting])?
+            .client_without_settings()
+            .await?;
+        loop {
+            let known = client.admin().describe_cluster().await?.brokers;
+            if known.iter().filter(|it| !it.is_fenced).count() >= brokers {
+                return Ok(());
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(patience, waiting).await.unwrap_or_else(|_| {
+        Err(CommandError::Failed(format!(
+            "fewer than {brokers} brokers were available after {seconds} s"
+        )))
+    })
+}
+
+async fn wait_for_registry(address: &str, seconds: u32) -> Result<(), CommandError> {
+    let url = parse_url(address).map_err(|error| CommandError::Usage(error.to_string()))?;
+    let mut reason = "it did not respond".to_owned();
+    let waiting = async {
+        while let Err(error) = fetch(&url, None).await {
+            reason = error.to_string();
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    let waited = timeout(Duration::from_secs(seconds.into()), waiting).await;
+    waited.map_err(|_| {
+        CommandError::Failed(format!(
+            "the schema registry at {url} was not ready after {seconds} s: {reason}"
+        ))
+    })
 }
 
 /// Prepare the storage of a broker

@@ -5,10 +5,13 @@ use std::path::Path;
 
 use clap::{CommandFactory, FromArgMatches, Parser};
 
+use super::acls::AclsTool;
 use super::configs::ConfigsTool;
 use super::consumer::ConsumerTool;
+use super::groups::GroupsTool;
 use super::probes::{ApiVersionsTool, ClusterTool, CubTool, StorageTool};
 use super::producer::ProducerTool;
+use super::quorum::QuorumTool;
 use super::topics::TopicsTool;
 use crate::commands::run::as_client;
 use crate::failure::CommandError;
@@ -25,6 +28,9 @@ pub(crate) fn run_if_named() -> Option<Result<(), CommandError>> {
         "kafka-console-consumer" => as_client(parse::<ConsumerTool>().run()),
         "kafka-broker-api-versions" => as_client(parse::<ApiVersionsTool>().run()),
         "kafka-cluster" => as_client(parse::<ClusterTool>().run()),
+        "kafka-acls" => as_client(parse::<AclsTool>().run()),
+        "kafka-consumer-groups" => as_client(parse::<GroupsTool>().run()),
+        "kafka-metadata-quorum" => as_client(parse::<QuorumTool>().run()),
         "kafka-storage" => parse::<StorageTool>().run(),
         "cub" => as_client(parse::<CubTool>().run()),
         _ => return None,
@@ -59,6 +65,9 @@ mod tests {
         ApiVersionsTool::command().debug_assert();
         ClusterTool::command().debug_assert();
         StorageTool::command().debug_assert();
+        AclsTool::command().debug_assert();
+        GroupsTool::command().debug_assert();
+        QuorumTool::command().debug_assert();
         CubTool::command().debug_assert();
     }
 }

@@ -8,7 +8,7 @@ use crate::durations::format_seconds;
 use crate::failure::CommandError;
 use crate::output::Output;
 use crate::quantities::{counted, format_bytes};
-use crate::survey::{ClusterSurvey, SurveyArgs, Unanswered};
+use crate::survey::{ClusterSurvey, SurveyArgs};
 use crate::table;
 
 const TOPICS_SHOWN_MAX: usize = 10;
@@ -55,9 +55,10 @@ impl PlanCapacityArgs {
 
 fn require_sizes_and_limits(survey: &ClusterSurvey) -> Result<(), CommandError> {
     for answer in survey.log_dirs.values() {
-        if let Err(Unanswered::Rejected(reason) | Unanswered::Failed(reason)) = answer {
+        if let Err(error) = answer {
             return Err(CommandError::failed(format!(
-                "cannot read the replica sizes: {reason}"
+                "cannot read the replica sizes: {}",
+                error.reason()
             )));
         }
     }

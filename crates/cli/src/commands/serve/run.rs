@@ -41,6 +41,7 @@ Examples:
   ottla serve --listen 0.0.0.0:9092 --advertise broker1.example.org:9092 --data /var/lib/ottla
   ottla serve --node-id 1 --peer-listen 10.0.0.1:9093 --join 10.0.0.1:9093,10.0.0.2:9093,10.0.0.3:9093
   ottla serve --config server.properties --set log.retention.hours=24
+  ottla serve --config server.properties --check
   ottla serve --config server.properties --print-config")]
 pub(crate) struct ServeArgs {
     #[command(flatten)]
@@ -49,6 +50,10 @@ pub(crate) struct ServeArgs {
     /// Print every setting with its value and source, and exit
     #[arg(long)]
     print_config: bool,
+
+    /// Check the settings, the initial definitions and the files with keys, and exit; this does not affect a running broker
+    #[arg(long, conflicts_with_all = ["print_config", "print_template"])]
+    check: bool,
 
     /// Print a server.properties template with every setting commented out, and exit
     #[arg(long)]
@@ -88,10 +93,18 @@ impl ServeArgs {
         }
         let (print_config, log_format) = (self.print_config, self.log_format);
         let built = self.settings.build()?;
-        if print_config {
+        if print_config || self.check {
             built.notes.iter().for_each(|note| eprintln!("{note}"));
             let warnings = built.warnings.iter();
             warnings.for_each(|warning| eprintln!("warning: {warning}"));
+        }
+        if self.check {
+            InitialDefinitions::read(&built.config)?;
+            Node::check_keys(&built.config).map_err(CommandError::failed)?;
+            eprintln!("the settings are valid");
+            return Ok(());
+        }
+        if print_config {
             let mut output = Output::new();
             output.bytes(built.config.print().as_bytes())?;
             return Ok(output.finish()?);
@@ -185,9 +198,21 @@ async fn serve(built: BuiltConfig, loggers: Loggers, serving: ServeOptions) -> R
         }
         std::future::pending().await
     };
+    let asked_to_stop = async {
+        let signal = signals.next().await;
+        tracing::info!(
+            signal,
+            "Stopping; another signal stops the broker immediately"
+        );
+        tokio::select! {
+            biased;
+            () = node.wait_until_dispensable() => {}
+            signal = signals.next() => tracing::warn!(signal, "The shutdown no longer waits for other replicas"),
+        }
+    };
     let mut result = Ok(());
     tokio::select! {
-        signal = signals.next() => tracing::info!(signal, "Stopping; another signal stops the broker immediately"),
+        () = asked_to_stop => {}
         reason = node.failed() => result = Err(reason),
         reason = failure => result = Err(reason),
     }

@@ -3,13 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use ottla_config::{BuiltConfig, Config, FileReader, Flags, PropertiesFile, Sources};
-use ottla_platform::{files, process};
+use ottla_config::{BuiltConfig, Config, Flags, PropertiesFile, Sources};
+use ottla_platform::process;
 
 use crate::failure::CommandError;
-
-/// The maximum size of a file with values for placeholders such as `${file:path:key}`.
-const PROVIDED_BYTES_MAX: u64 = 1 << 20;
+use crate::properties::{SYSTEM_FILES, environment};
 
 #[derive(Args, Debug)]
 pub(crate) struct SettingsArgs {
@@ -82,17 +80,9 @@ impl SettingsArgs {
                 join: self.join,
                 set: self.set,
             },
-            // A variable that is not valid Unicode cannot be a setting.
-            environment: std::env::vars_os()
-                .filter_map(|(name, value)| {
-                    Some((name.into_string().ok()?, value.into_string().ok()?))
-                })
-                .collect(),
+            environment: environment(),
             file,
-            files: FileReader {
-                read: |path| files::read_limited(path, PROVIDED_BYTES_MAX),
-                resolve: |path| std::fs::canonicalize(path),
-            },
+            files: SYSTEM_FILES,
             host_name: process::host_name(),
         })
     }

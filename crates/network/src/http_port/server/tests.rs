@@ -75,7 +75,14 @@ async fn probes_return_the_health_of_the_broker() {
     let server = HttpHarness::start().await;
     server.check("GET", "/livez", 200, "ok\n").await;
     server.check("GET", "/readyz", 503, "starting\n").await;
+    let replicas = "/readyz/replicas";
+    server.check("GET", replicas, 503, "starting\n").await;
     server.health.set_ready();
+    server.check("GET", replicas, 200, "ok\n").await;
+    server
+        .health
+        .set_replica_check(|| Some("behind".to_owned()));
+    server.check("GET", replicas, 503, "behind\n").await;
     server.check("GET", "/readyz", 200, "ok\n").await;
     server.check("GET", "/readyz?verbose", 200, "ok\n").await;
     server.check("HEAD", "/readyz", 200, "").await;
