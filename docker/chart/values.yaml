@@ -3,6 +3,8 @@ image:
   repository: ottla
   # The default is the chart's appVersion.
   tag: ""
+  # A digest such as sha256:…, which takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
@@ -11,10 +13,26 @@ replicas: 3
 # To lower `replicas`, first run `ottla cluster decommission` for the brokers with the highest IDs, and list them here.
 decommissioned: []
 
+# To change these for an existing release, see "Enlarge the volumes" in docs/operate/kubernetes.md.
 storage:
   size: 100Gi
   # The default is the cluster's default storage class.
   className: ""
+
+# Each broker takes a label of its node as its rack, so that the replicas of a partition are in different zones. For that, the
+# chart creates a ClusterRole that may read nodes.
+rack:
+  # The default is true for a new release. An existing release keeps what it has.
+  enabled: null
+  nodeLabel: topology.kubernetes.io/zone
+
+# Before an install or an upgrade, a job checks the settings with the new image. It cannot use Secrets or a service account that
+# are created together with the release, so turn it off if you have those.
+checkSettings: true
+# An upgrade that would restart brokers is rejected while one is not ready. The error says which number to set here to force it.
+forceRevision: 0
+# How long a broker that is asked to stop keeps serving while another replica of its partitions is missing.
+shutdownWaitSeconds: 300
 
 # The broker fits its buffers to the memory limit. The page cache counts towards that limit too.
 resources:
@@ -25,6 +43,7 @@ resources:
 config: {}
 # Environment variables in the format of a pod, for example for the credentials of an object store.
 env: []
+envFrom: []
 
 # Topics, ACLs and quotas that are applied when the cluster first starts, in the TOML format of `ottla apply`.
 initialDefinitions: ""
@@ -44,7 +63,7 @@ auth:
   userSecretNames: []
 
 # A Secret whose key `secret` has at least 32 random characters, with which brokers authenticate each other. By default
-# the chart generates one. Name your own if you use `helm template` or Argo CD, which would generate another each time.
+# the chart generates one. You must name your own for `helm template` and Argo CD, which would generate another each time.
 peerSecretName: ""
 
 external:
@@ -53,7 +72,13 @@ external:
   addresses: []
   # LoadBalancer, or NodePort with ports in the cluster's range of node ports.
   serviceType: LoadBalancer
+  # Annotations for all external Services, and more fields of their spec, such as loadBalancerSourceRanges.
   annotations: {}
+  spec: {}
+  # The same for the Service of each broker, in the order of the IDs: [{annotations: {…}, spec: {loadBalancerIP: …}}].
+  services: []
+  # With a port, one more Service leads to any ready broker, for bootstrap.servers.
+  bootstrap: {port: 0, annotations: {}, spec: {}}
   # Without auth.adminSecretName, anybody who reaches these addresses has full access. This confirms that you want that.
   allowUnauthenticated: false
 
@@ -65,7 +90,30 @@ serviceMonitor:
   # With authentication: a Secret with `username` and `password` of a user that may describe the cluster.
   secretName: ""
 
+# These change the names of all objects, so they cannot be changed for an existing release.
+nameOverride: ""
+fullnameOverride: ""
+
 podAnnotations: {}
+podLabels: {}
+# For OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+# Fields that are added to the security context of each container, or replace the chart's.
+securityContext: {}
+# More volumes, for example with a keytab or a CA certificate.
+extraVolumes: []
+extraVolumeMounts: []
+# By default, the chart creates a service account if the brokers need one to find their racks.
 serviceAccountName: ""
+priorityClassName: ""
+affinity: {}
+# These replace the default rules, which spread the brokers across nodes and zones.
+topologySpreadConstraints: []
 nodeSelector: {}
 tolerations: []

@@ -10,6 +10,7 @@
 mod bulk;
 mod churn;
 mod docker;
+mod kubernetes;
 mod queues;
 mod rolls;
 mod upgrade_recipe;
@@ -44,6 +45,8 @@ enum LongTest {
     Churn(churn::ChurnOptions),
     /// Test the image of Ottla with a Docker engine
     Docker(docker::DockerTestOptions),
+    /// Test the Helm chart on the Kubernetes node that runs this program
+    Kubernetes(kubernetes::KubernetesOptions),
     /// Test share groups
     #[command(subcommand)]
     Queues(queues::QueueTest),
@@ -72,6 +75,10 @@ fn run(test: LongTest) -> Result<(), String> {
         LongTest::Bulk(generator) => bulk::run(&generator),
         LongTest::Churn(options) => churn::run(&options),
         LongTest::Docker(options) => docker::run(options),
+        LongTest::Kubernetes(options) => {
+            kubernetes::run(&options);
+            Ok(())
+        }
         LongTest::Queues(test) => queues::run(&test),
         LongTest::Rolls(options) => rolls::run(&options),
         LongTest::UpgradeRecipe(options) => {

@@ -157,7 +157,7 @@ fn steps() -> Vec<String> {
         format!("prove chaos --nemesis={nemesis} --minutes={minutes} --seed={FIRST_SEED}")
     }));
     steps.extend(FUZZ_TARGETS.map(|it| format!("prove fuzz --minutes=5 {it}")));
-    steps.extend(["prove differential", "ecosystem"].map(str::to_owned));
+    steps.extend(["prove differential", "prove kubernetes", "ecosystem"].map(str::to_owned));
     steps.push(format!(
         "prove everything --steady --minutes=60 --seed={FIRST_SEED}"
     ));

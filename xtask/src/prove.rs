@@ -47,6 +47,7 @@ pub(crate) fn run(arguments: &ProveArgs) -> CommandResult {
         } => everything(*minutes, seed.unwrap_or_else(new_seed), *steady),
         LongTest::Upgrade { from, roll_back } => upgrade(from, *roll_back),
         LongTest::Shipped { filter } => shipped(filter.as_deref()),
+        LongTest::Kubernetes => kubernetes(),
         LongTest::Differential => differential(),
         LongTest::BulkJava(bulk) => run_bulk("java", bulk),
         LongTest::BulkClient(bulk) => run_bulk("client", bulk),
@@ -192,6 +193,26 @@ fn everything(minutes: u64, seed: u64, is_steady: bool) -> CommandResult {
         if is_steady { " steady" } else { "" }
     );
     run_and_record("everything", &what, || shell::run(&mut command))
+}
+
+fn kubernetes() -> CommandResult {
+    let (program, released) = (
+        shell::broker_under_test()?,
+        releases::program_of(LATEST_RELEASE)?,
+    );
+    let directory = shell::build_directory().join("kubernetes");
+    let source = directory.join("released");
+    releases::extract(&format!("{LATEST_RELEASE}:docker/chart"), &source)?;
+    shell::run(shell::cargo().args(["build", "--package", "ottla-tests", "--bin", "long-tests"]))?;
+    let mut command = shell::command(shell::root().join("tests/long/kubernetes/run.sh"));
+    command
+        .args([directory.join("tools"), program, released])
+        .arg(shell::target_directory()?.join("debug/long-tests"))
+        .args(["kubernetes", "--released-chart"])
+        .arg(source);
+    run_and_record("kubernetes", &format!("from={LATEST_RELEASE}"), || {
+        shell::run(&mut command)
+    })
 }
 
 fn upgrade(release: &str, rolls_back: bool) -> CommandResult {

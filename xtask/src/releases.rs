@@ -1,6 +1,6 @@
 //! Builds the program of an earlier release, for the tests of upgrades.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::shell::{self, CommandResult};
 
@@ -18,19 +18,7 @@ pub(crate) fn program_of(commit: &str) -> CommandResult<PathBuf> {
     if program.exists() {
         return Ok(program);
     }
-    shell::clear_directory(&source)?;
-    let archive = source.join("source.tar");
-    shell::run(
-        shell::command("git")
-            .args(["archive", commit, "--output"])
-            .arg(&archive),
-    )?;
-    shell::run(
-        shell::command("tar")
-            .arg("-xf")
-            .arg(&archive)
-            .current_dir(&source),
-    )?;
+    extract(commit, &source)?;
     let mut build = shell::cargo();
     build
         .args([
@@ -50,4 +38,23 @@ pub(crate) fn program_of(commit: &str) -> CommandResult<PathBuf> {
         .map_err(|error| format!("cannot keep {}: {error}", program.display()))?;
     shell::clear_directory(&source)?;
     Ok(program)
+}
+
+/// Replaces the contents of a directory by the files of a commit, or of `COMMIT:DIRECTORY`.
+pub(crate) fn extract(tree: &str, directory: &Path) -> CommandResult {
+    shell::clear_directory(directory)?;
+    let archive = directory.with_extension("tar");
+    shell::run(
+        shell::command("git")
+            .args(["archive", tree, "--output"])
+            .arg(&archive),
+    )?;
+    shell::run(
+        shell::command("tar")
+            .arg("-xf")
+            .arg(&archive)
+            .current_dir(directory),
+    )?;
+    std::fs::remove_file(&archive)
+        .map_err(|error| format!("cannot remove {}: {error}", archive.display()))
 }

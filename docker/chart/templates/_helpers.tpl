@@ -1,6 +1,13 @@
+{{/*
+Names, and the parts that several objects share. With --reuse-values, Helm takes the defaults from the chart of the last
+release, so a value that the chart 0.2.0 does not have can be missing.
+*/}}
+
 {{/* The name leaves room for the suffixes of pods, Services and the label controller-revision-hash. */}}
 {{- define "ottla.name" -}}
-{{- ternary .Release.Name (printf "%s-ottla" .Release.Name) (contains "ottla" .Release.Name) | trunc 48 | trimSuffix "-" -}}
+{{- $chart := .Values.nameOverride | default "ottla" }}
+{{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name $chart) (contains $chart .Release.Name) }}
+{{- .Values.fullnameOverride | default $name | trunc 48 | trimSuffix "-" -}}
 {{- end }}
 
 {{- define "ottla.selector" -}}
@@ -25,33 +32,103 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ if .Values.auth.adminSecretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
-{{/* What all pods share. It satisfies the Pod Security Standard "restricted". */}}
+{{/* It is not empty if the brokers read their racks from their nodes. The ConfigMap remembers the choice of a release. */}}
+{{- define "ottla.findsRack" -}}
+{{- $enabled := get (.Values.rack | default dict) "enabled" }}
+{{- if not (kindIs "bool" $enabled) }}
+{{- $existing := lookup "v1" "ConfigMap" .Release.Namespace (include "ottla.name" .) }}
+{{- $enabled = or (not $existing) (dig "metadata" "annotations" "ottla/racks" "" $existing) }}
+{{- end }}
+{{- if and $enabled (not (hasKey .Values.config "broker.rack")) }}true{{ end }}
+{{- end }}
+
+{{/* What all pods share. By default it satisfies the Pod Security Standard "restricted". */}}
 {{- define "ottla.pod" -}}
 enableServiceLinks: false
-{{- with .Values.serviceAccountName }}
-serviceAccountName: {{ . | quote }}
-{{- end }}
 automountServiceAccountToken: false
 imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
 nodeSelector: {{ toJson .Values.nodeSelector }}
 tolerations: {{ toJson .Values.tolerations }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- $default := dict "runAsNonRoot" true "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+securityContext: {{ .Values.podSecurityContext | default $default | toJson }}
+{{- end }}
+
+{{/* The start of the pod template of a job. */}}
+{{- define "ottla.jobPod" -}}
+metadata:
+  labels: {{ .Values.podLabels | default dict | toJson }}
+spec:
+  {{- include "ottla.pod" . | nindent 2 }}
+  serviceAccountName: {{ quote .Values.serviceAccountName }}
+  restartPolicy: Never
 {{- end }}
 
 {{- define "ottla.container" -}}
-image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- with .Values.image -}}
+image: "{{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}"
+imagePullPolicy: {{ .pullPolicy }}
+{{- end }}
 command: [/bin/ottla]
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
+{{- $context := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+{{- range $key, $value := .Values.securityContext }}{{ $_ := set $context $key $value }}{{ end }}
+securityContext: {{ toJson $context }}
+{{- end }}
+
+{{/*
+The variables and mounts of a broker's container. The argument is a list of the context and whether this is for the check of the
+settings, which runs before the chart's own objects exist.
+*/}}
+{{- define "ottla.brokerInputs" -}}
+{{- $ := first . }}
+{{- $isCheck := last . -}}
+envFrom: {{ $.Values.envFrom | default list | toJson }}
+env:
+  - name: POD
+    valueFrom: {fieldRef: {fieldPath: metadata.name}}
+  - name: OTTLA_PEER_SECRET
+    {{- if and $isCheck (not $.Values.peerSecretName) }}
+    value: this-stands-for-the-secret-that-the-chart-generates
+    {{- else }}
+    valueFrom: {secretKeyRef: {name: {{ $.Values.peerSecretName | default (printf "%s-peer" (include "ottla.name" $)) | quote }}, key: secret}}
+    {{- end }}
+  {{- with $.Values.auth.adminSecretName }}
+  - name: OTTLA_FOUNDING_USER
+    valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}
+  - name: OTTLA_FOUNDING_PASSWORD
+    valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}
+  {{- end }}
+  {{- if ne (include "ottla.protocol" $) "PLAINTEXT" }}
+  - {name: OTTLA_COMMAND_CONFIG, value: /etc/ottla/chart/client.properties}
+  {{- end }}
+  {{- with $.Values.env }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+volumeMounts:
+  - {name: data, mountPath: /data}
+  - {name: settings, mountPath: /etc/ottla/chart, readOnly: true}
+  {{- if $.Values.tls.secretName }}
+  - {name: tls, mountPath: /etc/ottla/tls, readOnly: true}
+  {{- end }}
+  {{- if and (not $isCheck) (include "ottla.findsRack" $) }}
+  - {name: rack, mountPath: /etc/ottla/rack, readOnly: true}
+  {{- end }}
+  {{- with $.Values.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}
+
+{{/* The volumes that the brokers and the check both have. */}}
+{{- define "ottla.sharedVolumes" -}}
+{{- with .Values.tls.secretName }}
+- name: tls
+  secret: {secretName: {{ quote . }}}
+{{- end }}
+{{- with .Values.extraVolumes }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}
 
 {{/* The server.properties of one broker. The argument is a list of the context and the broker's ID. */}}
@@ -89,36 +166,21 @@ ottla.initial.definitions=/etc/ottla/chart/initial.toml
 {{- end }}
 {{- end }}
 
-{{/* Stops an install or upgrade whose values are unsafe. */}}
-{{- define "ottla.validate" -}}
-{{- $name := include "ottla.name" . }}
-{{- $replicas := int .Values.replicas }}
-{{- $running := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) | int }}
-{{- range $id := untilStep $replicas $running 1 }}
-{{- if not (has (toString $id) (toStrings $.Values.decommissioned)) }}
-{{- fail (printf "Lowering replicas from %d to %d would remove broker %d with its partitions. Run `ottla cluster decommission %d` first, and then add %d to the value `decommissioned`." $running $replicas $id $id $id) }}
+{{/* The settings with which `ottla` commands in a broker's pod connect. They authenticate as the first user. */}}
+{{- define "ottla.clientProperties" -}}
+config.providers=env
+config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+bootstrap.servers=${env:POD}.{{ include "ottla.name" . }}-brokers.{{ .Release.Namespace }}.svc:9092
+security.protocol={{ include "ottla.protocol" . }}
+{{- if .Values.tls.secretName }}
+schema.registry.url=https://{{ include "ottla.host" . }}:9680
+{{- with .Values.tls.caKey }}
+ssl.ca.location=/etc/ottla/tls/{{ . }}
 {{- end }}
 {{- end }}
-{{- range .Values.decommissioned }}
-{{- if lt (int .) $replicas }}
-{{- fail (printf "Broker %d is listed in `decommissioned`, but replicas is %d. Remove it from the list, or lower replicas." (int .) $replicas) }}
-{{- end }}
-{{- end }}
-{{- $hasAuth := .Values.auth.adminSecretName }}
-{{- with .Values.external }}
-{{- if and .addresses (lt (len .addresses) $replicas) }}
-{{- fail (printf "external.addresses needs an address for each of the %d brokers." $replicas) }}
-{{- end }}
-{{- if and .addresses (not $hasAuth) (not .allowUnauthenticated) }}
-{{- fail "external.addresses would give everybody who reaches them full access. Set auth.adminSecretName, or set external.allowUnauthenticated to true." }}
-{{- end }}
-{{- end }}
-{{- if and .Values.auth.userSecretNames (not $hasAuth) }}
-{{- fail "auth.userSecretNames needs auth.adminSecretName, which turns on authentication." }}
-{{- end }}
-{{- if and .Values.serviceMonitor.enabled $hasAuth (ne (get .Values.config "ottla.http.authentication" | toString) "none") }}
-{{- if not (and .Values.serviceMonitor.secretName .Values.tls.secretName) }}
-{{- fail "With authentication, Prometheus needs serviceMonitor.secretName and tls.secretName. To let anybody read the metrics instead, set ottla.http.authentication to none in `config`." }}
-{{- end }}
+{{- if .Values.auth.adminSecretName }}
+sasl.mechanism=SCRAM-SHA-512
+sasl.username=${env:OTTLA_FOUNDING_USER}
+sasl.password=${env:OTTLA_FOUNDING_PASSWORD}
 {{- end }}
 {{- end }}

@@ -4,7 +4,12 @@ metadata:
   name: {{ include "ottla.name" . }}
   namespace: {{ $.Release.Namespace }}
   labels: {{- include "ottla.labels" $ | nindent 4 }}
+  {{- if include "ottla.findsRack" . }}
+  annotations: {ottla/racks: "true"}
+  {{- end }}
 data:
+  client.properties: |
+    {{- include "ottla.clientProperties" . | nindent 4 }}
   {{- range $id := until (int .Values.replicas) }}
   {{ include "ottla.name" $ }}-{{ $id }}.properties: |
     {{- include "ottla.properties" (list $ $id) | nindent 4 }}

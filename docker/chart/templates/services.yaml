@@ -27,28 +27,41 @@ spec:
     - {name: clients, port: 9092}
     - {name: brokers, port: 9093}
     - {name: http, port: 9680}
-{{- if .Values.external.addresses }}
-{{- range $id := until (int .Values.replicas) }}
-{{- $port := index $.Values.external.addresses $id | splitList ":" | last }}
+{{- with $external := .Values.external }}
+{{- if .addresses }}
+{{- range $id := until (int $.Values.replicas) }}
+{{- $own := dict }}
+{{- if lt $id (len ($external.services | default list)) }}{{ $own = index $external.services $id | default dict }}{{ end }}
+{{- $port := index $external.addresses $id | splitList ":" | last | atoi }}
+{{- include "ottla.externalService" (list $ (printf "%s-%d" $name $id) $port $own) }}
+{{- end }}
+{{- with dig "bootstrap" "port" 0 . }}
+{{- include "ottla.externalService" (list $ "" (int .) $external.bootstrap) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The argument is a list of the context, the pod (or "" for any ready one), the port, and the Service's own values. */}}
+{{- define "ottla.externalService" }}
+{{- $ := first . }}
+{{- $pod := index . 1 }}
+{{- $external := $.Values.external }}
+{{- $own := mergeOverwrite (pick $external "annotations" "spec" | deepCopy) (last . | deepCopy) }}
+{{- $port := dict "name" "external" "port" (index . 2) "targetPort" "external" }}
+{{- if eq $external.serviceType "NodePort" }}{{ $_ := set $port "nodePort" $port.port }}{{ end }}
+{{- $spec := dict "type" $external.serviceType "ports" (list $port) "selector" (include "ottla.selector" $ | fromYaml) }}
+{{- if $pod }}
+{{- $_ := set $spec.selector "statefulset.kubernetes.io/pod-name" $pod }}
+{{- /* A broker can lead partitions while it catches up with others, and while it waits to stop. */}}
+{{- $_ = set $spec "publishNotReadyAddresses" true }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $name }}-{{ $id }}-external
+  name: {{ $pod | default (include "ottla.name" $) }}-external
   namespace: {{ $.Release.Namespace }}
   labels: {{- include "ottla.labels" $ | nindent 4 }}
-  annotations: {{ toJson $.Values.external.annotations }}
-spec:
-  type: {{ $.Values.external.serviceType }}
-  selector:
-    {{- include "ottla.selector" $ | nindent 4 }}
-    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $id }}
-  ports:
-    - name: external
-      port: {{ $port }}
-      targetPort: external
-      {{- if eq $.Values.external.serviceType "NodePort" }}
-      nodePort: {{ $port }}
-      {{- end }}
-{{- end }}
+  annotations: {{ $own.annotations | default dict | toJson }}
+spec: {{- mergeOverwrite $spec ($own.spec | default dict) | toYaml | nindent 2 }}
 {{- end }}

@@ -1,62 +1,65 @@
 {{- if .Values.auth.userSecretNames }}
-{{- $hasCa := and .Values.tls.secretName .Values.tls.caKey }}
+{{- $pod := include "ottla.usersPod" . }}
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ include "ottla.name" . }}-users-{{ .Release.Revision }}
+  # A job cannot be changed, so each upgrade gets a new one, and so does each change under `helm template`.
+  name: {{ include "ottla.name" . }}-users-{{ printf "%d %s" .Release.Revision $pod | sha256sum | trunc 8 }}
   namespace: {{ $.Release.Namespace }}
   labels: {{- include "ottla.labels" $ | nindent 4 }}
 spec:
   # It fails until the brokers are ready.
   backoffLimit: 20
-  template:
-    spec:
-      {{- include "ottla.pod" . | nindent 6 }}
-      restartPolicy: Never
-      containers:
-        {{- range $number, $secret := .Values.auth.userSecretNames }}
-        - name: user-{{ $number }}
-          {{- include "ottla.container" $ | nindent 10 }}
-          args:
-            - user
-            - create
-            - --replace
-            - --password-file=/etc/ottla/user/password
-            - --bootstrap-server={{ include "ottla.host" $ }}:9092
-            - --property=security.protocol={{ include "ottla.protocol" $ }}
-            - --property=sasl.mechanism=SCRAM-SHA-512
-            - --property=sasl.username=$(ADMIN)
-            - --property=sasl.password=$(ADMIN_PASSWORD)
-            {{- if $hasCa }}
-            - --property=ssl.ca.location=/etc/ottla/tls/ca.crt
-            {{- end }}
-            - --
-            - $(USERNAME)
-          env:
-            - name: ADMIN
-              valueFrom: {secretKeyRef: {name: {{ quote $.Values.auth.adminSecretName }}, key: username}}
-            - name: ADMIN_PASSWORD
-              valueFrom: {secretKeyRef: {name: {{ quote $.Values.auth.adminSecretName }}, key: password}}
-            - name: USERNAME
-              valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: username}}
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 128Mi}
-          volumeMounts:
-            - {name: user-{{ $number }}, mountPath: /etc/ottla/user, readOnly: true}
-            {{- if $hasCa }}
-            - {name: ca, mountPath: /etc/ottla/tls, readOnly: true}
-            {{- end }}
-        {{- end }}
-      volumes:
-        {{- range $number, $secret := .Values.auth.userSecretNames }}
-        - name: user-{{ $number }}
-          secret: {secretName: {{ quote $secret }}}
-        {{- end }}
+  template: {{- $pod | nindent 4 }}
+{{- end }}
+
+{{- define "ottla.usersPod" -}}
+{{- $hasCa := and .Values.tls.secretName .Values.tls.caKey }}
+{{- include "ottla.jobPod" . }}
+  containers:
+    {{- range $number, $secret := .Values.auth.userSecretNames }}
+    - name: user-{{ $number }}
+      {{- include "ottla.container" $ | nindent 6 }}
+      args:
+        - user
+        - create
+        - --replace
+        - --password-file=/etc/ottla/user/password
+        - --bootstrap-server={{ include "ottla.host" $ }}:9092
+        - --property=security.protocol={{ include "ottla.protocol" $ }}
+        - --property=sasl.mechanism=SCRAM-SHA-512
+        - --property=sasl.username=$(ADMIN)
+        - --property=sasl.password=$(ADMIN_PASSWORD)
         {{- if $hasCa }}
-        - name: ca
-          secret:
-            secretName: {{ quote .Values.tls.secretName }}
-            items: [{key: {{ quote .Values.tls.caKey }}, path: ca.crt}]
+        - --property=ssl.ca.location=/etc/ottla/tls/ca.crt
         {{- end }}
+        - --
+        - $(USERNAME)
+      env:
+        - name: ADMIN
+          valueFrom: {secretKeyRef: {name: {{ quote $.Values.auth.adminSecretName }}, key: username}}
+        - name: ADMIN_PASSWORD
+          valueFrom: {secretKeyRef: {name: {{ quote $.Values.auth.adminSecretName }}, key: password}}
+        - name: USERNAME
+          valueFrom: {secretKeyRef: {name: {{ quote $secret }}, key: username}}
+      resources:
+        requests: {cpu: 10m, memory: 32Mi}
+        limits: {memory: 128Mi}
+      volumeMounts:
+        - {name: user-{{ $number }}, mountPath: /etc/ottla/user, readOnly: true}
+        {{- if $hasCa }}
+        - {name: ca, mountPath: /etc/ottla/tls, readOnly: true}
+        {{- end }}
+    {{- end }}
+  volumes:
+    {{- range $number, $secret := .Values.auth.userSecretNames }}
+    - name: user-{{ $number }}
+      secret: {secretName: {{ quote $secret }}}
+    {{- end }}
+    {{- if $hasCa }}
+    - name: ca
+      secret:
+        secretName: {{ quote .Values.tls.secretName }}
+        items: [{key: {{ quote .Values.tls.caKey }}, path: ca.crt}]
+    {{- end }}
 {{- end }}

@@ -1,6 +1,6 @@
 //! The Helm chart: its rendered pods run as containers, with TLS, users and initial definitions.
 //!
-//! This file does for them what a kubelet would. `chart-api-server.sh` tests the chart with Kubernetes' API server.
+//! This file does for them what a kubelet would. The directory `kubernetes` tests the chart on a real node.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,6 +17,9 @@ const SERVICE: &str = "ottla.shop.svc";
 const DOMAIN: &str = "ottla-brokers.shop.svc";
 const VALUES: &str = r#"{
     "tls": {"secretName": "tls"},
+    "rack": {"enabled": false},
+    "checkSettings": false,
+    "shutdownWaitSeconds": 0,
     "auth": {"adminSecretName": "admin", "userSecretNames": ["ann"]},
     "external": {"addresses": ["a.example:9094", "b.example:9094", "c.example:9094"]},
     "config": {"log.retention.ms": 604800001},
@@ -106,6 +109,8 @@ pub(crate) fn test_chart(image: &TestImage<'_>) {
     as_user("admin", "config describe broker 2")
         .succeed()
         .expect_text("604800001");
+    let as_first_user = broker.exec(&["ottla", "user", "list"]).succeed();
+    as_first_user.expect_text("ann");
     println!("chart: its three pods and its job run with TLS, users and ACLs");
 }
 
@@ -133,6 +138,15 @@ fn unsafe_values_are_rejected() {
         ),
         ("decommissioned: [2]", "lower replicas"),
         ("tls: {secret: misspelt}", "secret"),
+        ("podLabels: {app.kubernetes.io/name: other}", "podLabels"),
+        (
+            "extraVolumeMounts: [{name: keys, mountPath: /keys}]",
+            "not in extraVolumes",
+        ),
+        (
+            "external: {bootstrap: {port: 9094}}",
+            "needs external.addresses",
+        ),
     ] {
         helm(values).fail().expect_error_text(reason);
     }
@@ -203,9 +217,10 @@ fn run_pod<'a>(
             text(&variable["name"]),
             &variable["valueFrom"]["secretKeyRef"],
         );
+        let plain = variable["value"].as_str().unwrap_or(name);
         let value = secret["name"]
             .as_str()
-            .map_or(name, |it| &stores[it][text(&secret["key"])]);
+            .map_or(plain, |it| &stores[it][text(&secret["key"])]);
         run = run.arg(format!("--env={key}={value}"));
         arguments
             .iter_mut()

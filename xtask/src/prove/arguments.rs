@@ -170,6 +170,9 @@ pub(super) enum LongTest {
         #[arg(long, default_value_t = 500)]
         rolls: u32,
     },
+    /// Start a temporary Kubernetes node, and upgrade, evict and scale the pods of the Helm chart under load; this needs
+    /// root and micromamba
+    Kubernetes,
     /// Take the state machine of groups through random steps, with changes of leadership; replaying
     /// the log must result in the same state each time
     Groups {
