@@ -69,7 +69,8 @@ ssl.key.password=${env:KEY_PASSWORD}
 
 ### Check the configuration
 
-`--print-config` shows the value and source of each setting without starting the broker. This example hides the
+`ottla serve --check` reports what is wrong with the settings, the initial definitions or the files with keys.
+`--print-config` shows the value and source of each setting. Neither starts the broker. This example hides the
 settings that have their default values:
 
 ```sh
