@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Parser;
 use ottla_benches::durable_floor::DurableMode;
-use ottla_benches::{network, replicated_floor};
+use ottla_benches::{network, replicated_floor, served_floor};
 use requests::SyncCall;
 
 /// The least that producing, consuming and a synced append cost on this machine
@@ -32,6 +32,9 @@ struct FloorsOptions {
     /// Measure only how the time grows with the amount of work
     #[arg(long)]
     only_linear: bool,
+    /// Measure only large appends to six files
+    #[arg(long, conflicts_with = "only_linear")]
+    only_six_files: bool,
 }
 
 fn main() -> io::Result<()> {
@@ -42,7 +45,9 @@ fn main() -> io::Result<()> {
     for round in 1..=options.rounds {
         let folder = tempfile::tempdir_in(&parent)?;
         let mut figures = vec![linear::measure()];
-        if !options.only_linear {
+        if options.only_six_files {
+            figures = measure_six_files(folder.path())?;
+        } else if !options.only_linear {
             figures.extend(measure_requests(folder.path())?);
         }
         rounds.push(figures);
@@ -67,16 +72,33 @@ fn measure_requests(folder: &Path) -> io::Result<Vec<(String, f64)>> {
     }
     figures.push(requests::measure_single(folder)?);
     figures.extend(bulk::measure(folder)?);
-    for mode in DurableMode::ALL {
-        figures.push((
-            format!("six files, {}: MiB/s", mode.title()),
-            mode.measure(folder)?,
-        ));
-    }
+    figures.extend(measure_six_files(folder)?);
     let replicated = replicated_floor::cpu_micros_per_record(folder)?;
     figures.push((
         "keyed records on three nodes: CPU, µs".to_owned(),
         replicated,
+    ));
+    Ok(figures)
+}
+
+fn measure_six_files(folder: &Path) -> io::Result<Vec<(String, f64)>> {
+    let (mut figures, mut best, mut best_served) = (Vec::new(), 0.0_f64, 0.0_f64);
+    for mode in DurableMode::ALL {
+        let (title, speed) = (mode.title(), mode.measure(folder)?);
+        best = best.max(speed);
+        figures.push((format!("six files, {title}: MiB/s"), speed));
+        for size in served_floor::GROUP_SIZES {
+            let speed = served_floor::measure(folder, mode, size)?;
+            best_served = best_served.max(speed);
+            figures.push((
+                format!("  with a producer, and {size} or more requests a sync: MiB/s"),
+                speed,
+            ));
+        }
+    }
+    figures.push((
+        "the best with a producer, times the best without".to_owned(),
+        best_served / best,
     ));
     Ok(figures)
 }

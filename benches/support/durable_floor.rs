@@ -12,7 +12,7 @@ use rustix::fs::{FallocateFlags, fallocate, syncfs};
 
 use crate::memory::touch_free_memory;
 
-const FILES: usize = 6;
+pub(crate) const FILES: usize = 6;
 const APPEND_BYTES: usize = 5 * (64 << 10);
 const ROUNDS: usize = 400;
 pub const TOTAL_BYTES: usize = FILES * APPEND_BYTES * ROUNDS;
@@ -41,20 +41,7 @@ impl DurableMode {
     /// # Errors
     /// A file cannot be written.
     pub fn measure(self, directory: &Path) -> io::Result<f64> {
-        let create = |_| {
-            let file = tempfile::tempfile_in(directory)?;
-            fallocate(
-                &file,
-                FallocateFlags::KEEP_SIZE,
-                0,
-                (APPEND_BYTES * ROUNDS) as u64,
-            )?;
-            Ok(file)
-        };
-        let files = (0..FILES).map(create).collect::<io::Result<Vec<File>>>()?;
-        let data = vec![7; APPEND_BYTES];
-        syncfs(&files[0])?;
-        touch_free_memory(TOTAL_BYTES as u64);
+        let (files, data) = (create_files(directory)?, vec![7; APPEND_BYTES]);
         let begun = Instant::now();
         match self {
             Self::InTurn => in_rounds(&files, &data, || files.iter().try_for_each(File::sync_data)),
@@ -72,6 +59,24 @@ impl DurableMode {
         let mut all = Self::ALL.into_iter();
         all.try_fold(0.0, |best, mode| Ok(mode.measure(directory)?.max(best)))
     }
+}
+
+/// Creates the files with their space, and prepares the machine for a measurement.
+pub(crate) fn create_files(directory: &Path) -> io::Result<Vec<File>> {
+    let create = |_| {
+        let file = tempfile::tempfile_in(directory)?;
+        fallocate(
+            &file,
+            FallocateFlags::KEEP_SIZE,
+            0,
+            (APPEND_BYTES * ROUNDS) as u64,
+        )?;
+        Ok(file)
+    };
+    let files = (0..FILES).map(create).collect::<io::Result<Vec<File>>>()?;
+    syncfs(&files[0])?;
+    touch_free_memory(TOTAL_BYTES as u64);
+    Ok(files)
 }
 
 fn in_rounds(files: &[File], data: &[u8], sync: impl Fn() -> io::Result<()>) -> io::Result<()> {

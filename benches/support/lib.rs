@@ -4,3 +4,4 @@ pub mod durable_floor;
 pub mod memory;
 pub mod network;
 pub mod replicated_floor;
+pub mod served_floor;
