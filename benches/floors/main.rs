@@ -82,23 +82,17 @@ fn measure_requests(folder: &Path) -> io::Result<Vec<(String, f64)>> {
 }
 
 fn measure_six_files(folder: &Path) -> io::Result<Vec<(String, f64)>> {
-    let (mut figures, mut best, mut best_served) = (Vec::new(), 0.0_f64, 0.0_f64);
+    let (mut figures, mut best) = (Vec::new(), 0.0_f64);
     for mode in DurableMode::ALL {
-        let (title, speed) = (mode.title(), mode.measure(folder)?);
+        let speed = mode.measure(folder)?;
         best = best.max(speed);
-        figures.push((format!("six files, {title}: MiB/s"), speed));
+        figures.push((format!("six files, {}: MiB/s", mode.title()), speed));
+    }
+    for mode in DurableMode::ALL {
         for size in served_floor::GROUP_SIZES {
-            let speed = served_floor::measure(folder, mode, size)?;
-            best_served = best_served.max(speed);
-            figures.push((
-                format!("  with a producer, and {size} or more requests a sync: MiB/s"),
-                speed,
-            ));
+            let title = format!("served, {}, groups of {size}: times the best", mode.title());
+            figures.push((title, served_floor::measure(folder, mode, size)? / best));
         }
     }
-    figures.push((
-        "the best with a producer, times the best without".to_owned(),
-        best_served / best,
-    ));
     Ok(figures)
 }

@@ -19,7 +19,8 @@ use rustix::fs::syncfs;
 use crate::durable_floor::{DurableMode, FILES, TOTAL_BYTES, create_files};
 
 const RECORD_BYTES: usize = 1 << 10;
-const BATCH_BYTES: usize = 64 << 10;
+/// The size of a real batch with 63 such records. It does not end with a page, which makes the appends slower.
+const BATCH_BYTES: usize = 61 + 63 * (RECORD_BYTES + 9);
 const REQUEST_BYTES: usize = FILES * BATCH_BYTES;
 const REQUESTS: usize = TOTAL_BYTES / REQUEST_BYTES;
 /// Kafka's limit for an idempotent producer.
@@ -92,7 +93,7 @@ pub fn measure(directory: &Path, mode: DurableMode, group_size: usize) -> io::Re
         scope.spawn(move || receive(server, &writers));
         produce(client)
     })?;
-    Ok((TOTAL_BYTES >> 20) as f64 / begun.elapsed().as_secs_f64())
+    Ok(((REQUESTS * REQUEST_BYTES) >> 20) as f64 / begun.elapsed().as_secs_f64())
 }
 
 fn checksums(request: &[u8]) {
@@ -113,7 +114,7 @@ fn produce(mut socket: TcpStream) -> io::Result<()> {
         let value = [7; RECORD_BYTES];
         empty.into_iter().try_for_each(|mut request| {
             for record in request.chunks_mut(RECORD_BYTES) {
-                record.copy_from_slice(black_box(&value));
+                record.copy_from_slice(black_box(&value[..record.len()]));
             }
             checksums(&request);
             built.send(request)

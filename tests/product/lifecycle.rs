@@ -98,6 +98,10 @@ fn run(operations: &[Operation]) {
         pair.state.use_all(&pair.primary);
         pair.state.change_all(&pair.primary);
         pair.state.add_user(&pair.standby);
+        // A standby follows the deletion of a user only if its link has seen the user on both clusters.
+        if !matches!(operation, Switchover) {
+            pair.wait_until_equal();
+        }
         let method = match operation {
             Crash => pair.crash(),
             Switchover => pair.switch_over(),

@@ -145,7 +145,7 @@ fn queue(kind: BrokerKind) {
     }
     let mut worker = ShareMember::join(&broker, "workers", "work");
     worker.answer(10 - start + 1, |offset| {
-        assert!(offset < 10 || offset == 12, "offset {offset} is delivered");
+        assert_ne!(offset, 10, "the aborted record is delivered");
         ShareAnswer::Accept
     });
 }

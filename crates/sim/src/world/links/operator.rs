@@ -106,11 +106,17 @@ async fn fail_over(stage: &Stage) -> Outcome<[i64; 2]> {
     stage.is_east_lost.set(true);
     sleep(random_duration(1_000)).await;
     let ends = step("the west is promoted", promote(Region::West)).await?;
-    let is_readable = repeat(Region::West, async |client| {
+    // The first response counts, because a restart can forget a transaction that the promotion has left open.
+    let offsets = repeat(Region::West, async |client| {
         let offset = clients::append(client, OUTPUT, "after the failover").await?;
-        (clients::stable_end(client, OUTPUT).await? > offset).then_some(())
+        Some((offset, clients::stable_end(client, OUTPUT).await?))
     });
-    step("a new record can be read with read_committed", is_readable).await?;
+    let (offset, stable_end) = step("a new record is written", offsets).await?;
+    if stable_end <= offset {
+        return Err(format!(
+            "after the failover, read_committed ends at offset {stable_end}, before the new record at {offset}"
+        ));
+    }
     Ok(ends)
 }
 
