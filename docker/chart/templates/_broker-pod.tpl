@@ -3,16 +3,10 @@
 {{- $name := include "ottla.name" . }}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.tls.secretName) }}
 {{- $findsRack := include "ottla.findsRack" . }}
-{{- $wait := ternary .Values.shutdownWaitSeconds 300 (hasKey .Values "shutdownWaitSeconds") | int }}
-{{- /* The addresses of further brokers are left out, so that adding a broker restarts no other. */}}
-{{- $addresses := slice .Values.external.addresses 0 (min 3 (len .Values.external.addresses) | int) -}}
+{{- $wait := ternary .Values.shutdownWaitSeconds 300 (hasKey .Values "shutdownWaitSeconds") | int -}}
 metadata:
   labels: {{ merge (include "ottla.selector" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
-  annotations:
-    checksum/settings: {{ list (include "ottla.properties" (list . 0)) $addresses | toJson | sha256sum | quote }}
-    {{- with .Values.podAnnotations }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  annotations: {{ toJson .Values.podAnnotations }}
 spec:
   {{- include "ottla.pod" . | nindent 2 }}
   {{- /* The API server restores a name that is removed, from an older field. */}}
@@ -41,7 +35,7 @@ spec:
       env:
         - name: NODE
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-      resources: {{ toJson .Values.resources }}
+      resources: {{ .Values.resources | default dict | toJson }}
       terminationMessagePolicy: FallbackToLogsOnError
       volumeMounts:
         - {name: rack, mountPath: /etc/ottla/rack}
@@ -50,10 +44,8 @@ spec:
   containers:
     - name: ottla
       {{- include "ottla.container" . | nindent 6 }}
-      # These settings are not in the ConfigMap, which pods with an older image read too.
       args:
         - serve
-        - --config=/etc/ottla/chart/$(POD).properties
         - --set=ottla.shutdown.wait.ms={{ mul $wait 1000 }}
         {{- if $findsRack }}
         - --set=ottla.rack.file=/etc/ottla/rack/name
@@ -76,11 +68,11 @@ spec:
         httpGet: {path: /readyz/replicas, port: http, scheme: {{ $scheme }}}
         timeoutSeconds: 5
         periodSeconds: 5
-      resources: {{ toJson .Values.resources }}
+      resources: {{ .Values.resources | default dict | toJson }}
       terminationMessagePolicy: FallbackToLogsOnError
   volumes:
     - name: settings
-      configMap: {name: {{ $name }}}
+      configMap: {name: {{ include "ottla.settingsName" . }}}
     {{- if $findsRack }}
     - {name: rack, emptyDir: {}}
     # Only the init container gets the token.

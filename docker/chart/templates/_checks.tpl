@@ -23,6 +23,9 @@
 {{- if and .addresses (lt (len .addresses) $replicas) }}
 {{- fail (printf "external.addresses needs an address for each of the %d brokers." $replicas) }}
 {{- end }}
+{{- if ne (len .addresses) (len (uniq .addresses)) }}
+{{- fail "Each broker needs an address of its own in external.addresses." }}
+{{- end }}
 {{- $ports := list }}
 {{- range .addresses }}
 {{- $port := splitList ":" . | last | atoi }}
@@ -89,6 +92,9 @@
 {{- if and $sets (ne (toString .Values.checkSettings) "false") }}
 {{- $secrets := list (list "peerSecretName" .Values.peerSecretName "secret") }}
 {{- $secrets = append $secrets (list "tls.secretName" .Values.tls.secretName "tls.crt" "tls.key") }}
+{{- if and .Values.tls.caKey (or .Release.IsInstall .Values.auth.userSecretNames) }}
+{{- $secrets = append $secrets (list "tls.secretName, with tls.caKey," .Values.tls.secretName .Values.tls.caKey) }}
+{{- end }}
 {{- $secrets = append $secrets (list "auth.adminSecretName" .Values.auth.adminSecretName "username" "password") }}
 {{- range .Values.auth.userSecretNames }}
 {{- $secrets = append $secrets (list "auth.userSecretNames" . "username" "password") }}
@@ -104,6 +110,10 @@
 {{- fail (printf "%s names the Secret %s, which has no key %s." (first $entry) $secret $key) }}
 {{- end }}
 {{- end }}
+{{- $user := dig "data" "username" "" $found | b64dec }}
+{{- if and (eq (first $entry) "auth.userSecretNames") (ne $user (trim $user)) }}
+{{- fail (printf "The username in the Secret %s begins or ends with a space or a line break. Remove it." $secret) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -116,14 +126,31 @@
 {{- $claim := (first $set.spec.volumeClaimTemplates).spec }}
 {{- $size := $claim.resources.requests.storage }}
 {{- if ne (include "ottla.bytes" $size) (include "ottla.bytes" $.Values.storage.size) }}
-{{- fail (printf "storage.size is %s, but the StatefulSet has %s, and Kubernetes cannot change that in place. Follow the steps under 'Enlarge the volumes' in docs/operate/kubernetes.md." $.Values.storage.size $size) }}
+{{- fail (printf "storage.size is %s, but the StatefulSet has %s, and Kubernetes cannot change that in place. Follow the steps under 'Enlarge the volumes' in docs/operate/kubernetes.md, or set storage.size to %s." $.Values.storage.size $size $size) }}
 {{- end }}
 {{- if ne ($claim.storageClassName | default "") $.Values.storage.className }}
 {{- fail (printf "storage.className is '%s', but the StatefulSet has '%s', and Kubernetes cannot change that in place. See 'Replace a volume' in docs/operate/kubernetes.md." $.Values.storage.className ($claim.storageClassName | default "")) }}
 {{- end }}
 {{- if ne (int $.Values.forceRevision) $.Release.Revision }}
 {{- $force := printf "add --set forceRevision=%d" $.Release.Revision }}
-{{- if and $.Values.auth.adminSecretName (not (contains "OTTLA_FOUNDING_USER" (toJson $set.spec.template))) }}
+{{- $secrets := dict }}
+{{- range $set.spec.template.spec.containers }}
+{{- range .env }}{{ $_ := set $secrets .name (dig "valueFrom" "secretKeyRef" "name" "" .) }}{{ end }}
+{{- end }}
+{{- range $set.spec.template.spec.volumes }}{{ $_ := set $secrets .name (dig "secret" "secretName" "" .) }}{{ end }}
+{{- range list (list "authentication" "auth.adminSecretName" $secrets.OTTLA_FOUNDING_USER $.Values.auth.adminSecretName) (list "TLS" "tls.secretName" $secrets.tls $.Values.tls.secretName) }}
+{{- if and (index . 2) (not (last .)) }}
+{{- fail (printf "This upgrade would turn off %s, because %s is not set. Repeat the values of the release, or use --reuse-values. To turn it off, %s." (first .) (index . 1) $force) }}
+{{- end }}
+{{- end }}
+{{- $before := lookup "v1" "Secret" $.Release.Namespace $secrets.OTTLA_PEER_SECRET }}
+{{- $after := lookup "v1" "Secret" $.Release.Namespace (include "ottla.peerSecretName" $) }}
+{{- $isGenerated := eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $after) $.Release.Name }}
+{{- $isDeleted := and $isGenerated (eq $.Values.peerSecretName (printf "%s-peer" $set.metadata.name)) }}
+{{- if or $isDeleted (not $before) (ne (dig "data" "secret" "" $before) (dig "data" "secret" "" $after)) }}
+{{- fail (printf "This upgrade would change the secret with which the brokers authenticate each other, and so split the cluster. Set peerSecretName to a copy of the Secret %s that has another name. To change the secret, %s, and then delete all pods at once." $secrets.OTTLA_PEER_SECRET $force) }}
+{{- end }}
+{{- if and $.Values.auth.adminSecretName (not $secrets.OTTLA_FOUNDING_USER) }}
 {{- fail (printf "auth.adminSecretName creates its user only in a new cluster, so nobody could authenticate after this upgrade. Create the user first, as described under 'Turn on authentication later' in docs/operate/kubernetes.md, and then %s." $force) }}
 {{- end }}
 {{- $ready := dig "status" "readyReplicas" 0 $set | int }}

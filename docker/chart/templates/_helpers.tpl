@@ -32,14 +32,27 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ if .Values.auth.adminSecretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
-{{/* It is not empty if the brokers read their racks from their nodes. The ConfigMap remembers the choice of a release. */}}
+{{/* It is not empty if the brokers read their racks from their nodes. Their Service remembers the choice of a release. */}}
 {{- define "ottla.findsRack" -}}
 {{- $enabled := get (.Values.rack | default dict) "enabled" }}
 {{- if not (kindIs "bool" $enabled) }}
-{{- $existing := lookup "v1" "ConfigMap" .Release.Namespace (include "ottla.name" .) }}
+{{- $existing := lookup "v1" "Service" .Release.Namespace (printf "%s-brokers" (include "ottla.name" .)) }}
 {{- $enabled = or (not $existing) (dig "metadata" "annotations" "ottla/racks" "" $existing) }}
 {{- end }}
 {{- if and $enabled (not (hasKey .Values.config "broker.rack")) }}true{{ end }}
+{{- end }}
+
+{{/*
+The name of the ConfigMap changes with the settings. That restarts the brokers, and a pod never gets settings that are meant for
+another image or other volumes. The addresses of further brokers are left out, so that adding a broker restarts no other.
+*/}}
+{{- define "ottla.settingsName" -}}
+{{- $addresses := slice .Values.external.addresses 0 (min 3 (len .Values.external.addresses) | int) }}
+{{- include "ottla.name" . }}-{{ list (include "ottla.properties" (list . 0)) $addresses | toJson | sha256sum | trunc 10 }}
+{{- end }}
+
+{{- define "ottla.peerSecretName" -}}
+{{ .Values.peerSecretName | default (printf "%s-peer" (include "ottla.name" .)) }}
 {{- end }}
 
 {{/* What all pods share. By default it satisfies the Pod Security Standard "restricted". */}}
@@ -88,11 +101,13 @@ envFrom: {{ $.Values.envFrom | default list | toJson }}
 env:
   - name: POD
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
+  - name: OTTLA_CONFIG
+    value: /etc/ottla/chart/{{ ternary "server" "$(POD)" $isCheck }}.properties
   - name: OTTLA_PEER_SECRET
     {{- if and $isCheck (not $.Values.peerSecretName) }}
     value: this-stands-for-the-secret-that-the-chart-generates
     {{- else }}
-    valueFrom: {secretKeyRef: {name: {{ $.Values.peerSecretName | default (printf "%s-peer" (include "ottla.name" $)) | quote }}, key: secret}}
+    valueFrom: {secretKeyRef: {name: {{ include "ottla.peerSecretName" $ | quote }}, key: secret}}
     {{- end }}
   {{- with $.Values.auth.adminSecretName }}
   - name: OTTLA_FOUNDING_USER

@@ -11,7 +11,7 @@ metadata:
   labels: {{- include "ottla.labels" $ | nindent 4 }}
     app.kubernetes.io/component: check
   annotations:
-    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
     helm.sh/hook-weight: "-1"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 data: {{ toJson $files }}
@@ -25,7 +25,7 @@ metadata:
   labels: {{- include "ottla.labels" $ | nindent 4 }}
     app.kubernetes.io/component: check
   annotations:
-    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook: pre-install,pre-upgrade,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
 spec:
@@ -41,12 +41,12 @@ spec:
   containers:
     - name: check
       {{- include "ottla.container" . | nindent 6 }}
-      args: [serve, --check, --config=/etc/ottla/chart/server.properties]
+      args: [serve, --check]
       {{- include "ottla.brokerInputs" (list . true) | nindent 6 }}
       # The defaults of some settings depend on the memory limit.
       resources:
         requests: {cpu: 10m, memory: 32Mi}
-        limits: {{ pick (.Values.resources.limits | default dict) "cpu" "memory" | toJson }}
+        limits: {{ pick ((.Values.resources | default dict).limits | default dict) "cpu" "memory" | toJson }}
       terminationMessagePolicy: FallbackToLogsOnError
   volumes:
     - {name: data, emptyDir: {}}

@@ -1,12 +1,9 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "ottla.name" . }}
+  name: {{ include "ottla.settingsName" . }}
   namespace: {{ $.Release.Namespace }}
   labels: {{- include "ottla.labels" $ | nindent 4 }}
-  {{- if include "ottla.findsRack" . }}
-  annotations: {ottla/racks: "true"}
-  {{- end }}
 data:
   client.properties: |
     {{- include "ottla.clientProperties" . | nindent 4 }}

@@ -18,6 +18,9 @@ metadata:
   namespace: {{ $.Release.Namespace }}
   labels: {{- include "ottla.labels" $ | nindent 4 }}
     app.kubernetes.io/component: broker
+  {{- if include "ottla.findsRack" . }}
+  annotations: {ottla/racks: "true"}
+  {{- end }}
 spec:
   clusterIP: None
   # Brokers connect to each other before they are ready.

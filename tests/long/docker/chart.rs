@@ -56,7 +56,8 @@ pub(crate) fn test_chart(image: &TestImage<'_>) {
             .expect("the chart has one")
     };
     let mut stores = secrets();
-    for (name, kind) in [("ottla", "ConfigMap"), ("ottla-peer", "Secret")] {
+    for kind in ["ConfigMap", "Secret"] {
+        let name = text(&object(kind)["metadata"]["name"]);
         let data = serde_json::from_value(object(kind)["data"].clone());
         stores.insert(name.to_owned(), data.expect("the values are text"));
     }
@@ -217,10 +218,13 @@ fn run_pod<'a>(
             text(&variable["name"]),
             &variable["valueFrom"]["secretKeyRef"],
         );
-        let plain = variable["value"].as_str().unwrap_or(name);
+        let plain = variable["value"]
+            .as_str()
+            .unwrap_or("$(POD)")
+            .replace("$(POD)", name);
         let value = secret["name"]
             .as_str()
-            .map_or(plain, |it| &stores[it][text(&secret["key"])]);
+            .map_or(&plain, |it| &stores[it][text(&secret["key"])]);
         run = run.arg(format!("--env={key}={value}"));
         arguments
             .iter_mut()

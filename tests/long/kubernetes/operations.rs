@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use ottla_tests::{Tool, wait};
 
 use super::load::{Load, TOPIC};
-use super::release::{Release, WITHIN, until};
+use super::release::{Release, WITHIN, chart, until};
 
 const HOST: &str = "ottla.shop.svc";
 const SECURED: &str = "tls.secretName=tls,auth.adminSecretName=admin,auth.userSecretNames={ann},\
@@ -185,11 +185,25 @@ fn upgrade_without_pod(release: &Release) {
 }
 
 fn mistype(release: &Release) {
-    let state = || (release.field("configmap ottla", ".data"), release.pod_ids());
+    let state = || {
+        (
+            release.field("statefulset ottla", ".spec.template"),
+            release.pod_ids(),
+        )
+    };
     let before = state();
+    release.run(&format!(
+        "create secret generic other-peers --from-literal secret={}",
+        "x".repeat(40)
+    ));
+    let forgotten = release.helm("upgrade", &chart(), "image.tag=new").fail();
+    forgotten.expect_error_text("would turn off authentication");
     for (values, reason) in [
         (r"config.log\.retention\.hour=1", "log.retention.hours"),
         ("tls.secretName=tsl", "tls.secretName names the Secret tsl"),
+        ("tls.secretName=", "would turn off TLS"),
+        ("peerSecretName=other-peers", "split the cluster"),
+        ("peerSecretName=ottla-peer", "split the cluster"),
         ("fullnameOverride=other", "new, empty volumes"),
         ("replicas=2", "ottla cluster decommission 2"),
     ] {

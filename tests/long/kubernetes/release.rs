@@ -53,7 +53,7 @@ impl Release {
         ))
     }
 
-    /// `command` is `install` or `template`.
+    /// `command` is, for example, `install` or `template`.
     pub(super) fn helm(&self, command: &str, chart: &Path, values: &str) -> Tool {
         self.tool("helm", &format!("{command} ottla --set {VALUES},{values}"))
             .arg(chart)

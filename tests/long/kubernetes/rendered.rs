@@ -52,7 +52,8 @@ fn turn_on_authentication() {
         .helm("upgrade --install", &chart(), SINGLE)
         .succeed();
     release.wait_for_rollout();
-    release.create_user_secret("admin");
+    // A password that comes from a file often ends with a line break.
+    release.run("create secret generic admin --from-literal username=admin --from-literal password=admin-secret\n");
     let values = "auth.adminSecretName=admin";
     let force = release.expect_rejection(values, "Turn on authentication later");
     release

@@ -58,7 +58,7 @@ fn second_stop() {
     let at = cluster.bootstrap();
     ottla_at(&at, "topic create t --replication-factor 3").succeed();
     wait_for_in_sync(&at, "t", 3);
-    let [first, second, _] = &mut cluster.brokers()[..] else {
+    let [first, second, third] = &mut cluster.brokers()[..] else {
         panic!("there are three brokers");
     };
     first.kill();
@@ -89,4 +89,13 @@ fn second_stop() {
         (offline(&probe.each_ref().map(String::as_str)).run().code == Some(0)).then_some(())
     });
     expect_numbers(&at, "t", 0..100);
+
+    third.kill();
+    wait::until("the last broker is not ready", SETTLED_WITHIN, || {
+        let output = offline(&probe.each_ref().map(String::as_str)).run();
+        output
+            .stderr
+            .contains("cannot reach a majority")
+            .then_some(())
+    });
 }

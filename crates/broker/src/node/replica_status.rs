@@ -149,7 +149,11 @@ impl Node {
         let catch_up = Mutex::new(CatchUp::default());
         self.health.set_replica_check(move || {
             let (broker, mut catch_up) = (broker.upgrade()?, catch_up.lock());
-            if catch_up.is_complete {
+            if broker.peers.leader(METADATA_GROUP_ID).is_none() {
+                return Some(
+                    "the broker cannot reach a majority of the metadata quorum".to_owned(),
+                );
+            } else if catch_up.is_complete {
                 return None;
             }
             let partitions = hosted_partitions(&broker);

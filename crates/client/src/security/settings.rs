@@ -82,6 +82,8 @@ impl SecuritySettings {
             SECRETS.into_iter().find(is_it),
         ) {
             (Some(name), _) => (name, value.trim()),
+            // A variable that was filled from a file often ends with a line break, which a broker ignores too.
+            (None, Some(name @ "sasl.password")) => (name, value.trim_end_matches(['\r', '\n'])),
             (None, Some(name)) => (name, value),
             (None, None) => return Ok(false),
         };
