@@ -123,11 +123,7 @@ impl Config {
             memory: setup.memory,
             replicas_max: int(settings.number(REPLICAS)).unsigned_abs(),
             offsets_memory_bytes: size(settings.number(OFFSETS)),
-            audit: match settings.text("ottla.audit").as_deref() {
-                Some("log") => true,
-                Some("off") => false,
-                _ => authorizer.is_some(),
-            },
+            audit: is_audited(&settings, authorizer.is_some()),
             authorizer,
             topics: topics(&settings),
             fetch: fetch(&settings),
@@ -151,6 +147,14 @@ impl Config {
             notes: report.notes,
             warnings: report.warnings,
         })
+    }
+}
+
+fn is_audited(settings: &MergedSettings, has_authorizer: bool) -> bool {
+    match settings.text("ottla.audit").as_deref() {
+        Some("log") => true,
+        Some("off") => false,
+        _ => has_authorizer,
     }
 }
 

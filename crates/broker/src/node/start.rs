@@ -201,11 +201,15 @@ impl Node {
             subsystems,
             failure,
         };
-        node.report_catch_up();
-        if node.broker.config.initial.is_empty() {
-            node.set_ready();
+        Ok(node.with_probes())
+    }
+
+    fn with_probes(self) -> Node {
+        self.report_catch_up();
+        if self.broker.config.initial.is_empty() {
+            self.set_ready();
         }
-        Ok(node)
+        self
     }
 
     /// Reads the keys and certificates that a configuration names, without opening a port or a log directory.
