@@ -6,7 +6,7 @@
 {{- $wait := ternary .Values.shutdownWaitSeconds 300 (hasKey .Values "shutdownWaitSeconds") | int -}}
 metadata:
   labels: {{ merge (include "ottla.selector" . | fromYaml) (.Values.podLabels | default dict) | toJson }}
-  annotations: {{ toJson .Values.podAnnotations }}
+  annotations: {{ merge dict (.Values.podAnnotations | default dict) (dict "kubectl.kubernetes.io/default-container" "ottla") | toJson }}
 spec:
   {{- include "ottla.pod" . | nindent 2 }}
   {{- /* The API server restores a name that is removed, from an older field. */}}

@@ -15,7 +15,7 @@
 {{- end }}
 {{- range .Values.decommissioned }}
 {{- if lt (int .) $replicas }}
-{{- fail (printf "Broker %d is listed in `decommissioned`, but replicas is %d. Remove it from the list, or lower replicas." (int .) $replicas) }}
+{{- fail (printf "Broker %d is listed in `decommissioned`, but replicas is %d. Remove it from the list, for example with --set-json 'decommissioned=[]', or lower replicas." (int .) $replicas) }}
 {{- end }}
 {{- end }}
 {{- $hasAuth := .Values.auth.adminSecretName }}
@@ -67,6 +67,28 @@
 {{- range $key := list "node.id" "broker.id" "ottla.shutdown.wait.ms" }}
 {{- if hasKey $.Values.config $key }}
 {{- fail (printf "config cannot set %s, because the chart sets it%s." $key (ternary " from shutdownWaitSeconds" "" (hasPrefix "ottla" $key))) }}
+{{- end }}
+{{- end }}
+{{- if ne (include "ottla.protocol" .) "PLAINTEXT" }}
+{{- $map := get .Values.config "listener.security.protocol.map" | toString | nospace | upper }}
+{{- range $entry := compact (splitList "," $map) }}
+{{- if not (hasSuffix (printf ":%s" (include "ottla.protocol" $)) $entry) }}
+{{- if regexMatch "^(INTERNAL|EXTERNAL):" $entry }}
+{{- fail (printf "config sets %s in listener.security.protocol.map, which would override tls.secretName or auth.adminSecretName. Remove that setting." $entry) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $listeners := get .Values.config "listeners" | toString | upper }}
+{{- if regexMatch "(^|[ ,])PLAINTEXT:" $listeners }}
+{{- fail "config sets a PLAINTEXT listener in listeners, which would bypass tls.secretName and auth.adminSecretName. Remove that setting." }}
+{{- end }}
+{{- end }}
+{{- if and $hasAuth (hasKey .Values.config "authorizer.class.name") (not (get .Values.config "authorizer.class.name" | toString | trim)) }}
+{{- fail "config has an empty authorizer.class.name, which would turn off the ACLs that auth.adminSecretName turns on. Remove that setting." }}
+{{- end }}
+{{- range $key, $value := .Values.config }}
+{{- if and (kindIs "float64" $value) (ge $value 9007199254740992.0) }}
+{{- fail (printf "Helm rounds the value of %s in config, because it is so large. Put it in quotes." $key) }}
 {{- end }}
 {{- end }}
 {{- if and .Values.auth.userSecretNames (not $hasAuth) }}

@@ -7,6 +7,7 @@ metadata:
   name: {{ include "ottla.name" . }}-users-{{ printf "%d %s" .Release.Revision $pod | sha256sum | trunc 8 }}
   namespace: {{ $.Release.Namespace }}
   labels: {{- include "ottla.labels" $ | nindent 4 }}
+    app.kubernetes.io/component: users
 spec:
   # It fails until the brokers are ready.
   backoffLimit: 20
