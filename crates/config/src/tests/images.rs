@@ -171,7 +171,7 @@ fn contradictory_variables_are_rejected_only_if_a_wrong_choice_could_do_harm() {
             &format!("KAFKA_{name}=4 KAFKA_CFG_{name}=2"),
             &[],
         ));
-        assert_one_contains(&chosen.warnings, &format!("the broker uses KAFKA_{name}"));
+        assert_one_contains(&chosen.warnings, &format!("uses environment KAFKA_{name}"));
     }
 }
 

@@ -30,8 +30,10 @@ pub(crate) struct KubernetesRackArgs {
     /// The directory with the files `token` and `ca.crt` of a service account
     #[arg(long, value_name = "DIR")]
     account: PathBuf,
+    /// The host of the API server
     #[arg(long, env = "KUBERNETES_SERVICE_HOST")]
     api_host: String,
+    /// The port of the API server
     #[arg(long, env = "KUBERNETES_SERVICE_PORT")]
     api_port: u16,
     /// The file to write; it is empty if the node does not have the label
