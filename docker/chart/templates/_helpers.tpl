@@ -43,8 +43,8 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 
 {{/*
-The name of the ConfigMap changes with the settings. That restarts the brokers, and a pod never gets settings that are meant for
-another image or other volumes. The addresses of further brokers are left out, so that adding a broker restarts no other.
+The name of the ConfigMap changes with the settings. That restarts the brokers, and keeps the new settings from a pod that lacks
+the files they name. The addresses of further brokers are left out, so that adding a broker restarts no other.
 */}}
 {{- define "ottla.settingsName" -}}
 {{- $addresses := slice .Values.external.addresses 0 (min 3 (len .Values.external.addresses) | int) }}
