@@ -1,7 +1,7 @@
 //! The phases of a mirror's log, and where it continues.
 
 use ottla_metadata::config::MirrorConfig;
-use ottla_protocol::extensions::links::EPOCH_JUMP;
+use ottla_protocol::extensions::links::{EPOCH_JUMP, MirrorState, MirrorStatus};
 use ottla_protocol::records::BatchHeader;
 use ottla_protocol::{LeaderEpoch, Offset};
 use ottla_storage::{EpochEnd, MirrorMark, MirrorPhase};
@@ -73,6 +73,19 @@ pub(crate) fn next_step(config: &MirrorConfig, log: LogFacts) -> Option<PhaseSte
 /// Whether a leader epoch can only be the result of a promotion that has copied a partition with the other one.
 pub(crate) fn is_promoted_above(epoch: LeaderEpoch, other: LeaderEpoch) -> bool {
     epoch.0 >= other.0.saturating_add(EPOCH_JUMP / 2)
+}
+
+/// Whether each partition that asks for a rejoin does so only because it last saw the source before its promotion.
+pub(crate) fn awaits_comparison(
+    partitions: &[MirrorStatus],
+    mut source_epochs: impl Iterator<Item = LeaderEpoch>,
+) -> bool {
+    partitions.iter().all(|it| {
+        let is_promoted = source_epochs
+            .next()
+            .is_some_and(|epoch| is_promoted_above(epoch, it.leader_epoch));
+        !it.needs_rejoin() || (it.state != MirrorState::Stopped && is_promoted)
+    })
 }
 
 /// What the source's leader reports about a partition.
@@ -160,6 +173,26 @@ mod tests {
     use ottla_protocol::records::{BatchBuilder, Compression};
 
     use super::*;
+
+    #[test]
+    fn a_comparison_from_before_the_promotion_asks_for_no_rejoin() {
+        let status = |state, is_unrelated| MirrorStatus {
+            state,
+            is_unrelated,
+            is_read_only: true,
+            leader_epoch: LeaderEpoch(3),
+            ..MirrorStatus::default()
+        };
+        let awaits = |second: MirrorStatus, epochs: &[i32]| {
+            let partitions = [status(MirrorState::Following, false), second];
+            awaits_comparison(&partitions, epochs.iter().map(|it| LeaderEpoch(*it)))
+        };
+        let (unrelated, promoted) = (status(MirrorState::Waiting, true), 3 + EPOCH_JUMP);
+        assert!(awaits(unrelated.clone(), &[0, promoted]));
+        assert!(!awaits(unrelated.clone(), &[promoted, 4]));
+        assert!(!awaits(unrelated, &[promoted]));
+        assert!(!awaits(status(MirrorState::Stopped, false), &[0, promoted]));
+    }
 
     fn mark(
         generation: i32,

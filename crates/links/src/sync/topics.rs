@@ -21,7 +21,7 @@ use super::round::Round;
 use super::set_aside;
 use super::topic_configs::{ConfigChanges, value_of};
 use crate::error::LinkError;
-use crate::rules::logs::is_promoted_above;
+use crate::rules::logs::{awaits_comparison, is_promoted_above};
 use crate::rules::ownership::Relation;
 use crate::rules::topics::{LinkFacts, SourceRole, SourceTopic, TopicAction, topic_action};
 
@@ -376,7 +376,11 @@ impl TopicChanges {
             else {
                 continue;
             };
-            if !is_asked(name) {
+            let epochs = source_topic.partitions.iter().map(|it| it.leader_epoch);
+            if !is_asked(name) && awaits_comparison(&self.statuses[name].partitions, epochs) {
+                let text = format!("mirror {name} has not been compared with the new primary yet");
+                round.add_difference(Records, Some(name), Remedy::Wait, text);
+            } else if !is_asked(name) {
                 let text = format!(
                     "mirror {name} has records or partitions that the source lacks, or has stopped: run `ottla link rejoin`"
                 );
