@@ -51,6 +51,7 @@ impl LogShared {
         let writes = &mut inner.writes;
         let is_large = writes.suits_syncer();
         writes.flusher.begin();
+        writes.was_with_syncer = writes.is_with_syncer;
         let submissions: Submissions = writes.awaiting_flush.drain(..).collect();
         writes.awaiting_flush.shrink_to(SUBMISSIONS_KEPT);
         writes.in_flush = submissions.len();

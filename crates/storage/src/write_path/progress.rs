@@ -110,6 +110,8 @@ pub(crate) struct WriteProgress {
     pub(super) is_syncing: bool,
     /// A syncer has the log, and writes new frames when its sync has ended.
     pub(super) is_with_syncer: bool,
+    /// The last flush round was left to a syncer.
+    pub(super) was_with_syncer: bool,
     /// The write has been requested, but the log is not in the writer's queue.
     pub(super) is_write_left_to_syncer: bool,
     /// A flush round has been requested, but the log is not in the flusher's queue.
@@ -195,10 +197,22 @@ impl WriteProgress {
 
     /// Whether the log has large appends, and its next round needs only a sync of its own files.
     pub(super) fn suits_syncer(&self) -> bool {
-        // The simulator's appends are all small, so they count as large there in order to test the syncers.
-        let appends_much = !self.appends_little() || cfg!(ottla_sim);
         let mut submissions = self.awaiting_flush.iter();
-        appends_much && self.is_sync_requested && !submissions.any(|it| it.is_vote || it.is_logged)
+        self.appends_much()
+            && self.is_sync_requested
+            && !submissions.any(|it| it.is_vote || it.is_logged)
+    }
+
+    /// Whether a log with large appends can go back to a syncer, because no other thread has work for it.
+    pub(super) fn may_return_to_syncer(&self) -> bool {
+        let is_unclaimed =
+            [self.writer, self.flusher] == [WorkerState::Idle; 2] && self.in_flush == 0;
+        self.was_with_syncer && is_unclaimed && self.appends_much()
+    }
+
+    /// The simulator's appends are all small, so they count as large there in order to test the syncers.
+    fn appends_much(&self) -> bool {
+        !self.appends_little() || cfg!(ottla_sim)
     }
 
     /// Whether the log appends so little for each flush round that a sync of its own costs more than a copy.

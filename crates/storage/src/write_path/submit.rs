@@ -7,6 +7,7 @@ use bytes::Bytes;
 use parking_lot::MutexGuard;
 use smallvec::SmallVec;
 
+use super::together::notify_with_others;
 use super::writer::write_inline;
 use crate::LogIndex;
 use crate::dir::IoDriver;
@@ -69,10 +70,18 @@ impl LogShared {
             }
             return self.queue_round(inner);
         }
+        let needs_own_sync = !submission.is_logged && !is_vote;
         inner.writes.awaiting_write.push_back(submission);
         if inner.writes.is_with_syncer {
             inner.writes.is_write_left_to_syncer |= inner.writes.writer.request();
             return;
+        }
+        if needs_own_sync
+            && inner.writes.may_return_to_syncer()
+            && let Some(syncer) = self.dir.syncers.take_write(self, &mut inner)
+        {
+            drop(inner);
+            return notify_with_others(syncer);
         }
         if inner.fits_inline_write() && self.dir.io_driver == IoDriver::Workers {
             let now = self.dir.clock.monotonic();

@@ -5,7 +5,8 @@
 //! logs stay in the flusher's rounds, where they can share one sync of the file system.
 //!
 //! What a log appends during its sync is written by the same thread afterward, all at once. So writes of different logs overlap
-//! too, and the page cache can use larger groups of pages.
+//! too, and the page cache can use larger groups of pages. After a pause, such a log goes straight back to a syncer, so that the
+//! appending thread can read the next requests instead of writing.
 //!
 //! The flusher begins no work for a log while a syncer has it, so its callbacks stay in order.
 
@@ -20,7 +21,7 @@ use super::flush_work::FlushWork;
 use super::flusher::{record_round, sync_and_finish};
 use super::writer::write_log;
 use crate::dir::DirShared;
-use crate::log::LogShared;
+use crate::log::{LogInner, LogShared};
 
 const SYNCERS: usize = 8;
 
@@ -39,10 +40,13 @@ struct SyncersState {
 
 struct SyncJob {
     /// `None` once the thread has taken it.
-    work: Option<FlushWork>,
+    work: Option<FirstWork>,
     /// On the monotonic clock.
     begun_at: Duration,
 }
+
+/// The log, and its sync unless it has to be written first.
+type FirstWork = (Arc<LogShared>, Option<FlushWork>);
 
 impl Syncers {
     /// Call this before the threads are started.
@@ -75,16 +79,37 @@ impl Syncers {
         let threads = state.jobs.iter_mut().zip(&self.notifiers);
         let idle = threads.filter(|(job, _)| job.is_none());
         for (work, (job, notifier)) in works.extract_if(.., |it| it.is_large).zip(idle) {
-            work.log.inner.lock().writes.is_with_syncer = true;
+            let log = Arc::clone(&work.log);
+            let mut inner = log.inner.lock();
+            (inner.writes.is_with_syncer, inner.writes.was_with_syncer) = (true, true);
+            drop(inner);
             *job = Some(SyncJob {
-                work: Some(work),
+                work: Some((log, Some(work))),
                 begun_at: now,
             });
             notifier.notify();
         }
     }
 
-    fn begin(&self, number: usize) -> Option<(FlushWork, Duration)> {
+    /// Leaves the next write of a log to an idle thread, which the caller has to wake.
+    pub(super) fn take_write(
+        &self,
+        log: &Arc<LogShared>,
+        inner: &mut LogInner,
+    ) -> Option<&Arc<Notifier>> {
+        // The flusher takes the two locks in the other order.
+        let mut state = self.state.try_lock().filter(|it| it.is_running)?;
+        let number = state.jobs.iter().position(Option::is_none)?;
+        state.jobs[number] = Some(SyncJob {
+            work: Some((Arc::clone(log), None)),
+            begun_at: log.dir.clock.monotonic(),
+        });
+        inner.writes.is_with_syncer = true;
+        inner.writes.is_write_left_to_syncer = inner.writes.writer.request();
+        Some(&self.notifiers[number])
+    }
+
+    fn begin(&self, number: usize) -> Option<(FirstWork, Duration)> {
         let mut state = self.state.lock();
         let job = state.jobs[number].as_mut()?;
         Some((job.work.take()?, job.begun_at))
@@ -108,18 +133,19 @@ pub(crate) fn run_pending(dir: &DirShared) -> bool {
 }
 
 fn run_job(dir: &DirShared, number: usize) -> bool {
-    let Some((mut work, mut begun_at)) = dir.syncers.begin(number) else {
+    let Some(((log, mut work), mut begun_at)) = dir.syncers.begin(number) else {
         return false;
     };
-    let log = Arc::clone(&work.log);
     loop {
-        let (synced, ended) = sync_and_finish(dir, vec![work], false);
-        record_round(dir, synced, begun_at, ended);
+        if let Some(work) = work {
+            let (synced, ended) = sync_and_finish(dir, vec![work], false);
+            record_round(dir, synced, begun_at, ended);
+        }
         let Some(next) = continue_log(dir, &log) else {
             dir.syncers.state.lock().jobs[number] = None;
             return true;
         };
-        (work, begun_at) = (next, dir.clock.monotonic());
+        (work, begun_at) = (Some(next), dir.clock.monotonic());
         dir.syncers.state.lock().jobs[number] = Some(SyncJob {
             work: None,
             begun_at,

@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 type Notifiers = SmallVec<[Arc<Notifier>; 2]>;
 
 thread_local! {
-    /// The flushers to wake, while this thread is in [`submit_together`].
+    /// The flushers and syncers to wake, while this thread is in [`submit_together`].
     static POSTPONED: RefCell<Option<Notifiers>> = const { RefCell::new(None) };
 }
 
@@ -24,6 +24,13 @@ pub fn submit_together<T>(submit: impl FnOnce() -> T) -> T {
         notifier.notify();
     }
     result
+}
+
+/// Wakes a thread now, or at the end of [`submit_together`].
+pub(super) fn notify_with_others(notifier: &Arc<Notifier>) {
+    if !postpone(notifier) {
+        notifier.notify();
+    }
 }
 
 /// Returns false if the caller has to wake the thread itself.
