@@ -10,7 +10,7 @@ import subprocess
 import urllib.error
 import urllib.request
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any, Callable, Sequence
 
 from common import jvm
 from common.lab import ROOT, CannotRun, Lab, free_port, kill, require, say, until
@@ -75,7 +75,7 @@ class Postgres:
 class Connect:
     """A worker of Kafka Connect in distributed mode, which keeps its connectors and their offsets in topics."""
 
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, lab: Lab, more_jars: Sequence[Path] = ()) -> None:
         self._lab = lab
         self._url = f"http://127.0.0.1:{free_port()}"
         self._log = lab.directory / "connect.log"
@@ -101,7 +101,7 @@ class Connect:
         }
         file = lab.directory / "connect.properties"
         file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-        self._command = jvm.java(lab, jvm.classpath(POM), "org.apache.kafka.connect.cli.ConnectDistributed", str(file))
+        self._command = jvm.java(lab, [*jvm.classpath(POM), *more_jars], "org.apache.kafka.connect.cli.ConnectDistributed", str(file))
         self.start()
 
     def start(self) -> None:

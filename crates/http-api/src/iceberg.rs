@@ -4,10 +4,10 @@
 
 use axum::body::Body;
 use axum::extract::{Query, RawPathParams};
-use axum::routing::{MethodFilter, on};
+use axum::routing::{MethodFilter, any, on};
 use axum::{Extension, Router};
 use bytes::Bytes;
-use hyper::{Response, StatusCode};
+use hyper::{Method, Response, StatusCode};
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_protocol::extensions::job_definition::{JobDefinition, job_source};
 use ottla_protocol::extensions::jobs::ID_PREFIX;
@@ -63,14 +63,36 @@ pub(crate) fn router() -> Router {
             "This catalog is read-only",
         )
     };
-    PATHS
-        .into_iter()
-        .fold(Router::new(), |router, (path, resource)| {
-            let serving = move |Extension(admission), names, Query(query)| {
-                serve(admission, resource, names, query)
-            };
-            router.route(path, on(MethodFilter::GET, serving).fallback(read_only))
-        })
+    let unknown = async || {
+        error(
+            StatusCode::NOT_FOUND,
+            "NotFoundException",
+            "This catalog has no such path",
+        )
+    };
+    let router = Router::new().route("/iceberg/{*rest}", any(unknown));
+    PATHS.into_iter().fold(router, |router, (path, resource)| {
+        let serving = async move |method: Method, Extension(admission), names, Query(query)| {
+            let response = serve(admission, resource, names, query).await;
+            if method != Method::HEAD
+                || !resource.can_exist()
+                || response.status() != StatusCode::OK
+            {
+                return response;
+            }
+            let mut exists = Response::new(Body::empty());
+            *exists.status_mut() = StatusCode::NO_CONTENT;
+            exists
+        };
+        router.route(path, on(MethodFilter::GET, serving).fallback(read_only))
+    })
+}
+
+impl CatalogResource {
+    /// Whether a client can ask with HEAD if it exists.
+    fn can_exist(self) -> bool {
+        matches!(self, CatalogResource::Namespace | CatalogResource::Table)
+    }
 }
 
 fn error(status: StatusCode, kind: &str, message: &str) -> Response<Body> {
@@ -102,9 +124,12 @@ async fn serve(
     }
     let body = match resource {
         CatalogResource::Config => {
-            let endpoints = PATHS[1..]
-                .iter()
-                .map(|it| it.0.replace("/iceberg/v1", "GET /v1/{prefix}"));
+            let endpoints = PATHS[1..].iter().flat_map(|(path, resource)| {
+                let methods = ["GET"]
+                    .into_iter()
+                    .chain(resource.can_exist().then_some("HEAD"));
+                methods.map(|it| path.replace("/iceberg/v1", &format!("{it} /v1/{{prefix}}")))
+            });
             json!({"defaults": {}, "overrides": {}, "endpoints": Value::from_iter(endpoints)})
         }
         CatalogResource::Namespaces => {

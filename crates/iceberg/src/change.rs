@@ -1,18 +1,21 @@
 //! One commit to a table. It is applied to the metadata file, or sent to a REST catalog.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use serde_json::{Map, Value, json};
 
 use crate::columns::TableColumns;
+use crate::error::TableError;
 use crate::manifest::DataFile;
 use crate::metadata::{SOURCES, Snapshot, TableMetadata, TableSchema};
 use crate::position::{COMMITS, POSITION, TablePosition};
 
-/// A table without an outside catalog keeps this many metadata files, besides the newest.
-pub const METADATA_FILES_KEPT: usize = 100;
+/// A table without an outside catalog keeps this many metadata files besides the newest. It keeps those of the last hour, if
+/// their number is in this range.
+const METADATA_FILES_KEPT: RangeInclusive<usize> = 10..=100;
+const METADATA_AGE_MS_MAX: i64 = 3_600_000;
 const SNAPSHOTS_MAX: usize = 1000;
-const SNAPSHOT_AGE_MS_MAX: i64 = 86_400_000;
 /// The number of the metadata file to which a capture has last written this property. Other programs copy it.
 const VERSION: &str = "ottla.version";
 /// It is set for good once another program has committed. Upkeep is then left to that program.
@@ -26,6 +29,68 @@ pub struct TableChange {
     properties: BTreeMap<String, String>,
 }
 
+/// What a snapshot does to the data files.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Operation {
+    Append,
+    /// It replaces files by others with the same rows.
+    Replace,
+    Delete,
+}
+
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct FileTotals {
+    pub files: i64,
+    pub rows: i64,
+    pub bytes: i64,
+}
+
+impl<'a> FromIterator<&'a DataFile> for FileTotals {
+    fn from_iter<T: IntoIterator<Item = &'a DataFile>>(files: T) -> FileTotals {
+        files
+            .into_iter()
+            .fold(FileTotals::default(), |all, it| FileTotals {
+                files: all.files + 1,
+                rows: all.rows.saturating_add(it.record_count),
+                bytes: all.bytes.saturating_add(it.file_size_in_bytes),
+            })
+    }
+}
+
+impl Snapshot {
+    /// Completes the summary of a snapshot of [`TableMetadata::next_snapshot`], which has the totals of its parent.
+    pub fn summarize(&mut self, operation: Operation, added: FileTotals, removed: FileTotals) {
+        let name = match operation {
+            Operation::Append => "append",
+            Operation::Replace => "replace",
+            Operation::Delete => "delete",
+        };
+        self.summary.insert("operation".to_owned(), name.to_owned());
+        for (name, verb, added, removed) in [
+            ("data-files", "deleted", added.files, removed.files),
+            ("records", "deleted", added.rows, removed.rows),
+            ("files-size", "removed", added.bytes, removed.bytes),
+        ] {
+            let total = self
+                .summary
+                .get(&format!("total-{name}"))
+                .and_then(|it| it.parse::<i64>().ok());
+            let counts = [
+                (
+                    "total",
+                    total.map(|it| it.saturating_add(added).saturating_sub(removed)),
+                ),
+                ("added", Some(added).filter(|it| *it > 0)),
+                (verb, Some(removed).filter(|it| *it > 0)),
+            ];
+            let counts = counts
+                .into_iter()
+                .filter_map(|it| Some((format!("{}-{name}", it.0), it.1?.to_string())));
+            self.summary.extend(counts);
+        }
+    }
+}
+
 impl TableMetadata {
     /// Whether only captures have committed to the table, given that this is the metadata file with this number.
     pub fn is_written_only_by_captures(&self, version: u64) -> bool {
@@ -36,43 +101,24 @@ impl TableMetadata {
                 .map_or(version == 1, |it| *it == version.to_string())
     }
 
-    /// Returns a snapshot that appends these files, and counts it in the position.
+    /// Returns the next snapshot, and counts it in the position. The caller must [summarize](Snapshot::summarize) it.
     pub fn next_snapshot(
         &self,
         (snapshot_id, manifest_list): (i64, String),
-        files: &[DataFile],
         position: &mut TablePosition,
         now_ms: i64,
     ) -> Snapshot {
         let parent = self.current_snapshot();
         position.commits += 1;
-        let mut summary = BTreeMap::from([
-            ("operation".to_owned(), "append".to_owned()),
-            (COMMITS.to_owned(), position.commits.to_string()),
-        ]);
-        let (rows, bytes) = files.iter().fold((0, 0), |all, it| {
-            (all.0 + it.record_count, all.1 + it.file_size_in_bytes)
-        });
-        let counts = [
-            ("data-files", files.len() as i64),
-            ("records", rows),
-            ("files-size", bytes),
-            ("delete-files", 0),
-        ];
-        for (name, added) in counts {
-            let before = parent.map_or(Some(0), |it| {
-                it.summary
-                    .get(&format!("total-{name}"))?
-                    .parse::<i64>()
-                    .ok()
-            });
-            summary.extend(before.map(|it| {
-                (
-                    format!("total-{name}"),
-                    it.saturating_add(added).to_string(),
-                )
-            }));
-            summary.extend((added > 0).then(|| (format!("added-{name}"), added.to_string())));
+        let mut summary = BTreeMap::from([(COMMITS.to_owned(), position.commits.to_string())]);
+        for name in [
+            "total-data-files",
+            "total-records",
+            "total-files-size",
+            "total-delete-files",
+        ] {
+            let before = parent.map_or(Some("0".to_owned()), |it| it.summary.get(name).cloned());
+            summary.extend(before.map(|it| (name.to_owned(), it)));
         }
         Snapshot {
             snapshot_id,
@@ -85,13 +131,29 @@ impl TableMetadata {
         }
     }
 
-    /// Turns the metadata file with this number and location into the next one.
-    pub fn apply(&mut self, change: &TableChange, (version, location): (u64, &str), now_ms: i64) {
+    /// The number of earlier metadata files that should be kept.
+    pub fn earlier_versions(&self) -> usize {
+        self.metadata_log.len()
+    }
+
+    /// Turns the metadata file with this number and location into the next one. A snapshot expires `history_ms` after the
+    /// next one has replaced it.
+    pub fn apply(
+        &mut self,
+        change: &TableChange,
+        (version, location): (u64, &str),
+        (now_ms, history_ms): (i64, i64),
+    ) {
         let is_own = self.is_written_only_by_captures(version);
         self.metadata_log
             .push(json!({"timestamp-ms": self.last_updated_ms, "metadata-file": location}));
+        let is_recent =
+            |it: &&Value| it["timestamp-ms"].as_i64() >= Some(now_ms - METADATA_AGE_MS_MAX);
+        let recent = self.metadata_log.iter().filter(is_recent).count();
+        // The one before those was the newest until a moment ago.
+        let kept = (recent + 1).clamp(*METADATA_FILES_KEPT.start(), *METADATA_FILES_KEPT.end());
         self.metadata_log
-            .drain(..self.metadata_log.len().saturating_sub(METADATA_FILES_KEPT));
+            .drain(..self.metadata_log.len().saturating_sub(kept));
         self.last_updated_ms = self.last_updated_ms.max(
             change
                 .snapshot
@@ -116,22 +178,20 @@ impl TableMetadata {
             self.snapshots.push(snapshot.clone());
         }
         if is_own {
-            self.expire_snapshots(now_ms);
+            self.expire_snapshots(now_ms - history_ms);
         } else {
             self.properties.insert(SHARED.to_owned(), "true".to_owned());
         }
     }
 
-    /// The snapshots are in the order of their commits.
-    fn expire_snapshots(&mut self, now_ms: i64) {
-        let (count, old) = (
-            self.snapshots.len(),
-            self.snapshots
-                .partition_point(|it| it.timestamp_ms < now_ms - SNAPSHOT_AGE_MS_MAX),
-        );
-        let expired = old
-            .max(count.saturating_sub(SNAPSHOTS_MAX))
-            .min(count.saturating_sub(1));
+    /// Keeps those that were current at this time or later. The snapshots are in the order of their commits.
+    fn expire_snapshots(&mut self, time_ms: i64) {
+        let earlier = self
+            .snapshots
+            .partition_point(|it| it.timestamp_ms < time_ms);
+        let expired = earlier
+            .saturating_sub(1)
+            .max(self.snapshots.len().saturating_sub(SNAPSHOTS_MAX));
         let ids = BTreeSet::from_iter(
             self.snapshots
                 .drain(..expired)
@@ -164,10 +224,13 @@ impl TableMetadata {
 impl TableChange {
     /// # Errors
     /// The table has no schema.
-    pub fn of_columns(table: &TableMetadata, columns: TableColumns) -> Result<TableChange, String> {
+    pub fn of_columns(
+        table: &TableMetadata,
+        columns: TableColumns,
+    ) -> Result<TableChange, TableError> {
         let (current, properties) = (
             table.current_schema()?,
-            [(SOURCES.to_owned(), json!(columns.sources).to_string())].into(),
+            [(SOURCES.to_owned(), columns.property())].into(),
         );
         let schema_id = table
             .schemas

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use ottla_schema::DataType;
+use ottla_schema::{DataType, TypeRules};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -12,8 +12,10 @@ use serde_json::{Map, Value};
 pub struct TableColumns {
     pub columns: Vec<Column>,
     pub last_id: i32,
-    /// By column ID, the names and tags of the fields whose values it has.
+    /// By column ID, the names of the fields whose values it has. The entries with a `#` are marks, and no names.
     pub sources: BTreeMap<i32, Vec<String>>,
+    /// With the basic rules, columns are not renamed either.
+    pub rules: TypeRules,
 }
 
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -93,6 +95,50 @@ pub(crate) fn primitive_type(name: &str) -> Option<DataType> {
     let (precision, scale) = (precision.trim().parse().ok()?, scale.trim().parse().ok()?);
     ((1..=38).contains(&precision) && scale <= precision)
         .then_some(DataType::Decimal { precision, scale })
+}
+
+impl TableColumns {
+    pub(crate) fn has_source(&self, column: &Column, source: &str) -> bool {
+        let sources = self.sources.get(&column.id);
+        sources.is_some_and(|it| it.iter().any(|known| known == source))
+    }
+}
+
+impl ColumnType {
+    /// Another program can add a column of any type. Data files leave out those that a capture cannot write.
+    pub(crate) fn is_writable(&self) -> bool {
+        match self {
+            ColumnType::Primitive(name) => primitive_type(name).is_some(),
+            ColumnType::Nested(nested) => match &**nested {
+                NestedType::Struct { fields } => {
+                    fields.iter().all(|it| !it.required)
+                        && fields.iter().any(|it| it.column_type.is_writable())
+                }
+                NestedType::List {
+                    element,
+                    element_required,
+                    ..
+                } => !element_required && element.is_writable(),
+                NestedType::Map {
+                    key,
+                    value,
+                    value_required,
+                    ..
+                } => !value_required && key.is_writable() && value.is_writable(),
+            },
+        }
+    }
+
+    /// Returns `None` unless it is a struct.
+    pub(crate) fn fields(&self) -> Option<&[Column]> {
+        match self {
+            ColumnType::Nested(nested) => match &**nested {
+                NestedType::Struct { fields } => Some(fields),
+                NestedType::List { .. } | NestedType::Map { .. } => None,
+            },
+            ColumnType::Primitive(_) => None,
+        }
+    }
 }
 
 impl fmt::Display for ColumnType {

@@ -1,4 +1,6 @@
 //! Writes rows as one Parquet file, in memory. The caller takes the bytes away as they accumulate.
+//!
+//! The footer has a CRC-32C of all other bytes of the file, so that a merge never takes a damaged file for a good one.
 
 use std::ops::Range;
 
@@ -8,13 +10,16 @@ use parquet::basic::{Compression, ZstdLevel};
 use parquet::column::writer::{ColumnWriter, ColumnWriterImpl};
 use parquet::data_type::{ByteArray, FixedLenByteArray};
 use parquet::errors::ParquetError;
-use parquet::file::properties::{EnabledStatistics, WriterProperties};
+use parquet::file::metadata::{KeyValue, ParquetMetaData};
+use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesPtr};
 use parquet::file::writer::SerializedFileWriter;
 
 use crate::columns::Column;
-use crate::levels::{ColumnTree, Leaf, LeafValues, decimal_bytes};
+use crate::error::TableError;
+use crate::levels::{ColumnTree, LeafValues, decimal_bytes};
 use crate::manifest::DataFile;
-use crate::rows::Row;
+use crate::rows::{Row, RowTooLarge};
+use crate::statistics::{BOUND_BYTES_MAX, ColumnSummary, byte_bounds};
 
 /// A short list of null structs can stand for many nulls.
 const ROW_CELLS_MAX: usize = 2_000_000;
@@ -24,50 +29,65 @@ const MEASURED_COLUMNS_MAX: usize = 100;
 const CHUNK_VALUES: usize = 4096;
 /// A column with more distinct data than this is written without a dictionary.
 const DICTIONARY_BYTES_MAX: usize = 128 << 10;
+/// About what an open file takes for each column, and again for each column in each row group.
+const COLUMN_BYTES: usize = 512;
+/// The value of the key `ottla.checksum` in the footer is this text, followed by the checksum in hexadecimal.
+const CHECKSUM_MARK: &str = "ottla-crc32c:";
+const CHECKSUM_DIGITS: usize = 8;
 
 pub struct DataFileWriter {
-    tree: ColumnTree,
-    writer: SerializedFileWriter<Vec<u8>>,
+    pub(crate) tree: ColumnTree,
+    properties: WriterPropertiesPtr,
+    /// It is created for the first row group.
+    writer: Option<SerializedFileWriter<Vec<u8>>>,
     summaries: Vec<ColumnSummary>,
-    rows: i64,
-}
-
-/// What a manifest says about a column of a file.
-#[derive(Clone, Copy, Default)]
-struct ColumnSummary {
-    nulls: usize,
-    nans: usize,
-    whole: Option<(i128, i128)>,
-    real: Option<(f64, f64)>,
+    pub(crate) rows: i64,
+    /// Of the bytes that were taken.
+    checksum: u32,
 }
 
 impl DataFileWriter {
     /// # Errors
-    /// Another program has added a column that a capture cannot write.
-    pub fn new(columns: &[Column]) -> Result<DataFileWriter, String> {
-        let tree = ColumnTree::new(columns)?;
+    /// Another program has added a required column.
+    pub fn new(columns: &[Column]) -> Result<DataFileWriter, TableError> {
+        let checksum = format!("{CHECKSUM_MARK}{:0CHECKSUM_DIGITS$}", 0);
         let properties = WriterProperties::builder()
             .set_compression(Compression::ZSTD(ZstdLevel::default()))
             .set_statistics_enabled(EnabledStatistics::Chunk)
+            .set_statistics_truncate_length(Some(BOUND_BYTES_MAX))
+            .set_key_value_metadata(Some(vec![KeyValue::new(
+                "ottla.checksum".to_owned(),
+                checksum,
+            )]))
             .set_dictionary_page_size_limit(DICTIONARY_BYTES_MAX);
-        let writer =
-            SerializedFileWriter::new(Vec::new(), tree.schema.clone(), properties.build().into())
-                .map_err(|it| it.to_string())?;
-        Ok(DataFileWriter {
+        Ok(DataFileWriter::of(
+            ColumnTree::new(columns)?,
+            properties.build().into(),
+        ))
+    }
+
+    /// Begins another file with the same columns. This one must have no rows.
+    pub fn another(&self) -> DataFileWriter {
+        assert_eq!(self.rows, 0);
+        DataFileWriter::of(self.tree.clone(), self.properties.clone())
+    }
+
+    fn of(tree: ColumnTree, properties: WriterPropertiesPtr) -> DataFileWriter {
+        DataFileWriter {
             summaries: vec![ColumnSummary::default(); tree.leaves.len().min(MEASURED_COLUMNS_MAX)],
             tree,
-            writer,
+            properties,
+            writer: None,
             rows: 0,
-        })
+            checksum: 0,
+        }
     }
 
     /// # Errors
-    /// The row is too large, and nothing of it was added. A row with an error is always added.
-    pub fn push(&mut self, row: &Row<'_>) -> Result<(), String> {
-        if row.error.is_none() && self.tree.cells(&row.value, row.binding) > ROW_CELLS_MAX {
-            return Err(format!(
-                "the row would have more than {ROW_CELLS_MAX} values"
-            ));
+    /// Nothing of the row was added. A row without a value is always added.
+    pub fn push(&mut self, row: &Row<'_>) -> Result<(), RowTooLarge> {
+        if row.has_value && self.tree.cells(&row.value, row.binding) > ROW_CELLS_MAX {
+            return Err(RowTooLarge(ROW_CELLS_MAX));
         }
         self.tree.push(&row.value, row.binding);
         self.rows += 1;
@@ -79,49 +99,66 @@ impl DataFileWriter {
         self.tree.buffered_bytes
     }
 
-    /// The size of the buffered rows, and of the bytes that were not taken.
-    pub fn memory_bytes(&self) -> usize {
-        self.tree.buffered_bytes + self.writer.inner().len()
+    /// The memory that the file takes without any rows. Its description takes no more.
+    pub fn fixed_bytes(&self) -> usize {
+        self.tree.leaves.len() * COLUMN_BYTES
+    }
+
+    /// The memory for the encoded bytes that were not taken, and for the footer.
+    pub fn encoded_bytes(&self) -> usize {
+        let bytes = |it: &SerializedFileWriter<Vec<u8>>| {
+            it.inner().capacity() + (1 + it.flushed_row_groups().len()) * self.fixed_bytes()
+        };
+        self.writer.as_ref().map_or(0, bytes)
     }
 
     /// The size of the file so far, including the bytes that were taken.
     pub fn file_bytes(&self) -> usize {
-        self.writer.bytes_written()
+        self.writer
+            .as_ref()
+            .map_or(0, SerializedFileWriter::bytes_written)
     }
 
     /// Encodes the buffered rows as a row group.
     ///
     /// # Errors
     /// The library fails.
-    pub fn flush(&mut self) -> Result<(), String> {
+    pub fn flush(&mut self) -> Result<(), TableError> {
+        let writer = match &mut self.writer {
+            Some(writer) => writer,
+            none => none.insert(SerializedFileWriter::new(
+                Vec::new(),
+                self.tree.schema.clone(),
+                self.properties.clone(),
+            )?),
+        };
         if std::mem::take(&mut self.tree.buffered_bytes) == 0 {
             return Ok(());
         }
-        let mut write = || {
-            let mut group = self.writer.next_row_group()?;
-            for (index, leaf) in self.tree.leaves.iter_mut().enumerate() {
-                let mut column = group
-                    .next_column()?
-                    .expect("the schema has a column for each leaf");
-                if let Some(summary) = self.summaries.get_mut(index) {
-                    summary.add(leaf);
-                }
-                write_column(
-                    column.untyped(),
-                    std::mem::take(&mut leaf.values),
-                    &leaf.data_type,
-                )?;
-                column.close()?;
+        let mut group = writer.next_row_group()?;
+        for (index, leaf) in self.tree.leaves.iter_mut().enumerate() {
+            let mut column = group
+                .next_column()?
+                .expect("the schema has a column for each leaf");
+            if let Some(summary) = self.summaries.get_mut(index) {
+                summary.add(leaf);
             }
-            group.close()
-        };
-        write().map(drop).map_err(|it: ParquetError| it.to_string())
+            write_column(
+                column.untyped(),
+                std::mem::take(&mut leaf.values),
+                &leaf.data_type,
+            )?;
+            column.close()?;
+        }
+        group.close()?;
+        Ok(())
     }
 
     /// Returns the next bytes of the file, if there are this many.
     pub fn take(&mut self, count: usize) -> Option<Bytes> {
-        let encoded = self.writer.inner_mut();
+        let encoded = self.writer.as_mut()?.inner_mut();
         let rest = (encoded.len() >= count).then(|| encoded.split_off(count))?;
+        self.checksum = crc32c::crc32c_append(self.checksum, encoded);
         Some(std::mem::replace(encoded, rest).into())
     }
 
@@ -133,85 +170,50 @@ impl DataFileWriter {
         mut self,
         path: String,
         partition: Option<i32>,
-    ) -> Result<(Bytes, DataFile), String> {
+    ) -> Result<(Bytes, DataFile), TableError> {
         self.flush()?;
-        self.writer.finish().map_err(|it| it.to_string())?;
-        let mut file = DataFile::new(path, partition, self.rows, self.file_bytes() as i64);
-        for (leaf, summary) in self
-            .tree
-            .leaves
-            .iter()
-            .zip(&self.summaries)
-            .filter(|it| !it.0.is_repeated)
-        {
-            let nans = matches!(leaf.data_type, DataType::Float | DataType::Double)
-                .then_some(summary.nans as i64);
+        let mut writer = self.writer.take().expect("a flush creates it");
+        let footer = writer.finish()?;
+        let mut file = DataFile::new(path, partition, self.rows, writer.bytes_written() as i64);
+        self.describe_columns(&footer, &mut file);
+        let mut rest = std::mem::take(writer.inner_mut());
+        let (place, digits) = checksum_of(self.checksum, &rest).expect("the footer has the mark");
+        rest[place].copy_from_slice(digits.as_bytes());
+        Ok((rest.into(), file))
+    }
+
+    fn describe_columns(&self, footer: &ParquetMetaData, file: &mut DataFile) {
+        for (index, (leaf, summary)) in self.tree.leaves.iter().zip(&self.summaries).enumerate() {
+            let chunks = footer.row_groups().iter().map(|it| it.column(index));
+            file.column_sizes
+                .push((leaf.id, chunks.clone().map(|it| it.compressed_size()).sum()));
+            if leaf.is_repeated {
+                continue;
+            }
+            let bounds = match leaf.data_type {
+                DataType::String | DataType::Binary => byte_bounds(chunks),
+                _ => summary.bounds(&leaf.data_type),
+            };
+            let is_real = matches!(leaf.data_type, DataType::Float | DataType::Double);
             file.add_column(
                 leaf.id,
-                (summary.nulls as i64, nans),
-                summary.bounds(&leaf.data_type),
+                (summary.nulls as i64, is_real.then_some(summary.nans as i64)),
+                bounds,
             );
         }
-        Ok((std::mem::take(self.writer.inner_mut()).into(), file))
     }
 }
 
-impl ColumnSummary {
-    fn add(&mut self, leaf: &Leaf) {
-        let LeafValues {
-            definitions,
-            integers,
-            reals,
-            decimals,
-            ..
-        } = &leaf.values;
-        self.nulls += definitions.len() - integers.len() - reals.len() - decimals.len();
-        self.nans += reals.iter().filter(|it| it.is_nan()).count();
-        let wholes = integers
-            .iter()
-            .map(|it| i128::from(*it))
-            .chain(decimals.iter().copied());
-        self.whole = wholes
-            .map(|it| (it, it))
-            .chain(self.whole)
-            .reduce(|all, it| (all.0.min(it.0), all.1.max(it.1)));
-        let reals = reals
-            .iter()
-            .filter(|it| !it.is_nan())
-            .map(|it| (*it, *it))
-            .chain(self.real);
-        self.real = reals.reduce(|all, it| {
-            (
-                std::cmp::min_by(all.0, it.0, f64::total_cmp),
-                std::cmp::max_by(all.1, it.1, f64::total_cmp),
-            )
-        });
-    }
-
-    /// The lowest and the highest value, as appendix D of Iceberg's specification encodes them.
-    fn bounds(&self, data_type: &DataType) -> Option<[Vec<u8>; 2]> {
-        let (whole, real) = (
-            self.whole.map(<[i128; 2]>::from),
-            self.real.map(<[f64; 2]>::from),
-        );
-        Some(match data_type {
-            DataType::Int | DataType::Date => whole?.map(|it| (it as i32).to_le_bytes().into()),
-            DataType::Long | DataType::Time | DataType::Timestamp { .. } => {
-                whole?.map(|it| (it as i64).to_le_bytes().into())
-            }
-            DataType::Float => real?.map(|it| (it as f32).to_le_bytes().into()),
-            DataType::Double => real?.map(|it| it.to_le_bytes().into()),
-            DataType::Decimal { .. } => whole?.map(|it| {
-                let sign_bits = if it < 0 {
-                    it.leading_ones()
-                } else {
-                    it.leading_zeros()
-                };
-                it.to_be_bytes()[(sign_bits as usize - 1) / 8..].into()
-            }),
-            _ => return None,
-        })
-    }
+/// Returns the place of the checksum in the last bytes of a file, and the digits that belong there. `earlier` is the checksum
+/// of the bytes before those. Files of release 0.2.0 have no such place.
+pub(crate) fn checksum_of(earlier: u32, rest: &[u8]) -> Option<(Range<usize>, String)> {
+    let mut windows = rest.windows(CHECKSUM_MARK.len() + CHECKSUM_DIGITS);
+    let start =
+        windows.rposition(|it| it.starts_with(CHECKSUM_MARK.as_bytes()))? + CHECKSUM_MARK.len();
+    let place = start..start + CHECKSUM_DIGITS;
+    let parts = [&rest[..place.start], &rest[place.end..]];
+    let checksum = parts.into_iter().fold(earlier, crc32c::crc32c_append);
+    Some((place, format!("{checksum:0CHECKSUM_DIGITS$x}")))
 }
 
 fn write_column(

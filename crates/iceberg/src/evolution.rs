@@ -1,16 +1,21 @@
 //! Finds the column for each field of a schema, and adds or widens columns where necessary.
 //!
-//! A field is matched by its tag, then its name, then its aliases, and never by its position. If no such column can hold its
-//! values, it gets a new one. Columns are never removed.
+//! A field is matched by its name or an alias, and never by its position or its Protobuf number. If no such column can hold its
+//! values, it gets a new one. Columns are never removed. A column is renamed only to a name that is new to it, so that records
+//! of older versions do not rename it back.
 
-use ottla_schema::{DataField, DataType};
+use ottla_schema::{DataField, DataType, TypeRules, UnionRole};
 
 use crate::columns::{
     Column, ColumnType, NestedType, TableColumns, primitive_name, primitive_type,
 };
+use crate::error::TableError;
 
 /// It counts nested columns too.
-const COLUMNS_MAX: i32 = 2000;
+pub(crate) const COLUMNS_MAX: i32 = 2000;
+/// Among the sources, it marks a struct that has a field for each branch of a union. Any other struct of Avro is marked with
+/// `#` and the name of its record.
+const UNION_MARK: &str = "#union#";
 /// The names of Iceberg's metadata columns. Spark cannot rewrite a table that has one of them at its top level.
 const RESERVED_NAMES: [&str; 10] = [
     "_change_ordinal",
@@ -33,6 +38,45 @@ pub enum Binding {
     Struct(Vec<Option<(usize, Binding)>>),
     /// Of the items of a list, or the values of a map.
     Repeated(Box<Binding>),
+    /// The value is a union, and the column has only the branch at this position.
+    Branch(usize, Box<Binding>),
+    /// The column is a struct for a union, and the value belongs to the branch that has a binding.
+    InUnion(Vec<Option<(usize, Binding)>>),
+}
+
+/// What needs one column: a field, or one branch of its union.
+struct Slot<'a> {
+    position: usize,
+    branch: Option<usize>,
+    /// The name that is kept among the sources.
+    source: String,
+    /// The name for a new column.
+    name: String,
+    aliases: &'a [String],
+    data_type: &'a DataType,
+    union: UnionRole,
+}
+
+impl<'a> Slot<'a> {
+    fn of(position: usize, field: &'a DataField) -> Slot<'a> {
+        Slot {
+            position,
+            branch: None,
+            source: field.name.clone(),
+            name: field.name.clone(),
+            aliases: &field.aliases,
+            data_type: &field.data_type,
+            union: field.union.clone(),
+        }
+    }
+
+    fn mark(&self) -> Option<String> {
+        match (&self.union, self.data_type) {
+            (UnionRole::Union, DataType::Struct(_)) => Some(UNION_MARK.to_owned()),
+            (UnionRole::Branch(name), DataType::Struct(_)) => Some(format!("#{name}")),
+            _ => None,
+        }
+    }
 }
 
 impl TableColumns {
@@ -40,16 +84,14 @@ impl TableColumns {
     ///
     /// # Errors
     /// The table would have too many columns. It must not be used then.
-    pub fn bind(&mut self, fields: &[DataField]) -> Result<Binding, String> {
+    pub fn bind(&mut self, fields: &[DataField]) -> Result<Binding, TableError> {
         let (mut columns, last_id) = (std::mem::take(&mut self.columns), self.last_id);
-        let binding = self.bind_struct(&mut columns, fields, &RESERVED_NAMES);
+        let bound = self.bind_struct(&mut columns, fields, &RESERVED_NAMES);
         self.columns = columns;
         if self.last_id > COLUMNS_MAX.max(last_id) {
-            return Err(format!(
-                "the table would have more than {COLUMNS_MAX} columns: capture the values as bytes instead"
-            ));
+            return Err(TableError::TooManyColumns);
         }
-        Ok(binding)
+        Ok(Binding::Struct(bound))
     }
 
     fn bind_struct(
@@ -57,61 +99,192 @@ impl TableColumns {
         columns: &mut Vec<Column>,
         fields: &[DataField],
         reserved: &[&str],
-    ) -> Binding {
-        let mut chosen: Vec<Option<usize>> = vec![None; columns.len()];
-        let mut unmatched = Vec::from_iter(0..fields.len());
-        let ranks: [fn(&DataField) -> &[String]; 3] = [
-            |it| it.tag.as_slice(),
-            |it| std::slice::from_ref(&it.name),
-            |it| &it.aliases,
-        ];
-        for keys_of in ranks {
-            unmatched.retain(|&position| {
-                let field = &fields[position];
-                let is_match = |column: &Column| {
-                    self.sources
-                        .get(&column.id)
-                        .is_some_and(|it| it.iter().any(|key| keys_of(field).contains(key)))
-                        && can_hold(&column.column_type, &field.data_type)
-                };
-                let free = chosen
-                    .iter_mut()
-                    .zip(columns.iter())
-                    .find(|it| it.0.is_none() && is_match(it.1));
-                free.map(|it| *it.0 = Some(position)).is_none()
-            });
+    ) -> Vec<Option<(usize, Binding)>> {
+        let slots = fields.iter().enumerate();
+        let slots = Vec::from_iter(slots.flat_map(|it| self.slots(columns, it.0, it.1)));
+        let (mut chosen, unmatched) = self.choose(columns, &slots);
+        for (index, slot) in chosen.iter().enumerate() {
+            if let Some(slot) = slot.map(|it| &slots[it]) {
+                self.follow_rename(columns, index, slot, reserved);
+            }
         }
         // Catalogs number the columns of a new table in this order: all of one struct, and then those inside them.
         let first_id = self.last_id + 1;
         self.last_id += unmatched.len() as i32;
-        for (id, position) in (first_id..).zip(unmatched) {
-            let (name, column_type) = (
-                free_name(columns, &fields[position].name, reserved),
-                self.new_type(&fields[position].data_type),
-            );
+        for (id, slot) in (first_id..).zip(unmatched) {
             columns.push(Column {
                 id,
-                name,
+                name: free_name(columns, &slots[slot].name, reserved),
                 required: false,
-                column_type,
+                column_type: self.new_type(slots[slot].data_type),
                 other: Default::default(),
             });
-            chosen.push(Some(position));
+            chosen.push(Some(slot));
         }
-        let bind = |(column, position): (&mut Column, Option<usize>)| {
-            let (field, keys) = (
-                &fields[position?],
-                self.sources.entry(column.id).or_default(),
-            );
-            for key in [&field.name].into_iter().chain(&field.tag) {
-                keys.extend((!keys.contains(key)).then(|| key.clone()));
-            }
-            Some((
-                position?,
-                self.bind_type(&mut column.column_type, &field.data_type),
-            ))
+        let bind = |(index, slot): (usize, Option<usize>)| {
+            let slot = &slots[slot?];
+            self.note_sources(columns, index, (slot, fields));
+            Some((slot.position, self.bind_slot(&mut columns[index], slot)))
         };
-        Binding::Struct(columns.iter_mut().zip(chosen).map(bind).collect())
+        chosen.into_iter().enumerate().map(bind).collect()
+    }
+
+    /// If a field has become a union, its column keeps the branch that it has had, and the others get columns beside it.
+    fn slots<'a>(
+        &self,
+        columns: &[Column],
+        position: usize,
+        field: &'a DataField,
+    ) -> Vec<Slot<'a>> {
+        let whole = Slot::of(position, field);
+        let (UnionRole::Union, DataType::Struct(branches)) = (&field.union, &field.data_type)
+        else {
+            return vec![whole];
+        };
+        let names = || field.aliases.iter().chain([&field.name]);
+        let known = columns
+            .iter()
+            .filter(|column| names().any(|it| self.has_source(column, it)));
+        let kept = known.clone().find_map(|column| {
+            let fitting = branches.iter().enumerate().filter(|(_, it)| {
+                let is_same_record = || self.has_source(column, &format!("#{}", it.name));
+                can_hold(&column.column_type, &it.data_type)
+                    && (column.column_type.fields().is_none() || is_same_record())
+            });
+            let is_exact = |it: &DataField| {
+                primitive_name(&it.data_type)
+                    .map(ColumnType::Primitive)
+                    .as_ref()
+                    == Some(&column.column_type)
+            };
+            Some(fitting.min_by_key(|it| !is_exact(it.1))?.0)
+        });
+        let Some(kept) = kept.filter(|_| !known.clone().any(|it| self.has_source(it, UNION_MARK)))
+        else {
+            return vec![whole];
+        };
+        // This name does not change when the field is renamed.
+        let first_name = known
+            .clone()
+            .next()
+            .map_or(&field.name, |it| &self.sources[&it.id][0]);
+        let slot = |(index, branch): (usize, &'a DataField)| {
+            let own = Slot {
+                branch: Some(index),
+                data_type: &branch.data_type,
+                union: UnionRole::Branch(branch.name.clone()),
+                ..Slot::of(position, field)
+            };
+            if index == kept {
+                return own;
+            }
+            Slot {
+                source: format!("{first_name}|{}", branch.name),
+                name: format!("{}_{}", field.name, branch.name),
+                aliases: &[],
+                ..own
+            }
+        };
+        branches.iter().enumerate().map(slot).collect()
+    }
+
+    /// Returns the slot of each column, and the slots that have no column.
+    fn choose(&self, columns: &[Column], slots: &[Slot<'_>]) -> (Vec<Option<usize>>, Vec<usize>) {
+        let has_name = |column: &Column, slot: &Slot<'_>| self.has_source(column, &slot.source);
+        let ranks: [&dyn Fn(&Column, &Slot<'_>) -> bool; 4] = [
+            // Two columns can have had the same name, one after the other.
+            &|column, slot| column.name == slot.name && has_name(column, slot),
+            &has_name,
+            &|column, slot| slot.aliases.iter().any(|it| self.has_source(column, it)),
+            // Another program has added the column.
+            &|column, slot| {
+                !self.sources.contains_key(&column.id)
+                    && column.name.to_lowercase() == slot.name.to_lowercase()
+            },
+        ];
+        let (mut chosen, mut unmatched) =
+            (vec![None; columns.len()], Vec::from_iter(0..slots.len()));
+        for is_match in ranks {
+            unmatched.retain(|&number| {
+                let slot = &slots[number];
+                let mut free = chosen.iter_mut().zip(columns).filter(|it| it.0.is_none());
+                let found = free.find(|it| is_match(it.1, slot) && self.fits(it.1, slot));
+                found.map(|it| *it.0 = Some(number)).is_none()
+            });
+        }
+        (chosen, unmatched)
+    }
+
+    fn fits(&self, column: &Column, slot: &Slot<'_>) -> bool {
+        let is_union = self.has_source(column, UNION_MARK);
+        match slot.union {
+            _ if !column.column_type.is_writable() => false,
+            _ if is_union && column.column_type.fields().is_none() => false,
+            UnionRole::Branch(_) if is_union => true,
+            UnionRole::Union if matches!(slot.data_type, DataType::Struct(_)) => {
+                is_union
+                    || !self.sources.contains_key(&column.id)
+                        && column.column_type.fields().is_some()
+            }
+            _ => !is_union && can_hold(&column.column_type, slot.data_type),
+        }
+    }
+
+    fn follow_rename(
+        &self,
+        columns: &mut [Column],
+        index: usize,
+        slot: &Slot<'_>,
+        reserved: &[&str],
+    ) {
+        let is_renamed = self.sources.contains_key(&columns[index].id)
+            && !self.has_source(&columns[index], &slot.source);
+        if is_renamed && self.rules == TypeRules::Extended {
+            // It may differ from its own name only in letter case.
+            columns[index].name.clear();
+            columns[index].name = free_name(columns, &slot.name, reserved);
+        }
+    }
+
+    /// Aliases are noted so that records of older versions find the column, unless they are the names of other fields.
+    fn note_sources(
+        &mut self,
+        columns: &[Column],
+        index: usize,
+        (slot, fields): (&Slot<'_>, &[DataField]),
+    ) {
+        let is_free = |alias: &&String| {
+            fields.iter().all(|it| it.name != **alias)
+                && !columns.iter().any(|it| self.has_source(it, alias))
+        };
+        let aliases = Vec::from_iter(slot.aliases.iter().filter(is_free).cloned());
+        let mark = slot
+            .mark()
+            .filter(|_| !self.has_source(&columns[index], UNION_MARK));
+        let sources = self.sources.entry(columns[index].id).or_default();
+        for source in [slot.source.clone()].into_iter().chain(aliases).chain(mark) {
+            if !sources.contains(&source) {
+                sources.push(source);
+            }
+        }
+    }
+
+    fn bind_slot(&mut self, column: &mut Column, slot: &Slot<'_>) -> Binding {
+        let is_union = self.has_source(column, UNION_MARK);
+        let binding = match (&slot.union, &mut column.column_type) {
+            (UnionRole::Branch(name), ColumnType::Nested(nested)) if is_union => {
+                let NestedType::Struct { fields: branches } = &mut **nested else {
+                    unreachable!("only a struct fits as a union")
+                };
+                let only = [DataField::new(name, slot.data_type.clone())];
+                Binding::InUnion(self.bind_struct(branches, &only, &[]))
+            }
+            (_, column_type) => self.bind_type(column_type, slot.data_type),
+        };
+        match slot.branch {
+            Some(branch) => Binding::Branch(branch, binding.into()),
+            None => binding,
+        }
     }
 
     fn bind_type(&mut self, column: &mut ColumnType, data_type: &DataType) -> Binding {
@@ -129,7 +302,7 @@ impl TableColumns {
             }
             ColumnType::Nested(nested) => match (&mut **nested, data_type) {
                 (NestedType::Struct { fields: columns }, DataType::Struct(fields)) => {
-                    self.bind_struct(columns, fields, &[])
+                    Binding::Struct(self.bind_struct(columns, fields, &[]))
                 }
                 (
                     NestedType::List {

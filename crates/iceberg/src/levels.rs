@@ -12,26 +12,32 @@ use parquet::errors::ParquetError;
 use parquet::schema::types::Type;
 
 use crate::columns::{Column, ColumnType, NestedType, primitive_type};
+use crate::error::TableError;
 use crate::evolution::Binding;
 
 /// What a value takes besides its own bytes: two levels, its end, and at times a handle for the Parquet library.
-const CELL_BYTES: usize = 16;
+pub(crate) const CELL_BYTES: usize = 16;
 
+#[derive(Clone)]
 pub(crate) struct ColumnTree {
-    root: TreeNode,
+    pub(crate) root: Arc<TreeNode>,
     pub(crate) schema: Arc<Type>,
     pub(crate) leaves: Vec<Leaf>,
     pub(crate) buffered_bytes: usize,
 }
 
-struct TreeNode {
-    children: Vec<TreeNode>,
-    leaves: Range<usize>,
+/// A column that a capture cannot write has no leaves.
+pub(crate) struct TreeNode {
+    pub(crate) children: Vec<TreeNode>,
+    pub(crate) leaves: Range<usize>,
+    /// The definition level of a value that is present.
+    pub(crate) definition: i16,
     /// The repetition level of the items of a list or a map.
-    repetition: i16,
+    pub(crate) repetition: i16,
 }
 
 /// The buffered values of one primitive column.
+#[derive(Clone)]
 pub(crate) struct Leaf {
     pub(crate) id: i32,
     pub(crate) data_type: DataType,
@@ -40,7 +46,7 @@ pub(crate) struct Leaf {
 }
 
 /// Only the vector for the column's type is used.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct LeafValues {
     pub(crate) definitions: Vec<i16>,
     pub(crate) repetitions: Vec<i16>,
@@ -60,20 +66,23 @@ pub(crate) fn decimal_bytes(precision: u8) -> usize {
 
 impl ColumnTree {
     /// # Errors
-    /// Another program has added a column that a capture cannot write.
-    pub(crate) fn new(columns: &[Column]) -> Result<ColumnTree, String> {
+    /// Another program has added a required column.
+    pub(crate) fn new(columns: &[Column]) -> Result<ColumnTree, TableError> {
+        if let Some(required) = columns.iter().find(|it| it.required) {
+            return Err(TableError::RequiredColumn(required.name.clone()));
+        }
         let mut leaves = Vec::new();
-        let (children, fields) = build_struct(columns, 0, &mut leaves)?;
+        let (children, fields) = build_struct(columns, (0, 0), &mut leaves)?;
         let schema = Type::group_type_builder("table")
             .with_fields(fields)
-            .build()
-            .map_err(|it| it.to_string())?;
+            .build()?;
         Ok(ColumnTree {
-            root: TreeNode {
+            root: Arc::new(TreeNode {
                 children,
                 leaves: 0..leaves.len(),
-                repetition: 0,
-            },
+                definition: 0,
+                repetition: 1,
+            }),
             schema: schema.into(),
             leaves,
             buffered_bytes: 0,
@@ -90,9 +99,33 @@ impl ColumnTree {
     }
 }
 
+/// The part of a value that its column takes.
+#[inline]
+fn branch_of<'a, 'v>(bound: (&'a DataValue<'v>, &'a Binding)) -> (&'a DataValue<'v>, &'a Binding) {
+    match bound {
+        (DataValue::Struct(branches), Binding::Branch(position, inner)) => {
+            (&branches[*position], inner)
+        }
+        other => other,
+    }
+}
+
+type Members<'a, 'v> = (&'a [DataValue<'v>], &'a [Option<(usize, Binding)>]);
+
+/// If the column is a struct, returns the values to which its bindings refer.
+#[inline]
+fn members<'a, 'v>(value: &'a DataValue<'v>, binding: &'a Binding) -> Option<Members<'a, 'v>> {
+    match (value, binding) {
+        (_, Binding::InUnion(bound)) => Some((std::slice::from_ref(value), bound)),
+        (DataValue::Struct(values), Binding::Struct(bound)) => Some((values, bound)),
+        _ => None,
+    }
+}
+
 fn cells(node: &TreeNode, value: &DataValue<'_>, binding: &Binding) -> usize {
-    let count = match (value, binding) {
-        (DataValue::Struct(values), Binding::Struct(bound)) => {
+    let (value, binding) = branch_of((value, binding));
+    let count = match (members(value, binding), value, binding) {
+        (Some((values, bound)), ..) => {
             let of_child = |(child, bound): (&TreeNode, &Option<(usize, Binding)>)| {
                 bound
                     .as_ref()
@@ -101,11 +134,11 @@ fn cells(node: &TreeNode, value: &DataValue<'_>, binding: &Binding) -> usize {
             };
             node.children.iter().zip(bound).map(of_child).sum()
         }
-        (DataValue::List(items), Binding::Repeated(inner)) => items
+        (_, DataValue::List(items), Binding::Repeated(inner)) => items
             .iter()
             .map(|it| cells(&node.children[0], it, inner))
             .sum(),
-        (DataValue::Map(entries), Binding::Repeated(inner)) => entries
+        (_, DataValue::Map(entries), Binding::Repeated(inner)) => entries
             .iter()
             .map(|it| 1 + cells(&node.children[1], &it.1, inner))
             .sum(),
@@ -121,7 +154,7 @@ fn push_optional(
     (definition, repetition): (i16, i16),
     leaves: &mut [Leaf],
 ) -> usize {
-    match value {
+    match value.map(branch_of) {
         None | Some((DataValue::Null, _)) => push_levels(node, (definition, repetition), leaves),
         Some(present) => push(node, present, (definition + 1, repetition), leaves),
     }
@@ -143,22 +176,18 @@ fn push(
             },
         )
     };
-    let values = &mut leaves[node.leaves.start].values;
     let mut size = 0;
-    match (value, binding) {
-        (DataValue::Struct(values), Binding::Struct(bound)) => {
-            for (child, bound) in node.children.iter().zip(bound) {
-                size += push_optional(
-                    child,
-                    bound
-                        .as_ref()
-                        .and_then(|it| Some((values.get(it.0)?, &it.1))),
-                    levels,
-                    leaves,
-                );
-            }
-            return size;
+    if let Some((values, bound)) = members(value, binding) {
+        for (child, bound) in node.children.iter().zip(bound) {
+            let value = bound
+                .as_ref()
+                .and_then(|it| Some((values.get(it.0)?, &it.1)));
+            size += push_optional(child, value, levels, leaves);
         }
+        return size;
+    }
+    let values = &mut leaves[node.leaves.start].values;
+    match (value, binding) {
         (DataValue::List(items), Binding::Repeated(inner)) if !items.is_empty() => {
             for (index, item) in items.iter().enumerate() {
                 size += push_optional(
@@ -216,24 +245,44 @@ fn push_levels(
     node.leaves.len() * CELL_BYTES
 }
 
+/// `levels` are the definition and repetition levels of the struct.
 fn build_struct(
     columns: &[Column],
-    repetition: i16,
+    levels: (i16, i16),
     leaves: &mut Vec<Leaf>,
-) -> Result<(Vec<TreeNode>, Vec<Arc<Type>>), String> {
-    let built = columns.iter().map(|it| {
-        let built = if it.required { None } else { build((it.id, &it.name, &it.column_type), (Repetition::OPTIONAL, repetition), leaves).ok() };
-        built.ok_or_else(|| format!("a capture cannot write the column {}: drop it, or make it optional with another type", it.name))
-    });
-    built.collect()
+) -> Result<(Vec<TreeNode>, Vec<Arc<Type>>), ParquetError> {
+    let (mut children, mut fields) = (Vec::new(), Vec::new());
+    for column in columns {
+        if column.column_type.is_writable() {
+            let (child, field) = build(
+                (column.id, &column.name, &column.column_type),
+                (Repetition::OPTIONAL, levels),
+                leaves,
+            )?;
+            children.push(child);
+            fields.push(field);
+        } else {
+            children.push(TreeNode {
+                children: Vec::new(),
+                leaves: leaves.len()..leaves.len(),
+                definition: 0,
+                repetition: 0,
+            });
+        }
+    }
+    Ok((children, fields))
 }
 
+/// The column must be writable. The levels are those of what encloses it.
 fn build(
     (id, name, column): (i32, &str, &ColumnType),
-    (presence, repetition): (Repetition, i16),
+    (presence, (definition, repetition)): (Repetition, (i16, i16)),
     leaves: &mut Vec<Leaf>,
 ) -> Result<(TreeNode, Arc<Type>), ParquetError> {
-    let (first, unsupported) = (leaves.len(), || ParquetError::General(String::new()));
+    let (first, definition) = (
+        leaves.len(),
+        definition + i16::from(presence == Repetition::OPTIONAL),
+    );
     let repeated = |name, fields| {
         Type::group_type_builder(name)
             .with_repetition(Repetition::REPEATED)
@@ -242,15 +291,15 @@ fn build(
             .map(Arc::new)
     };
     let (optional, required) = (
-        (Repetition::OPTIONAL, repetition + 1),
-        (Repetition::REQUIRED, repetition + 1),
+        (Repetition::OPTIONAL, (definition + 1, repetition + 1)),
+        (Repetition::REQUIRED, (definition + 1, repetition + 1)),
     );
     let group = Type::group_type_builder(name)
         .with_repetition(presence)
         .with_id(Some(id));
     let (children, built) = match column {
         ColumnType::Primitive(type_name) => {
-            let data_type = primitive_type(type_name).ok_or_else(unsupported)?;
+            let data_type = primitive_type(type_name).expect("the column is writable");
             let built = primitive(name, &data_type, (presence, id))?;
             leaves.push(Leaf {
                 id,
@@ -261,15 +310,14 @@ fn build(
             (Vec::new(), built)
         }
         ColumnType::Nested(nested) => match &**nested {
-            NestedType::Struct { fields } if !fields.is_empty() => {
-                let (children, fields) =
-                    build_struct(fields, repetition, leaves).map_err(ParquetError::General)?;
+            NestedType::Struct { fields } => {
+                let (children, fields) = build_struct(fields, (definition, repetition), leaves)?;
                 (children, group.with_fields(fields).build()?)
             }
             NestedType::List {
                 element_id,
                 element,
-                element_required: false,
+                ..
             } => {
                 let (child, item) = build((*element_id, "element", element), optional, leaves)?;
                 (
@@ -285,7 +333,7 @@ fn build(
                 key,
                 value_id,
                 value,
-                value_required: false,
+                ..
             } => {
                 let (key, value) = (
                     build((*key_id, "key", key), required, leaves)?,
@@ -300,13 +348,13 @@ fn build(
                         .build()?,
                 )
             }
-            _ => return Err(unsupported()),
         },
     };
     Ok((
         TreeNode {
             children,
             leaves: first..leaves.len(),
+            definition,
             repetition: repetition + 1,
         },
         built.into(),

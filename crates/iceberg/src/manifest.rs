@@ -1,83 +1,49 @@
-//! Manifests, which list data files, and manifest lists, which list the manifests of a snapshot.
+//! Manifests, which list data files.
 
-use std::collections::BTreeMap;
+use std::fmt::Write as _;
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::container;
-use crate::metadata::{Snapshot, TableMetadata};
+use crate::container::{self, Encoder, Fields, field, optional, record};
+use crate::error::{FileError, TableError};
+use crate::manifest_list::{FileCounts, ManifestFile, PartitionSummary};
+use crate::metadata::{Partitioning, Snapshot, TableMetadata};
 
-const EXISTING: i32 = 0;
-const ADDED: i32 = 1;
-/// Small manifests are merged when there are this many.
-const SMALL_MANIFESTS_MAX: usize = 100;
-const SMALL_MANIFEST_BYTES: i64 = 256 << 10;
+/// By column ID.
+type ByColumn<T> = Vec<(i32, T)>;
 
-/// Bytes are in base64.
-#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct DataFile {
-    content: i32,
     pub file_path: String,
-    file_format: String,
-    /// It has one member, or none if the table is not partitioned.
-    partition: BTreeMap<String, Option<i32>>,
+    /// It is `None` for rows without a timestamp, and if the table is not partitioned.
+    pub partition: Option<i32>,
     pub record_count: i64,
     pub file_size_in_bytes: i64,
-    value_counts: Vec<ColumnEntry<i64>>,
-    null_value_counts: Vec<ColumnEntry<i64>>,
-    nan_value_counts: Vec<ColumnEntry<i64>>,
-    lower_bounds: Vec<ColumnEntry<String>>,
-    upper_bounds: Vec<ColumnEntry<String>>,
+    pub(crate) column_sizes: ByColumn<i64>,
+    value_counts: ByColumn<i64>,
+    pub(crate) null_value_counts: ByColumn<i64>,
+    nan_value_counts: ByColumn<i64>,
+    pub(crate) lower_bounds: ByColumn<Vec<u8>>,
+    pub(crate) upper_bounds: ByColumn<Vec<u8>>,
 }
 
-#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-struct ColumnEntry<T> {
-    key: i32,
-    value: T,
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum EntryStatus {
+    Existing = 0,
+    Added = 1,
+    Deleted = 2,
 }
 
-/// A number that is `None` is that of the manifest.
-#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
+/// A number that is `None` is that of the snapshot that adds the manifest.
+#[derive(Clone, Debug, PartialEq)]
 pub struct ManifestEntry {
-    status: i32,
-    snapshot_id: Option<i64>,
-    sequence_number: Option<i64>,
+    status: EntryStatus,
+    pub(crate) snapshot_id: Option<i64>,
+    pub(crate) sequence_number: Option<i64>,
     file_sequence_number: Option<i64>,
     pub data_file: DataFile,
-}
-
-/// An entry of a manifest list.
-#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
-pub struct ManifestFile {
-    pub manifest_path: String,
-    manifest_length: i64,
-    partition_spec_id: i32,
-    content: i32,
-    sequence_number: i64,
-    min_sequence_number: i64,
-    added_snapshot_id: i64,
-    #[serde(alias = "added_data_files_count")]
-    added_files_count: i32,
-    #[serde(alias = "existing_data_files_count")]
-    existing_files_count: i32,
-    #[serde(alias = "deleted_data_files_count")]
-    deleted_files_count: i32,
-    added_rows_count: i64,
-    existing_rows_count: i64,
-    deleted_rows_count: i64,
-    partitions: Option<Vec<PartitionSummary>>,
-    key_metadata: Option<String>,
-}
-
-#[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-struct PartitionSummary {
-    contains_null: bool,
-    contains_nan: Option<bool>,
-    lower_bound: Option<String>,
-    upper_bound: Option<String>,
+    /// Release 0.2.0 has written it, in a form that some readers cannot use.
+    pub is_outdated: bool,
 }
 
 impl DataFile {
@@ -87,10 +53,8 @@ impl DataFile {
         record_count: i64,
         file_size_in_bytes: i64,
     ) -> DataFile {
-        let partition = [(String::new(), partition)].into();
         DataFile {
             file_path,
-            file_format: "PARQUET".to_owned(),
             partition,
             record_count,
             file_size_in_bytes,
@@ -100,126 +64,155 @@ impl DataFile {
 
     pub(crate) fn add_column(
         &mut self,
-        key: i32,
+        id: i32,
         (nulls, nans): (i64, Option<i64>),
         bounds: Option<[Vec<u8>; 2]>,
     ) {
-        self.value_counts.push(ColumnEntry {
-            key,
-            value: self.record_count,
-        });
-        self.null_value_counts
-            .push(ColumnEntry { key, value: nulls });
-        self.nan_value_counts
-            .extend(nans.map(|value| ColumnEntry { key, value }));
-        if let Some([lower, upper]) = bounds.map(|it| {
-            it.map(|bytes| ColumnEntry {
-                key,
-                value: BASE64_STANDARD.encode(bytes),
-            })
-        }) {
-            self.lower_bounds.push(lower);
-            self.upper_bounds.push(upper);
+        self.value_counts.push((id, self.record_count));
+        self.null_value_counts.push((id, nulls));
+        self.nan_value_counts.extend(nans.map(|it| (id, it)));
+        if let Some([lower, upper]) = bounds {
+            self.lower_bounds.push((id, lower));
+            self.upper_bounds.push((id, upper));
         }
-    }
-
-    fn partition(&self) -> Option<i32> {
-        *self.partition.values().next()?
     }
 }
 
 impl ManifestEntry {
     pub fn added(data_file: DataFile) -> ManifestEntry {
         ManifestEntry {
-            status: ADDED,
+            status: EntryStatus::Added,
             snapshot_id: None,
             sequence_number: None,
             file_sequence_number: None,
             data_file,
+            is_outdated: false,
         }
     }
+
+    /// The entry for the snapshot that removes the file.
+    pub fn deleted(self) -> ManifestEntry {
+        ManifestEntry {
+            status: EntryStatus::Deleted,
+            snapshot_id: None,
+            ..self
+        }
+    }
+
+    fn encode(&self, to: &mut Encoder, snapshot: &Snapshot, is_partitioned: bool) {
+        let file = &self.data_file;
+        to.long(self.status as i64);
+        let snapshot_id = self.snapshot_id.or(Some(snapshot.snapshot_id));
+        for number in [snapshot_id, self.sequence_number, self.file_sequence_number] {
+            to.optional(number, Encoder::long);
+        }
+        // The content is data.
+        to.long(0);
+        to.bytes(&file.file_path);
+        to.bytes("PARQUET");
+        if is_partitioned {
+            to.optional(file.partition, Encoder::long);
+        }
+        to.long(file.record_count);
+        to.long(file.file_size_in_bytes);
+        for counts in [
+            &file.column_sizes,
+            &file.value_counts,
+            &file.null_value_counts,
+            &file.nan_value_counts,
+        ] {
+            encode_by_column(to, counts, |to, it| to.long(*it));
+        }
+        for bounds in [&file.lower_bounds, &file.upper_bounds] {
+            encode_by_column(to, bounds, |to, it| to.bytes(it));
+        }
+    }
+}
+
+fn encode_by_column<T>(to: &mut Encoder, all: &ByColumn<T>, encode: impl Fn(&mut Encoder, &T)) {
+    to.optional(Some(all), |to, all| {
+        to.array(all, |to, (id, value)| {
+            to.long(*id);
+            encode(to, value);
+        });
+    });
+}
+
+fn decode_data_file(file: Fields<'_>) -> Result<DataFile, FileError> {
+    let counts = |name| file.array(name, |it| Ok((it.number("key")?, it.number("value")?)));
+    let bounds = |name| {
+        file.array(name, |it| {
+            Ok((
+                it.number("key")?,
+                it.bytes("value").ok_or(FileError::Field(name))?,
+            ))
+        })
+    };
+    let partition = file.record("partition")?;
+    Ok(DataFile {
+        file_path: file.text("file_path")?,
+        partition: partition
+            .first_name()
+            .and_then(|it| partition.optional_number(it)),
+        record_count: file.number("record_count")?,
+        file_size_in_bytes: file.number("file_size_in_bytes")?,
+        column_sizes: counts("column_sizes")?,
+        value_counts: counts("value_counts")?,
+        null_value_counts: counts("null_value_counts")?,
+        nan_value_counts: counts("nan_value_counts")?,
+        lower_bounds: bounds("lower_bounds")?,
+        upper_bounds: bounds("upper_bounds")?,
+    })
 }
 
 impl ManifestFile {
-    /// Returns the entries for a manifest that replaces this one.
+    /// Returns the entries of the live files, as a manifest that replaces this one has them.
     ///
     /// # Errors
     /// The file is not a manifest that a capture has written.
-    pub fn read_entries(&self, file: &[u8]) -> Result<Vec<ManifestEntry>, String> {
-        let entries = container::read::<ManifestEntry>(file)?;
-        if entries.len() as i64
-            != i64::from(self.added_files_count) + i64::from(self.existing_files_count)
-        {
-            return Err("the manifest has fewer or more entries than its list says".to_owned());
+    pub fn read_entries(&self, file: &[u8]) -> Result<Vec<ManifestEntry>, FileError> {
+        let entries = container::read(file, |entry| {
+            if entry.number::<i64>("status")? == EntryStatus::Deleted as i64 {
+                return Ok(None);
+            }
+            let (file, number) = (entry.record("data_file")?, |name, inherited| {
+                entry.optional_number(name).or(Some(inherited))
+            });
+            Ok(Some(ManifestEntry {
+                status: EntryStatus::Existing,
+                snapshot_id: number("snapshot_id", self.added_snapshot_id),
+                sequence_number: number("sequence_number", self.sequence_number),
+                file_sequence_number: number("file_sequence_number", self.sequence_number),
+                data_file: decode_data_file(file)?,
+                is_outdated: !file.has("column_sizes"),
+            }))
+        })?;
+        let entries = Vec::from_iter(entries.into_iter().flatten());
+        if entries.len() as i64 != self.live_files() {
+            return Err(FileError::Count);
         }
-        let existing = |it: ManifestEntry| ManifestEntry {
-            status: EXISTING,
-            snapshot_id: it.snapshot_id.or(Some(self.added_snapshot_id)),
-            sequence_number: it.sequence_number.or(Some(self.sequence_number)),
-            file_sequence_number: it.file_sequence_number.or(Some(self.sequence_number)),
-            data_file: it.data_file,
-        };
-        Ok(entries.into_iter().map(existing).collect())
+        Ok(entries)
     }
 }
 
-/// Removes and returns the manifests that the next commit should merge.
-pub fn take_mergeable(manifests: &mut Vec<ManifestFile>) -> Vec<ManifestFile> {
-    let is_small = |it: &ManifestFile| it.manifest_length < SMALL_MANIFEST_BYTES;
-    if manifests.iter().filter(|it| is_small(it)).count() < SMALL_MANIFESTS_MAX {
-        return Vec::new();
-    }
-    let mut room = 16 * SMALL_MANIFEST_BYTES;
-    let fits = |it: &mut ManifestFile| {
-        let fits = is_small(it) && room > 0;
-        room -= if fits { it.manifest_length } else { 0 };
-        fits
-    };
-    manifests.extract_if(.., fits).collect()
-}
-
-fn field(id: i32, name: &str, avro_type: impl Into<Value>) -> Value {
-    json!({"name": name, "type": avro_type.into(), "field-id": id})
-}
-
-fn optional(id: i32, name: &str, avro_type: impl Into<Value>) -> Value {
-    json!({"name": name, "type": ["null", avro_type.into()], "default": null, "field-id": id})
-}
-
-fn record(name: &str, fields: impl IntoIterator<Item = Value>) -> Value {
-    json!({"type": "record", "name": name, "fields": Vec::from_iter(fields)})
-}
-
-/// Returns the manifest that `snapshot` adds, and its entry for the list.
+/// Returns a manifest that `snapshot` adds, and its entry for the list.
 ///
 /// # Errors
-/// The table has a partition spec or a schema that a capture cannot write.
+/// The table has no schema that a capture can write.
 pub fn write_manifest(
-    table: &TableMetadata,
+    (table, spec): (&TableMetadata, &Partitioning),
     snapshot: &Snapshot,
     path: String,
-    mut entries: Vec<ManifestEntry>,
-) -> Result<(Vec<u8>, ManifestFile), String> {
-    let (spec, schema) = (table.partitioning()?, table.current_schema()?);
-    for entry in &mut entries {
-        let value = entry.data_file.partition();
-        entry.data_file.partition = spec
-            .field
-            .iter()
-            .map(|_| (PARTITION_FIELD.to_owned(), value))
-            .collect();
-        entry.snapshot_id.get_or_insert(snapshot.snapshot_id);
-    }
+    entries: &[ManifestEntry],
+) -> Result<(Vec<u8>, ManifestFile), TableError> {
+    let schema = table.current_schema()?;
     let partition = spec.field.as_ref().map(|it| {
-        optional(
-            it.field_id,
-            PARTITION_FIELD,
-            if it.transform == "day" {
-                json!({"type": "int", "logicalType": "date"})
-            } else {
-                json!("int")
-            },
-        )
+        let avro_type = if it.transform == "day" {
+            json!({"type": "int", "logicalType": "date"})
+        } else {
+            json!("int")
+        };
+        optional(it.field_id, &avro_name(&it.name), avro_type)
     });
     let properties = [
         ("schema", json!(schema).to_string()),
@@ -229,18 +222,21 @@ pub fn write_manifest(
         ("format-version", "2".to_owned()),
         ("content", "data".to_owned()),
     ];
-    let file = container::write(&entry_schema(partition).to_string(), &properties, &entries)?;
-    let totals = |status| {
-        entries
-            .iter()
-            .filter(|it| it.status == status)
-            .fold((0, 0), |all, it| {
-                (all.0 + 1, all.1 + it.data_file.record_count)
-            })
+    let file = container::write(&entry_schema(partition), &properties, entries, |to, it| {
+        it.encode(to, snapshot, spec.field.is_some());
+    });
+    let counts = |status| {
+        let all = entries.iter().filter(|it| it.status == status);
+        FileCounts {
+            files: all.clone().count() as i32,
+            rows: all
+                .map(|it| it.data_file.record_count)
+                .fold(0, i64::saturating_add),
+        }
     };
     let (values, encoded) = (
-        || entries.iter().map(|it| it.data_file.partition()),
-        |it: i32| BASE64_STANDARD.encode(it.to_le_bytes()),
+        || entries.iter().map(|it| it.data_file.partition),
+        |it: i32| it.to_le_bytes().into(),
     );
     let summary = PartitionSummary {
         contains_null: values().any(|it| it.is_none()),
@@ -248,29 +244,43 @@ pub fn write_manifest(
         lower_bound: values().flatten().min().map(encoded),
         upper_bound: values().flatten().max().map(encoded),
     };
+    let live = entries
+        .iter()
+        .filter(|it| it.status != EntryStatus::Deleted);
     let listed = ManifestFile {
         manifest_path: path,
         manifest_length: file.len() as i64,
         partition_spec_id: spec.id,
         sequence_number: snapshot.sequence_number,
-        min_sequence_number: entries
-            .iter()
+        min_sequence_number: live
             .filter_map(|it| it.sequence_number)
             .min()
             .unwrap_or(snapshot.sequence_number),
         added_snapshot_id: snapshot.snapshot_id,
-        added_files_count: totals(ADDED).0,
-        existing_files_count: totals(EXISTING).0,
-        added_rows_count: totals(ADDED).1,
-        existing_rows_count: totals(EXISTING).1,
-        partitions: Some(Vec::from_iter(spec.field.map(|_| summary))),
+        counts: [
+            EntryStatus::Added,
+            EntryStatus::Existing,
+            EntryStatus::Deleted,
+        ]
+        .map(counts),
+        partitions: Some(Vec::from_iter(spec.field.as_ref().map(|_| summary))),
         ..ManifestFile::default()
     };
     Ok((file, listed))
 }
 
-/// Readers find the field by its ID, so its name need not be that of the partition spec.
-const PARTITION_FIELD: &str = "_timestamp_partition";
+/// Another program can give the partition field any name. Iceberg's libraries escape it in this way.
+fn avro_name(name: &str) -> String {
+    let mut escaped = String::new();
+    for character in name.chars() {
+        match character {
+            '0'..='9' if escaped.is_empty() => escaped.extend(['_', character]),
+            '0'..='9' | 'A'..='Z' | 'a'..='z' | '_' => escaped.push(character),
+            _ => _ = write!(escaped, "_x{:X}", u32::from(character)),
+        }
+    }
+    escaped
+}
 
 fn entry_schema(partition: Option<Value>) -> Value {
     let by_column = |id, name, (key_id, value_type): (i32, &str)| {
@@ -294,6 +304,7 @@ fn entry_schema(partition: Option<Value>) -> Value {
         field(102, "partition", record("r102", partition)),
         field(103, "record_count", "long"),
         field(104, "file_size_in_bytes", "long"),
+        by_column(108, "column_sizes", (117, "long")),
         by_column(109, "value_counts", (119, "long")),
         by_column(110, "null_value_counts", (121, "long")),
         by_column(137, "nan_value_counts", (138, "long")),
@@ -308,56 +319,4 @@ fn entry_schema(partition: Option<Value>) -> Value {
         field(2, "data_file", record("r2", data_file)),
     ];
     record("manifest_entry", entry)
-}
-
-/// # Errors
-/// A manifest of another program does not fit the schema.
-pub fn write_list(snapshot: &Snapshot, manifests: &[ManifestFile]) -> Result<Vec<u8>, String> {
-    let summary = [
-        field(509, "contains_null", "boolean"),
-        optional(518, "contains_nan", "boolean"),
-        optional(510, "lower_bound", "bytes"),
-        optional(511, "upper_bound", "bytes"),
-    ];
-    let fields = [
-        field(500, "manifest_path", "string"),
-        field(501, "manifest_length", "long"),
-        field(502, "partition_spec_id", "int"),
-        field(517, "content", "int"),
-        field(515, "sequence_number", "long"),
-        field(516, "min_sequence_number", "long"),
-        field(503, "added_snapshot_id", "long"),
-        field(504, "added_files_count", "int"),
-        field(505, "existing_files_count", "int"),
-        field(506, "deleted_files_count", "int"),
-        field(512, "added_rows_count", "long"),
-        field(513, "existing_rows_count", "long"),
-        field(514, "deleted_rows_count", "long"),
-        optional(
-            507,
-            "partitions",
-            json!({"type": "array", "element-id": 508, "items": record("r508", summary)}),
-        ),
-        optional(519, "key_metadata", "bytes"),
-    ];
-    let properties = [
-        ("snapshot-id", snapshot.snapshot_id.to_string()),
-        (
-            "parent-snapshot-id",
-            json!(snapshot.parent_snapshot_id).to_string(),
-        ),
-        ("sequence-number", snapshot.sequence_number.to_string()),
-        ("format-version", "2".to_owned()),
-    ];
-    container::write(
-        &record("manifest_file", fields).to_string(),
-        &properties,
-        manifests,
-    )
-}
-
-/// # Errors
-/// The file is not a manifest list of format version 2.
-pub fn read_list(file: &[u8]) -> Result<Vec<ManifestFile>, String> {
-    container::read(file)
 }

@@ -3,15 +3,18 @@
 use std::collections::BTreeMap;
 
 use ottla_protocol::extensions::job_definition::TimePartitioning;
+use ottla_schema::TypeRules;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::columns::{Column, TableColumns};
-use crate::rows::{TIMESTAMP_ID, row_fields};
+use crate::error::TableError;
+use crate::rows::TIMESTAMP_ID;
 
 pub const METADATA_BYTES_MAX: usize = 32 << 20;
 const METADATA_ELEMENTS_MAX: usize = 1_000_000;
-/// The table property with [`TableColumns::sources`].
+/// The table property with [`TableColumns::sources`]. In a table with the extended rules, they are inside an object, so that
+/// release 0.2.0 waits instead of adding columns with other types.
 pub(crate) const SOURCES: &str = "ottla.columns";
 const FIRST_PARTITION_ID: i32 = 1000;
 
@@ -64,7 +67,7 @@ struct PartitionSpec {
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) struct PartitionField {
-    name: String,
+    pub(crate) name: String,
     pub(crate) transform: String,
     source_id: i32,
     pub(crate) field_id: i32,
@@ -86,10 +89,15 @@ pub struct Snapshot {
     pub(crate) other: Map<String, Value>,
 }
 
-/// The table's default partition spec.
+#[derive(Deserialize)]
+struct ExtendedSources {
+    extended: BTreeMap<i32, Vec<String>>,
+}
+
+/// A partition spec that a capture can write.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Partitioning {
-    pub(crate) id: i32,
+    pub id: i32,
     pub(crate) field: Option<PartitionField>,
 }
 
@@ -110,17 +118,32 @@ impl Snapshot {
     pub fn total_rows(&self) -> Option<u64> {
         self.summary.get("total-records")?.parse().ok()
     }
+
+    pub fn total_files(&self) -> Option<u64> {
+        self.summary.get("total-data-files")?.parse().ok()
+    }
+}
+
+impl TableColumns {
+    /// The value of the table property [`SOURCES`].
+    pub(crate) fn property(&self) -> String {
+        match self.rules {
+            TypeRules::Basic => json!(self.sources),
+            TypeRules::Extended => json!({"extended": self.sources}),
+        }
+        .to_string()
+    }
 }
 
 /// Checks that a document does not take too much memory when it is parsed.
 ///
 /// # Errors
 /// It is too large.
-pub fn check_size(json: &[u8]) -> Result<(), String> {
+pub fn check_size(json: &[u8]) -> Result<(), TableError> {
     if json.len() > METADATA_BYTES_MAX
         || ottla_schema::count_json_elements(json) > METADATA_ELEMENTS_MAX
     {
-        return Err("the table's metadata is too large: expire some of its snapshots".to_owned());
+        return Err(TableError::MetadataTooLarge);
     }
     Ok(())
 }
@@ -133,7 +156,7 @@ impl TableMetadata {
         now_ms: i64,
     ) -> TableMetadata {
         let mut columns = TableColumns::default();
-        columns.bind(&row_fields(None)).expect("they are few");
+        columns.bind_row(None).expect("they are few");
         let field = (by != TimePartitioning::None).then(|| PartitionField {
             name: format!("_timestamp_{}", by.name()),
             transform: by.name().to_owned(),
@@ -156,7 +179,7 @@ impl TableMetadata {
             last_updated_ms: now_ms,
             last_column_id: columns.last_id,
             current_schema_id: 0,
-            properties: [(SOURCES.to_owned(), json!(columns.sources).to_string())].into(),
+            properties: [(SOURCES.to_owned(), columns.property())].into(),
             schemas: vec![TableSchema {
                 schema_id: 0,
                 fields: columns.columns,
@@ -181,10 +204,9 @@ impl TableMetadata {
 
     /// # Errors
     /// The document is invalid or too large.
-    pub fn parse(json: &[u8]) -> Result<TableMetadata, String> {
+    pub fn parse(json: &[u8]) -> Result<TableMetadata, TableError> {
         check_size(json)?;
-        serde_json::from_slice(json)
-            .map_err(|why| format!("the table's metadata is invalid: {why}"))
+        serde_json::from_slice(json).map_err(|why| TableError::InvalidMetadata(why.to_string()))
     }
 
     /// The body of the request that creates this table in a REST catalog.
@@ -200,62 +222,54 @@ impl TableMetadata {
             .rfind(|it| Some(it.snapshot_id) == self.current_snapshot_id)
     }
 
-    pub(crate) fn current_schema(&self) -> Result<&TableSchema, String> {
+    pub(crate) fn current_schema(&self) -> Result<&TableSchema, TableError> {
         if self.format_version != 2 {
-            return Err(format!(
-                "the table has format version {}, but a capture writes only version 2",
-                self.format_version
-            ));
+            return Err(TableError::FormatVersion(self.format_version));
         }
-        self.schemas
+        let current = self
+            .schemas
             .iter()
-            .find(|it| it.schema_id == self.current_schema_id)
-            .ok_or_else(|| "the table has no current schema".to_owned())
+            .find(|it| it.schema_id == self.current_schema_id);
+        current.ok_or_else(|| TableError::InvalidMetadata("it has no current schema".to_owned()))
     }
 
     /// # Errors
     /// Another program has damaged the table.
-    pub fn columns(&self) -> Result<TableColumns, String> {
-        let sources = self
-            .properties
-            .get(SOURCES)
-            .and_then(|it| serde_json::from_str(it).ok());
-        let sources =
-            sources.ok_or_else(|| format!("the table property {SOURCES} is missing or invalid"))?;
-        let last_id = Some(self.last_column_id)
-            .filter(|it| (0..1 << 30).contains(it))
-            .ok_or("the table has an invalid last column ID")?;
+    pub fn columns(&self) -> Result<TableColumns, TableError> {
+        let property = self.properties.get(SOURCES).map_or("", String::as_str);
+        let (sources, rules) = serde_json::from_str(property)
+            .map(|it: ExtendedSources| (it.extended, TypeRules::Extended))
+            .or_else(|_| serde_json::from_str(property).map(|it| (it, TypeRules::Basic)))
+            .map_err(|_| TableError::InvalidProperty(SOURCES))?;
+        if !(0..1 << 30).contains(&self.last_column_id) {
+            return Err(TableError::InvalidMetadata(
+                "its last column ID is out of range".to_owned(),
+            ));
+        }
         Ok(TableColumns {
             columns: self.current_schema()?.fields.clone(),
-            last_id,
+            last_id: self.last_column_id,
             sources,
+            rules,
         })
     }
 
+    /// The default partition spec. If another program has chosen one that a capture cannot write, it is the newest other one.
+    ///
     /// # Errors
-    /// Another program has changed the partitioning to one that a capture cannot write.
-    pub fn partitioning(&self) -> Result<Partitioning, String> {
-        let (id, spec) = (
-            self.default_spec_id,
-            self.partition_specs
-                .iter()
-                .find(|it| it.spec_id == self.default_spec_id),
-        );
-        match spec.map(|it| &it.fields[..]) {
-            Some([]) => Ok(Partitioning { id, field: None }),
-            Some([only])
-                if only.source_id == TIMESTAMP_ID
-                    && ["day", "hour"].contains(&&*only.transform) =>
-            {
-                Ok(Partitioning {
-                    id,
-                    field: Some(only.clone()),
-                })
-            }
-            _ => Err(
-                "a capture can partition a table only by the day or the hour of _timestamp"
-                    .to_owned(),
-            ),
-        }
+    /// That program has also removed the capture's spec.
+    pub fn partitioning(&self) -> Result<Partitioning, TableError> {
+        let is_writable = |spec: &&PartitionSpec| match &spec.fields[..] {
+            [] => true,
+            [only] => only.source_id == TIMESTAMP_ID && ["day", "hour"].contains(&&*only.transform),
+            _ => false,
+        };
+        let writable = self.partition_specs.iter().filter(is_writable);
+        let chosen = writable.max_by_key(|it| (it.spec_id == self.default_spec_id, it.spec_id));
+        let spec = chosen.ok_or(TableError::Partitioning)?;
+        Ok(Partitioning {
+            id: spec.spec_id,
+            field: spec.fields.first().cloned(),
+        })
     }
 }

@@ -7,13 +7,14 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::error::TableError;
 use crate::metadata::TableMetadata;
+use crate::view::NewestColumns;
 
 pub(crate) const POSITION: &str = "ottla.position";
 /// In the summary of a snapshot, [`TablePosition::commits`].
 pub(crate) const COMMITS: &str = "ottla.commits";
 const EARLIER_TOPICS_MAX: usize = 10;
-const ADVICE: &str = "choose where to continue with `ottla job resume --from`";
 
 /// This is a format in the table: a field that is added needs a default, and none is renamed.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -34,6 +35,20 @@ pub struct TablePosition {
     /// Why the table must not be continued until someone chooses new offsets.
     pub halted: Option<String>,
     earlier_topic_ids: Vec<String>,
+    /// It rises whenever offsets begin to repeat, and orders the rows of the same partition and offset.
+    #[serde(default)]
+    pub generation: i32,
+    /// How many partitions the topic had at the last commit, or 0.
+    #[serde(default)]
+    partitions: usize,
+    /// The topic has got partitions other than by a doubling, so a key may have moved to a lower one.
+    #[serde(default)]
+    pub has_moved_keys: bool,
+    #[serde(default)]
+    pub newest_columns: Option<NewestColumns>,
+    /// How many rows the retention of the table has deleted.
+    #[serde(default)]
+    pub expired_rows: u64,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -64,22 +79,20 @@ pub struct CapturedOffsets {
     pub missed: Vec<(i32, Range<i64>)>,
     pub error_rows: u64,
     pub begun_ms: i64,
+    /// How many the topic has.
+    pub partitions: usize,
+    pub newest_columns: Option<NewestColumns>,
 }
 
 impl TableMetadata {
     /// # Errors
     /// No capture has created the table.
-    pub fn position(&self) -> Result<TablePosition, String> {
+    pub fn position(&self) -> Result<TablePosition, TableError> {
         let position = self
             .properties
             .get(POSITION)
             .and_then(|it| serde_json::from_str(it).ok());
-        position.ok_or_else(|| {
-            format!(
-                "the table at {} was not created by a capture: choose another name for the job",
-                self.location
-            )
-        })
+        position.ok_or_else(|| TableError::NotCaptured(self.location.clone()))
     }
 
     /// For a table that is about to be created.
@@ -90,31 +103,21 @@ impl TableMetadata {
 
     /// # Errors
     /// The capture has to wait, because it could repeat or omit records.
-    pub fn standing(&self, source: &CaptureSource) -> Result<TableStanding, String> {
+    pub fn standing(&self, source: &CaptureSource) -> Result<TableStanding, TableError> {
         let position = self.position()?;
         let stored = &position.source;
         if stored.topic != source.topic {
-            Err(format!(
-                "the table at {} has the records of another topic: choose another name for the job",
-                self.location
-            ))
+            Err(TableError::OtherTopic(self.location.clone()))
         } else if source.restart_ms > stored.restart_ms {
             Ok(TableStanding::Restarted)
         } else if stored.cluster_id != source.cluster_id {
-            Err(format!(
-                "the table was last written by cluster {}: {ADVICE}",
-                stored.cluster_id
-            ))
+            Err(TableError::OtherCluster(stored.cluster_id.clone()))
         } else if let Some(reason) = &position.halted {
-            Err(format!("{reason}: {ADVICE}"))
+            Err(TableError::Halted(reason.clone()))
         } else if self.is_rolled_back(position.commits) {
-            Err(format!(
-                "the table was rolled back to an earlier snapshot: {ADVICE}"
-            ))
+            Err(TableError::RolledBack)
         } else if position.earlier_topic_ids.contains(&source.topic_id) {
-            Err(format!(
-                "the table has the records of a newer topic with this name: {ADVICE}"
-            ))
+            Err(TableError::NewerTopic)
         } else if stored.topic_id != source.topic_id {
             Ok(TableStanding::NewTopic)
         } else {
@@ -146,6 +149,20 @@ impl TablePosition {
     /// Continues with other offsets, and perhaps with another cluster or topic ID.
     pub fn restart(&mut self, source: &CaptureSource, offsets: Vec<i64>) {
         let earlier = std::mem::replace(&mut self.source, source.clone());
+        let next = offsets.iter().chain(std::iter::repeat(&0));
+        let is_other_topic = !earlier.topic_id.is_empty() && earlier.topic_id != source.topic_id;
+        if is_other_topic
+            || self
+                .offsets
+                .iter()
+                .zip(next)
+                .any(|(before, next)| next < before)
+        {
+            self.generation = self.generation.saturating_add(1);
+        }
+        if earlier.topic_id != source.topic_id {
+            self.partitions = offsets.len();
+        }
         self.source.restart_ms = source.restart_ms.max(earlier.restart_ms);
         self.earlier_topic_ids.push(earlier.topic_id);
         self.earlier_topic_ids
@@ -175,6 +192,19 @@ impl TablePosition {
                 .resize(self.offsets.len().max(partition as usize + 1), 0);
             self.offsets[partition as usize] = range.end;
         }
+        if captured.partitions > self.partitions {
+            let factor = captured.partitions.checked_div(self.partitions);
+            self.has_moved_keys |= factor.is_some_and(|it| {
+                !it.is_power_of_two() || it * self.partitions != captured.partitions
+            });
+            self.partitions = captured.partitions;
+        }
+        let newest = self
+            .newest_columns
+            .take()
+            .into_iter()
+            .chain(captured.newest_columns.clone());
+        self.newest_columns = newest.max_by_key(|it| it.timestamp_ms);
         self.error_rows = self.error_rows.saturating_add(captured.error_rows);
         self.missed_offsets = self
             .missed_offsets

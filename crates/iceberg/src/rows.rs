@@ -1,14 +1,18 @@
-//! Turns records into rows. A record that cannot be decoded becomes a row with its bytes and the reason.
+//! Turns records into rows. If a value or a part of it cannot be decoded, the row has its bytes and the reason.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::Record;
-use ottla_schema::{DataField, DataType, DataValue, RecordPart, Schema, SchemaName};
+use ottla_schema::{
+    DataField, DataType, DataValue, RecordPart, Schema, SchemaName, TypeRules, ValueType,
+};
 
 use crate::columns::TableColumns;
+use crate::error::TableError;
 use crate::evolution::Binding;
+use crate::view::{NewestColumns, columns_of_change};
 
 /// The end of the year 9999.
 const TIMESTAMP_MS_MAX: i64 = 253_402_300_799_999;
@@ -22,36 +26,83 @@ pub type NamedSchemas = BTreeMap<SchemaName, Result<Arc<Schema>, String>>;
 pub struct Row<'a> {
     pub(crate) value: DataValue<'a>,
     pub(crate) binding: &'a Binding,
+    pub(crate) has_value: bool,
     pub error: Option<&'a str>,
 }
 
-/// The table has to be changed for these fields before the record can become a row.
-#[derive(Debug)]
-pub struct MissingColumns(pub Vec<DataField>);
+/// The row would have more values than a data file takes in one row.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+#[error("the row would have more than {0} values")]
+pub struct RowTooLarge(pub usize);
+
+/// A schema, with the name of the Protobuf message.
+pub type SchemaChoice = (SchemaName, Option<String>);
+
+/// The table has to be changed before the record can become a row.
+#[derive(Debug, Default)]
+pub struct MissingColumns {
+    /// It is `None` for the columns that every row has.
+    pub value: Option<DataType>,
+    pub schema: Option<SchemaChoice>,
+}
 
 pub struct RowDecoder {
-    format: PartFormat,
+    /// With `None`, a value that names a schema is decoded with that, and any other is text.
+    format: Option<PartFormat>,
     columns: TableColumns,
+    generation: i32,
     /// Of a row without a decoded value.
     plain: Binding,
     shapes: Vec<ValueShape>,
+    pub newest: Option<NewestColumns>,
 }
 
 struct ValueShape {
-    /// With the name of the Protobuf message.
-    schema: Option<(SchemaName, Option<String>)>,
-    data_type: DataType,
+    schema: Option<SchemaChoice>,
+    value_type: ValueType,
     binding: Binding,
+    /// If the values are change events of a database, the columns of the changed row.
+    changed_columns: Option<Vec<i32>>,
 }
 
-/// The fields that every row has, followed by those of a value of this type.
-pub fn row_fields(value: Option<&DataType>) -> Vec<DataField> {
+/// A value, with the index of its shape. With an error, there can be a value of which some parts are null.
+#[derive(Default)]
+struct Decoded<'a> {
+    value: Option<(DataValue<'a>, usize)>,
+    error: Option<String>,
+}
+
+pub(crate) const PARTITION: &str = "_kafka_partition";
+pub(crate) const GENERATION: &str = "_generation";
+
+impl TableColumns {
+    /// Binds the fields that every row has, followed by those of a value of this type.
+    ///
+    /// # Errors
+    /// As for [`TableColumns::bind`].
+    pub fn bind_row(&mut self, value: Option<&DataType>) -> Result<Binding, TableError> {
+        let mut fields = own_fields(self.rules);
+        match value {
+            Some(DataType::Struct(more)) => fields.extend_from_slice(more),
+            other => fields.extend(other.map(|it| DataField::new("value", it.clone()))),
+        }
+        self.bind(&fields)
+    }
+
+    /// Returns `None` if the columns would have to change.
+    fn binding_of(&self, value: Option<&DataType>) -> Option<Binding> {
+        let mut changed = self.clone();
+        changed.bind_row(value).ok().filter(|_| changed == *self)
+    }
+}
+
+pub(crate) fn own_fields(rules: TypeRules) -> Vec<DataField> {
     let header = DataType::Struct(vec![
         DataField::new("name", DataType::String),
         DataField::new("value", DataType::Binary),
     ]);
     let own = [
-        ("_kafka_partition", DataType::Int),
+        (PARTITION, DataType::Int),
         ("_offset", DataType::Long),
         ("_timestamp", DataType::Timestamp { is_utc: true }),
         ("_key", DataType::Binary),
@@ -61,20 +112,14 @@ pub fn row_fields(value: Option<&DataType>) -> Vec<DataField> {
         ("_error", DataType::String),
         ("_raw", DataType::Binary),
     ];
-    let mut fields = Vec::from(own.map(|(name, it)| DataField {
-        tag: Some(format!("#{name}")),
-        ..DataField::new(name, it)
-    }));
-    match value {
-        Some(DataType::Struct(more)) => fields.extend_from_slice(more),
-        other => fields.extend(other.map(|it| DataField::new("value", it.clone()))),
-    }
-    fields
+    let generation = (rules == TypeRules::Extended).then_some((GENERATION, DataType::Int));
+    let own = own.into_iter().chain(generation);
+    own.map(|(name, it)| DataField::new(name, it)).collect()
 }
 
-/// The type of the values in this format. Returns `None` if each has its own schema.
-pub fn type_of_format(format: PartFormat) -> Option<DataType> {
-    match format {
+/// The type of the values in this format. Returns `None` if they can have schemas.
+pub fn type_of_format(format: Option<PartFormat>) -> Option<DataType> {
+    match format? {
         PartFormat::Schema => None,
         PartFormat::Bytes => Some(DataType::Binary),
         PartFormat::Json | PartFormat::Text => Some(DataType::String),
@@ -98,32 +143,40 @@ pub fn value_schema(record: &Record) -> Option<(SchemaName, std::borrow::Cow<'_,
     )
 }
 
-fn binding_in(columns: &TableColumns, value: Option<&DataType>) -> Result<Binding, MissingColumns> {
-    let (mut changed, fields) = (columns.clone(), row_fields(value));
-    changed
-        .bind(&fields)
-        .ok()
-        .filter(|_| changed == *columns)
-        .ok_or(MissingColumns(fields))
-}
-
 fn bytes(data: Option<&[u8]>) -> DataValue<'_> {
     data.map_or(DataValue::Null, |it| DataValue::Bytes(it.into()))
+}
+
+impl Decoded<'_> {
+    fn failed(reason: impl Into<String>) -> Self {
+        Decoded {
+            value: None,
+            error: Some(reason.into()),
+        }
+    }
 }
 
 impl RowDecoder {
     /// # Errors
     /// The table lacks a column that every row has.
-    pub fn new(format: PartFormat, columns: TableColumns) -> Result<RowDecoder, MissingColumns> {
+    pub fn new(
+        format: Option<PartFormat>,
+        columns: TableColumns,
+        generation: i32,
+    ) -> Result<RowDecoder, MissingColumns> {
         Ok(RowDecoder {
             format,
-            plain: binding_in(&columns, None)?,
+            plain: columns
+                .binding_of(None)
+                .ok_or_else(MissingColumns::default)?,
             columns,
+            generation,
             shapes: Vec::new(),
+            newest: None,
         })
     }
 
-    /// Passes the record's row to `take`. If that rejects a row without an error, it gets a row with that reason instead.
+    /// Passes the record's row to `take`. If that rejects it, it gets a row that has only the reason and the bytes instead.
     ///
     /// # Errors
     /// See [`MissingColumns`].
@@ -131,111 +184,140 @@ impl RowDecoder {
         &mut self,
         (partition, record): (i32, &Record),
         schemas: &NamedSchemas,
-        mut take: impl FnMut(&Row<'_>) -> Result<(), String>,
+        mut take: impl FnMut(&Row<'_>) -> Result<(), RowTooLarge>,
     ) -> Result<(), MissingColumns> {
-        let named = (self.format == PartFormat::Schema)
-            .then(|| value_schema(record))
-            .flatten();
-        let schema_id = named.as_ref().and_then(|it| {
-            if let SchemaName::Id(id) = it.0 {
-                Some(id)
-            } else {
-                None
-            }
-        });
-        let decoded = match (record.value.as_deref(), type_of_format(self.format), &named) {
-            (None, ..) => Ok(None),
-            (Some(data), Some(DataType::String), _) if str::from_utf8(data).is_err() => {
-                Err("the value is not valid UTF-8".to_owned())
-            }
-            (data, Some(data_type), _) => self
-                .shape(None, || Ok(data_type))?
-                .map(|it| Some((bytes(data), it))),
-            (_, None, None) => Err("the value has no schema ID".to_owned()),
-            (_, None, Some((name, payload))) => match schemas
-                .get(name)
-                .expect("the caller has looked up all schemas")
-            {
-                Ok(schema) => {
-                    let shape = self.shape(Some((*name, schema.message_name(payload))), || {
-                        schema.data_type(payload).map_err(|it| it.0)
-                    })?;
-                    let value = shape.and_then(|it| {
-                        Ok((
-                            schema
-                                .data_value(&self.shapes[it].data_type, payload)
-                                .map_err(|it| it.0)?,
-                            it,
-                        ))
-                    });
-                    value
-                        .map(Some)
-                        .map_err(|why| format!("the value cannot be decoded with {name}: {why}"))
-                }
-                Err(reason) => Err(reason.clone()),
-            },
+        let fixed = type_of_format(self.format);
+        let named = fixed.is_none().then(|| value_schema(record)).flatten();
+        let schema_id = match named {
+            Some((SchemaName::Id(id), _)) => Some(id),
+            _ => None,
         };
-        let taken = decoded.and_then(|value| {
-            let value = value.map(|(value, shape)| (value, &self.shapes[shape].binding));
-            take(&self.row((partition, record), schema_id, Ok(value)))
-        });
-        if let Err(reason) = taken {
-            take(&self.row((partition, record), schema_id, Err(&reason)))
-                .expect("a row with an error is always taken");
+        let decoded = match (record.value.as_deref(), &named) {
+            (None, _) => Decoded::default(),
+            (_, Some((name, payload))) => match &schemas[name] {
+                Ok(schema) => self.with_schema((*name, schema), payload)?,
+                Err(reason) => Decoded::failed(reason),
+            },
+            _ if self.format == Some(PartFormat::Schema) => {
+                Decoded::failed("the value has no schema ID")
+            }
+            (Some(data), None) => self.without_schema(fixed.unwrap_or(DataType::String), data)?,
+        };
+        if let Some((_, shape)) = &decoded.value
+            && let Some(ids) = &self.shapes[*shape].changed_columns
+            && self
+                .newest
+                .as_ref()
+                .is_none_or(|it| it.timestamp_ms <= record.timestamp)
+        {
+            self.newest = Some(NewestColumns {
+                timestamp_ms: record.timestamp,
+                ids: ids.clone(),
+            });
+        }
+        let (source, error) = ((partition, record, schema_id), decoded.error.as_deref());
+        if let Err(reason) = take(&self.row(source, decoded.value, error)) {
+            take(&self.row(source, None, Some(&reason.to_string())))
+                .expect("a row without a value is always taken");
         }
         Ok(())
     }
 
-    /// Returns an index in `shapes`. The inner error is the record's.
-    fn shape(
+    fn without_schema<'a>(
         &mut self,
-        schema: Option<(SchemaName, Option<&str>)>,
-        find_type: impl FnOnce() -> Result<DataType, String>,
-    ) -> Result<Result<usize, String>, MissingColumns> {
-        if let Some(known) = self
-            .shapes
-            .iter()
-            .rposition(|it| it.schema.as_ref().map(|it| (it.0, it.1.as_deref())) == schema)
-        {
-            return Ok(Ok(known));
+        data_type: DataType,
+        data: &'a [u8],
+    ) -> Result<Decoded<'a>, MissingColumns> {
+        if data_type == DataType::String && str::from_utf8(data).is_err() {
+            return Ok(Decoded::failed("the value is not valid UTF-8"));
         }
-        let data_type = match find_type() {
-            Ok(data_type) => data_type,
-            Err(reason) => return Ok(Err(reason)),
+        let shape = match self.known_shape(None) {
+            Some(known) => known,
+            None => self.add_shape(None, data_type.into())?,
         };
-        let binding = binding_in(&self.columns, Some(&data_type))?;
+        Ok(Decoded {
+            value: Some((bytes(Some(data)), shape)),
+            error: None,
+        })
+    }
+
+    fn with_schema<'a>(
+        &mut self,
+        (name, schema): (SchemaName, &'a Schema),
+        payload: &'a [u8],
+    ) -> Result<Decoded<'a>, MissingColumns> {
+        let failed =
+            |why| Decoded::failed(format!("the value cannot be decoded with {name}: {why}"));
+        let message = schema.message_name(payload);
+        let shape = match self.known_shape(Some((name, message))) {
+            Some(known) => known,
+            None => match schema.value_type(message, self.columns.rules) {
+                Ok(found) => self.add_shape(Some((name, message.map(str::to_owned))), found)?,
+                Err(why) => return Ok(failed(why)),
+            },
+        };
+        Ok(
+            match schema.data_value(&self.shapes[shape].value_type, payload) {
+                Ok(decoded) => Decoded {
+                    value: Some((decoded.value, shape)),
+                    error: decoded
+                        .misfit
+                        .map(|why| format!("a part of the value does not fit its column: {why}")),
+                },
+                Err(why) => failed(why),
+            },
+        )
+    }
+
+    fn known_shape(&self, schema: Option<(SchemaName, Option<&str>)>) -> Option<usize> {
+        let mut shapes = self.shapes.iter();
+        shapes.rposition(|it| it.schema.as_ref().map(|it| (it.0, it.1.as_deref())) == schema)
+    }
+
+    fn add_shape(
+        &mut self,
+        schema: Option<SchemaChoice>,
+        value_type: ValueType,
+    ) -> Result<usize, MissingColumns> {
+        let Some(binding) = self.columns.binding_of(Some(&value_type.data_type)) else {
+            return Err(MissingColumns {
+                value: Some(value_type.data_type),
+                schema,
+            });
+        };
         self.shapes
             .drain(..(self.shapes.len() + 1).saturating_sub(SHAPES_MAX));
         self.shapes.push(ValueShape {
-            schema: schema.map(|it| (it.0, it.1.map(str::to_owned))),
-            data_type,
+            schema,
+            value_type,
+            changed_columns: columns_of_change(&self.columns, &binding),
             binding,
         });
-        Ok(Ok(self.shapes.len() - 1))
+        Ok(self.shapes.len() - 1)
     }
 
     fn row<'a>(
         &'a self,
-        (partition, record): (i32, &'a Record),
-        schema_id: Option<i32>,
-        decoded: Result<Option<(DataValue<'a>, &'a Binding)>, &'a str>,
+        (partition, record, schema_id): (i32, &'a Record, Option<i32>),
+        value: Option<(DataValue<'a>, usize)>,
+        error: Option<&'a str>,
     ) -> Row<'a> {
-        let (timestamp, error) = (valid_timestamp(record), decoded.as_ref().err().copied());
         let header = |it: &'a ottla_protocol::records::RecordHeader| {
             DataValue::Struct(vec![
                 DataValue::text(String::from_utf8_lossy(&it.key).into_owned()),
                 bytes(it.value.as_deref()),
             ])
         };
-        let (more, binding) = match decoded {
-            Ok(Some((DataValue::Struct(fields), binding))) => (fields, binding),
-            Ok(Some((value, binding))) => (vec![value], binding),
-            Ok(None) | Err(_) => (Vec::new(), &self.plain),
+        let has_value = value.is_some();
+        let (more, binding) = match value {
+            Some((DataValue::Struct(fields), shape)) => (fields, &self.shapes[shape].binding),
+            Some((value, shape)) => (vec![value], &self.shapes[shape].binding),
+            None => (Vec::new(), &self.plain),
         };
         let own = [
             DataValue::Integer(partition.into()),
             DataValue::Integer(record.offset.0),
-            timestamp.map_or(DataValue::Null, |it| DataValue::Integer(it * 1000)),
+            valid_timestamp(record).map_or(DataValue::Null, |it| DataValue::Integer(it * 1000)),
             bytes(record.key.as_deref()),
             DataValue::List(record.headers.iter().map(header).collect()),
             DataValue::Boolean(record.value.is_none()),
@@ -243,9 +325,12 @@ impl RowDecoder {
             bytes(error.map(str::as_bytes)),
             bytes(error.and(record.value.as_deref())),
         ];
+        let generation = (self.columns.rules == TypeRules::Extended)
+            .then(|| DataValue::Integer(self.generation.into()));
         Row {
-            value: DataValue::Struct(own.into_iter().chain(more).collect()),
+            value: DataValue::Struct(own.into_iter().chain(generation).chain(more).collect()),
             binding,
+            has_value,
             error,
         }
     }

@@ -202,7 +202,8 @@ pub(crate) async fn check(
         }
         Some(JobDefinition::Capture(_)) if is_paused => Ok(()),
         Some(JobDefinition::Capture(definition)) => {
-            Box::pin(capture::check(&runner, &group, &definition, &configs)).await
+            let checking = Box::pin(capture::check(&runner, &group, &definition, &configs));
+            checking.await.map_err(|it| it.to_string())
         }
         None => Ok(()),
     }

@@ -85,10 +85,3 @@ impl JobError {
         }
     }
 }
-
-/// A capture reports its errors as text.
-impl From<JobError> for String {
-    fn from(error: JobError) -> String {
-        error.to_string()
-    }
-}

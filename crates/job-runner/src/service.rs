@@ -92,7 +92,10 @@ impl Service for JobService {
             });
         let loading = Arc::downgrade(&runner);
         runner.broker.statuses.jobs.table_loader.get_or_init(|| {
-            Box::new(move |name| capture::newest_metadata(loading.upgrade(), name).boxed())
+            Box::new(move |name| {
+                let loaded = capture::newest_metadata(loading.upgrade(), name);
+                loaded.map(|it| it.map_err(|why| why.to_string())).boxed()
+            })
         });
         // Dropping the set ends all tasks.
         let mut tasks = JoinSet::new();

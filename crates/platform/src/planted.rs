@@ -88,6 +88,10 @@ pub enum PlantedBug {
     OffsetsNotCompared,
     /// A capture deletes its files after a commit whose outcome is unknown.
     DeletedAfterUnknownOutcome,
+    /// A capture commits a merged file although the files that it replaces are no longer in the table.
+    MergedTwice,
+    /// A capture deletes the data files that only earlier snapshots need.
+    HistorySwept,
     /// The cut of a parent is taken when its child is added, before producers have moved their keys.
     CutAtStart,
     /// A follower serves the records of a held partition.
@@ -124,7 +128,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 48] = [
+        pub const ALL: [PlantedBug; 50] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -166,6 +170,8 @@ mod sim {
             PlantedBug::AcceptedBeforeResponse,
             PlantedBug::OffsetsNotCompared,
             PlantedBug::DeletedAfterUnknownOutcome,
+            PlantedBug::MergedTwice,
+            PlantedBug::HistorySwept,
             PlantedBug::CutAtStart,
             PlantedBug::FollowerServesHeld,
             PlantedBug::GrantsNotCounted,
@@ -229,6 +235,8 @@ mod sim {
                 PlantedBug::AcceptedBeforeResponse => "accepted-before-response",
                 PlantedBug::OffsetsNotCompared => "offsets-not-compared",
                 PlantedBug::DeletedAfterUnknownOutcome => "deleted-after-unknown-outcome",
+                PlantedBug::MergedTwice => "merged-twice",
+                PlantedBug::HistorySwept => "history-swept",
                 PlantedBug::CutAtStart => "cut-at-start",
                 PlantedBug::FollowerServesHeld => "follower-serves-held",
                 PlantedBug::GrantsNotCounted => "grants-not-counted",

@@ -7,13 +7,15 @@
 //! - [`schema`] represents a schema in any of the languages, and defines their common operations.
 //! - [`avro`], [`json`] and [`protobuf`] implement the languages. The last two require the feature `schemas`.
 //! - [`wire`] says how a key or a value refers to its schema.
-//! - [`typed`] defines types and values that are the same for all languages.
+//! - [`typed`] defines types and values that are the same for all languages. [`scalars`] converts decimals and times to
+//!   them, and [`connect`] knows the logical types of Kafka Connect and Debezium.
 //! - [`conversion`] defines the limits for conversions to and from JSON.
 //! - [`exact`] has what the languages share for the JSON that programs work on, which loses nothing.
 //! - [`source_place`] keeps the meaning of a string that is text in one schema and bytes in another.
 //! - [`ordered_json`] represents JSON values that preserve the order of their keys.
 
 mod avro;
+mod connect;
 mod conversion;
 mod exact;
 #[cfg(feature = "schemas")]
@@ -22,6 +24,7 @@ mod json;
 mod ordered_json;
 #[cfg(feature = "schemas")]
 mod protobuf;
+mod scalars;
 mod schema;
 mod source_place;
 mod typed;
@@ -33,5 +36,5 @@ pub use schema::{
     CompatibilityPolicy, InvalidSchema, JsonStyle, Mismatch, ReferencedText, Schema, SchemaType,
 };
 pub use source_place::{SourceTextCheck, SourceTexts, TextKind};
-pub use typed::{DataField, DataType, DataValue};
+pub use typed::{DataField, DataType, DataValue, DecodedValue, TypeRules, UnionRole, ValueType};
 pub use wire::{RecordPart, SchemaName};

@@ -4,7 +4,7 @@ use crate::avro::AvroSchema;
 use crate::conversion::{check_size, vet_json};
 use crate::exact::ExactOptions;
 use crate::source_place::SourcePlace;
-use crate::typed::{DataType, DataValue};
+use crate::typed::{DecodedValue, TypeRules, ValueType};
 #[cfg(feature = "schemas")]
 use crate::{json::JsonSchema, protobuf::ProtobufSchema};
 
@@ -374,18 +374,22 @@ impl Schema {
         }
     }
 
-    /// The type of the value in a payload. Only in Protobuf does it depend on the payload, which names a message.
-    pub fn data_type(&self, payload: &[u8]) -> Result<DataType, Mismatch> {
-        in_its_language!(self, schema => schema.data_type(payload)).map_err(Mismatch)
+    /// The type of its values. `message` is the full name of a Protobuf message, and the default is the first.
+    pub fn value_type(
+        &self,
+        message: Option<&str>,
+        rules: TypeRules,
+    ) -> Result<ValueType, Mismatch> {
+        in_its_language!(self, schema => schema.value_type(message, rules)).map_err(Mismatch)
     }
 
-    /// Decodes a payload. `data_type` must be what [`Schema::data_type`] returns for it.
+    /// Decodes a payload. `value_type` must be what [`Schema::value_type`] returns for its message.
     pub fn data_value<'a>(
         &'a self,
-        data_type: &DataType,
+        value_type: &ValueType,
         payload: &'a [u8],
-    ) -> Result<DataValue<'a>, Mismatch> {
-        in_its_language!(self, schema => schema.data_value(data_type, payload))
+    ) -> Result<DecodedValue<'a>, Mismatch> {
+        in_its_language!(self, schema => schema.data_value(value_type, payload))
     }
 
     /// The full name of the Protobuf message that the payload holds.

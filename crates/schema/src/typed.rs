@@ -4,12 +4,51 @@
 
 use std::borrow::Cow;
 
+use crate::scalars::Misfit;
+
 /// Of structs, lists and maps in one another.
 pub(crate) const TYPE_DEPTH_MAX: usize = 16;
 pub(crate) const JSON_BYTES_MAX: usize = 16 << 20;
 const TYPES_MAX: usize = 5000;
+/// Of the name of a field in a message.
+const NAME_CHARS_MAX: usize = 100;
 /// Of the values in all lists and maps of one value. An item can take no bytes at all.
 const ITEMS_MAX: usize = 1_000_000;
+
+/// Which types are recognized. A table keeps the rules with which it was created, so that its columns keep their types.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub enum TypeRules {
+    /// Those of release 0.2.0: Avro's logical types, and Protobuf's timestamps and wrappers.
+    Basic,
+    /// Also the types of Kafka Connect and Debezium, Google's common types, and the formats and `allOf` of JSON Schema.
+    #[default]
+    Extended,
+}
+
+/// The type of the values of a schema, and what is needed to decode them.
+#[derive(Clone, Debug)]
+pub struct ValueType {
+    pub data_type: DataType,
+    /// Only JSON needs them, because the other languages are decoded along their schemas.
+    #[cfg_attr(not(feature = "schemas"), expect(dead_code))]
+    pub(crate) units: TimeUnits,
+}
+
+/// The units of the times in a type.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(not(feature = "schemas"), expect(dead_code))]
+pub(crate) struct TimeUnits {
+    pub(crate) per_second: Option<i64>,
+    /// Of each field of a struct, or of the items of a list or a map.
+    pub(crate) inner: Vec<TimeUnits>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct DecodedValue<'a> {
+    pub value: DataValue<'a>,
+    /// Which part does not fit its type, and why. All such parts are null, and this names the first.
+    pub misfit: Option<String>,
+}
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum DataType {
@@ -41,10 +80,22 @@ pub enum DataType {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DataField {
     pub name: String,
-    /// What identifies the field even if it is renamed: in Protobuf, its message and its number.
-    pub tag: Option<String>,
+    /// Its number in Protobuf, unless Kafka Connect has numbered the fields by their positions.
+    pub number: Option<u32>,
     pub aliases: Vec<String>,
     pub data_type: DataType,
+    pub union: UnionRole,
+}
+
+/// In Avro, a later version can add branches to the type of any field.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub enum UnionRole {
+    #[default]
+    None,
+    /// The type would have this name as a branch.
+    Branch(String),
+    /// The type is a struct with a field for each branch.
+    Union,
 }
 
 /// Any value can be null, except the key of a map.
@@ -67,13 +118,70 @@ pub enum DataValue<'a> {
 /// Counts the types of a schema, or the items of a value.
 pub(crate) struct Budget(usize, &'static str);
 
+/// What is kept while one value is decoded.
+pub(crate) struct Decoding {
+    pub(crate) items: Budget,
+    /// With the names of the fields that lead to it, from the inside.
+    misfit: Option<(Misfit, Vec<String>)>,
+}
+
+impl From<DataType> for ValueType {
+    fn from(data_type: DataType) -> ValueType {
+        ValueType {
+            data_type,
+            units: TimeUnits::default(),
+        }
+    }
+}
+
+impl Decoding {
+    pub(crate) fn new() -> Decoding {
+        Decoding {
+            items: Budget::of_items(),
+            misfit: None,
+        }
+    }
+
+    /// Notes a value that does not fit, and returns null for it.
+    pub(crate) fn fit<'a>(&mut self, value: Result<DataValue<'a>, Misfit>) -> DataValue<'a> {
+        value.unwrap_or_else(|why| {
+            self.misfit.get_or_insert((why, Vec::new()));
+            DataValue::Null
+        })
+    }
+
+    pub(crate) fn is_flawless(&self) -> bool {
+        self.misfit.is_none()
+    }
+
+    /// Call this after each field, with what [`Decoding::is_flawless`] has returned before it.
+    pub(crate) fn leave_field(&mut self, was_flawless: bool, name: &str) {
+        if was_flawless && let Some((_, path)) = &mut self.misfit {
+            path.push(name.chars().take(NAME_CHARS_MAX).collect());
+        }
+    }
+
+    pub(crate) fn finish(self, value: DataValue<'_>) -> DecodedValue<'_> {
+        let misfit = self.misfit.map(|(why, mut path)| {
+            path.reverse();
+            if path.is_empty() {
+                why.to_string()
+            } else {
+                format!("at {}: {why}", path.join("."))
+            }
+        });
+        DecodedValue { value, misfit }
+    }
+}
+
 impl DataField {
     pub fn new(name: &str, data_type: DataType) -> DataField {
         DataField {
             name: name.to_owned(),
-            tag: None,
+            number: None,
             aliases: Vec::new(),
             data_type,
+            union: UnionRole::None,
         }
     }
 }
@@ -89,7 +197,7 @@ impl Budget {
         Budget(TYPES_MAX, "the schema has too many fields for a table")
     }
 
-    pub(crate) fn of_items() -> Budget {
+    fn of_items() -> Budget {
         Budget(
             ITEMS_MAX,
             "the lists and maps of the value have too many items",

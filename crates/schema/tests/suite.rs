@@ -8,3 +8,4 @@ mod conversion;
 mod exact;
 mod json;
 mod protobuf;
+mod typed;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::{FutureExt, TryFutureExt};
 use object_store::aws::AmazonS3Builder;
-use object_store::azure::MicrosoftAzureBuilder;
+use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
@@ -82,6 +82,25 @@ pub(crate) fn open(url: &str) -> io::Result<Arc<dyn StoreProvider>> {
             .map_err(io::Error::other)?,
         directory,
     }))
+}
+
+/// Other programs name an Azure container together with its account.
+pub(crate) fn azure_url(container: &str, prefix: &str) -> Option<String> {
+    let builder = MicrosoftAzureBuilder::from_env();
+    let setting = |key| builder.get_config_value(&key);
+    let is_emulated = setting(AzureConfigKey::UseEmulator).is_some_and(|it| it != "false");
+    let account = setting(AzureConfigKey::AccountName)
+        .or(is_emulated.then(|| "devstoreaccount1".to_owned()))?;
+    let endpoint = setting(AzureConfigKey::Endpoint).unwrap_or_default();
+    // Azure's national clouds have other domains.
+    let domain = endpoint
+        .split_once(".blob.core.")
+        .and_then(|it| it.1.split(['/', ':']).next());
+    let url = format!(
+        "abfss://{container}@{account}.dfs.core.{}/{prefix}",
+        domain.unwrap_or("windows.net")
+    );
+    Some(url.trim_end_matches('/').to_owned())
 }
 
 fn boxed(store: impl ObjectStore) -> Box<dyn ObjectStore> {

@@ -69,6 +69,17 @@ impl Store {
         crate::providers::open(url).map(Store::new)
     }
 
+    /// The URL by which other programs find the objects of the store with this URL.
+    pub fn url_for_readers(url: &str) -> String {
+        #[cfg(not(ottla_sim))]
+        if let Some(rest) = url.strip_prefix("az://") {
+            let (container, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+            return crate::providers::azure_url(container, prefix)
+                .unwrap_or_else(|| url.to_owned());
+        }
+        url.to_owned()
+    }
+
     pub fn stats(&self) -> &StoreStats {
         &self.stats
     }

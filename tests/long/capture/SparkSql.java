@@ -15,7 +15,8 @@ public final class SparkSql {
                 .config("spark.sql.catalog.c.cache-enabled", false)
                 .config("spark.sql.catalog.c.uri", arguments[0])
                 .getOrCreate();
-        Arrays.stream(arguments).skip(1).forEach(it -> System.out.println("row: " + spark.sql(it).collectAsList().get(0)));
+        Arrays.stream(arguments).skip(1).flatMap(it -> spark.sql(it).collectAsList().stream().limit(1))
+                .forEach(it -> System.out.println("row: " + it));
         spark.stop();
     }
 }

@@ -2,8 +2,11 @@
 
 import sys
 
+import changes
 import figures
+import files
 import kills
+import readers
 import spark
 import values
 from common.lab import Lab, uninterrupted_cleanup
@@ -13,6 +16,13 @@ CASES = [
     kills.s3,
     values.avro,
     values.protobuf_and_json,
+    changes.debezium,
+    changes.growth,
+    files.backfill,
+    files.week,
+    readers.time_filter,
+    readers.azure,
+    readers.released_table,
     spark.own_catalog,
     spark.outside_catalog,
     figures.speed,

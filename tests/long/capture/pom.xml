@@ -1,4 +1,4 @@
-<!-- The libraries of the two Java programs in this folder. -->
+<!-- The libraries of the Java programs in this folder. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>ottla</groupId>
@@ -21,6 +21,16 @@
       <dependencies>
         <dependency><groupId>org.apache.spark</groupId><artifactId>spark-sql_2.13</artifactId><version>4.1.4</version></dependency>
         <dependency><groupId>org.apache.iceberg</groupId><artifactId>iceberg-spark-runtime-4.1_2.13</artifactId><version>1.12.0</version></dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>AvroConverter</id>
+      <dependencies>
+        <dependency>
+          <groupId>io.apicurio</groupId><artifactId>apicurio-registry-utils-converter</artifactId><version>2.6.13.Final</version>
+          <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
+        </dependency>
+        <dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.11.4</version></dependency>
       </dependencies>
     </profile>
   </profiles>

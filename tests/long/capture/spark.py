@@ -17,14 +17,18 @@ HERE = Path(__file__).resolve().parent
 SUMMARY = "select count(*), count(distinct value), sum(cast(value as long)) from c.ottla.c"
 
 
-def java(program: str) -> list[str]:
-    """Returns the command for a program in this folder. Maven fetches its libraries at the first use."""
+def libraries(program: str) -> str:
+    """Returns the class path for a program in this folder. Maven fetches its libraries at the first use."""
     classpath = ROOT / f"examples/.cache/capture-{program}.classpath"
     if not classpath.exists():
         maven = [require("mvn", "apt-get install maven"), "-q", "-f", str(HERE / "pom.xml"), "-P", program]
         subprocess.run([*maven, "dependency:build-classpath", f"-Dmdep.outputFile={classpath}"], check=True)
+    return classpath.read_text()
+
+
+def java(program: str) -> list[str]:
     opened = [f"--add-opens=java.base/{it}=ALL-UNNAMED" for it in ["sun.nio.ch", "java.nio", "sun.util.calendar"]]
-    return ["java", "-Xmx1g", *opened, "-cp", classpath.read_text(), str(HERE / f"{program}.java")]
+    return ["java", "-Xmx1g", *opened, "-cp", libraries(program), str(HERE / f"{program}.java")]
 
 
 def spark(lab: Lab, uri: str, *statements: str) -> list[str]:

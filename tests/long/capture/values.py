@@ -98,7 +98,7 @@ def captured(site: Site, topic: str) -> list[Any]:
     rows = sorted((row for it in files for row in pyarrow.parquet.read_table(it).to_pylist()), key=lambda it: it["_offset"])
     if errors := [it["_error"] for it in rows if it["_error"]]:
         raise AssertionError(errors[0])
-    return [dict(list(it.items())[9:]) for it in rows]
+    return [dict(list(it.items())[10:]) for it in rows]
 
 
 def avro(lab: Lab) -> None:

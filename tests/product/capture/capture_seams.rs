@@ -59,6 +59,7 @@ fn permissions() {
     ann(create).succeed();
     admin("produce in --value 1");
     ann("capture flush c").succeed();
+    ann("capture view c").succeed();
 
     let (anonymous, tables) = (
         RegistryClient::of(&broker.broker),
@@ -88,6 +89,9 @@ fn permissions() {
     });
     assert_eq!(catalog.get(tables)["identifiers"], json!([]));
     assert_eq!(status(&catalog, "c"), 404);
+    ann("capture view c")
+        .fail()
+        .expect_error_text("requires the READ permission");
 }
 
 /// An Iceberg REST catalog with one table. It accepts only the token that it has issued last.
@@ -219,8 +223,29 @@ fn outside_catalog() {
     broker.feed("4");
     broker.expect_job("c", "cannot get a token for the catalog");
     assert!(!broker.0.log().contains("a&b"));
+    assert_eq!(broker.job("c")["pending_records"], 1);
     state().is_client_known = true;
     capture_record(&broker, 5);
+
+    // Another program adds a column and a partition field, and writes its manifest list to another folder.
+    let (mut changing, elsewhere) = (state(), lake.path().join("list.avro"));
+    let table = changing.table.as_mut().unwrap();
+    let column = json!({"id": 99, "name": "u", "required": false, "type": "uuid"});
+    let field = json!({"name": "b", "transform": "bucket[4]", "source-id": 99, "field-id": 1001});
+    table["schemas"][0]["fields"]
+        .as_array_mut()
+        .unwrap()
+        .push(column);
+    table["partition-specs"]
+        .as_array_mut()
+        .unwrap()
+        .push(json!({"spec-id": 1, "fields": [field]}));
+    (table["last-column-id"], table["default-spec-id"]) = (json!(99), json!(1));
+    let list = &mut table["snapshots"][0]["manifest-list"];
+    std::fs::rename(&list.as_str().unwrap()["file://".len()..], &elsewhere).unwrap();
+    *list = json!(format!("file:{}", elsewhere.display()));
+    drop(changing);
+    capture_record(&broker, 6);
 }
 
 /// Writes a record, and checks that the table then has this many rows.

@@ -6,17 +6,16 @@ use std::thread::sleep;
 use std::{env, fs};
 
 use ottla_client::ProducerRecord;
-use ottla_iceberg::manifest::read_list;
+use ottla_iceberg::manifest_list::read_list;
 use ottla_iceberg::metadata::TableMetadata;
 use ottla_platform::disk::{Disk, RealDisk};
 use ottla_tests::registry::{RegistryClient, avro_record};
 use ottla_tests::wait::until;
 use ottla_tests::{BrokerKind, BrokerProcess, BrokerSettings, Suite};
-use parquet::file::reader::SerializedFileReader;
-use parquet::record::reader::RowIter;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use super::lake::Lake;
 use crate::product::common::job_broker::{JobBroker, QUIET};
 use crate::product::common::records::RecordAccess;
 use crate::product::common::run::SETTLED_WITHIN;
@@ -46,89 +45,6 @@ pub(crate) fn add(suite: &mut Suite) {
     suite.standalone("capture_includes_the_partitions_of_a_doubling", growing);
     suite.standalone("capture_has_nulls_or_errors_for_times_out_of_range", times);
     suite.standalone("capture_includes_tiered_records", tiered);
-}
-
-struct Lake(TempDir);
-
-impl Lake {
-    fn start() -> (Lake, JobBroker) {
-        let lake = Lake(tempfile::tempdir().unwrap());
-        let broker = lake.broker(&[]);
-        (lake, broker)
-    }
-
-    fn broker(&self, settings: &[(&str, &str)]) -> JobBroker {
-        let url = format!("file://{}", self.0.path().display());
-        JobBroker::with_settings(
-            &[
-                &[
-                    ("ottla.capture.url", &*url),
-                    ("log.retention.check.interval.ms", "200"),
-                ],
-                settings,
-            ]
-            .concat(),
-        )
-    }
-
-    fn path(&self, below: &str) -> PathBuf {
-        self.0.path().join("c").join(below)
-    }
-
-    fn version(&self) -> u64 {
-        fs::read_to_string(self.path("metadata/version-hint.text"))
-            .unwrap()
-            .parse()
-            .unwrap()
-    }
-
-    fn metadata(&self) -> Vec<u8> {
-        fs::read(self.path(&format!("metadata/v{}.metadata.json", self.version()))).unwrap()
-    }
-
-    /// Changes the table as another program would.
-    fn commit(&self, change: impl FnOnce(&mut Value)) {
-        let mut metadata = serde_json::from_slice(&self.metadata()).unwrap();
-        change(&mut metadata);
-        fs::write(
-            self.path(&format!("metadata/v{}.metadata.json", self.version() + 1)),
-            metadata.to_string(),
-        )
-        .unwrap();
-    }
-
-    /// Flushes the capture, and returns this column of all rows, sorted.
-    fn column(&self, broker: &JobBroker, name: &str) -> Vec<String> {
-        broker.run("capture flush c");
-        let (table, mut values) = (TableMetadata::parse(&self.metadata()).unwrap(), Vec::new());
-        let read = |location: &str| fs::read(location.strip_prefix("file://").unwrap()).unwrap();
-        for manifest in table
-            .current_snapshot()
-            .into_iter()
-            .flat_map(|it| read_list(&read(&it.manifest_list)).unwrap())
-        {
-            for entry in manifest
-                .read_entries(&read(&manifest.manifest_path))
-                .unwrap()
-            {
-                let file =
-                    SerializedFileReader::new(bytes::Bytes::from(read(&entry.data_file.file_path)))
-                        .unwrap();
-                for row in RowIter::from_file_into(Box::new(file)) {
-                    let value = row
-                        .unwrap()
-                        .into_columns()
-                        .into_iter()
-                        .find(|it| it.0 == name);
-                    values.push(value.map_or("null".to_owned(), |it| {
-                        it.1.to_string().trim_matches('"').to_owned()
-                    }));
-                }
-            }
-        }
-        values.sort();
-        values
-    }
 }
 
 fn growing() {
@@ -175,6 +91,16 @@ fn life_cycle() {
         http.get("/iceberg/v1/namespaces/ottla/tables/c")["metadata"],
         serde_json::from_slice::<Value>(&lake.metadata()).unwrap()
     );
+    let head = |name| {
+        http.send(
+            &format!("HEAD /iceberg/v1/namespaces/ottla/tables/{name}"),
+            &Value::Null,
+        )
+        .status
+    };
+    assert_eq!((head("c"), head("d")), (204, 404));
+    let unknown = http.send("GET /iceberg/v1/namespaces/ottla/views", &Value::Null);
+    assert_eq!(unknown.json()["error"]["code"], 404);
     assert_eq!(
         http.send("POST /iceberg/v1/namespaces/ottla/tables/c", &json!({}))
             .status,
@@ -291,6 +217,10 @@ fn rejected() {
         ("c --topic in", "has files, but no table"),
         (".. --topic in", "must not begin with a dot"),
         ("d --topic in --catalog", "ottla.capture.catalog.uri"),
+        (
+            "d --topic in --catalog --retention 7d",
+            "no effect on a table in an outside catalog",
+        ),
         ("d --topic in --writers 0", "ottla.capture.writers"),
     ] {
         broker.expect_error(&format!("capture create {line}"), error);

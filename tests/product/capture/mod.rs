@@ -2,12 +2,17 @@
 
 mod capture_seams;
 mod captures;
+mod columns;
+mod lake;
+mod maintenance;
 
 use ottla_tests::Suite;
 
 pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
     captures::add(&mut suite);
+    columns::add(&mut suite);
+    maintenance::add(&mut suite);
     capture_seams::add(&mut suite);
     suite
 }

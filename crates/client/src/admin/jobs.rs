@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use ottla_protocol::extensions::job_definition::{
-    DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_URL, WORKER_LOG, capture_writers, is_job_secret,
-    job_source, redrive_topic,
+    DEAD_LETTER_TOPIC, FUNCTION_TO, PUSH_URL, TABLE_VIEW, WORKER_LOG, capture_writers,
+    is_job_secret, job_source, redrive_topic,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{
@@ -163,11 +163,12 @@ impl JobDescription {
         self.statuses().filter_map(|it| it.next_due_ms).min()
     }
 
-    /// The newest that a writer of a capture has seen of its table.
+    /// The newest that a writer of a capture has seen of its table. Only writer 0 knows of a failed maintenance, so that
+    /// comes first.
     pub fn table(&self) -> Option<&TableStatus> {
         self.statuses()
             .filter_map(|it| it.table.as_ref())
-            .max_by_key(|it| it.committed_ms)
+            .max_by_key(|it| (it.maintenance_error.is_some(), it.committed_ms))
     }
 
     /// Like [`Job::target`], but for a capture, it is the location of the table.
@@ -262,6 +263,19 @@ impl Admin<'_> {
             .into_iter()
             .find_map(|it| it.value)
             .unwrap_or_default())
+    }
+
+    /// The columns for the view of a capture, as the writers on one broker have last seen them.
+    pub async fn table_view(
+        &self,
+        job: &Job,
+        broker: NodeId,
+    ) -> Result<Option<String>, ClientError> {
+        let group = ConfigResource::Group(job.group());
+        let entries = self
+            .describe_named_configs(Some(broker), &group, Some(TABLE_VIEW), false)
+            .await?;
+        Ok(entries.into_iter().find_map(|it| it.value))
     }
 
     /// The jobs that forward records. It looks at all topics whose configs this user may describe.

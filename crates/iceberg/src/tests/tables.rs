@@ -1,135 +1,17 @@
-//! The decisions of this crate. The suite `capture` reads its files with other programs.
+//! The metadata of a table, its position and its manifests.
 
 use ottla_protocol::extensions::job_definition::TimePartitioning;
-use ottla_schema::{DataField, DataType};
+use ottla_schema::TypeRules;
+use serde_json::json;
 
-use crate::change::TableChange;
-use crate::columns::TableColumns;
-use crate::evolution::Binding;
-use crate::manifest::{
-    DataFile, ManifestEntry, read_list, take_mergeable, write_list, write_manifest,
-};
+use crate::change::{FileTotals, Operation, TableChange};
+use crate::error::TableError;
+use crate::manifest::{DataFile, ManifestEntry, write_manifest};
+use crate::manifest_list::{read_list, take_mergeable, write_list};
 use crate::metadata::TableMetadata;
 use crate::position::{CaptureSource, CapturedOffsets, TablePosition, TableStanding};
 
-/// Returns the name and the type of the column of each field.
-fn bound(columns: &mut TableColumns, fields: &[DataField]) -> Vec<String> {
-    let Ok(Binding::Struct(bound)) = columns.bind(fields) else {
-        panic!("they fit")
-    };
-    let column_of = |position| {
-        &columns.columns[bound
-            .iter()
-            .position(|it| it.as_ref().is_some_and(|it| it.0 == position))
-            .unwrap()]
-    };
-    Vec::from_iter(
-        (0..fields.len())
-            .map(column_of)
-            .map(|it| format!("{} {}", it.name, it.column_type)),
-    )
-}
-
-#[test]
-fn a_column_is_widened_where_possible_and_added_otherwise() {
-    let (mut columns, list) = (TableColumns::default(), |it: DataType| {
-        DataType::List(it.into())
-    });
-    for (data_type, expected) in [
-        (DataType::Int, "a int"),
-        (DataType::String, "a_2 string"),
-        (DataType::Long, "a long"),
-        (DataType::Int, "a long"),
-        (list(DataType::Float), "a_3 list<float>"),
-        (list(DataType::Double), "a_3 list<double>"),
-        (
-            DataType::Decimal {
-                precision: 4,
-                scale: 2,
-            },
-            "a_4 decimal(4, 2)",
-        ),
-        (
-            DataType::Decimal {
-                precision: 9,
-                scale: 2,
-            },
-            "a_4 decimal(9, 2)",
-        ),
-        (
-            DataType::Decimal {
-                precision: 9,
-                scale: 3,
-            },
-            "a_5 decimal(9, 3)",
-        ),
-    ] {
-        assert_eq!(
-            bound(&mut columns, &[DataField::new("a", data_type)]),
-            [expected]
-        );
-    }
-    let many = Vec::from_iter((0..2001).map(|it| DataField::new(&it.to_string(), DataType::Int)));
-    assert!(
-        TableColumns::default()
-            .bind(&many)
-            .unwrap_err()
-            .contains("2000 columns")
-    );
-}
-
-#[test]
-fn a_field_is_matched_by_tag_name_or_alias_and_never_by_position() {
-    let (mut columns, named) = (TableColumns::default(), |name| {
-        DataField::new(name, DataType::Int)
-    });
-    let tagged = |name, tag: &str| DataField {
-        tag: Some(tag.to_owned()),
-        ..named(name)
-    };
-    assert_eq!(
-        bound(&mut columns, &[tagged("a", "M#1"), named("b"), named("B")]),
-        ["a int", "b int", "B_2 int"]
-    );
-    assert_eq!(
-        bound(
-            &mut columns,
-            &[named("B"), tagged("a", "M#2"), tagged("c", "M#1")]
-        ),
-        ["B_2 int", "a_2 int", "a int"]
-    );
-    assert_eq!(
-        bound(
-            &mut columns,
-            &[DataField {
-                aliases: vec!["b".to_owned()],
-                ..named("d")
-            }]
-        ),
-        ["b int"]
-    );
-    assert_eq!(
-        bound(&mut columns, &[named("d"), named("e.f")]),
-        ["b int", "e_f int"]
-    );
-}
-
-#[test]
-fn no_column_has_a_name_that_iceberg_reserves() {
-    let own = crate::rows::row_fields(None);
-    let mut columns = TableColumns::default();
-    columns.bind(&own).unwrap();
-    assert!(
-        own.iter()
-            .zip(&columns.columns)
-            .all(|it| it.0.name == it.1.name)
-    );
-    let deleted = DataField::new("_deleted", DataType::Int);
-    let nested = DataField::new("_File", DataType::Struct(vec![deleted.clone()]));
-    let bound = bound(&mut columns, &[deleted, nested]);
-    assert_eq!(bound[0], "_deleted_2 int");
-    assert!(bound[1].starts_with("_File_2 ") && !bound[1].contains("_deleted_2"));
-}
+const DAY_MS: i64 = 86_400_000;
 
 fn source() -> CaptureSource {
     CaptureSource {
@@ -163,17 +45,18 @@ fn commit(table: &mut TableMetadata, version: u64, now_ms: i64) {
         "{}/manifests/1798600000000-{version:032x}.list.avro",
         table.location
     );
-    let snapshot = table.next_snapshot(
-        (i64::MAX - version as i64, list),
-        &[file],
-        &mut position,
-        now_ms,
+    let mut snapshot =
+        table.next_snapshot((i64::MAX - version as i64, list), &mut position, now_ms);
+    snapshot.summarize(
+        Operation::Append,
+        [&file].into_iter().collect(),
+        FileTotals::default(),
     );
     let location = format!("{}/metadata/v{version}.metadata.json", table.location);
     table.apply(
         &TableChange::of_position(&position, Some(snapshot)),
         (version, &location),
-        now_ms,
+        (now_ms, DAY_MS),
     );
 }
 
@@ -195,9 +78,11 @@ fn the_metadata_stops_growing_unless_another_program_has_committed() {
     assert_eq!(
         (
             table.snapshots.len(),
+            table.earlier_versions(),
             table.current_snapshot().unwrap().total_rows()
         ),
-        (1, Some(10_001 << 20))
+        // A query may still be reading the snapshot that was current until now.
+        (2, 10, Some(10_001 << 20))
     );
     (10_003..10_005).for_each(|it| commit(&mut table, it, 2 * now_ms + it as i64 * 86_400_000));
     assert_eq!(
@@ -205,48 +90,37 @@ fn the_metadata_stops_growing_unless_another_program_has_committed() {
             table.snapshots.len(),
             table.is_written_only_by_captures(10_005)
         ),
-        (3, false)
+        (4, false)
     );
 }
 
 #[test]
 fn a_capture_waits_if_it_could_repeat_or_omit_records() {
     let (mut table, other) = (table(), || "other".to_owned());
+    let new_topic = CaptureSource {
+        topic_id: other(),
+        ..source()
+    };
     assert_eq!(table.standing(&source()), Ok(TableStanding::Current));
+    assert_eq!(table.standing(&new_topic), Ok(TableStanding::NewTopic));
     assert_eq!(
         table.standing(&CaptureSource {
-            topic_id: other(),
+            cluster_id: other(),
             ..source()
         }),
-        Ok(TableStanding::NewTopic)
+        Err(TableError::OtherCluster("c".to_owned()))
     );
-    assert!(
-        table
-            .standing(&CaptureSource {
-                cluster_id: other(),
-                ..source()
-            })
-            .unwrap_err()
-            .contains("written by cluster c")
-    );
-    assert!(
-        table
-            .standing(&CaptureSource {
-                topic: other(),
-                restart_ms: 1,
-                ..source()
-            })
-            .unwrap_err()
-            .contains("another topic")
+    assert_eq!(
+        table.standing(&CaptureSource {
+            topic: other(),
+            restart_ms: 1,
+            ..source()
+        }),
+        Err(TableError::OtherTopic(table.location.clone()))
     );
     (1..=2).for_each(|it| commit(&mut table, it, 0));
     table.current_snapshot_id = Some(table.snapshots[0].snapshot_id);
-    assert!(
-        table
-            .standing(&source())
-            .unwrap_err()
-            .contains("rolled back")
-    );
+    assert_eq!(table.standing(&source()), Err(TableError::RolledBack));
     assert_eq!(
         table.standing(&CaptureSource {
             restart_ms: 1,
@@ -255,20 +129,51 @@ fn a_capture_waits_if_it_could_repeat_or_omit_records() {
         Ok(TableStanding::Restarted)
     );
     let mut position = table.position().unwrap();
-    position.restart(
-        &CaptureSource {
-            topic_id: other(),
-            ..source()
-        },
-        Vec::new(),
-    );
+    position.restart(&new_topic, Vec::new());
     table.set_position(&position);
     commit(&mut table, 3, 0);
-    assert!(
-        table
-            .standing(&source())
-            .unwrap_err()
-            .contains("newer topic")
+    assert_eq!(table.standing(&source()), Err(TableError::NewerTopic));
+}
+
+#[test]
+fn a_position_notes_what_changes_the_order_of_rows() {
+    let mut position = TablePosition::default();
+    for (offsets, generation) in [([5, 5], 0), ([5, 9], 0), ([4, 9], 1)] {
+        position.restart(&source(), offsets.into());
+        assert_eq!(position.generation, generation);
+    }
+    for (partitions, has_moved_keys) in [(2, false), (8, false), (4, false), (24, true), (48, true)]
+    {
+        position.add(&CapturedOffsets {
+            partitions,
+            ..CapturedOffsets::default()
+        });
+        assert_eq!(position.has_moved_keys, has_moved_keys);
+    }
+}
+
+#[test]
+fn the_properties_of_the_last_release_are_read_and_it_cannot_read_those_of_a_new_table() {
+    let mut table = table();
+    let sources = &table.properties["ottla.columns"];
+    assert!(serde_json::from_str::<std::collections::BTreeMap<i32, Vec<String>>>(sources).is_err());
+    let position = json!({
+        "cluster-id": "c", "topic": "t", "topic-id": "1", "restart-ms": 0, "offsets": [4], "commits": 0, "error-rows": 0,
+        "missed-offsets": 0, "last-missed": null, "swept-before-ms": 0, "halted": null, "earlier-topic-ids": [],
+    });
+    table
+        .properties
+        .insert("ottla.position".to_owned(), position.to_string());
+    table.properties.insert(
+        "ottla.columns".to_owned(),
+        r#"{"2":["_offset"]}"#.to_owned(),
+    );
+    assert_eq!(
+        (
+            table.position().unwrap().offset(0),
+            table.columns().unwrap().rules
+        ),
+        (4, TypeRules::Basic)
     );
 }
 
@@ -295,34 +200,47 @@ fn a_position_accepts_only_the_next_records_and_no_file_that_may_be_swept() {
 #[test]
 fn a_merged_manifest_keeps_the_sequence_numbers_and_a_damaged_one_is_an_error() {
     let table = table();
-    let snapshot = table.next_snapshot((9, String::new()), &[], &mut TablePosition::default(), 0);
-    let files = (0..100).map(|it| {
-        ManifestEntry::added(DataFile::new(
-            it.to_string(),
-            Some(it).filter(|it| *it > 0),
-            1,
-            1,
-        ))
-    });
-    let (file, listed) =
-        write_manifest(&table, &snapshot, "m".to_owned(), files.collect()).unwrap();
-    let entry = serde_json::json!(listed.read_entries(&file).unwrap()[70]);
+    let spec = (&table, &table.partitioning().unwrap());
+    let snapshot = table.next_snapshot((9, String::new()), &mut TablePosition::default(), 0);
+    let files = Vec::from_iter((0..100).map(|it| {
+        let mut file = DataFile::new(it.to_string(), Some(it).filter(|it| *it > 0), 1, 1);
+        file.add_column(it, (0, Some(2)), Some([vec![0], vec![255]]));
+        ManifestEntry::added(file)
+    }));
+    let (file, listed) = write_manifest(spec, &snapshot, "m".to_owned(), &files).unwrap();
+    assert!(String::from_utf8_lossy(&file).contains(r#""field-id":1000,"name":"_timestamp_day""#));
+    let mut entries = listed.read_entries(&file).unwrap();
+    assert!(
+        entries
+            .iter()
+            .zip(&files)
+            .all(|it| it.0.data_file == it.1.data_file && !it.0.is_outdated)
+    );
     assert_eq!(
-        [
-            &entry["status"],
-            &entry["sequence_number"],
-            &entry["snapshot_id"],
-            &entry["data_file"]["partition"]["_timestamp_partition"]
-        ],
-        [0, 1, 9, 70]
+        (entries[70].sequence_number, entries[70].snapshot_id),
+        (Some(1), Some(9))
     );
     assert!(
         (0..file.len())
             .step_by(97)
             .all(|it| listed.read_entries(&file[..it]).is_err())
     );
-    let mut list = read_list(&write_list(&snapshot, &vec![listed.clone(); 99]).unwrap()).unwrap();
-    assert_eq!((take_mergeable(&mut list).len(), &list[98]), (0, &listed));
-    list.push(listed);
-    assert_eq!((take_mergeable(&mut list).len(), list.len()), (100, 0));
+
+    entries[0] = entries[0].clone().deleted();
+    let (file, rewritten) = write_manifest(spec, &snapshot, "n".to_owned(), &entries).unwrap();
+    assert_eq!(rewritten.read_entries(&file).unwrap(), entries[1..]);
+
+    let mut list = read_list(&write_list(&snapshot, &vec![listed.clone(); 99])).unwrap();
+    list.push(rewritten);
+    assert_eq!(
+        (
+            take_mergeable(&mut list, |it| it.manifest_path == "m").len(),
+            &list[98]
+        ),
+        (0, &listed)
+    );
+    assert_eq!(
+        (take_mergeable(&mut list, |_| true).len(), list.len()),
+        (100, 0)
+    );
 }

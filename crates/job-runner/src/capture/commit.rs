@@ -1,19 +1,118 @@
 //! Adds a snapshot to a table, together with the position.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ottla_iceberg::change::TableChange;
-use ottla_iceberg::manifest::{
-    DataFile, ManifestEntry, ManifestFile, read_list, take_mergeable, write_list, write_manifest,
+use ottla_iceberg::change::{FileTotals, Operation, TableChange};
+use ottla_iceberg::manifest::{DataFile, ManifestEntry, write_manifest};
+use ottla_iceberg::manifest_list::{
+    MERGED_MANIFEST_BYTES, ManifestFile, read_list, take_mergeable, write_list,
 };
-use ottla_iceberg::metadata::Snapshot;
+use ottla_iceberg::metadata::{Partitioning, Snapshot};
 use ottla_iceberg::position::{CapturedOffsets, TablePosition, TableStanding};
 use ottla_platform::planted::PlantedBug;
+use ottla_schema::TypeRules;
 
+use super::error::CaptureError;
 use super::folder::MANIFESTS;
 use super::table::{LoadedTable, Table};
 
-const ATTEMPTS_MAX: usize = 100;
+pub(super) const ATTEMPTS_MAX: usize = 100;
+
+/// What a snapshot does to the data files.
+pub(super) struct FileChanges<'a> {
+    /// That of the added files.
+    pub(super) partitioning: &'a Partitioning,
+    pub(super) added: &'a [DataFile],
+    pub(super) removal: Option<&'a Removal>,
+}
+
+pub(super) struct Removal {
+    pub(super) operation: Operation,
+    pub(super) locations: BTreeSet<String>,
+    /// The manifests that have none of these files, and need no rewriting for another reason.
+    pub(super) kept_manifests: BTreeSet<String>,
+}
+
+pub(super) enum SnapshotOutcome {
+    Committed,
+    /// The table has changed. The snapshot may still have been committed.
+    Conflict,
+    /// The table no longer has all files that should be removed.
+    Outdated,
+}
+
+/// The manifests of a snapshot, while they are written.
+struct NewManifests<'a> {
+    table: &'a Table<'a>,
+    base: Arc<LoadedTable>,
+    snapshot: Snapshot,
+    partitioning: &'a Partitioning,
+    begun_ms: i64,
+    written: Vec<ManifestFile>,
+}
+
+impl NewManifests<'_> {
+    async fn write(&mut self, entries: Vec<ManifestEntry>) -> Result<(), CaptureError> {
+        if entries.is_empty() {
+            return Ok(());
+        }
+        let path = self.table.new_path(MANIFESTS, "avro", self.begun_ms);
+        let (base, location) = (Arc::clone(&self.base), self.table.folder.location_of(&path));
+        let (snapshot, partitioning) = (self.snapshot.clone(), self.partitioning.clone());
+        let encoding = self.table.computed(move || {
+            let written = write_manifest(
+                (&base.metadata, &partitioning),
+                &snapshot,
+                location,
+                &entries,
+            );
+            drop(base);
+            Ok(written?)
+        });
+        let (file, listed) = encoding.await?;
+        self.table.folder.put(&path, file.into()).await?;
+        self.written.push(listed);
+        Ok(())
+    }
+
+    /// Writes the added files, and the files of these manifests that stay. Returns the entries of those that are removed.
+    async fn rewrite(
+        &mut self,
+        manifests: Vec<ManifestFile>,
+        changes: &FileChanges<'_>,
+    ) -> Result<Vec<ManifestEntry>, CaptureError> {
+        let mut entries = Vec::from_iter(changes.added.iter().cloned().map(ManifestEntry::added));
+        let (mut removed, mut bytes, folder) = (Vec::new(), 0, &self.table.folder);
+        for manifest in manifests {
+            bytes += manifest.manifest_length;
+            for mut entry in self.table.entries_of(manifest).await? {
+                let location = &mut entry.data_file.file_path;
+                if changes
+                    .removal
+                    .is_some_and(|it| it.locations.contains(location))
+                {
+                    removed.push(entry.deleted());
+                    continue;
+                }
+                // In Azure, release 0.2.0 has written locations that most readers cannot open.
+                if let Some(path) = folder
+                    .path_of(location)
+                    .filter(|_| self.base.needs_upkeep())
+                {
+                    *location = folder.location_of(path);
+                }
+                entries.push(entry);
+            }
+            if bytes >= MERGED_MANIFEST_BYTES {
+                self.write(std::mem::take(&mut entries)).await?;
+                bytes = 0;
+            }
+        }
+        self.write(entries).await?;
+        Ok(removed)
+    }
+}
 
 impl Table<'_> {
     /// Commits files whose records were read when the position was `base`, unless the table has got these records or others
@@ -22,8 +121,13 @@ impl Table<'_> {
         &self,
         base: &TablePosition,
         captured: &CapturedOffsets,
-        files: &[DataFile],
-    ) -> Result<LoadedTable, String> {
+        (files, partitioning): (&[DataFile], &Partitioning),
+    ) -> Result<LoadedTable, CaptureError> {
+        let changes = FileChanges {
+            partitioning,
+            added: files,
+            removal: None,
+        };
         let mut table = self.reload().await?;
         for attempt in 0..ATTEMPTS_MAX {
             let mut position = table.metadata.position()?;
@@ -37,25 +141,25 @@ impl Table<'_> {
                 return Ok(table);
             }
             position.add(captured);
-            let added = self.add_snapshot(table, position, files).await;
+            let added = self.add_snapshot(table, position, &changes).await;
             if added.is_err() && PlantedBug::DeletedAfterUnknownOutcome.is_active() {
                 self.delete_files(files).await;
             }
-            let is_committed;
-            (table, is_committed) = added?;
-            if is_committed {
+            let outcome;
+            (table, outcome) = added?;
+            if matches!(outcome, SnapshotOutcome::Committed) {
                 self.count(captured, files);
                 return Ok(table);
             }
         }
-        Err("other writers keep changing the table".to_owned())
+        Err(CaptureError::Contended)
     }
 
     /// What is left is swept later.
     pub(super) async fn delete_files(&self, files: &[DataFile]) {
         for path in files
             .iter()
-            .filter_map(|it| self.folder.path_of(&it.file_path).ok())
+            .filter_map(|it| self.folder.path_of(&it.file_path))
         {
             if self.folder.delete(path).await.is_err() {
                 return;
@@ -83,85 +187,120 @@ impl Table<'_> {
         }
     }
 
-    /// It returns what [`Table::commit`] does.
+    /// Tries once to commit a position in a snapshot that changes no files. Returns the newest table.
+    pub(super) async fn set_position(
+        &self,
+        table: LoadedTable,
+        position: TablePosition,
+    ) -> Result<LoadedTable, CaptureError> {
+        let partitioning = &table.metadata.partitioning()?;
+        let changes = FileChanges {
+            partitioning,
+            added: &[],
+            removal: None,
+        };
+        Ok(self.add_snapshot(table, position, &changes).await?.0)
+    }
+
+    /// Returns the newest table.
     pub(super) async fn add_snapshot(
         &self,
         table: LoadedTable,
         mut position: TablePosition,
-        files: &[DataFile],
-    ) -> Result<(LoadedTable, bool), String> {
+        changes: &FileChanges<'_>,
+    ) -> Result<(LoadedTable, SnapshotOutcome), CaptureError> {
         let now_ms = self.runner.broker.clock.now_ms();
-        let new_path = || self.new_path(MANIFESTS, "avro", now_ms.max(position.swept_before_ms));
-        let (manifest_path, list_path) = (new_path(), new_path());
+        let begun_ms = now_ms.max(position.swept_before_ms);
+        let list_path = self.new_path(MANIFESTS, "avro", begun_ms);
         let id = (self.runner.broker.random_uuid().as_u64_pair().1 >> 1) as i64;
         let snapshot = table.metadata.next_snapshot(
             (id, self.folder.location_of(&list_path)),
-            files,
             &mut position,
             now_ms,
         );
-        let mut manifests = match table.metadata.current_snapshot() {
+        let mut kept = match table.metadata.current_snapshot() {
             Some(parent) => self.manifests_of(parent).await?,
             None => Vec::new(),
         };
-        let mut entries = Vec::from_iter(files.iter().cloned().map(ManifestEntry::added));
-        if table.needs_upkeep() {
-            for merged in take_mergeable(&mut manifests) {
-                entries.extend(self.entries_of(merged).await?);
-            }
+        let is_own = |it: &ManifestFile| {
+            it.partition_spec_id == changes.partitioning.id
+                && self.folder.time_of(&it.manifest_path).is_some()
+        };
+        kept.retain(|it| it.live_files() > 0 || !is_own(it));
+        let rewritten = match changes.removal {
+            Some(removal) => kept
+                .extract_if(.., |it| {
+                    is_own(it) && !removal.kept_manifests.contains(&it.manifest_path)
+                })
+                .collect(),
+            None => take_mergeable(&mut kept, is_own),
+        };
+        let mut new = NewManifests {
+            table: self,
+            base: Arc::new(table),
+            snapshot,
+            partitioning: changes.partitioning,
+            begun_ms,
+            written: Vec::new(),
+        };
+        let removed = new.rewrite(rewritten, changes).await?;
+        let totals = FileTotals::from_iter(removed.iter().map(|it| &it.data_file));
+        let is_outdated = changes
+            .removal
+            .is_some_and(|it| it.locations.len() != removed.len());
+        // In a manifest of their own, they leave the list with the next commit. Readers do not need them, and release 0.2.0
+        // could not continue its tables with them after a downgrade.
+        if new.base.metadata.columns()?.rules == TypeRules::Extended {
+            new.write(removed).await?;
         }
-        let (table, added, location) = (
-            Arc::new(table),
-            snapshot.clone(),
-            self.folder.location_of(&manifest_path),
-        );
-        let shared = Arc::clone(&table);
-        let encoding = self.computed(move || {
-            let manifest = (!entries.is_empty())
-                .then(|| write_manifest(&shared.metadata, &added, location, entries))
-                .transpose()?;
-            manifests.splice(..0, manifest.as_ref().map(|it| it.1.clone()));
-            drop(shared);
-            Ok((manifest.map(|it| it.0), write_list(&added, &manifests)?))
-        });
-        let (manifest, list) = encoding.await?;
-        if let Some(manifest) = manifest {
-            self.folder.put(&manifest_path, manifest.into()).await?;
+        let NewManifests {
+            base,
+            mut snapshot,
+            mut written,
+            ..
+        } = new;
+        let table = Arc::into_inner(base).expect("the work has ended");
+        if is_outdated && !PlantedBug::MergedTwice.is_active() {
+            return Ok((table, SnapshotOutcome::Outdated));
         }
+        let operation = changes.removal.map_or(Operation::Append, |it| it.operation);
+        snapshot.summarize(operation, changes.added.iter().collect(), totals);
+        written.extend(kept);
+        let (list, snapshot) = self
+            .computed(move || Ok((write_list(&snapshot, &written), snapshot)))
+            .await?;
         self.folder.put(&list_path, list.into()).await?;
-        let table = Arc::into_inner(table).expect("the work has ended");
-        self.commit(table, &TableChange::of_position(&position, Some(snapshot)))
-            .await
+        let change = TableChange::of_position(&position, Some(snapshot));
+        Ok(match self.commit(table, &change).await? {
+            (table, true) => (table, SnapshotOutcome::Committed),
+            (table, false) => (table, SnapshotOutcome::Conflict),
+        })
     }
 
     pub(super) async fn manifests_of(
         &self,
         snapshot: &Snapshot,
-    ) -> Result<Vec<ManifestFile>, String> {
-        let (location, file) = (
-            snapshot.manifest_list.clone(),
-            self.folder
-                .read(self.folder.path_of(&snapshot.manifest_list)?)
-                .await?,
-        );
+    ) -> Result<Vec<ManifestFile>, CaptureError> {
+        let location = snapshot.manifest_list.clone();
+        let file = self.folder.read(&location).await?;
         self.computed(move || {
-            read_list(&file).map_err(|why| format!("{location} is invalid: {why}"))
+            read_list(&file).map_err(|why| CaptureError::InvalidFile(location, why))
         })
         .await
     }
 
+    /// Those of the live files.
     pub(super) async fn entries_of(
         &self,
         manifest: ManifestFile,
-    ) -> Result<Vec<ManifestEntry>, String> {
-        let file = self
-            .folder
-            .read(self.folder.path_of(&manifest.manifest_path)?)
-            .await?;
+    ) -> Result<Vec<ManifestEntry>, CaptureError> {
+        if manifest.live_files() == 0 {
+            return Ok(Vec::new());
+        }
+        let file = self.folder.read(&manifest.manifest_path).await?;
         self.computed(move || {
-            manifest
-                .read_entries(&file)
-                .map_err(|why| format!("{} is invalid: {why}", manifest.manifest_path))
+            let entries = manifest.read_entries(&file);
+            entries.map_err(|why| CaptureError::InvalidFile(manifest.manifest_path, why))
         })
         .await
     }

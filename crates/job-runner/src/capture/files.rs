@@ -1,48 +1,52 @@
-//! Turns records into data files, one for each partition of the table, and uploads them in parts.
+//! Turns records into data files, one for each partition of the table, in whatever order their timestamps are.
 //!
-//! Of a turn's memory, an eighth is for rows that are not encoded yet, and half is for parts that are not complete.
+//! A quarter of a turn's memory is for what each file needs anyway, which limits their number. Half of it is for their rows.
+//! When that is full, the most rows of one file are encoded. If that gains little, the largest file is closed.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
+use std::collections::btree_map::Entry;
 
-use bytes::Bytes;
-use ottla_iceberg::columns::Column;
 use ottla_iceberg::data_file::DataFileWriter;
 use ottla_iceberg::manifest::DataFile;
 use ottla_iceberg::metadata::Partitioning;
-use ottla_iceberg::rows::{MissingColumns, NamedSchemas, RowDecoder, valid_timestamp};
+use ottla_iceberg::position::CapturedOffsets;
+use ottla_iceberg::rows::{MissingColumns, NamedSchemas, Row, RowDecoder, valid_timestamp};
 use ottla_protocol::Offset;
 use ottla_protocol::records::Record;
-use ottla_tiering::MultipartUpload;
 
-use super::folder::DATA;
+use super::error::CaptureError;
+use super::shared::CountedBytes;
 use super::table::Table;
+use super::upload::Upload;
 
-/// S3 needs at least 5 MiB, and some stores need parts of equal size.
-const PART_BYTES: usize = 5 << 20;
-const OPEN_FILES_MAX: usize = 8;
-/// A commit is due when the files have this size or number.
+/// A commit is due when the files have this size.
 const COMMIT_BYTES: usize = 256 << 20;
-const COMMIT_FILES: usize = 64;
+/// Of the rows of a row group, before they are encoded.
+const ROW_GROUP_BYTES_MAX: usize = 16 << 20;
+
+type Partition = Option<i32>;
 
 /// The part of the work that blocks.
 struct RowEncoder {
     decoder: RowDecoder,
-    columns: Vec<Column>,
     partitioning: Partitioning,
-    /// By the table's partition. The one that was used last is at the end.
-    open: Vec<(Option<i32>, DataFileWriter)>,
-    open_max: usize,
-    buffer_bytes_max: usize,
+    /// It never gets a row.
+    template: DataFileWriter,
+    open: BTreeMap<Partition, DataFileWriter>,
+    files_left: usize,
+    turn_bytes: usize,
+    /// The sums over the open files.
+    buffered_bytes: usize,
+    encoded_bytes: usize,
     error_rows: u64,
 }
 
 enum EncodingStop {
     Done,
-    /// A file has to be uploaded or closed first.
-    Full {
-        must_close: bool,
-    },
+    /// The file has a new row group, so it may have a part to upload.
+    Encoded(Partition),
+    MustClose(Partition),
+    TooManyFiles,
     Missing(MissingColumns),
 }
 
@@ -51,12 +55,16 @@ pub(super) struct DataFiles<'a> {
     begun_ms: i64,
     /// It is away while it works.
     encoder: Option<RowEncoder>,
-    /// With their paths.
-    uploads: BTreeMap<Option<i32>, (String, Box<dyn MultipartUpload>)>,
+    uploads: BTreeMap<Partition, Upload>,
     pub(super) closed: Vec<DataFile>,
     /// The columns that the next record needs.
     pub(super) missing: Option<MissingColumns>,
-    counted_bytes: usize,
+    is_full: bool,
+    counted: CountedBytes<'a>,
+}
+
+pub(super) fn row_group_bytes(turn_bytes: usize) -> usize {
+    (turn_bytes / 8).min(ROW_GROUP_BYTES_MAX)
 }
 
 impl RowEncoder {
@@ -66,20 +74,23 @@ impl RowEncoder {
         records: &mut Vec<(i32, Record)>,
         schemas: &NamedSchemas,
         next: &mut BTreeMap<i32, Offset>,
-    ) -> Result<EncodingStop, String> {
+    ) -> Result<EncodingStop, CaptureError> {
         while let Some((partition, record)) = records.last() {
-            let wanted = self.partitioning.of(valid_timestamp(record));
-            match self.open.iter().rposition(|it| it.0 == wanted) {
-                Some(index) => self.open[index..].rotate_left(1),
-                None if self.open.len() == self.open_max => {
-                    return Ok(EncodingStop::Full { must_close: true });
-                }
-                None => self
-                    .open
-                    .push((wanted, DataFileWriter::new(&self.columns)?)),
+            // The vectors of the buffered rows can have twice their length.
+            if 2 * self.buffered_bytes + self.encoded_bytes >= self.turn_bytes / 2 {
+                return self.make_room();
             }
-            let file = &mut self.open.last_mut().expect("it was just put there").1;
-            let take = |row: &ottla_iceberg::rows::Row<'_>| {
+            let wanted = self.partitioning.of(valid_timestamp(record));
+            let file = match self.open.entry(wanted) {
+                Entry::Occupied(open) => open.into_mut(),
+                Entry::Vacant(_) if self.files_left == 0 => return Ok(EncodingStop::TooManyFiles),
+                Entry::Vacant(missing) => {
+                    self.files_left -= 1;
+                    missing.insert(self.template.another())
+                }
+            };
+            let before = file.buffered_bytes();
+            let take = |row: &Row<'_>| {
                 file.push(row)
                     .map(|()| self.error_rows += u64::from(row.error.is_some()))
             };
@@ -88,41 +99,59 @@ impl RowEncoder {
             }
             next.insert(*partition, record.offset.saturating_add(1));
             records.pop();
-            if self
-                .open
-                .iter()
-                .map(|it| it.1.buffered_bytes())
-                .sum::<usize>()
-                >= self.buffer_bytes_max
-            {
-                self.open
-                    .iter_mut()
-                    .map(|it| &mut it.1)
-                    .max_by_key(|it| it.buffered_bytes())
-                    .map_or(Ok(()), DataFileWriter::flush)?;
-                return Ok(EncodingStop::Full { must_close: false });
+            self.buffered_bytes += file.buffered_bytes() - before;
+            if file.buffered_bytes() >= row_group_bytes(self.turn_bytes) {
+                file.flush()?;
+                return Ok(EncodingStop::Encoded(wanted));
             }
         }
         Ok(EncodingStop::Done)
     }
+
+    fn make_room(&mut self) -> Result<EncodingStop, CaptureError> {
+        let files = self.open.iter_mut();
+        if self.buffered_bytes < self.turn_bytes / 16 {
+            let largest = files
+                .max_by_key(|it| it.1.encoded_bytes())
+                .expect("a file has the bytes");
+            return Ok(EncodingStop::MustClose(*largest.0));
+        }
+        let (partition, file) = files
+            .max_by_key(|it| it.1.buffered_bytes())
+            .expect("a file has the bytes");
+        file.flush()?;
+        Ok(EncodingStop::Encoded(*partition))
+    }
+
+    /// Returns the size of the open files, including the parts that were uploaded.
+    fn measure(&mut self) -> usize {
+        let sum = |size: fn(&DataFileWriter) -> usize| self.open.values().map(size).sum();
+        (self.buffered_bytes, self.encoded_bytes) = (
+            sum(DataFileWriter::buffered_bytes),
+            sum(DataFileWriter::encoded_bytes),
+        );
+        sum(DataFileWriter::file_bytes)
+    }
 }
 
 impl<'a> DataFiles<'a> {
+    /// `template` is a file without rows.
     pub(super) fn new(
         table: &'a Table<'a>,
         decoder: RowDecoder,
-        (columns, partitioning): (Vec<Column>, Partitioning),
+        (template, partitioning): (DataFileWriter, Partitioning),
         begun_ms: i64,
     ) -> DataFiles<'a> {
-        let bytes = table.runner.captures.turn_bytes;
-        let open_max = (bytes / 2 / PART_BYTES).clamp(1, OPEN_FILES_MAX);
+        let turn_bytes = table.runner.captures.turn_bytes;
         let encoder = RowEncoder {
             decoder,
-            columns,
             partitioning,
-            open: Vec::new(),
-            open_max,
-            buffer_bytes_max: bytes / 8,
+            files_left: (turn_bytes / 4 / template.fixed_bytes()).max(1),
+            template,
+            open: BTreeMap::new(),
+            turn_bytes,
+            buffered_bytes: 0,
+            encoded_bytes: 0,
             error_rows: 0,
         };
         DataFiles {
@@ -132,30 +161,14 @@ impl<'a> DataFiles<'a> {
             uploads: BTreeMap::new(),
             closed: Vec::new(),
             missing: None,
-            counted_bytes: 0,
+            is_full: false,
+            counted: CountedBytes::new(&table.runner.captures),
         }
-    }
-
-    fn encoder(&mut self) -> &mut RowEncoder {
-        self.encoder
-            .as_mut()
-            .expect("the files are not used after an error")
     }
 
     /// Whether the files should be committed before they get further records.
     pub(super) fn must_commit(&self) -> bool {
-        let open = self
-            .encoder
-            .iter()
-            .flat_map(|it| &it.open)
-            .map(|it| it.1.file_bytes());
-        let bytes: usize = self
-            .closed
-            .iter()
-            .map(|it| it.file_size_in_bytes as usize)
-            .chain(open)
-            .sum();
-        self.missing.is_some() || bytes >= COMMIT_BYTES || self.closed.len() >= COMMIT_FILES
+        self.missing.is_some() || self.is_full
     }
 
     /// Adds the first records, and returns the next offset in each of their partitions. It adds all of them unless the files
@@ -164,15 +177,15 @@ impl<'a> DataFiles<'a> {
         &mut self,
         mut records: Vec<(i32, Record)>,
         mut schemas: NamedSchemas,
-    ) -> Result<BTreeMap<i32, Offset>, String> {
-        let mut next = BTreeMap::new();
+    ) -> Result<BTreeMap<i32, Offset>, CaptureError> {
+        let (mut next, table) = (BTreeMap::new(), self.table);
+        let mut encoder = self
+            .encoder
+            .take()
+            .expect("the files are not used after an error");
         records.reverse();
         while !records.is_empty() && !self.must_commit() {
-            let mut encoder = self
-                .encoder
-                .take()
-                .expect("the files are not used after an error");
-            let working = self.table.runner.captures.threads.run(move || {
+            let working = table.runner.captures.threads.run(move || {
                 Ok((
                     encoder.encode(&mut records, &schemas, &mut next)?,
                     encoder,
@@ -183,116 +196,73 @@ impl<'a> DataFiles<'a> {
             });
             let stop;
             (stop, encoder, records, schemas, next) = working.await?;
-            self.count(encoder.open.iter().map(|it| it.1.memory_bytes()).sum());
-            self.encoder = Some(encoder);
             match stop {
-                EncodingStop::Full { must_close: true } => self.close_oldest().await?,
-                EncodingStop::Full { must_close: false } => {
-                    for index in 0..self.encoder().open.len() {
-                        while let (partition, file) = &mut self.encoder().open[index]
-                            && let (partition, Some(part)) = (*partition, file.take(PART_BYTES))
-                        {
-                            self.upload_part(partition, part).await?;
-                        }
-                    }
+                EncodingStop::Encoded(partition) => {
+                    let file = encoder.open.get_mut(&partition).expect("it is open");
+                    self.upload_of(partition).add_parts(table, file).await?;
                 }
+                EncodingStop::MustClose(partition) => {
+                    let file = encoder.open.remove(&partition).expect("it is open");
+                    self.close(partition, file).await?;
+                }
+                EncodingStop::TooManyFiles => self.is_full = true,
                 EncodingStop::Missing(missing) => self.missing = Some(missing),
                 EncodingStop::Done => {}
             }
+            let closed_bytes: i64 = self.closed.iter().map(|it| it.file_size_in_bytes).sum();
+            self.is_full |= encoder.measure() + closed_bytes as usize >= COMMIT_BYTES;
+            let fixed_bytes =
+                (encoder.open.len() + self.closed.len()) * encoder.template.fixed_bytes();
+            self.counted
+                .set(encoder.buffered_bytes + encoder.encoded_bytes + fixed_bytes);
         }
+        self.encoder = Some(encoder);
         Ok(next)
     }
 
-    /// Returns the number of rows with errors.
-    pub(super) async fn close_all(&mut self) -> Result<u64, String> {
-        while !self.encoder().open.is_empty() {
-            self.close_oldest().await?;
+    /// It notes in `captured` what the rows have shown.
+    pub(super) async fn close_all(
+        &mut self,
+        captured: &mut CapturedOffsets,
+    ) -> Result<(), CaptureError> {
+        let encoder = self
+            .encoder
+            .take()
+            .expect("the files are not used after an error");
+        (captured.error_rows, captured.newest_columns) =
+            (encoder.error_rows, encoder.decoder.newest);
+        for (partition, file) in encoder.open {
+            self.close(partition, file).await?;
         }
-        Ok(self.encoder().error_rows)
+        Ok(())
     }
 
     /// Removes what was uploaded, as far as the store allows.
     pub(super) async fn abandon(&mut self) {
-        for (path, mut upload) in std::mem::take(&mut self.uploads).into_values() {
-            let _ = self
-                .table
-                .folder
-                .store
-                .call("aborted", &path, upload.abort())
-                .await;
+        for upload in std::mem::take(&mut self.uploads).into_values() {
+            upload.abandon(self.table).await;
         }
         self.table.delete_files(&self.closed).await;
     }
 
-    async fn close_oldest(&mut self) -> Result<(), String> {
-        let ((partition, file), folder) = (self.encoder().open.remove(0), &self.table.folder);
-        let path = self.uploads.get(&partition).map_or_else(
-            || self.table.new_path(DATA, "parquet", self.begun_ms),
-            |it| it.0.clone(),
-        );
-        let location = folder.location_of(&path);
-        let (mut rest, described) = self
-            .table
-            .runner
-            .captures
-            .threads
-            .run(move || file.finish(location, partition))
+    fn upload_of(&mut self, partition: Partition) -> &mut Upload {
+        self.uploads
+            .entry(partition)
+            .or_insert_with(|| Upload::new(self.table, self.begun_ms))
+    }
+
+    async fn close(
+        &mut self,
+        partition: Partition,
+        file: DataFileWriter,
+    ) -> Result<(), CaptureError> {
+        let table = self.table;
+        let stored = self
+            .upload_of(partition)
+            .finish(table, file, partition)
             .await?;
-        if self.uploads.contains_key(&partition) {
-            while !rest.is_empty() {
-                self.upload_part(partition, rest.split_to(rest.len().min(PART_BYTES)))
-                    .await?;
-            }
-            let upload = &mut self
-                .uploads
-                .get_mut(&partition)
-                .expect("it was just used")
-                .1;
-            folder
-                .store
-                .call("written", &path, upload.complete())
-                .await
-                .map_err(|it| it.to_string())?;
-            self.uploads.remove(&partition);
-        } else if described.record_count > 0 {
-            folder.put(&path, rest).await?;
-        }
-        self.closed
-            .extend(Some(described).filter(|it| it.record_count > 0));
+        self.uploads.remove(&partition);
+        self.closed.extend(stored);
         Ok(())
-    }
-
-    async fn upload_part(&mut self, partition: Option<i32>, part: Bytes) -> Result<(), String> {
-        let folder = &self.table.folder;
-        if !self.uploads.contains_key(&partition) {
-            let path = self.table.new_path(DATA, "parquet", self.begun_ms);
-            let upload = folder
-                .store
-                .begin_upload(&folder.key(&path))
-                .await
-                .map_err(|it| it.to_string())?;
-            self.uploads.insert(partition, (path, upload));
-        }
-        let (path, upload) = self.uploads.get_mut(&partition).expect("it was just added");
-        folder
-            .store
-            .call("written", path, upload.put_part(vec![part]))
-            .await
-            .map_err(|it| it.to_string())
-    }
-
-    fn count(&mut self, bytes: usize) {
-        let before = std::mem::replace(&mut self.counted_bytes, bytes);
-        self.table
-            .runner
-            .captures
-            .buffer_bytes
-            .fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
-    }
-}
-
-impl Drop for DataFiles<'_> {
-    fn drop(&mut self) {
-        self.count(0);
     }
 }

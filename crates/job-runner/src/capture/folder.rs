@@ -13,6 +13,8 @@ use bytes::Bytes;
 use ottla_iceberg::metadata::METADATA_BYTES_MAX;
 use ottla_tiering::Store;
 
+use super::error::CaptureError;
+
 pub(super) const DATA: &str = "data";
 pub(super) const MANIFESTS: &str = "manifests";
 const METADATA: &str = "metadata";
@@ -22,7 +24,8 @@ const PROBE: &str = "metadata/conditional-write.test";
 #[derive(Clone)]
 pub(super) struct TableFolder {
     pub(super) store: Store,
-    url: String,
+    /// As the table names the store, and as the settings do. Tables of release 0.2.0 have the second also for Azure.
+    urls: [String; 2],
     name: String,
 }
 
@@ -47,16 +50,16 @@ fn version_path(version: u64) -> String {
 }
 
 impl TableFolder {
-    pub(super) fn new(store: Store, url: &str, name: &str) -> TableFolder {
+    pub(super) fn new(store: Store, urls: [&str; 2], name: &str) -> TableFolder {
         TableFolder {
             store,
-            url: url.to_owned(),
+            urls: urls.map(str::to_owned),
             name: name.to_owned(),
         }
     }
 
     pub(super) fn location(&self) -> String {
-        format!("{}/{}", self.url, self.name)
+        format!("{}/{}", self.urls[0], self.name)
     }
 
     pub(super) fn location_of(&self, path: &str) -> String {
@@ -71,62 +74,68 @@ impl TableFolder {
         format!("{}/{path}", self.name)
     }
 
+    /// The key of a location anywhere in the store. Another program may keep its files of the table in another folder.
+    pub(super) fn key_of<'a>(&self, location: &'a str) -> Result<&'a str, CaptureError> {
+        let below = |url: &String| {
+            without_scheme(location)
+                .strip_prefix(without_scheme(url))?
+                .strip_prefix('/')
+        };
+        let key = self.urls.iter().find_map(below);
+        key.ok_or_else(|| CaptureError::OutsideStore(location.to_owned(), self.urls[0].clone()))
+    }
+
     /// The opposite of [`location_of`](Self::location_of).
-    pub(super) fn path_of<'a>(&self, location: &'a str) -> Result<&'a str, String> {
-        let path = without_scheme(location).strip_prefix(without_scheme(&self.location_of("")));
-        path.ok_or_else(|| {
-            format!(
-                "the table refers to {location}, which is not below {}",
-                self.location()
-            )
-        })
+    pub(super) fn path_of<'a>(&self, location: &'a str) -> Option<&'a str> {
+        self.key_of(location)
+            .ok()?
+            .strip_prefix(&self.name)?
+            .strip_prefix('/')
     }
 
-    pub(super) async fn list(&self, directory: &str) -> Result<Vec<String>, String> {
-        self.store
+    /// When a capture has begun the file at this location. Returns `None` for the files of other programs.
+    pub(super) fn time_of(&self, location: &str) -> Option<i64> {
+        let (directory, name) = self.path_of(location)?.split_once('/')?;
+        time_in(name).filter(|_| [DATA, MANIFESTS].contains(&directory))
+    }
+
+    pub(super) async fn list(&self, directory: &str) -> Result<Vec<String>, CaptureError> {
+        Ok(self
+            .store
             .list(self.key(directory).trim_end_matches('/'))
-            .await
-            .map_err(|it| it.to_string())
+            .await?)
     }
 
-    pub(super) async fn put(&self, path: &str, content: Bytes) -> Result<(), String> {
-        self.store
-            .put(&self.key(path), vec![content])
-            .await
-            .map_err(|it| it.to_string())
+    pub(super) async fn put(&self, path: &str, content: Bytes) -> Result<(), CaptureError> {
+        Ok(self.store.put(&self.key(path), vec![content]).await?)
     }
 
-    pub(super) async fn delete(&self, path: &str) -> Result<(), String> {
-        self.store
-            .delete(&self.key(path))
-            .await
-            .map_err(|it| it.to_string())
+    pub(super) async fn delete(&self, path: &str) -> Result<(), CaptureError> {
+        Ok(self.store.delete(&self.key(path)).await?)
     }
 
     /// It reads twice, because Iceberg's files have no checksum, and the next commit would make an error permanent.
-    pub(super) async fn read(&self, path: &str) -> Result<Bytes, String> {
-        let (key, text) = (self.key(path), |error: std::io::Error| error.to_string());
+    pub(super) async fn read(&self, location: &str) -> Result<Bytes, CaptureError> {
+        let (key, location) = (self.key_of(location)?, || location.to_owned());
         let size = self
             .store
-            .size(&key)
-            .await
-            .map_err(text)?
-            .ok_or_else(|| format!("{key} does not exist"))?;
+            .size(key)
+            .await?
+            .ok_or_else(|| CaptureError::MissingFile(location()))?;
         if !(1..=METADATA_BYTES_MAX as u64).contains(&size) {
-            return Err(format!("{key} is empty or too large"));
+            return Err(CaptureError::FileSize(location()));
         }
         let (first, second) = futures::try_join!(
-            self.store.get_range(&key, 0..size),
-            self.store.get_range(&key, 0..size)
-        )
-        .map_err(text)?;
+            self.store.get_range(key, 0..size),
+            self.store.get_range(key, 0..size)
+        )?;
         (first == second && first.len() as u64 == size)
             .then_some(first)
-            .ok_or_else(|| format!("{key} was read with different contents"))
+            .ok_or_else(|| CaptureError::UnstableFile(location()))
     }
 
     /// In ascending order.
-    pub(super) async fn versions(&self) -> Result<Vec<u64>, String> {
+    pub(super) async fn versions(&self) -> Result<Vec<u64>, CaptureError> {
         let names = self.list(METADATA).await?;
         let mut versions = Vec::from_iter(
             names
@@ -143,51 +152,55 @@ impl TableFolder {
         Ok(versions)
     }
 
-    pub(super) async fn read_newest(&self) -> Result<Option<(u64, Bytes)>, String> {
+    pub(super) async fn read_newest(&self) -> Result<Option<(u64, Bytes)>, CaptureError> {
         let Some(version) = self.versions().await?.pop() else {
             return Ok(None);
         };
-        Ok(Some((version, self.read(&version_path(version)).await?)))
+        Ok(Some((
+            version,
+            self.read(&self.metadata_location(version)).await?,
+        )))
     }
 
     /// Returns `false` if the version exists. That can be the work of this call, if the library has repeated its request.
-    pub(super) async fn create_version(&self, version: u64, json: Bytes) -> Result<bool, String> {
+    pub(super) async fn create_version(
+        &self,
+        version: u64,
+        json: Bytes,
+    ) -> Result<bool, CaptureError> {
         self.create(&version_path(version), json).await
     }
 
-    pub(super) async fn delete_version(&self, version: u64) -> Result<(), String> {
+    pub(super) async fn delete_version(&self, version: u64) -> Result<(), CaptureError> {
         self.delete(&version_path(version)).await
     }
 
-    async fn create(&self, path: &str, content: Bytes) -> Result<bool, String> {
+    async fn create(&self, path: &str, content: Bytes) -> Result<bool, CaptureError> {
         match self.store.create(&self.key(path), content).await {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
-            created => created.map(|()| true).map_err(|it| it.to_string()),
+            created => Ok(created.map(|()| true)?),
         }
     }
 
     /// Checks that a new table can be created here.
-    pub(super) async fn check_room(&self) -> Result<(), String> {
+    pub(super) async fn check_room(&self) -> Result<(), CaptureError> {
         let is_foreign = |name: &String| !name.ends_with(".test") && !name.contains('#');
         if self.list("").await?.iter().any(|it| it != METADATA)
             || self.list(METADATA).await?.iter().any(is_foreign)
         {
-            return Err(format!(
-                "{} has files, but no table: remove them, or choose another name for the job",
-                self.location()
-            ));
+            return Err(CaptureError::FolderInUse(self.location()));
         }
         self.create(PROBE, Bytes::from_static(b"1")).await?;
         let is_replaced = self.create(PROBE, Bytes::from_static(b"2")).await?;
         self.delete(PROBE).await?;
         if is_replaced {
-            return Err("the object store ignores conditional writes, so a table without an outside catalog is not safe there".to_owned());
+            return Err(CaptureError::NoConditionalWrites);
         }
         Ok(())
     }
 
     /// Makes the hint name the newest version. Readers fail if it has a line end, and show old rows if it is out of date.
-    pub(super) async fn update_hint(&self) -> Result<(), String> {
+    pub(super) async fn update_hint(&self) -> Result<(), CaptureError> {
         loop {
             // A writer that has just replaced a newer hint finds that version in its next listing.
             let Some(newest) = self.versions().await?.pop().map(|it| it.to_string()) else {
@@ -197,7 +210,7 @@ impl TableFolder {
                 .store
                 .get(&self.key(HINT), |it| Ok::<_, ()>(it == newest.as_bytes()))
                 .await;
-            if is_current.map_err(|it| it.to_string())? == Some(true) {
+            if is_current? == Some(true) {
                 return Ok(());
             }
             self.put(HINT, newest.into()).await?;

@@ -7,17 +7,16 @@ use std::time::Duration;
 
 use ottla_client::consumer::{FetchOutcome, FetchedRecords};
 use ottla_client::{Client, ConsumerConfig, IfMissing, IsolationLevel, OffsetSpec, TopicPartition};
-use ottla_iceberg::rows::{NamedSchemas, value_schema};
+use ottla_iceberg::rows::{NamedSchemas, type_of_format, value_schema};
 use ottla_job_rules::function::frames::record_bytes;
 use ottla_protocol::Offset;
-use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::Record;
-use ottla_schema::RecordPart;
 use tokio::time::Instant;
 
+use super::error::CaptureError;
 use super::files::DataFiles;
 use super::round::Writer;
-use crate::defined::with_schemas;
+use crate::failure::JobError;
 
 /// If no partition has made progress for this long, what has been read is committed.
 const STALL_MAX: Duration = Duration::from_secs(5);
@@ -36,7 +35,7 @@ impl Writer<'_> {
         partitions: impl Iterator<Item = i32>,
         spec: OffsetSpec,
         isolation: IsolationLevel,
-    ) -> Result<BTreeMap<i32, i64>, String> {
+    ) -> Result<BTreeMap<i32, i64>, CaptureError> {
         let specs = partitions.map(|it| (self.partition(it), spec)).collect();
         let listing = self
             .job
@@ -49,17 +48,17 @@ impl Writer<'_> {
                     .map(|(partition, it)| Ok((partition.partition, it?.offset.0)))
                     .collect()
             });
-        listing
-            .await
-            .map_err(|it: ottla_client::ClientError| it.to_string())
+        listing.await.map_err(CaptureError::Client)
     }
 
-    /// Reads until each range is empty or the files must be committed, and moves the starts of the ranges.
+    /// Reads until each range is empty or the files must be committed, and moves the starts of the ranges. The topic had all of
+    /// their records at `known_ms`.
     pub(super) async fn read(
         &self,
         left: &mut BTreeMap<i32, Range<i64>>,
         files: &mut DataFiles<'_>,
-    ) -> Result<(), String> {
+        known_ms: i64,
+    ) -> Result<(), CaptureError> {
         let reading = self
             .job
             .runner
@@ -73,18 +72,13 @@ impl Writer<'_> {
                     if queue.is_empty() || files.must_commit() {
                         return Ok(());
                     } else if self.job.replica().is_none() {
-                        return Err("this broker no longer runs the writer".to_owned());
+                        return Err(CaptureError::Deposed);
                     }
                     let (mut fetched, error) = self.fetch(client, &mut queue, left).await?;
                     if !fetched.is_empty() {
                         (progressed_at, has_progressed) = (Instant::now(), true);
                     } else if error.is_some() || progressed_at.elapsed() >= STALL_MAX {
-                        let stalled = || {
-                            format!(
-                                "{} cannot be read, because its leader does not respond",
-                                self.partition(queue[0])
-                            )
-                        };
+                        let stalled = || CaptureError::Stalled(self.partition(queue[0]));
                         return if has_progressed {
                             Ok(())
                         } else {
@@ -92,7 +86,7 @@ impl Writer<'_> {
                         };
                     }
                     while !fetched.is_empty() && !files.must_commit() {
-                        fetched = self.add_some(fetched, left, files).await?;
+                        fetched = Box::pin(self.add_some(fetched, left, files, known_ms)).await?;
                     }
                 }
             });
@@ -105,15 +99,12 @@ impl Writer<'_> {
         client: &Client,
         queue: &mut VecDeque<i32>,
         left: &BTreeMap<i32, Range<i64>>,
-    ) -> Result<(Fetched, Option<String>), String> {
+    ) -> Result<(Fetched, Option<CaptureError>), CaptureError> {
         let (name, view) = (&self.job.name.topic, {
-            let topic = client
-                .topic(&self.job.name.topic, IfMissing::Fail)
-                .await
-                .map_err(|it| it.to_string())?;
+            let topic = client.topic(&self.job.name.topic, IfMissing::Fail).await?;
             (topic.id == self.job.topic_id)
                 .then(|| client.view())
-                .ok_or("the topic has been deleted")?
+                .ok_or(CaptureError::TopicDeleted)?
         });
         let config = ConsumerConfig {
             isolation: IsolationLevel::ReadCommitted,
@@ -136,13 +127,13 @@ impl Writer<'_> {
                 FetchOutcome::Records(records) if records.next_offset > it.from => {
                     fetched.push_back((it.from, records))
                 }
-                FetchOutcome::Failed(failure) => error = Some(failure.to_string()),
+                FetchOutcome::Failed(failure) => error = Some(CaptureError::Fetch(failure)),
                 _ => {}
             }
         }
         // The client learns of a new topic with this name from the errors of a fetch, and then fetches from that one.
         if client.view().topic_by_id(self.job.topic_id).is_none() {
-            return Err("the topic has been deleted".to_owned());
+            return Err(CaptureError::TopicDeleted);
         }
         let served = BTreeSet::from_iter(
             fetched
@@ -161,10 +152,11 @@ impl Writer<'_> {
         mut fetched: Fetched,
         left: &mut BTreeMap<i32, Range<i64>>,
         files: &mut DataFiles<'_>,
-    ) -> Result<Fetched, String> {
+        known_ms: i64,
+    ) -> Result<Fetched, CaptureError> {
         let (bytes_max, has_schemas) = (
             self.job.runner.captures.turn_bytes / 16,
-            self.definition.value_format == PartFormat::Schema,
+            type_of_format(self.definition.value_format).is_none(),
         );
         let taking = self.job.runner.captures.threads.run(move || {
             let taken = take_records(&mut fetched, bytes_max)?;
@@ -178,16 +170,18 @@ impl Writer<'_> {
             Ok((taken, names, fetched))
         });
         let (TakenRecords { records, ends }, names, rest) = taking.await?;
-        let (topic, mut schemas) = (Arc::clone(&self.job.name.topic), NamedSchemas::new());
-        if !names.is_empty() {
-            let look_up = with_schemas(&self.job.runner.broker, self.principal, move |find| {
-                names
-                    .iter()
-                    .map(|it| (*it, find(&topic, RecordPart::Value, *it)))
-                    .collect()
-            });
-            schemas = look_up.await?;
-        }
+        // A fetch can return records that have arrived later.
+        let has_later = records.iter().any(|it| it.1.offset.0 >= left[&it.0].end);
+        let known_ms = if has_later {
+            self.job.runner.broker.cluster_time_ms()
+        } else {
+            known_ms
+        };
+        let schemas = if names.is_empty() {
+            NamedSchemas::new()
+        } else {
+            self.find_schemas(names, known_ms).await?
+        };
         let mut next = files.add(records, schemas).await?;
         if !files.must_commit() {
             next.extend(ends);
@@ -206,11 +200,11 @@ struct TakenRecords {
     ends: Vec<(i32, Offset)>,
 }
 
-fn take_records(fetched: &mut Fetched, bytes_max: usize) -> Result<TakenRecords, String> {
+fn take_records(fetched: &mut Fetched, bytes_max: usize) -> Result<TakenRecords, CaptureError> {
     let (mut taken, mut bytes) = (TakenRecords::default(), 0);
     while let Some((from, first)) = fetched.front_mut() {
         for record in first.records() {
-            let record = record.map_err(|it| it.to_string())?;
+            let record = record.map_err(|it| JobError::unreadable(&first.partition, &it))?;
             if bytes >= bytes_max {
                 *from = record.offset.max(*from);
                 return Ok(taken);

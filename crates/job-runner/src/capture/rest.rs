@@ -8,6 +8,7 @@ use ottla_http_client::{
     AuthorizationRequest, HeaderValue, Method, ask_authorization_server, is_encrypted, parse_url,
     transfer_json,
 };
+use ottla_iceberg::error::TableError;
 use ottla_iceberg::metadata::{METADATA_BYTES_MAX, TableMetadata, check_size};
 use ottla_job_rules::function::frames::shortened;
 use ottla_security::tls::ClientConfig;
@@ -23,6 +24,30 @@ use crate::trust::load_trust;
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
 const SESSION_SECONDS_MAX: u64 = 1800;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CatalogError {
+    #[error("the request to the catalog has failed: {0}")]
+    Request(String),
+    #[error("the catalog returned HTTP status {0}: {1}")]
+    Rejected(u16, String),
+    #[error("the catalog returned an invalid table: {0}")]
+    InvalidTable(serde_json::Error),
+    #[error(transparent)]
+    TooLarge(#[from] TableError),
+    #[error("the catalog has changed the columns of the new table")]
+    ChangedColumns,
+    #[error("cannot get a token for the catalog: {0}")]
+    NoToken(String),
+    #[error("the token for the catalog has invalid characters")]
+    InvalidToken,
+    #[error("{0}")]
+    Trust(String),
+    #[error(
+        "the catalog overrides its URI with one that is invalid or not encrypted: correct that in the catalog"
+    )]
+    InvalidOverride,
+}
 
 pub(super) struct RestCatalog {
     settings: CatalogSettings,
@@ -48,20 +73,28 @@ fn encoded(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
-fn rejection((status, body): (u16, Vec<u8>)) -> String {
+fn rejection((status, body): (u16, Vec<u8>)) -> CatalogError {
     let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-    format!(
-        "the catalog returned HTTP status {status}: {}",
-        shortened(
-            body["error"]["message"]
-                .as_str()
-                .unwrap_or("it gave no reason")
-        )
-    )
+    let reason = body["error"]["message"]
+        .as_str()
+        .unwrap_or("it gave no reason");
+    CatalogError::Rejected(status, shortened(reason))
+}
+
+/// The URI for all further requests. The token must not leave an encrypted connection.
+fn effective_uri<'a>(configured: &'a str, config: &'a Value) -> Result<&'a str, CatalogError> {
+    let Some(uri) = config["overrides"]["uri"].as_str() else {
+        return Ok(configured);
+    };
+    let is_tls = |url| parse_url(url).map(|it| is_encrypted(&it)).ok();
+    let is_safe = is_tls(uri).is_some() && is_tls(uri) >= is_tls(configured);
+    is_safe
+        .then_some(uri.trim_end_matches('/'))
+        .ok_or(CatalogError::InvalidOverride)
 }
 
 /// Returns `None` for the status `expected`.
-fn table_in(response: (u16, Vec<u8>), expected: u16) -> Result<Option<LoadedTable>, String> {
+fn table_in(response: (u16, Vec<u8>), expected: u16) -> Result<Option<LoadedTable>, CatalogError> {
     if response.0 != 200 {
         return if response.0 == expected {
             Ok(None)
@@ -69,8 +102,8 @@ fn table_in(response: (u16, Vec<u8>), expected: u16) -> Result<Option<LoadedTabl
             Err(rejection(response))
         };
     }
-    let table: TableResponse = serde_json::from_slice(&response.1)
-        .map_err(|why| format!("the catalog returned an invalid table: {why}"))?;
+    let table: TableResponse =
+        serde_json::from_slice(&response.1).map_err(CatalogError::InvalidTable)?;
     Ok(Some(LoadedTable {
         metadata: table.metadata,
         location: table.metadata_location.unwrap_or_default(),
@@ -86,7 +119,7 @@ impl RestCatalog {
         }
     }
 
-    pub(super) async fn load(&self, name: &str) -> Result<Option<LoadedTable>, String> {
+    pub(super) async fn load(&self, name: &str) -> Result<Option<LoadedTable>, CatalogError> {
         table_in(
             self.call(&format!("{}/{name}", self.tables_path()), None)
                 .await?,
@@ -99,7 +132,7 @@ impl RestCatalog {
         &self,
         name: &str,
         table: &TableMetadata,
-    ) -> Result<Option<LoadedTable>, String> {
+    ) -> Result<Option<LoadedTable>, CatalogError> {
         // If this fails, the namespace exists, or the next request says what is wrong.
         self.call("", Some(json!({"namespace": Vec::from_iter(self.settings.namespace.split('.')), "properties": {}}))).await?;
         table_in(
@@ -114,7 +147,7 @@ impl RestCatalog {
         &self,
         name: &str,
         request: Value,
-    ) -> Result<Option<LoadedTable>, String> {
+    ) -> Result<Option<LoadedTable>, CatalogError> {
         table_in(
             self.call(&format!("{}/{name}", self.tables_path()), Some(request))
                 .await?,
@@ -129,7 +162,7 @@ impl RestCatalog {
         )
     }
 
-    async fn call(&self, path: &str, body: Option<Value>) -> Result<(u16, Vec<u8>), String> {
+    async fn call(&self, path: &str, body: Option<Value>) -> Result<(u16, Vec<u8>), CatalogError> {
         let known = self
             .session
             .lock()
@@ -148,7 +181,7 @@ impl RestCatalog {
         response
     }
 
-    async fn open_session(&self) -> Result<CatalogSession, String> {
+    async fn open_session(&self) -> Result<CatalogSession, CatalogError> {
         let settings = &self.settings;
         let mut session = CatalogSession {
             tls: None,
@@ -156,19 +189,13 @@ impl RestCatalog {
             base: String::new(),
             ends_at: Instant::now() + Duration::from_secs(SESSION_SECONDS_MAX),
         };
-        if [&settings.uri, &settings.token_endpoint]
-            .iter()
-            .any(|it| parse_url(it).is_ok_and(|it| is_encrypted(&it)))
-        {
-            let setting = "ottla.capture.catalog.ssl.ca.location";
-            session.tls = Some(load_trust(settings.trust_store.clone(), setting).await?);
-        }
+        session.trust(settings, &settings.uri).await?;
+        session.trust(settings, &settings.token_endpoint).await?;
         match (&settings.token, &settings.credential) {
             (Some(token), _) => session.authorization = Some(bearer(token.expose())?),
-            (None, Some(credential)) => session
-                .request_token(settings, credential.expose())
-                .await
-                .map_err(|why| format!("cannot get a token for the catalog: {why}"))?,
+            (None, Some(credential)) => {
+                session.request_token(settings, credential.expose()).await?
+            }
             (None, None) => {}
         }
         let query = settings
@@ -186,30 +213,44 @@ impl RestCatalog {
         let prefix = ["overrides", "defaults"]
             .into_iter()
             .find_map(|it| config[it]["prefix"].as_str());
+        let uri = effective_uri(&settings.uri, &config)?;
+        session.trust(settings, uri).await?;
         session.base = format!(
-            "{}/v1/{}namespaces",
-            settings.uri,
+            "{uri}/v1/{}namespaces",
             prefix.map(|it| format!("{it}/")).unwrap_or_default()
         );
         Ok(session)
     }
 }
 
-fn bearer(token: &str) -> Result<HeaderValue, String> {
+fn bearer(token: &str) -> Result<HeaderValue, CatalogError> {
     HeaderValue::from_str(&format!("Bearer {}", token.trim()))
-        .map_err(|_| "the token for the catalog has invalid characters".to_owned())
+        .map_err(|_| CatalogError::InvalidToken)
 }
 
 impl CatalogSession {
+    /// Loads the CA certificates if this is the first URL that needs them.
+    async fn trust(&mut self, settings: &CatalogSettings, url: &str) -> Result<(), CatalogError> {
+        if self.tls.is_none() && parse_url(url).is_ok_and(|it| is_encrypted(&it)) {
+            let loading = load_trust(
+                settings.trust_store.clone(),
+                "ottla.capture.catalog.ssl.ca.location",
+            );
+            self.tls = Some(loading.await.map_err(CatalogError::Trust)?);
+        }
+        Ok(())
+    }
+
     /// The session ends halfway through the token's lifetime.
     async fn request_token(
         &mut self,
         settings: &CatalogSettings,
         credential: &str,
-    ) -> Result<(), String> {
-        let (id, secret) = credential
-            .split_once(':')
-            .ok_or("ottla.capture.catalog.credential must have the form ID:SECRET")?;
+    ) -> Result<(), CatalogError> {
+        let failed = |why: &dyn std::fmt::Display| CatalogError::NoToken(why.to_string());
+        let (id, secret) = credential.split_once(':').ok_or_else(|| {
+            failed(&"ottla.capture.catalog.credential must have the form ID:SECRET")
+        })?;
         let form = format!(
             "grant_type=client_credentials&client_id={}&client_secret={}&scope={}",
             encoded(id),
@@ -217,7 +258,7 @@ impl CatalogSession {
             encoded(&settings.scope)
         );
         let (url, request) = (
-            parse_url(&settings.token_endpoint).map_err(|it| it.to_string())?,
+            parse_url(&settings.token_endpoint).map_err(|it| failed(&it))?,
             AuthorizationRequest {
                 authorization: None,
                 form: Some(form),
@@ -225,13 +266,12 @@ impl CatalogSession {
         );
         let response = ask_authorization_server(&url, request, self.tls.as_ref())
             .await
-            .map_err(|it| it.to_string())?;
+            .map_err(|it| failed(&it))?;
         let response: Value = serde_json::from_slice(&response).unwrap_or_default();
-        self.authorization = Some(bearer(
-            response["access_token"]
-                .as_str()
-                .ok_or("the response has no access token")?,
-        )?);
+        self.authorization =
+            Some(bearer(response["access_token"].as_str().ok_or_else(
+                || failed(&"the response has no access token"),
+            )?)?);
         self.ends_at = Instant::now()
             + Duration::from_secs(
                 response["expires_in"]
@@ -241,9 +281,9 @@ impl CatalogSession {
         Ok(())
     }
 
-    async fn send(&self, url: &str, body: Option<Value>) -> Result<(u16, Vec<u8>), String> {
+    async fn send(&self, url: &str, body: Option<Value>) -> Result<(u16, Vec<u8>), CatalogError> {
         let (failed, mut response) = (
-            |why: &dyn std::fmt::Display| format!("the request to the catalog has failed: {why}"),
+            |why: &dyn std::fmt::Display| CatalogError::Request(why.to_string()),
             Vec::new(),
         );
         let (method, url) = (
@@ -271,5 +311,25 @@ impl CatalogSession {
             .map_err(|it| failed(&it))?;
         check_size(&response)?;
         Ok((status.as_u16(), response))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_override_of_the_uri_is_followed_unless_it_drops_encryption() {
+        let follow = |configured, uri: Value| {
+            let config = json!({"overrides": {"uri": uri}});
+            effective_uri(configured, &config).map(str::to_owned).ok()
+        };
+        assert_eq!(
+            follow("http://a", json!("https://b/c/")).unwrap(),
+            "https://b/c"
+        );
+        assert_eq!(follow("https://a", Value::Null).unwrap(), "https://a");
+        assert_eq!(follow("https://a", json!("http://b")), None);
+        assert_eq!(follow("http://a", json!("b")), None);
     }
 }

@@ -6,31 +6,30 @@
 //! 4. It copies the offsets of the newest table to the job's group, for the lag and for retention.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_broker_state::jobs::JobPrincipal;
 use ottla_client::admin::CommittedOffset;
 use ottla_client::{ClientError, IsolationLevel, OffsetSpec};
-use ottla_iceberg::change::TableChange;
+use ottla_iceberg::data_file::DataFileWriter;
+use ottla_iceberg::error::TableError;
 use ottla_iceberg::metadata::TableMetadata;
 use ottla_iceberg::position::{CaptureSource, CapturedOffsets, TablePosition, TableStanding};
-use ottla_iceberg::rows::{RowDecoder, row_fields, type_of_format};
+use ottla_iceberg::rows::RowDecoder;
 use ottla_metadata::image::Configs;
-use ottla_protocol::extensions::job_definition::{CaptureDefinition, CaptureStart, chosen_schemas};
+use ottla_protocol::extensions::job_definition::{CaptureDefinition, CaptureStart};
 use ottla_protocol::extensions::jobs::TableStatus;
 use ottla_protocol::{ErrorCode, Offset};
-use ottla_schema::{DataField, RecordPart, SchemaName};
 use tokio::time::sleep;
 
+use super::commit::ATTEMPTS_MAX;
+use super::error::CaptureError;
 use super::files::DataFiles;
 use super::table::{LoadedTable, Table};
-use crate::defined::with_schemas;
 use crate::instance::Instance;
 
 /// A former leader reports an old end of its log for less time than this.
 const AHEAD_TIME_MIN: Duration = Duration::from_secs(10);
-const CONFLICTS_MAX: usize = 100;
 
 pub(super) struct Writer<'a> {
     pub(super) job: &'a Instance,
@@ -43,12 +42,22 @@ pub(super) struct Writer<'a> {
 }
 
 /// What a writer remembers of the table between two rounds.
+#[derive(Default)]
 pub(super) struct SeenTable {
     /// Of this writer's partitions.
     pub(super) offsets: BTreeMap<i32, i64>,
     pub(super) status: TableStatus,
     /// Some records that were there when the round began are not in the table.
     pub(super) is_behind: bool,
+    pub(super) needs_upkeep: bool,
+    pub(super) sweep_due_ms: Option<i64>,
+}
+
+impl SeenTable {
+    pub(super) fn look_at(&mut self, table: &Table<'_>, loaded: &LoadedTable) {
+        (self.status, self.needs_upkeep) = (loaded.status(), loaded.needs_upkeep());
+        self.sweep_due_ms = table.sweep_due_ms(loaded);
+    }
 }
 
 impl Writer<'_> {
@@ -56,7 +65,7 @@ impl Writer<'_> {
         (self.job.name.partition..self.partitions as i32).step_by(self.definition.writers)
     }
 
-    pub(super) async fn ends(&self) -> Result<BTreeMap<i32, i64>, String> {
+    pub(super) async fn ends(&self) -> Result<BTreeMap<i32, i64>, CaptureError> {
         self.offsets(
             self.own_partitions(),
             OffsetSpec::Latest,
@@ -65,7 +74,7 @@ impl Writer<'_> {
         .await
     }
 
-    pub(super) async fn round(&self) -> Result<SeenTable, String> {
+    pub(super) async fn round(&self) -> Result<SeenTable, CaptureError> {
         let _turn = self.job.runner.captures.turns.acquire().await;
         // A former leader would only make its successor start over.
         self.job.confirm_leadership().await?;
@@ -78,31 +87,26 @@ impl Writer<'_> {
             Box::pin(self.halt_if_ahead(&base)).await?;
         }
         let table = Box::pin(self.capture(table, &base, &ends)).await?;
-        let (position, status) = (table.metadata.position()?, table.status());
+        let position = table.metadata.position()?;
         let offsets =
             BTreeMap::from_iter(self.own_partitions().map(|it| (it, position.offset(it))));
-        if position.source == base.source
-            && self.job.name.partition == 0
-            && self.table.is_sweep_due(&table)
-        {
-            let swept = Box::pin(self.table.sweep(table)).await;
-            swept.unwrap_or_else(|error| tracing::warn!(table = status.location, %error, "Cannot delete the unused files of a table; retrying in a day"));
-        }
         self.table.update_hint().await?;
         if position.source != base.source {
-            return Err("the offsets of the table have been replaced".to_owned());
+            return Err(CaptureError::OffsetsReplaced);
         }
         self.copy_to_group(&offsets, &position).await?;
-        Ok(SeenTable {
+        let mut seen = SeenTable {
             is_behind: ends
                 .iter()
                 .any(|(partition, end)| offsets[partition] < *end),
             offsets,
-            status,
-        })
+            ..SeenTable::default()
+        };
+        seen.look_at(&self.table, &table);
+        Ok(seen)
     }
 
-    fn source(&self) -> CaptureSource {
+    pub(super) fn source(&self) -> CaptureSource {
         CaptureSource {
             cluster_id: self
                 .job
@@ -120,13 +124,13 @@ impl Writer<'_> {
     }
 
     /// Returns a table that this writer can continue.
-    async fn open(&self) -> Result<LoadedTable, String> {
+    async fn open(&self) -> Result<LoadedTable, CaptureError> {
         let source = self.source();
         let mut table = match self.table.load().await? {
             Some(table) => table,
             None => self.create(&source).await?,
         };
-        for _ in 0..CONFLICTS_MAX {
+        for _ in 0..ATTEMPTS_MAX {
             let (standing, mut position) = (
                 table.metadata.standing(&source)?,
                 table.metadata.position()?,
@@ -140,12 +144,12 @@ impl Writer<'_> {
                 _ => Vec::new(),
             };
             position.restart(&source, offsets);
-            table = self.table.add_snapshot(table, position, &[]).await?.0;
+            table = Box::pin(self.table.set_position(table, position)).await?;
         }
-        Err("other writers keep changing the table".to_owned())
+        Err(CaptureError::Contended)
     }
 
-    async fn create(&self, source: &CaptureSource) -> Result<LoadedTable, String> {
+    async fn create(&self, source: &CaptureSource) -> Result<LoadedTable, CaptureError> {
         let (broker, group) = (&self.job.runner.broker, &self.job.group);
         let committed =
             self.as_administrator(
@@ -156,19 +160,15 @@ impl Writer<'_> {
                     offsets => offsets,
                 },
             );
-        let committed: Vec<_> = committed
-            .await?
-            .into_values()
-            .collect::<Result<_, _>>()
-            .map_err(|it| it.to_string())?;
+        let committed: Vec<_> = committed.await?.into_values().collect::<Result<_, _>>()?;
         if committed.iter().any(|it| {
             it.metadata
                 .parse()
                 .is_ok_and(|restart_ms: i64| restart_ms >= source.restart_ms)
         }) {
-            return Err("the table has been dropped: to create it again, choose its start with `ottla job resume --from`".to_owned());
+            return Err(CaptureError::Dropped);
         } else if self.job.name.partition != 0 {
-            return Err("writer 0 has not created the table yet".to_owned());
+            return Err(CaptureError::NotCreatedYet);
         }
         let (identity, now_ms) = (
             (
@@ -192,30 +192,11 @@ impl Writer<'_> {
         );
         metadata.set_position(&position);
         self.table.create(metadata).await?;
-        self.add_columns(self.table.reload().await?, &self.first_fields().await?)
+        self.add_columns(self.table.reload().await?, self.first_columns().await?)
             .await
     }
 
-    /// They let people query the table before it has rows.
-    async fn first_fields(&self) -> Result<Vec<DataField>, String> {
-        let (mut data_type, topic) = (
-            type_of_format(self.definition.value_format),
-            Arc::clone(&self.job.name.topic),
-        );
-        if let (None, Some((_, id))) = (&data_type, chosen_schemas(self.configs).pop_first()) {
-            // In Protobuf, this payload names the first message.
-            let finding = with_schemas(&self.job.runner.broker, self.principal, move |find| {
-                find(&topic, RecordPart::Value, SchemaName::Id(id))
-                    .ok()?
-                    .data_type(&[0])
-                    .ok()
-            });
-            data_type = finding.await?;
-        }
-        Ok(row_fields(data_type.as_ref()))
-    }
-
-    async fn start_offsets(&self, start: CaptureStart) -> Result<Vec<i64>, String> {
+    async fn start_offsets(&self, start: CaptureStart) -> Result<Vec<i64>, CaptureError> {
         let list = async |spec| {
             self.offsets(
                 0..self.partitions as i32,
@@ -244,7 +225,7 @@ impl Writer<'_> {
     }
 
     /// The log has lost records that the table has. The table records that, because the log will grow beyond them.
-    async fn halt_if_ahead(&self, base: &TablePosition) -> Result<(), String> {
+    async fn halt_if_ahead(&self, base: &TablePosition) -> Result<(), CaptureError> {
         let find = async || {
             let ends = self
                 .offsets(
@@ -253,7 +234,7 @@ impl Writer<'_> {
                     IsolationLevel::ReadUncommitted,
                 )
                 .await?;
-            Ok::<_, String>(
+            Ok::<_, CaptureError>(
                 ends.into_iter()
                     .find(|(partition, end)| base.offset(*partition) > *end),
             )
@@ -274,9 +255,9 @@ impl Writer<'_> {
         );
         if position.source == base.source && table.metadata.standing(&base.source).is_ok() {
             position.halted = Some(reason.clone());
-            self.table.add_snapshot(table, position, &[]).await?;
+            Box::pin(self.table.set_position(table, position)).await?;
         }
-        Err(reason)
+        Err(TableError::Halted(reason).into())
     }
 
     /// Returns the newest table.
@@ -285,7 +266,7 @@ impl Writer<'_> {
         mut table: LoadedTable,
         base: &TablePosition,
         ends: &BTreeMap<i32, i64>,
-    ) -> Result<LoadedTable, String> {
+    ) -> Result<LoadedTable, CaptureError> {
         let mut left = BTreeMap::from_iter(
             ends.iter()
                 .map(|(it, end)| (*it, base.offset(*it)..*end))
@@ -295,9 +276,12 @@ impl Writer<'_> {
             return Ok(table);
         }
         let (columns, partitioning) = (table.metadata.columns()?, table.metadata.partitioning()?);
-        let decoder = match RowDecoder::new(self.definition.value_format, columns.clone()) {
+        let known_ms = self.job.runner.broker.cluster_time_ms();
+        let template = DataFileWriter::new(&columns.columns)?;
+        let decoder = match RowDecoder::new(self.definition.value_format, columns, base.generation)
+        {
             Ok(decoder) => decoder,
-            Err(missing) => return self.add_columns(table, &missing.0).await,
+            Err(missing) => return self.add_columns(table, missing).await,
         };
         let mut captured = CapturedOffsets {
             begun_ms: self
@@ -307,6 +291,7 @@ impl Writer<'_> {
                 .clock
                 .now_ms()
                 .max(base.swept_before_ms),
+            partitions: self.partitions,
             ..CapturedOffsets::default()
         };
         for (partition, start) in self
@@ -325,19 +310,16 @@ impl Writer<'_> {
         let mut files = DataFiles::new(
             &self.table,
             decoder,
-            (columns.columns, partitioning),
+            (template, partitioning.clone()),
             captured.begun_ms,
         );
         let written = async {
-            self.read(&mut left, &mut files).await?;
-            files.close_all().await
+            self.read(&mut left, &mut files, known_ms).await?;
+            files.close_all(&mut captured).await
         };
-        match written.await {
-            Ok(error_rows) => captured.error_rows = error_rows,
-            Err(error) => {
-                files.abandon().await;
-                return Err(error);
-            }
+        if let Err(error) = written.await {
+            files.abandon().await;
+            return Err(error);
         }
         captured.ranges = left
             .into_iter()
@@ -345,30 +327,16 @@ impl Writer<'_> {
             .filter(|it| !it.1.is_empty())
             .collect();
         if !captured.ranges.is_empty() {
-            table = self.table.append(base, &captured, &files.closed).await?;
+            table = Box::pin(
+                self.table
+                    .append(base, &captured, (&files.closed, &partitioning)),
+            )
+            .await?;
         }
         match files.missing.take() {
-            Some(missing) => self.add_columns(table, &missing.0).await,
+            Some(missing) => self.add_columns(table, missing).await,
             None => Ok(table),
         }
-    }
-
-    /// Columns are committed before any file uses their IDs, so that two writers cannot give one ID two meanings.
-    async fn add_columns(
-        &self,
-        mut table: LoadedTable,
-        fields: &[DataField],
-    ) -> Result<LoadedTable, String> {
-        for _ in 0..CONFLICTS_MAX {
-            let mut columns = table.metadata.columns()?;
-            columns.bind(fields)?;
-            if columns == table.metadata.columns()? {
-                return Ok(table);
-            }
-            let change = TableChange::of_columns(&table.metadata, columns)?;
-            table = self.table.commit(table, &change).await?.0;
-        }
-        Err("other writers keep changing the table".to_owned())
     }
 
     /// The metadata of an offset says that the table has existed since the last restart.
@@ -376,7 +344,7 @@ impl Writer<'_> {
         &self,
         offsets: &BTreeMap<i32, i64>,
         position: &TablePosition,
-    ) -> Result<(), String> {
+    ) -> Result<(), CaptureError> {
         let committed = |offset| CommittedOffset {
             metadata: position.source.restart_ms.to_string(),
             ..CommittedOffset::new(Offset(offset))
@@ -399,12 +367,12 @@ impl Writer<'_> {
     async fn as_administrator<T>(
         &self,
         work: impl AsyncFnOnce(&ottla_client::Client) -> Result<T, ClientError>,
-    ) -> Result<T, String> {
+    ) -> Result<T, CaptureError> {
         self.job
             .runner
             .clients
             .with(&JobPrincipal::administrator(), work)
             .await
-            .map_err(|it| it.to_string())
+            .map_err(CaptureError::Client)
     }
 }

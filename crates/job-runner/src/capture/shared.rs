@@ -18,10 +18,12 @@ use ottla_tiering::Store;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use super::error::CaptureError;
 use super::folder::TableFolder;
 use super::rest::RestCatalog;
 use super::table::Table;
 use super::threads::EncodingThreads;
+use crate::failure::JobError;
 use crate::service::JobRunner;
 
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
@@ -37,7 +39,8 @@ pub(crate) struct Captures {
     pub(super) turn_bytes: usize,
     pub(super) threads: EncodingThreads,
     loads: Semaphore,
-    store: OnceLock<Store>,
+    /// With the URL that readers use for it.
+    store: OnceLock<(Store, String)>,
     pub(super) catalog: Option<RestCatalog>,
     pub(super) decoded_rows: Counter,
     pub(super) error_rows: Counter,
@@ -45,6 +48,9 @@ pub(crate) struct Captures {
     pub(super) file_bytes: Counter,
     /// In the order of [`COMMIT_OUTCOMES`].
     pub(super) commits: [Counter; 3],
+    pub(super) merged_files: Counter,
+    pub(super) expired_files: Counter,
+    pub(super) maintenance_failures: Counter,
     pub(super) buffer_bytes: AtomicUsize,
 }
 
@@ -63,6 +69,9 @@ impl Captures {
             missed_offsets: Counter::default(),
             file_bytes: Counter::default(),
             commits: Default::default(),
+            merged_files: Counter::default(),
+            expired_files: Counter::default(),
+            maintenance_failures: Counter::default(),
             buffer_bytes: AtomicUsize::new(0),
         }
     }
@@ -80,6 +89,13 @@ impl Captures {
         for (outcome, count) in COMMIT_OUTCOMES.iter().zip(&self.commits) {
             family.sample(&[("outcome", outcome)], count.get());
         }
+        page.family("ottla_capture_removed_files_total")
+            .sample(&[("reason", "merged")], self.merged_files.get())
+            .sample(&[("reason", "expired")], self.expired_files.get());
+        page.sample(
+            "ottla_capture_maintenance_failures_total",
+            self.maintenance_failures.get(),
+        );
         page.sample(
             "ottla_capture_writers",
             self.turns_max - self.turns.available_permits(),
@@ -92,23 +108,43 @@ impl Captures {
 }
 
 /// The store is opened at its first use, so that a directory that is not mounted yet does not stop the broker.
-pub(super) fn folder_of(runner: &JobRunner, name: &str) -> Result<TableFolder, String> {
-    check_capture_name(name)?;
+pub(super) fn folder_of(runner: &JobRunner, name: &str) -> Result<TableFolder, CaptureError> {
+    check_capture_name(name).map_err(CaptureError::Definition)?;
     let url = runner.broker.config.jobs.capture.url.as_ref();
-    let url = url.ok_or(
-        "captures are disabled: the operator must set the broker setting ottla.capture.url",
-    )?;
-    let store = match runner.captures.store.get() {
-        Some(store) => store,
+    let url = url.ok_or(CaptureError::Disabled)?;
+    let (store, for_readers) = match runner.captures.store.get() {
+        Some(known) => known,
         None => {
-            let opened = runner
-                .host
-                .open_store(url)
-                .map_err(|it| format!("ottla.capture.url cannot be used: {it}"))?;
-            runner.captures.store.get_or_init(|| opened)
+            let opened = runner.host.open_store(url).map_err(CaptureError::Url)?;
+            runner
+                .captures
+                .store
+                .get_or_init(|| (opened, Store::url_for_readers(url)))
         }
     };
-    Ok(TableFolder::new(store.clone(), url, name))
+    Ok(TableFolder::new(store.clone(), [for_readers, url], name))
+}
+
+/// Memory that counts in `ottla_capture_buffer_bytes` until it is dropped.
+pub(super) struct CountedBytes<'a>(&'a Captures, usize);
+
+impl<'a> CountedBytes<'a> {
+    pub(super) fn new(captures: &'a Captures) -> CountedBytes<'a> {
+        CountedBytes(captures, 0)
+    }
+
+    pub(super) fn set(&mut self, bytes: usize) {
+        let before = std::mem::replace(&mut self.1, bytes);
+        self.0
+            .buffer_bytes
+            .fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+    }
+}
+
+impl Drop for CountedBytes<'_> {
+    fn drop(&mut self) {
+        self.set(0);
+    }
 }
 
 /// For a new job, it also checks that the store responds, and that the job can create or continue its table.
@@ -117,11 +153,11 @@ pub(crate) async fn check(
     group: &str,
     definition: &CaptureDefinition,
     configs: &Configs,
-) -> Result<(), String> {
+) -> Result<(), CaptureError> {
     let table = Table::new(
         runner,
         group.strip_prefix(ID_PREFIX).unwrap_or(group),
-        definition.has_catalog,
+        definition,
     )?;
     if job_configs(&runner.broker.metadata_cache.current(), group)
         .and_then(job_source)
@@ -140,19 +176,19 @@ pub(crate) async fn check(
             restart_ms: i64::MAX,
             ..CaptureSource::default()
         };
-        loaded.metadata.standing(&source).map(drop)
+        Ok(loaded.metadata.standing(&source).map(drop)?)
     };
     timeout(CHECK_TIME_MAX, checking)
         .await
-        .map_err(|_| "the object store or the catalog does not respond".to_owned())?
+        .map_err(|_| CaptureError::NoResponse)?
 }
 
 /// Returns the location and the contents of the newest metadata file in a capture's folder.
 pub(crate) async fn newest_metadata(
     runner: Option<Arc<JobRunner>>,
     name: String,
-) -> Result<Option<(String, Bytes)>, String> {
-    let runner = runner.ok_or("the broker is stopping")?;
+) -> Result<Option<(String, Bytes)>, CaptureError> {
+    let runner = runner.ok_or(JobError::Stopping)?;
     let (folder, _turn) = (
         folder_of(&runner, &name)?,
         runner.captures.loads.acquire().await,

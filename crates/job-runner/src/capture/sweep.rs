@@ -1,66 +1,85 @@
-//! Deletes the files that no snapshot names, such as those of expired snapshots and of commits that have failed.
+//! Deletes the files that no snapshot names, such as merged files, those of expired snapshots, and those of failed commits.
 //!
 //! The table first records up to which time files are swept. No later commit adds an older file, whatever the clocks say.
 
 use std::collections::BTreeSet;
 
 use ottla_iceberg::change::TableChange;
+use ottla_platform::planted::PlantedBug;
 
+use super::error::CaptureError;
 use super::folder::{DATA, MANIFESTS, time_in};
 use super::table::{LoadedTable, Table};
 
-const DAY_MS: i64 = 86_400_000;
-/// Queries that are running can still need a file. The simulator sweeps all the time.
-const AGE_MS_MIN: i64 = if cfg!(ottla_sim) { 3000 } else { 3 * DAY_MS };
-const INTERVAL_MS: i64 = AGE_MS_MIN / 3;
+const INTERVAL_MS_MAX: i64 = 86_400_000;
+/// A writer that takes longer for a commit has to start again. The simulator sweeps all the time.
+const WRITING_MS_MAX: i64 = if cfg!(ottla_sim) { 0 } else { 600_000 };
 
 impl Table<'_> {
-    pub(super) fn is_sweep_due(&self, table: &LoadedTable) -> bool {
-        let due_ms = table.metadata.position().map_or(i64::MAX, |it| {
-            it.swept_before_ms.saturating_add(AGE_MS_MIN + INTERVAL_MS)
-        });
-        table.needs_upkeep() && self.runner.broker.clock.now_ms() >= due_ms
+    fn sweep_interval_ms(&self) -> i64 {
+        self.rules.history_ms.min(INTERVAL_MS_MAX)
     }
 
-    /// Nothing is deleted after an error.
-    pub(super) async fn sweep(&self, table: LoadedTable) -> Result<(), String> {
+    /// Younger files are never deleted.
+    fn swept_age_ms(&self) -> i64 {
+        (3 * self.sweep_interval_ms()).max(if self.has_other_writers {
+            WRITING_MS_MAX
+        } else {
+            0
+        })
+    }
+
+    /// Returns `None` if nothing is left to delete until the next commit.
+    pub(super) fn sweep_due_ms(&self, table: &LoadedTable) -> Option<i64> {
+        let swept_ms = table.metadata.position().ok()?.swept_before_ms;
+        let changed_ms = table
+            .metadata
+            .current_snapshot()
+            .map_or(0, |it| it.timestamp_ms);
+        let has_work = swept_ms <= changed_ms || table.metadata.snapshots.len() > 1;
+        (table.needs_upkeep() && has_work)
+            .then(|| swept_ms.saturating_add(self.swept_age_ms() + self.sweep_interval_ms()))
+    }
+
+    /// Returns the newest table. Nothing is deleted after an error.
+    pub(super) async fn sweep(&self, table: LoadedTable) -> Result<LoadedTable, CaptureError> {
         let mut position = table.metadata.position()?;
-        position.swept_before_ms = position
-            .swept_before_ms
-            .max(self.runner.broker.clock.now_ms() - AGE_MS_MIN);
-        let (table, true) = self
+        let limit_ms = self.runner.broker.clock.now_ms() - self.swept_age_ms();
+        position.swept_before_ms = position.swept_before_ms.max(limit_ms);
+        let table = match self
             .commit(table, &TableChange::of_position(&position, None))
             .await?
-        else {
-            return Ok(());
+        {
+            (table, true) => table,
+            (table, false) => return Ok(table),
         };
-        let mut unused = BTreeSet::new();
+        let (mut unused, mut seen) = (BTreeSet::new(), BTreeSet::new());
         for directory in [DATA, MANIFESTS] {
-            let old = self
-                .folder
-                .list(directory)
-                .await?
-                .into_iter()
-                .filter(|it| time_in(it).is_some_and(|it| it < position.swept_before_ms));
-            unused.extend(old.map(|it| format!("{directory}/{it}")));
+            let mut old = self.folder.list(directory).await?;
+            old.retain(|it| time_in(it).is_some_and(|it| it < position.swept_before_ms));
+            unused.extend(
+                old.into_iter()
+                    .map(|it| self.folder.key(&format!("{directory}/{it}"))),
+            );
         }
         for snapshot in &table.metadata.snapshots {
             if unused.is_empty() {
                 break;
             }
-            unused.remove(self.folder.path_of(&snapshot.manifest_list)?);
+            unused.remove(self.folder.key_of(&snapshot.manifest_list)?);
+            let is_skipped = PlantedBug::HistorySwept.is_active()
+                && table.metadata.current_snapshot() != Some(snapshot);
             for manifest in self.manifests_of(snapshot).await? {
-                unused.remove(self.folder.path_of(&manifest.manifest_path)?);
-                // The table is only appended to, so the current snapshot has all data files.
-                if table.metadata.current_snapshot() == Some(snapshot) {
+                unused.remove(self.folder.key_of(&manifest.manifest_path)?);
+                if !is_skipped && seen.insert(manifest.manifest_path.clone()) {
                     for entry in self.entries_of(manifest).await? {
-                        unused.remove(self.folder.path_of(&entry.data_file.file_path)?);
+                        unused.remove(self.folder.key_of(&entry.data_file.file_path)?);
                     }
                 }
             }
         }
-        for path in &unused {
-            self.folder.delete(path).await?;
+        for key in &unused {
+            self.folder.store.delete(key).await?;
         }
         if !unused.is_empty() {
             tracing::info!(
@@ -69,6 +88,6 @@ impl Table<'_> {
                 "Deleted files that the table of a capture does not use"
             );
         }
-        Ok(())
+        Ok(table)
     }
 }

@@ -1,19 +1,30 @@
 //! Loads and changes a table, in its folder or through a REST catalog.
 
-use ottla_iceberg::change::{METADATA_FILES_KEPT, TableChange};
+use ottla_iceberg::change::TableChange;
+use ottla_iceberg::error::TableError;
+use ottla_iceberg::maintenance::MaintenanceRules;
 use ottla_iceberg::metadata::TableMetadata;
+use ottla_iceberg::view::StateView;
+use ottla_protocol::extensions::job_definition::CaptureDefinition;
 use ottla_protocol::extensions::jobs::TableStatus;
 
+use super::error::CaptureError;
 use super::folder::TableFolder;
-use super::rest::RestCatalog;
+use super::rest::{CatalogError, RestCatalog};
 use super::shared::folder_of;
 use crate::service::JobRunner;
+
+/// A file of this size is large enough for any engine.
+const SMALL_FILE_BYTES_MAX: usize = 32 << 20;
 
 pub(super) struct Table<'a> {
     pub(super) runner: &'a JobRunner,
     pub(super) folder: TableFolder,
     catalog: Option<&'a RestCatalog>,
     name: &'a str,
+    pub(super) rules: MaintenanceRules,
+    /// Another writer can be at work while writer 0 maintains the table.
+    pub(super) has_other_writers: bool,
 }
 
 pub(super) struct LoadedTable {
@@ -25,7 +36,7 @@ pub(super) struct LoadedTable {
 }
 
 impl LoadedTable {
-    /// Whether captures merge its manifests and delete its unused files.
+    /// Whether captures merge its files and delete the unused ones.
     pub(super) fn needs_upkeep(&self) -> bool {
         self.version
             .is_some_and(|it| self.metadata.is_written_only_by_captures(it))
@@ -43,6 +54,14 @@ impl LoadedTable {
             rows: snapshot.map_or(Some(0), |it| it.total_rows()),
             error_rows: position.error_rows,
             missed_offsets: position.missed_offsets,
+            data_files: snapshot.map_or(Some(0), |it| it.total_files()),
+            expired_rows: position.expired_rows,
+            maintenance_error: (self.version.is_some() && !self.needs_upkeep()).then(|| {
+                "it has stopped, because another program has committed to the table".to_owned()
+            }),
+            view: (self.metadata.columns().ok())
+                .and_then(|it| serde_json::to_string(&StateView::of(&it, &position)?).ok())
+                .map(Into::into),
         }
     }
 }
@@ -51,17 +70,26 @@ impl<'a> Table<'a> {
     pub(super) fn new(
         runner: &'a JobRunner,
         name: &'a str,
-        has_catalog: bool,
-    ) -> Result<Table<'a>, String> {
-        let missing = "there is no outside catalog: the operator must set the broker setting ottla.capture.catalog.uri";
-        let catalog = has_catalog
-            .then(|| runner.captures.catalog.as_ref().ok_or(missing))
-            .transpose()?;
+        definition: &CaptureDefinition,
+    ) -> Result<Table<'a>, CaptureError> {
+        let catalog = || {
+            runner
+                .captures
+                .catalog
+                .as_ref()
+                .ok_or(CaptureError::NoCatalog)
+        };
         Ok(Table {
             runner,
+            catalog: definition.has_catalog.then(catalog).transpose()?,
             folder: folder_of(runner, name)?,
-            catalog,
             name,
+            rules: MaintenanceRules {
+                history_ms: definition.history_ms,
+                retention_ms: definition.retention_ms,
+                small_bytes: (runner.captures.turn_bytes / 4).min(SMALL_FILE_BYTES_MAX) as i64,
+            },
+            has_other_writers: definition.writers > 1,
         })
     }
 
@@ -76,31 +104,32 @@ impl<'a> Table<'a> {
     /// Runs work on the table's metadata, which may take long.
     pub(super) async fn computed<T: Send + 'static>(
         &self,
-        work: impl FnOnce() -> Result<T, String> + Send + 'static,
-    ) -> Result<T, String> {
+        work: impl FnOnce() -> Result<T, CaptureError> + Send + 'static,
+    ) -> Result<T, CaptureError> {
         self.runner.captures.threads.run_for_metadata(work).await
     }
 
-    pub(super) async fn load(&self) -> Result<Option<LoadedTable>, String> {
+    pub(super) async fn load(&self) -> Result<Option<LoadedTable>, CaptureError> {
         if let Some(catalog) = self.catalog {
-            return catalog.load(self.name).await;
+            return Ok(catalog.load(self.name).await?);
         }
         let Some((version, json)) = self.folder.read_newest().await? else {
             return Ok(None);
         };
-        Ok(Some(self.loaded(
-            self.computed(move || TableMetadata::parse(&json)).await?,
-            version,
-        )))
+        Ok(Some(
+            self.loaded(
+                self.computed(move || Ok(TableMetadata::parse(&json)?))
+                    .await?,
+                version,
+            ),
+        ))
     }
 
-    pub(super) async fn reload(&self) -> Result<LoadedTable, String> {
-        self.load()
-            .await?
-            .ok_or_else(|| "the table does not exist".to_owned())
+    pub(super) async fn reload(&self) -> Result<LoadedTable, CaptureError> {
+        self.load().await?.ok_or(CaptureError::NoTable)
     }
 
-    pub(super) async fn check_room(&self) -> Result<(), String> {
+    pub(super) async fn check_room(&self) -> Result<(), CaptureError> {
         match self.catalog {
             Some(_) => self.folder.list("").await.map(drop),
             None => self.folder.check_room().await,
@@ -108,14 +137,14 @@ impl<'a> Table<'a> {
     }
 
     /// Does nothing if another writer has created the table meanwhile.
-    pub(super) async fn create(&self, metadata: TableMetadata) -> Result<(), String> {
+    pub(super) async fn create(&self, metadata: TableMetadata) -> Result<(), CaptureError> {
         self.check_room().await?;
         let Some(catalog) = self.catalog else {
             return self.write_version(metadata, 1).await.map(drop);
         };
         match catalog.create(self.name, &metadata).await? {
             Some(created) if created.metadata.columns() != metadata.columns() => {
-                Err("the catalog has changed the columns of the new table".to_owned())
+                Err(CatalogError::ChangedColumns.into())
             }
             _ => Ok(()),
         }
@@ -127,12 +156,11 @@ impl<'a> Table<'a> {
         &self,
         base: LoadedTable,
         change: &TableChange,
-    ) -> Result<(LoadedTable, bool), String> {
+    ) -> Result<(LoadedTable, bool), CaptureError> {
         let committed = match (self.catalog, base.version) {
             (Some(catalog), _) => {
-                catalog
-                    .commit(self.name, change.request(&base.metadata))
-                    .await
+                let committing = catalog.commit(self.name, change.request(&base.metadata));
+                committing.await.map_err(CaptureError::from)
             }
             (None, version) => {
                 let (mut metadata, version) = (
@@ -142,8 +170,12 @@ impl<'a> Table<'a> {
                 metadata.apply(
                     change,
                     (version, &base.location),
-                    self.runner.broker.clock.now_ms(),
+                    (self.runner.broker.clock.now_ms(), self.rules.history_ms),
                 );
+                // In Azure, release 0.2.0 has written a location that most readers cannot open.
+                if metadata.location.starts_with("az://") {
+                    metadata.location = self.folder.location();
+                }
                 self.write_version(metadata, version + 1).await
             }
         };
@@ -160,11 +192,12 @@ impl<'a> Table<'a> {
         &self,
         metadata: TableMetadata,
         version: u64,
-    ) -> Result<Option<LoadedTable>, String> {
+    ) -> Result<Option<LoadedTable>, CaptureError> {
         let (json, metadata) = self
             .computed(move || {
                 Ok((
-                    serde_json::to_vec(&metadata).map_err(|it| it.to_string())?,
+                    serde_json::to_vec(&metadata)
+                        .map_err(|it| TableError::InvalidMetadata(it.to_string()))?,
                     metadata,
                 ))
             })
@@ -179,16 +212,15 @@ impl<'a> Table<'a> {
         if versions.last() != Some(&version) {
             return Ok(None);
         }
-        for old in versions
-            .iter()
-            .filter(|it| table.needs_upkeep() && **it + (METADATA_FILES_KEPT as u64) < version)
-        {
+        for old in versions.iter().filter(|it| {
+            table.needs_upkeep() && **it + (table.metadata.earlier_versions() as u64) < version
+        }) {
             self.folder.delete_version(*old).await?;
         }
         Ok(Some(table))
     }
 
-    pub(super) async fn update_hint(&self) -> Result<(), String> {
+    pub(super) async fn update_hint(&self) -> Result<(), CaptureError> {
         if self.catalog.is_some() {
             Ok(())
         } else {

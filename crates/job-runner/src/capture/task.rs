@@ -8,6 +8,8 @@ use ottla_protocol::extensions::job_definition::{CAPTURE_TOPIC, JobDefinition, c
 use ottla_protocol::extensions::jobs::{ID_PREFIX, JobStatus};
 use tokio::time::{Instant, sleep};
 
+use super::error::CaptureError;
+use super::maintenance::Maintenance;
 use super::round::{SeenTable, Writer};
 use super::table::Table;
 use crate::defined::DefinedSettings;
@@ -24,8 +26,10 @@ const BACKOFF_FACTOR: u32 = 8;
 struct Progress {
     /// Any change of them makes a commit due.
     configs: Arc<Configs>,
-    /// It is `None` if the table has to be loaded.
     seen: Option<SeenTable>,
+    /// Otherwise, the table has to be loaded even if no record is pending.
+    is_current: bool,
+    maintenance: Maintenance,
     status: JobStatus,
     due_at: Option<Instant>,
     measured_at: Option<Instant>,
@@ -42,6 +46,8 @@ pub(crate) async fn run(job: Instance) {
                     reason: None,
                     ..progress.status
                 },
+                seen: progress.seen,
+                maintenance: progress.maintenance,
                 ..Progress::default()
             };
         }
@@ -49,12 +55,12 @@ pub(crate) async fn run(job: Instance) {
             && let Err(error) = Box::pin(advance(&job, &settings, &mut progress)).await
         {
             tracing::debug!(partition = %job.name, group = job.group, %error, "A capture has failed, and starts again");
-            (progress.seen, progress.due_at) = (
-                None,
+            (progress.is_current, progress.due_at) = (
+                false,
                 Some(Instant::now() + progress.failing.note() * BACKOFF_FACTOR),
             );
             if progress.failing.is_lasting() || settings.work.is_err() {
-                progress.status.reason = Some(error);
+                progress.status.reason = Some(error.to_string());
             }
         }
         // It is shown as starting until it has seen its table.
@@ -93,18 +99,20 @@ async fn advance(
     job: &Instance,
     settings: &DefinedSettings,
     progress: &mut Progress,
-) -> Result<(), String> {
+) -> Result<(), CaptureError> {
     let (now, broker) = (Instant::now(), &job.runner.broker);
     let is_due = progress.due_at.is_none_or(|it| it <= now);
-    if !is_due
-        && (progress.seen.is_none()
-            || progress
-                .measured_at
-                .is_some_and(|it| now - it < LAG_INTERVAL))
-    {
+    let is_measured = progress
+        .measured_at
+        .is_some_and(|it| now - it < LAG_INTERVAL);
+    if !is_due && (!progress.is_current || is_measured) {
         return Ok(());
     }
-    let (principal, JobDefinition::Capture(definition)) = settings.work.as_ref()? else {
+    let work = settings
+        .work
+        .as_ref()
+        .map_err(|it| CaptureError::Definition(it.clone()));
+    let (principal, JobDefinition::Capture(definition)) = work? else {
         unreachable!("the configs are those of a capture")
     };
     let writer = Writer {
@@ -120,15 +128,19 @@ async fn advance(
         table: Table::new(
             &job.runner,
             job.group.strip_prefix(ID_PREFIX).unwrap_or_default(),
-            definition.has_catalog,
+            definition,
         )?,
     };
     let mut pending = pending_records(&writer, progress.seen.as_ref()).await?;
     if is_due {
+        // It counts even if the round fails.
+        progress.status.pending_records = pending;
         let mut is_behind = false;
-        if pending != Some(0) {
+        // Writer 0 has to notice the files that the others add.
+        let watches_others = job.name.partition == 0 && definition.writers > 1;
+        if pending != Some(0) || !progress.is_current || watches_others {
             let seen = progress.seen.insert(Box::pin(writer.round()).await?);
-            (is_behind, progress.status.table) = (seen.is_behind, Some(seen.status.clone()));
+            (is_behind, progress.is_current) = (seen.is_behind, true);
             pending = pending_records(&writer, Some(seen)).await?;
         } else if job.name.partition == 0 {
             // A former writer's hint may have arrived late.
@@ -140,6 +152,16 @@ async fn advance(
         progress.status.next_due_ms.take_if(|_| !is_behind);
         progress.status.reason = None;
         progress.failing.end();
+    }
+    if let Some(seen) = &mut progress.seen {
+        if job.name.partition == 0 && progress.maintenance.is_due(&writer.table, seen) {
+            Box::pin(progress.maintenance.run(&writer, seen)).await?;
+        }
+        let table = progress.status.table.insert(seen.status.clone());
+        table.maintenance_error = table
+            .maintenance_error
+            .take()
+            .or(progress.maintenance.error());
     }
     let due_ms = progress.due_at.map(|it| {
         broker.cluster_time_ms() + it.saturating_duration_since(Instant::now()).as_millis() as i64
@@ -157,7 +179,7 @@ async fn advance(
 async fn pending_records(
     writer: &Writer<'_>,
     seen: Option<&SeenTable>,
-) -> Result<Option<u64>, String> {
+) -> Result<Option<u64>, CaptureError> {
     let Some(seen) = seen else { return Ok(None) };
     let ends = writer.ends().await?;
     Ok(ends

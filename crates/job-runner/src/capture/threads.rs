@@ -7,6 +7,8 @@ use ottla_platform::work::{DedicatedRuntime, HAS_THREADS, blocking};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+use super::error::CaptureError;
+
 /// At most this many metadata files are decoded or encoded at the same time.
 const METADATA_TURNS: usize = 2;
 
@@ -29,8 +31,8 @@ impl EncodingThreads {
     /// This work has turns of its own, so that a commit does not wait for the writers of other captures.
     pub(super) async fn run_for_metadata<T: Send + 'static>(
         &self,
-        work: impl FnOnce() -> Result<T, String> + Send + 'static,
-    ) -> Result<T, String> {
+        work: impl FnOnce() -> Result<T, CaptureError> + Send + 'static,
+    ) -> Result<T, CaptureError> {
         let _turn = self.metadata_turns.acquire().await;
         self.run(work).await
     }
@@ -38,17 +40,17 @@ impl EncodingThreads {
     /// The caller must hold a turn, which limits the number of threads.
     pub(super) async fn run<T: Send + 'static>(
         &self,
-        work: impl FnOnce() -> Result<T, String> + Send + 'static,
-    ) -> Result<T, String> {
+        work: impl FnOnce() -> Result<T, CaptureError> + Send + 'static,
+    ) -> Result<T, CaptureError> {
         if !HAS_THREADS {
-            return blocking(work).await.map_err(|it| it.to_string())?;
+            return blocking(work).await?;
         }
         let idle = self.idle.lock().pop();
         let thread = idle
             .map_or_else(|| DedicatedRuntime::start("capture-encoder"), Ok)
-            .map_err(|why| format!("a thread for encoding records cannot start: {why}"))?;
+            .map_err(CaptureError::NoThread)?;
         let result = thread.handle().spawn(async move { work() }).await;
-        let result = result.map_err(|_| "the thread that encodes records has ended")?;
+        let result = result.map_err(|_| CaptureError::ThreadEnded)?;
         self.idle.lock().push(thread);
         result
     }
@@ -75,7 +77,7 @@ mod tests {
         let threads = EncodingThreads::default();
         let works = (0..50).map(|number| threads.run_for_metadata(move || Ok(number)));
         let results = futures::executor::block_on(futures::future::try_join_all(works));
-        assert_eq!(results, Ok(Vec::from_iter(0..50)));
+        assert_eq!(results.unwrap(), Vec::from_iter(0..50));
         assert!((1..=METADATA_TURNS).contains(&threads.idle.lock().len()));
     }
 }

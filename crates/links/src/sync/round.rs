@@ -174,7 +174,11 @@ impl Round<'_> {
         let (link, follows) = (self.link, !self.pairing.leads);
         match kind {
             StateKind::Schemas if follows && link.copies_schemas => {
-                Box::pin(memory.schemas.copy(self, source)).await
+                let began_ms = self.runner.broker.cluster_time_ms();
+                Box::pin(memory.schemas.copy(self, source)).await?;
+                let is_equal = self.report.differences.iter().all(|it| it.kind != kind);
+                self.report.schemas_read_ms = is_equal.then_some(began_ms);
+                Ok(())
             }
             StateKind::Tenants if follows && link.copies_acls => {
                 Box::pin(tenants::copy_tenants(self, source)).await

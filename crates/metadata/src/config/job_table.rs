@@ -1,14 +1,14 @@
 //! The keys of the configurations of jobs, which are groups.
 
 use ottla_protocol::extensions::job_definition::{
-    CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HOLD, CAPTURE_INTERVAL, CAPTURE_PARTITION_BY,
-    CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS, DEFAULT_FORMAT, FLUSH, FUNCTION_ENV,
-    FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE, FUNCTION_PARTITIONER, FUNCTION_TO,
-    FUNCTION_TOMBSTONES, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT, FUNCTION_VALUE_MESSAGE,
-    FUNCTION_WASM, PLACEMENT, PUSH_CLIENT_ID, PUSH_CLIENT_SECRET, PUSH_CONCURRENCY, PUSH_FILTER,
-    PUSH_HEADERS, PUSH_OAUTH_PREFIX, PUSH_PREVIOUS_SECRET, PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT,
-    PUSH_TOKEN_URL, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT, PartFormat, REDRIVE_TOPIC, RESTART,
-    TARGET_SCHEMAS, TimePartitioning,
+    CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HISTORY, CAPTURE_HOLD, CAPTURE_INTERVAL,
+    CAPTURE_PARTITION_BY, CAPTURE_RETENTION, CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS,
+    DEFAULT_FORMAT, FLUSH, FUNCTION_ENV, FUNCTION_JQ, FUNCTION_KEY_FORMAT, FUNCTION_KEY_MESSAGE,
+    FUNCTION_PARTITIONER, FUNCTION_TO, FUNCTION_TOMBSTONES, FUNCTION_TOPIC, FUNCTION_VALUE_FORMAT,
+    FUNCTION_VALUE_MESSAGE, FUNCTION_WASM, PLACEMENT, PUSH_CLIENT_ID, PUSH_CLIENT_SECRET,
+    PUSH_CONCURRENCY, PUSH_FILTER, PUSH_HEADERS, PUSH_OAUTH_PREFIX, PUSH_PREVIOUS_SECRET,
+    PUSH_SCOPE, PUSH_SECRET, PUSH_TIMEOUT, PUSH_TOKEN_URL, PUSH_TOPIC, PUSH_URL, PUSH_VALUE_FORMAT,
+    PartFormat, REDRIVE_TOPIC, RESTART, TARGET_SCHEMAS, TimePartitioning,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{PAUSED, SKIP};
@@ -37,16 +37,20 @@ pub(super) const JOB_KEYS: &[GroupKey] = &[
         that the broker setting ottla.capture.catalog.uri names. It cannot be changed."),
     key((CAPTURE_FROM, ConfigType::String, "earliest", GroupValueRule::ByType), "Where a new table starts: earliest, latest, \
         or a time in milliseconds since 1970."),
+    key((CAPTURE_HISTORY, ConfigType::Long, "86400000", GroupValueRule::Within(1000, 1 << 45)), "How long a snapshot of the \
+        table can still be read after the next one has replaced it. It must be longer than the longest query."),
     key((CAPTURE_HOLD, ConfigType::Long, "86400000", GroupValueRule::Within(0, 1 << 45)), "How much longer retention keeps \
         records that are not captured yet."),
     key((CAPTURE_INTERVAL, ConfigType::Long, "300000", GroupValueRule::Within(10, 86_400_000)), "How often new records are \
         committed to the table. The longest interval is one day."),
     key((CAPTURE_PARTITION_BY, ConfigType::String, "day", GroupValueRule::OneOf(&TimePartitioning::NAMES)), "How a new table \
         is partitioned by the timestamps of the records: day, hour or none. It cannot be changed."),
+    key((CAPTURE_RETENTION, ConfigType::Long, "-1", GroupValueRule::Within(-1, 1 << 45)), "A data file is deleted from the \
+        table when the timestamps of all its rows are older than this. The value -1 keeps all rows."),
     text(CAPTURE_TOPIC, "The topic whose records become the rows of a table. It cannot be changed."),
     key((CAPTURE_VALUE_FORMAT, ConfigType::String, "", FORMAT), "With schema, each field of the values becomes a column. With \
         text, json or bytes, the value is one column. The default is schema if the topic had a subject when the job was \
-        created, and otherwise text."),
+        created. Otherwise, values that name a schema are decoded with it, and all others are text."),
     key((CAPTURE_WRITERS, ConfigType::Int, "1", GroupValueRule::Within(1, 64)), "The number of writers among which the \
         topic's partitions are divided, from 1 to 64."),
     text(FUNCTION_ENV, "The environment variables of the function, as a JSON object. Anyone who can describe the group's \
@@ -138,6 +142,8 @@ const fn secret(name: &'static str, documentation: &'static str) -> GroupKey {
 /// Whether a config of a job needs brokers of [`JOB_OPTIONS_LEVEL`](crate::record::JOB_OPTIONS_LEVEL).
 pub(crate) fn is_job_option(name: &str) -> bool {
     [
+        CAPTURE_HISTORY,
+        CAPTURE_RETENTION,
         FUNCTION_KEY_MESSAGE,
         FUNCTION_PARTITIONER,
         FUNCTION_VALUE_MESSAGE,

@@ -5,9 +5,13 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use super::capture_definition::parse_capture;
+pub use super::capture_definition::{
+    CaptureDefinition, CaptureStart, TimePartitioning, capture_writers,
+};
 use super::jobs::{FORWARD_PREFIX, PAUSED, SKIP};
 
-type Configs = BTreeMap<String, String>;
+pub(super) type Configs = BTreeMap<String, String>;
 
 pub const FUNCTION_PREFIX: &str = "ottla.function.";
 pub const FUNCTION_TOPIC: &str = "ottla.function.topic";
@@ -49,6 +53,10 @@ pub const CAPTURE_PARTITION_BY: &str = "ottla.capture.partition.by";
 pub const CAPTURE_WRITERS: &str = "ottla.capture.writers";
 pub const CAPTURE_HOLD: &str = "ottla.capture.hold.ms";
 pub const CAPTURE_CATALOG: &str = "ottla.capture.catalog";
+pub const CAPTURE_HISTORY: &str = "ottla.capture.history.ms";
+pub const CAPTURE_RETENTION: &str = "ottla.capture.retention.ms";
+/// A read-only config with the columns for `ottla capture view`. It is described only if it is asked for by name.
+pub const TABLE_VIEW: &str = "ottla.job.view";
 /// Any change of it makes a capture commit at once.
 pub const FLUSH: &str = "ottla.job.flush";
 /// `TIME:START` makes a capture continue at `START`, once. `TIME` must be later than that of the last restart.
@@ -83,58 +91,6 @@ pub enum JobDefinition {
     Function(FunctionDefinition),
     Push(PushDefinition),
     Capture(CaptureDefinition),
-}
-
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct CaptureDefinition {
-    /// Where a new table starts.
-    pub from: CaptureStart,
-    /// When someone has last chosen new offsets, and which.
-    pub restart: Option<(i64, CaptureStart)>,
-    pub interval_ms: u64,
-    pub value_format: PartFormat,
-    pub partition_by: TimePartitioning,
-    pub writers: usize,
-    pub hold_ms: i64,
-    pub has_catalog: bool,
-}
-
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum CaptureStart {
-    Earliest,
-    Latest,
-    /// The offsets that the table has.
-    Table,
-    Time(i64),
-}
-
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum TimePartitioning {
-    Day,
-    Hour,
-    None,
-}
-
-impl TimePartitioning {
-    pub const NAMES: [&str; 3] = ["day", "hour", "none"];
-
-    pub fn name(self) -> &'static str {
-        Self::NAMES[self as usize]
-    }
-}
-
-impl FromStr for CaptureStart {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<CaptureStart, &'static str> {
-        match (text, text.parse()) {
-            ("earliest", _) => Ok(CaptureStart::Earliest),
-            ("latest", _) => Ok(CaptureStart::Latest),
-            ("table", _) => Ok(CaptureStart::Table),
-            (_, Ok(ms @ 0..)) => Ok(CaptureStart::Time(ms)),
-            _ => Err("it must be earliest, latest or a number of milliseconds since 1970"),
-        }
-    }
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -232,45 +188,6 @@ impl JobDefinition {
             )),
         }
     }
-}
-
-fn parse_capture(configs: &Configs) -> Result<CaptureDefinition, String> {
-    required(configs, CAPTURE_TOPIC)?;
-    if configs.contains_key(DEAD_LETTER_TOPIC) {
-        return Err(format!(
-            "{DEAD_LETTER_TOPIC} has no effect on a capture, which turns every record into a row"
-        ));
-    }
-    let restart = text(configs, RESTART).map(|it| {
-        let restart = it
-            .split_once(':')
-            .and_then(|(time, start)| Some((time.parse().ok()?, start.parse().ok()?)));
-        restart.ok_or_else(|| format!("{RESTART} must have the form TIME:START"))
-    });
-    let is =
-        |name, value: &str| text(configs, name).is_some_and(|it| it.eq_ignore_ascii_case(value));
-    let partition_by = [TimePartitioning::Hour, TimePartitioning::None]
-        .into_iter()
-        .find(|it| is(CAPTURE_PARTITION_BY, it.name()));
-    Ok(CaptureDefinition {
-        from: parsed(configs, CAPTURE_FROM)?.unwrap_or(CaptureStart::Earliest),
-        restart: restart.transpose()?,
-        interval_ms: parsed(configs, CAPTURE_INTERVAL)?.unwrap_or(300_000),
-        value_format: value_format(configs, CAPTURE_VALUE_FORMAT)?,
-        partition_by: partition_by.unwrap_or(TimePartitioning::Day),
-        writers: capture_writers(configs),
-        hold_ms: parsed(configs, CAPTURE_HOLD)?.unwrap_or(86_400_000),
-        has_catalog: is(CAPTURE_CATALOG, "true"),
-    })
-}
-
-/// Writer N runs on the leader of partition N, so a topic with fewer partitions has fewer writers.
-pub fn capture_writers(configs: &Configs) -> usize {
-    parsed(configs, CAPTURE_WRITERS)
-        .ok()
-        .flatten()
-        .unwrap_or(1)
-        .max(1)
 }
 
 /// The IDs of the schemas that the controller has chosen for a job, by subject.
@@ -383,15 +300,15 @@ fn value_format(configs: &Configs, name: &str) -> Result<PartFormat, String> {
     Ok(parsed(configs, name)?.unwrap_or(default))
 }
 
-fn text<'a>(configs: &'a Configs, name: &str) -> Option<&'a str> {
+pub(super) fn text<'a>(configs: &'a Configs, name: &str) -> Option<&'a str> {
     Some(configs.get(name)?.trim()).filter(|it| !it.is_empty())
 }
 
-fn required<'a>(configs: &'a Configs, name: &str) -> Result<&'a str, String> {
+pub(super) fn required<'a>(configs: &'a Configs, name: &str) -> Result<&'a str, String> {
     text(configs, name).ok_or_else(|| format!("the job needs the config {name}"))
 }
 
-fn parsed<T: FromStr<Err: std::fmt::Display>>(
+pub(super) fn parsed<T: FromStr<Err: std::fmt::Display>>(
     configs: &Configs,
     name: &str,
 ) -> Result<Option<T>, String> {

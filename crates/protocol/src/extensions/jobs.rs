@@ -4,6 +4,8 @@
 //! topic `orders.later`, and its group is `ottla.job.forward.orders.later`. Jobs with other names are
 //! [functions and push subscriptions](super::job_definition).
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
 use crate::Offset;
@@ -85,11 +87,24 @@ pub struct TableStatus {
     pub error_rows: u64,
     /// How many offsets were deleted before they were captured.
     pub missed_offsets: u64,
+    pub data_files: Option<u64>,
+    /// How many rows the table's retention has deleted.
+    pub expired_rows: u64,
+    /// Why the table is not maintained as it should be.
+    pub maintenance_error: Option<String>,
+    /// The value of the config `ottla.job.view`, which can be large.
+    #[serde(skip)]
+    pub view: Option<Arc<str>>,
 }
 
 impl TableStatus {
-    /// A query for DuckDB. Only a table without an outside catalog can be found by its folder.
+    /// A query for DuckDB.
     pub fn query(&self) -> String {
+        format!("select * from {} limit 10", self.scan())
+    }
+
+    /// How DuckDB reads the table. Only a table without an outside catalog can be found by its folder.
+    pub fn scan(&self) -> String {
         let is_in_folder = self
             .metadata_location
             .strip_prefix(&self.location)
@@ -99,10 +114,7 @@ impl TableStatus {
         } else {
             &self.metadata_location
         };
-        format!(
-            "select * from iceberg_scan('{}') limit 10",
-            location.replace('\'', "''")
-        )
+        format!("iceberg_scan('{}')", location.replace('\'', "''"))
     }
 }
 

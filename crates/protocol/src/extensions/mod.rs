@@ -5,9 +5,10 @@
 //!   [`store_command`] define the JSON in tagged fields.
 //! - [`links`] and [`tenants`] define two more types of config resources.
 //! - [`jobs`], [`job_kind`], [`job_definition`] and [`growth`] define configs of groups and topics, and the status
-//!   that they return.
+//!   that they return. `capture_definition` has the part for captures.
 //! - [`state`] lists the kinds of state, and which of them backups and links contain.
 
+mod capture_definition;
 pub mod connection_report;
 pub mod delay_report;
 pub mod disk_report;

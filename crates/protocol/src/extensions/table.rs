@@ -10,7 +10,7 @@ use super::connection_report::CONNECTION_REPORT_TAG;
 use super::delay_report::DELAY_REPORT_TAG;
 use super::disk_report::DISK_REPORT_TAG;
 use super::growth::GROWTH_STATUS;
-use super::job_definition::WORKER_LOG;
+use super::job_definition::{TABLE_VIEW, WORKER_LOG};
 use super::jobs::STATUS_PREFIX;
 use super::links::{LINK_RESOURCE, PARTITION_STATUS_PREFIX, REPORT, TOPIC_STATUS_PREFIX};
 use super::memory_report::MEMORY_REPORT_TAG;
@@ -165,6 +165,11 @@ pub const EXTENSIONS: &[Extension] = &[
     config(
         "The output of a function",
         ("group", WORKER_LOG, ""),
+        "DESCRIBE_CONFIGS on the group, and READ on the source topic",
+    ),
+    config(
+        "The columns for the view of a capture",
+        ("group", TABLE_VIEW, ""),
         "DESCRIBE_CONFIGS on the group, and READ on the source topic",
     ),
 ];

@@ -4,7 +4,7 @@ use std::fmt::LowerExp;
 
 use super::json::AvroJson;
 
-pub(super) fn push_json(out: &mut String, json: &AvroJson) {
+pub(crate) fn push_json(out: &mut String, json: &AvroJson) {
     match json {
         AvroJson::Null => out.push_str("null"),
         AvroJson::Boolean(value) => out.push_str(&value.to_string()),

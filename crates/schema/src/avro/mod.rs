@@ -31,5 +31,7 @@ mod types;
 mod unions;
 
 pub(crate) use json::AvroJson;
+#[cfg(feature = "schemas")]
+pub(crate) use json_text::push_json;
 pub(crate) use place::AvroPlace;
 pub(crate) use schema::AvroSchema;

@@ -12,7 +12,7 @@ use super::{check, compare, encode, render, typed};
 use crate::exact::ExactOptions;
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText, SchemaRules};
 use crate::source_place::SourcePlace;
-use crate::typed::{Budget, DataType, DataValue};
+use crate::typed::{Budget, DecodedValue, TypeRules, ValueType};
 
 pub(crate) struct AvroSchema {
     types: AvroTypes,
@@ -166,23 +166,23 @@ impl AvroSchema {
         }
     }
 
-    pub(crate) fn data_type(&self, _: &[u8]) -> Result<DataType, String> {
-        typed::data_type(
-            &self.types,
-            self.root,
-            &mut Vec::new(),
-            &mut Budget::of_types(),
-        )
+    pub(crate) fn value_type(
+        &self,
+        _: Option<&str>,
+        rules: TypeRules,
+    ) -> Result<ValueType, String> {
+        let budget = &mut Budget::of_types();
+        typed::data_type((&self.types, rules), self.root, &mut Vec::new(), budget).map(Into::into)
     }
 
     pub(crate) fn data_value<'a>(
         &'a self,
-        data_type: &DataType,
+        value_type: &ValueType,
         payload: &'a [u8],
-    ) -> Result<DataValue<'a>, Mismatch> {
+    ) -> Result<DecodedValue<'a>, Mismatch> {
         self.check(payload)?;
-        typed::data_value((&self.types, &self.layout), (self.root, data_type), payload)
-            .map_err(Mismatch)
+        let root = (self.root, &value_type.data_type);
+        typed::data_value((&self.types, &self.layout), root, payload).map_err(Mismatch)
     }
 
     pub(crate) fn record_names(&self) -> Vec<String> {

@@ -1,69 +1,84 @@
 //! From bytes that were checked to values for a table. A union of null and one type is that type. Any other union is a
 //! struct with a field for each branch.
 
-use num_bigint::BigInt;
 use uuid::Uuid;
 
 use super::check::{AvroFlaw, AvroWalker};
+use super::json::{AvroJson, member};
 use super::layout::AvroLayout;
 use super::logical::{AvroDecimal, AvroTemporal, LogicalType};
 use super::render::render_next;
-use super::types::{AvroKind, AvroPrimitive, AvroTypeId, AvroTypes};
+use super::types::{AvroKind, AvroPrimitive, AvroType, AvroTypeId, AvroTypes};
+use crate::connect::{ConnectType, VARIABLE_DECIMAL, decimal_type};
+use crate::scalars::{DECIMAL_DIGITS_MAX, Misfit, decimal_of_bytes, time_of_count, time_of_text};
 use crate::typed::{
-    Budget, DataField, DataType, DataValue, JSON_BYTES_MAX, TYPE_DEPTH_MAX, weight,
+    Budget, DataField, DataType, DataValue, DecodedValue, Decoding, JSON_BYTES_MAX, TYPE_DEPTH_MAX,
+    TypeRules, UnionRole, weight,
 };
-
-const DECIMAL_DIGITS_MAX: usize = 38;
-const MICROS_PER_SECOND: i64 = 1_000_000;
 
 fn is_null(types: &AvroTypes, id: AvroTypeId) -> bool {
     matches!(types[id].kind, AvroKind::Primitive(AvroPrimitive::Null))
 }
 
+fn not_null(types: &AvroTypes, branches: &[AvroTypeId]) -> Vec<AvroTypeId> {
+    Vec::from_iter(branches.iter().copied().filter(|it| !is_null(types, *it)))
+}
+
+/// The type itself, unless it is a union of null and one other type.
+fn without_null(types: &AvroTypes, id: AvroTypeId) -> AvroTypeId {
+    match &types[id].kind {
+        AvroKind::Union(branches) => match not_null(types, branches)[..] {
+            [only] => only,
+            _ => id,
+        },
+        _ => id,
+    }
+}
+
+fn branch_name(avro_type: &AvroType) -> String {
+    let label = avro_type.label();
+    label.rsplit('.').next().unwrap_or_default().to_owned()
+}
+
 /// `enclosing` has the types that lead to this one.
 pub(super) fn data_type(
-    types: &AvroTypes,
+    (types, rules): (&AvroTypes, TypeRules),
     id: AvroTypeId,
     enclosing: &mut Vec<AvroTypeId>,
     budget: &mut Budget,
 ) -> Result<DataType, String> {
-    let not_null = |branches: &[AvroTypeId]| {
-        Vec::from_iter(branches.iter().copied().filter(|it| !is_null(types, *it)))
-    };
-    if let AvroKind::Union(branches) = &types[id].kind
-        && let [only] = not_null(branches)[..]
-    {
-        return data_type(types, only, enclosing, budget);
-    }
+    let (id, is_extended) = (without_null(types, id), rules == TypeRules::Extended);
     budget.spend(1)?;
-    if let Some(simple) = simple_type(types, id) {
+    let of_connect = is_extended.then(|| type_of_connect(types, id)).flatten();
+    if let Some(simple) = of_connect.or_else(|| simple_type(types, id)) {
         return Ok(simple);
     } else if enclosing.contains(&id) || enclosing.len() == TYPE_DEPTH_MAX {
         return Ok(DataType::Json);
     }
     enclosing.push(id);
-    let mut inner = |id| data_type(types, id, enclosing, budget);
+    let mut inner = |id| data_type((types, rules), id, enclosing, budget);
     let found = match &types[id].kind {
         AvroKind::Array(item) => DataType::List(inner(*item)?.into()),
         AvroKind::Map(value) => DataType::Map(DataType::String.into(), inner(*value)?.into()),
         AvroKind::Record(record) if !record.fields.is_empty() => {
             let fields = record.fields.iter().map(|it| {
+                let avro_type = &types[without_null(types, it.type_id)];
                 Ok(DataField {
                     aliases: it.aliases.clone(),
+                    union: match avro_type.kind {
+                        _ if !is_extended => UnionRole::None,
+                        AvroKind::Union(_) => UnionRole::Union,
+                        _ => UnionRole::Branch(branch_name(avro_type)),
+                    },
                     ..DataField::new(&it.name, inner(it.type_id)?)
                 })
             });
             DataType::Struct(fields.collect::<Result<_, String>>()?)
         }
         AvroKind::Union(branches) if branches.len() > 1 => {
-            let field = |it: AvroTypeId| {
-                Ok(DataField::new(
-                    types[it].label().rsplit('.').next().unwrap_or_default(),
-                    inner(it)?,
-                ))
-            };
+            let field = |it: AvroTypeId| Ok(DataField::new(&branch_name(&types[it]), inner(it)?));
             DataType::Struct(
-                not_null(branches)
+                not_null(types, branches)
                     .into_iter()
                     .map(field)
                     .collect::<Result<_, String>>()?,
@@ -75,11 +90,55 @@ pub(super) fn data_type(
     Ok(found)
 }
 
+fn connect_type(avro_type: &AvroType) -> Option<ConnectType> {
+    ConnectType::named(member(&avro_type.properties, "connect.name")?.as_str()?)
+}
+
+/// A name counts only on the type for which Connect uses it, and not against a logical type of Avro.
+fn type_of_connect(types: &AvroTypes, id: AvroTypeId) -> Option<DataType> {
+    use AvroPrimitive::{Bytes, Int, Long, String};
+    let (avro_type, logical) = (&types[id], LogicalType::of(&types[id]));
+    match (connect_type(avro_type)?, &avro_type.kind, logical) {
+        (ConnectType::Counted(it @ DataType::Date, _), AvroKind::Primitive(Int), None)
+        | (ConnectType::Counted(it, Some(_)), AvroKind::Primitive(Int | Long), None)
+        | (ConnectType::Text(it), AvroKind::Primitive(String), None) => Some(it),
+        // Without a precision of its own, a decimal gets one of 64 in Avro.
+        (ConnectType::Decimal, AvroKind::Primitive(Bytes), _) => decimal_type(
+            connect_parameter(avro_type, "connect.decimal.precision"),
+            &decimal_scale(avro_type)?.to_string(),
+        )
+        .filter(|_| !matches!(logical, Some(LogicalType::Decimal(it)) if it.precision <= DECIMAL_DIGITS_MAX.into())),
+        (ConnectType::VariableDecimal, AvroKind::Record(record), _) => {
+            let kinds = Vec::from_iter(record.fields.iter().map(|it| &types[it.type_id].kind));
+            matches!(kinds[..], [AvroKind::Primitive(Int), AvroKind::Primitive(Bytes)])
+                .then_some(VARIABLE_DECIMAL)
+        }
+        _ => None,
+    }
+}
+
+fn connect_parameter<'a>(avro_type: &'a AvroType, name: &str) -> Option<&'a str> {
+    match member(&avro_type.properties, "connect.parameters")? {
+        AvroJson::Object(parameters) => member(parameters, name)?.as_str(),
+        _ => None,
+    }
+}
+
+fn decimal_scale(avro_type: &AvroType) -> Option<i64> {
+    match LogicalType::of(avro_type) {
+        Some(LogicalType::Decimal(decimal)) => Some(decimal.scale as i64),
+        _ => connect_parameter(avro_type, "scale")?
+            .parse::<i32>()
+            .ok()
+            .map(i64::from),
+    }
+}
+
 fn simple_type(types: &AvroTypes, id: AvroTypeId) -> Option<DataType> {
     use AvroPrimitive as Primitive;
     Some(match (LogicalType::of(&types[id]), &types[id].kind) {
         (Some(LogicalType::Decimal(AvroDecimal { precision, scale })), _)
-            if precision <= DECIMAL_DIGITS_MAX =>
+            if precision <= DECIMAL_DIGITS_MAX.into() =>
         {
             DataType::Decimal {
                 precision: precision as u8,
@@ -111,32 +170,32 @@ pub(super) fn data_value<'a>(
     (types, layout): (&'a AvroTypes, &'a AvroLayout),
     (root, data_type): (AvroTypeId, &DataType),
     payload: &'a [u8],
-) -> Result<DataValue<'a>, String> {
-    // Confluent's serializers write these without a length.
-    if matches!(types[root].kind, AvroKind::Primitive(AvroPrimitive::Bytes)) {
-        return match LogicalType::of(&types[root]) {
-            Some(LogicalType::Decimal(decimal)) if *data_type == DataType::Json => {
-                decimal.text(payload).map(DataValue::text)
-            }
-            _ => of_bytes(data_type, payload),
-        };
-    }
-    let reader = AvroWalker::new(layout, payload);
-    ValueDecoder {
+) -> Result<DecodedValue<'a>, String> {
+    let mut decoder = ValueDecoder {
         types,
         layout,
-        reader,
-        items: Budget::of_items(),
+        reader: AvroWalker::new(layout, payload),
+        decoding: Decoding::new(),
         json_bytes_left: JSON_BYTES_MAX,
-    }
-    .value(root, data_type)
+    };
+    // Confluent's serializers write bytes without a length.
+    let value = match (&types[root].kind, LogicalType::of(&types[root])) {
+        (AvroKind::Primitive(AvroPrimitive::Bytes), Some(LogicalType::Decimal(decimal)))
+            if *data_type == DataType::Json =>
+        {
+            DataValue::text(decimal.text(payload)?)
+        }
+        (AvroKind::Primitive(AvroPrimitive::Bytes), _) => decoder.bytes(root, data_type, payload),
+        _ => decoder.value(root, data_type)?,
+    };
+    Ok(decoder.decoding.finish(value))
 }
 
 struct ValueDecoder<'a> {
     types: &'a AvroTypes,
     layout: &'a AvroLayout,
     reader: AvroWalker<'a>,
-    items: Budget,
+    decoding: Decoding,
     json_bytes_left: usize,
 }
 
@@ -154,7 +213,7 @@ impl<'a> ValueDecoder<'a> {
             (
                 AvroKind::Primitive(Primitive::Int | Primitive::Long),
                 DataType::Time | DataType::Timestamp { .. },
-            ) => self.micros(id)?,
+            ) => self.micros(id, data_type)?,
             (AvroKind::Primitive(Primitive::Int | Primitive::Long), _) => {
                 DataValue::Integer(self.reader.long()?)
             }
@@ -165,12 +224,16 @@ impl<'a> ValueDecoder<'a> {
                 DataValue::Real(f64::from_le_bytes(self.array()?))
             }
             (AvroKind::Primitive(Primitive::Bytes | Primitive::String), _) => {
-                of_bytes(data_type, self.reader.bytes()?)?
+                let bytes = self.reader.bytes()?;
+                self.bytes(id, data_type, bytes)
             }
             (AvroKind::Fixed(_), DataType::String) => {
                 DataValue::text(Uuid::from_bytes(self.array()?).to_string())
             }
-            (AvroKind::Fixed(size), _) => of_bytes(data_type, self.reader.take(*size)?)?,
+            (AvroKind::Fixed(size), _) => {
+                let bytes = self.reader.take(*size)?;
+                self.bytes(id, data_type, bytes)
+            }
             (AvroKind::Enum(it), _) => DataValue::Bytes(
                 it.symbols[self.reader.index(it.symbols.len(), AvroFlaw::Symbol)?]
                     .as_bytes()
@@ -179,9 +242,15 @@ impl<'a> ValueDecoder<'a> {
             (AvroKind::Record(record), DataType::Struct(fields)) => {
                 let mut values = Vec::with_capacity(fields.len());
                 for (field, typed) in record.fields.iter().zip(fields) {
+                    let was_flawless = self.decoding.is_flawless();
                     values.push(self.value(field.type_id, &typed.data_type)?);
+                    self.decoding.leave_field(was_flawless, &field.name);
                 }
                 DataValue::Struct(values)
+            }
+            (AvroKind::Record(_), DataType::Decimal { .. }) => {
+                let (scale, bytes) = (self.reader.long()?, self.reader.bytes()?);
+                self.decoding.fit(decimal_of_bytes(data_type, bytes, scale))
             }
             (AvroKind::Array(item), DataType::List(typed)) => {
                 DataValue::List(self.blocks(weight(typed), |it| it.value(*item, typed))?)
@@ -229,27 +298,33 @@ impl<'a> ValueDecoder<'a> {
         Ok(DataValue::text(json))
     }
 
-    /// Nanoseconds are rounded down.
-    fn micros(&mut self, id: AvroTypeId) -> Result<DataValue<'a>, String> {
-        let number = self.reader.long()?;
-        let per_second = match LogicalType::of(&self.types[id]) {
-            Some(LogicalType::Temporal(AvroTemporal::Time(unit)))
-                if (0..86_400 * unit).contains(&number) =>
-            {
-                Some(unit)
-            }
-            Some(LogicalType::Temporal(
-                AvroTemporal::Timestamp(unit) | AvroTemporal::LocalTimestamp(unit),
-            )) => Some(unit),
-            _ => None,
+    fn micros(&mut self, id: AvroTypeId, data_type: &DataType) -> Result<DataValue<'a>, String> {
+        use AvroTemporal::{LocalTimestamp, Time, Timestamp};
+        let (count, avro_type) = (self.reader.long()?, &self.types[id]);
+        let per_second = match LogicalType::of(avro_type) {
+            Some(LogicalType::Temporal(Time(it) | Timestamp(it) | LocalTimestamp(it))) => Some(it),
+            _ => match connect_type(avro_type) {
+                Some(ConnectType::Counted(_, per_second)) => per_second,
+                _ => None,
+            },
         };
-        let micros = per_second.and_then(|it| match it {
-            ..=MICROS_PER_SECOND => number.checked_mul(MICROS_PER_SECOND / it),
-            _ => Some(number.div_euclid(it / MICROS_PER_SECOND)),
-        });
-        micros
-            .map(DataValue::Integer)
-            .ok_or_else(|| "a time or a timestamp is out of range".to_owned())
+        let per_second = per_second.ok_or(Misfit::Type);
+        let micros = per_second.and_then(|it| time_of_count(data_type, count, it));
+        Ok(self.decoding.fit(micros))
+    }
+
+    #[inline]
+    fn bytes(&mut self, id: AvroTypeId, data_type: &DataType, bytes: &'a [u8]) -> DataValue<'a> {
+        let converted = match data_type {
+            DataType::Decimal { .. } => decimal_scale(&self.types[id])
+                .ok_or(Misfit::Type)
+                .and_then(|scale| decimal_of_bytes(data_type, bytes, scale)),
+            DataType::Date | DataType::Time | DataType::Timestamp { .. } => {
+                time_of_text(data_type, &String::from_utf8_lossy(bytes))
+            }
+            _ => return DataValue::Bytes(bytes.into()),
+        };
+        self.decoding.fit(converted)
     }
 
     fn blocks<T>(
@@ -266,7 +341,7 @@ impl<'a> ValueDecoder<'a> {
                 let _size = self.reader.long()?;
             }
             for _ in 0..count.unsigned_abs() {
-                self.items.spend(weight)?;
+                self.decoding.items.spend(weight)?;
                 items.push(item(self)?);
             }
         }
@@ -278,15 +353,4 @@ impl<'a> ValueDecoder<'a> {
             .try_into()
             .map_err(|_| AvroFlaw::End)
     }
-}
-
-fn of_bytes<'a>(data_type: &DataType, bytes: &'a [u8]) -> Result<DataValue<'a>, String> {
-    let DataType::Decimal { precision, .. } = data_type else {
-        return Ok(DataValue::Bytes(bytes.into()));
-    };
-    let number = i128::try_from(BigInt::from_signed_bytes_be(bytes)).ok();
-    let fitting = number.filter(|it| it.unsigned_abs() < 10_u128.pow((*precision).into()));
-    fitting
-        .map(DataValue::Decimal)
-        .ok_or_else(|| format!("a decimal has more than {precision} digits"))
 }

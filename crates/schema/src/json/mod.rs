@@ -7,7 +7,7 @@
 //! - [`limits`], [`cost`]: how much stack and time a schema may ask for;
 //! - [`parts`], [`compare`], [`compare_values`], [`compare_members`]: compatibility;
 //! - [`check`]: whether a record fits;
-//! - [`typed`]: from JSON to values for a table.
+//! - [`typed`], [`values`]: types and values for a table.
 
 mod check;
 mod compare;
@@ -23,5 +23,6 @@ mod patterns;
 mod repair;
 mod schema;
 mod typed;
+mod values;
 
 pub(crate) use schema::JsonSchema;

@@ -7,6 +7,8 @@ use jsonschema::Draft;
 use serde_json::{Map, Number, Value};
 
 use super::parts::{JsonPart, JsonType};
+use super::typed::logical_type;
+use crate::typed::ValueType;
 
 /// A place in the graph.
 pub(super) type JsonNodeId = usize;
@@ -52,6 +54,8 @@ pub(super) struct JsonNode {
     pub(super) is_modern: bool,
     /// Kafka Connect writes bytes with any type.
     pub(super) is_bytes: bool,
+    /// What `format` or the names of Kafka Connect say that the values are.
+    pub(super) logical_type: Option<Box<ValueType>>,
     /// Those of `type`.
     pub(super) types: Vec<JsonType>,
     /// Those of `enum`, and that of `const`, as canonical text.
@@ -125,6 +129,7 @@ impl JsonNode {
         }
         node.read_across_keywords(keywords, place);
         node.parts = JsonPart::all_in(keywords, draft, &node.types);
+        node.logical_type = logical_type(keywords, &node).map(Box::new);
         node
     }
 

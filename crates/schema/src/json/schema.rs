@@ -11,11 +11,11 @@ use super::limits::{
     CASE_INSENSITIVE_CLASSES_MAX, COMPILED_PATTERN_BYTES_STEPS, COMPILED_PATTERNS_BYTES_MAX,
     MEASURED_PATTERN_BYTES_STEPS, NEW_COMPILED_PATTERNS_BYTES_MAX, at_most, excerpt,
 };
-use super::{check, compare, cost, patterns, typed};
-use crate::conversion::{compact_json, tree_bytes, vet_json};
+use super::{check, compare, cost, patterns, typed, values};
+use crate::conversion::{compact_json, tree_bytes};
 use crate::ordered_json::OrderedJson;
 use crate::schema::{CompatibilityPolicy, InvalidSchema, Mismatch, ReferencedText, SchemaRules};
-use crate::typed::{Budget, DataType, DataValue};
+use crate::typed::{Budget, DecodedValue, TypeRules, ValueType};
 
 pub(crate) struct JsonSchema {
     text: String,
@@ -121,25 +121,27 @@ impl JsonSchema {
         compact_json(json.as_bytes()).map(String::into_bytes)
     }
 
-    pub(crate) fn data_type(&self, _: &[u8]) -> Result<DataType, String> {
-        typed::data_type(
-            &self.graph,
+    pub(crate) fn value_type(
+        &self,
+        _: Option<&str>,
+        rules: TypeRules,
+    ) -> Result<ValueType, String> {
+        let budget = &mut Budget::of_types();
+        typed::value_type(
+            (&self.graph, rules),
             self.graph.root,
             &mut Vec::new(),
-            &mut Budget::of_types(),
+            budget,
         )
     }
 
     /// It checks only what the type needs.
     pub(crate) fn data_value(
         &self,
-        data_type: &DataType,
+        value_type: &ValueType,
         payload: &[u8],
-    ) -> Result<DataValue<'static>, Mismatch> {
-        vet_json(payload).map_err(Mismatch)?;
-        let json = serde_json::from_slice(payload)
-            .map_err(|why| Mismatch(format!("invalid JSON: {why}")))?;
-        typed::data_value(data_type, json, &mut Budget::of_items()).map_err(Mismatch)
+    ) -> Result<DecodedValue<'static>, Mismatch> {
+        values::decode(value_type, payload).map_err(Mismatch)
     }
 
     pub(crate) fn record_names(&self) -> Vec<String> {

@@ -1,69 +1,106 @@
-//! From JSON to values for a table. A subschema that allows several types besides null is JSON text.
+//! The types of a JSON schema in a table. A subschema that allows several types besides null is JSON text.
 
-use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Map, Value};
 
 use super::graph::JsonGraph;
-use super::node::{ContentModel, JsonNodeId};
+use super::node::{ContentModel, JsonNode, JsonNodeId};
 use super::parts::JsonType;
-use crate::typed::{Budget, DataField, DataType, DataValue, TYPE_DEPTH_MAX, weight};
+use crate::connect::{ConnectType, VARIABLE_DECIMAL, decimal_type};
+use crate::typed::{Budget, DataField, DataType, TYPE_DEPTH_MAX, TimeUnits, TypeRules, ValueType};
 
 /// `enclosing` has the subschemas that lead to this one.
-pub(super) fn data_type(
-    graph: &JsonGraph,
+pub(super) fn value_type(
+    (graph, rules): (&JsonGraph, TypeRules),
     id: JsonNodeId,
     enclosing: &mut Vec<JsonNodeId>,
     budget: &mut Budget,
-) -> Result<DataType, String> {
+) -> Result<ValueType, String> {
     budget.spend(1)?;
-    let id = resolved(graph, id);
+    let (id, is_extended) = (resolved(graph, id), rules == TypeRules::Extended);
     let node = &graph.nodes[id];
+    if let Some(logical) = node.logical_type.as_deref().filter(|_| is_extended) {
+        return Ok(logical.clone());
+    }
     let is_too_deep = enclosing.contains(&id) || enclosing.len() == TYPE_DEPTH_MAX;
-    let has_other_members =
-        !node.pattern_properties.is_empty() || members(graph, id).next().is_some();
-    let types = Vec::from_iter(
-        node.types
-            .iter()
-            .copied()
-            .filter(|it| *it != JsonType::Null),
-    );
+    let is_combined = members(graph, id).next().is_some();
+    let properties = (is_extended || !is_combined).then(|| properties(graph, id));
     enclosing.push(id);
-    let mut inner = |id| data_type(graph, id, enclosing, budget);
-    let found = match (&types[..], node.items, node.other_properties) {
-        ([JsonType::Boolean], ..) => DataType::Boolean,
-        ([JsonType::Integer], ..) => DataType::Long,
-        ([JsonType::Number], ..) => DataType::Double,
-        ([JsonType::String], ..) => DataType::String,
-        ([], ..)
-            if !node.values.is_empty()
-                && node
-                    .values
-                    .iter()
-                    .all(|it| it.starts_with('"') || it == "null") =>
-        {
-            DataType::String
-        }
-        _ if is_too_deep || has_other_members => DataType::Json,
-        ([JsonType::Array], Some(items), _) if node.tuple.is_empty() => {
-            DataType::List(inner(items)?.into())
-        }
-        ([JsonType::Object] | [], _, ContentModel::Open | ContentModel::Closed)
-            if !node.properties.is_empty() =>
-        {
-            let fields = node
-                .properties
-                .iter()
-                .map(|(name, id)| Ok(DataField::new(name, inner(*id)?)));
+    let mut units = TimeUnits::default();
+    let mut inner = |id| {
+        let found = value_type((graph, rules), id, enclosing, budget)?;
+        units.inner.push(found.units);
+        Ok::<_, String>(found.data_type)
+    };
+    let data_type = match (&not_null(node)[..], properties.flatten()) {
+        ([JsonType::Boolean], _) => DataType::Boolean,
+        ([JsonType::Integer], _) => DataType::Long,
+        ([JsonType::Number], _) => DataType::Double,
+        ([JsonType::String], _) => DataType::String,
+        ([], _) if is_enum_of_strings(node) => DataType::String,
+        _ if is_too_deep => DataType::Json,
+        (_, Some(properties)) => {
+            let fields = properties.into_iter();
+            let fields = fields.map(|(name, id)| Ok(DataField::new(name, inner(id)?)));
             DataType::Struct(fields.collect::<Result<_, String>>()?)
         }
-        ([JsonType::Object], _, ContentModel::PartiallyOpen(values))
-            if node.properties.is_empty() =>
-        {
-            DataType::Map(DataType::String.into(), inner(values)?.into())
-        }
-        _ => DataType::Json,
+        _ if is_combined || !node.pattern_properties.is_empty() => DataType::Json,
+        (types, None) => match (types, node.items, node.other_properties) {
+            ([JsonType::Array], Some(items), _) if node.tuple.is_empty() => {
+                DataType::List(inner(items)?.into())
+            }
+            ([JsonType::Object], _, ContentModel::PartiallyOpen(values))
+                if node.properties.is_empty() =>
+            {
+                DataType::Map(DataType::String.into(), inner(values)?.into())
+            }
+            _ => DataType::Json,
+        },
     };
     enclosing.pop();
-    Ok(found)
+    Ok(ValueType { data_type, units })
+}
+
+fn not_null(node: &JsonNode) -> Vec<JsonType> {
+    let types = node.types.iter().copied();
+    types.filter(|it| *it != JsonType::Null).collect()
+}
+
+fn is_enum_of_strings(node: &JsonNode) -> bool {
+    let is_string = |it: &String| it.starts_with('"') || it == "null";
+    !node.values.is_empty() && node.values.iter().all(is_string)
+}
+
+/// The properties of an object, with those of the subschemas that it must match too. Returns `None` unless it is a struct.
+fn properties(graph: &JsonGraph, id: JsonNodeId) -> Option<BTreeMap<&str, JsonNodeId>> {
+    let (mut all, mut pending, mut seen) = (BTreeMap::new(), vec![id], BTreeSet::new());
+    while let Some(id) = pending.pop() {
+        let node = &graph.nodes[id];
+        let parts = node.targets.iter().chain(&node.all_of).rev();
+        let is_part = |id| parts.clone().any(|it| *it == id);
+        if !seen.insert(id) {
+            continue;
+        } else if !matches!(not_null(node)[..], [JsonType::Object] | [])
+            || !node.pattern_properties.is_empty()
+            || matches!(node.other_properties, ContentModel::PartiallyOpen(_))
+            || (!node.any_of.is_empty() || !node.one_of.is_empty())
+                && !members(graph, id).all(is_part)
+        {
+            return None;
+        }
+        for (name, id) in &node.properties {
+            // A part may only restrict a property whose type another one declares.
+            let known = all.entry(name.as_str()).or_insert(*id);
+            if graph.nodes[resolved(graph, *known)].types.is_empty()
+                && !graph.nodes[resolved(graph, *id)].types.is_empty()
+            {
+                *known = *id;
+            }
+        }
+        pending.extend(parts);
+    }
+    (!all.is_empty()).then_some(all)
 }
 
 /// The subschemas that this one combines or refers to, except those that allow only null.
@@ -87,55 +124,32 @@ fn resolved(graph: &JsonGraph, mut id: JsonNodeId) -> JsonNodeId {
     id
 }
 
-pub(super) fn data_value(
-    data_type: &DataType,
-    json: Value,
-    items: &mut Budget,
-) -> Result<DataValue<'static>, String> {
-    Ok(match (data_type, json) {
-        (_, Value::Null) => DataValue::Null,
-        (DataType::Json, json) => DataValue::text(json.to_string()),
-        (DataType::Boolean, Value::Bool(it)) => DataValue::Boolean(it),
-        (DataType::Long, Value::Number(it)) => {
-            let whole = it
-                .as_f64()
-                .filter(|it| it.fract() == 0.0 && it.abs() < 2_f64.powi(53));
-            DataValue::Integer(
-                it.as_i64()
-                    .or(whole.map(|it| it as i64))
-                    .ok_or("a number is not an integer of 64 bits")?,
-            )
+/// What `format`, or the name and the parameters of a type of Kafka Connect, say about the values of a subschema.
+pub(super) fn logical_type(keywords: &Map<String, Value>, node: &JsonNode) -> Option<ValueType> {
+    let text = |name| keywords.get(name)?.as_str();
+    let parameter = |name| keywords.get("connect.parameters")?.get(name)?.as_str();
+    let (of_connect, mut units) = (
+        text("title").and_then(ConnectType::named),
+        TimeUnits::default(),
+    );
+    let data_type = match (of_connect, &not_null(node)[..], text("format")) {
+        (Some(ConnectType::Counted(data_type, per_second)), [JsonType::Integer], _) => {
+            units.per_second = per_second;
+            data_type
         }
-        (DataType::Double, Value::Number(it)) => {
-            it.as_f64().map_or(DataValue::Null, DataValue::Real)
+        (Some(ConnectType::Text(data_type)), [JsonType::String], _) => data_type,
+        // The bytes of a decimal have its declared scale, which then has to be that of the column.
+        (Some(ConnectType::Decimal), [JsonType::Number | JsonType::String], _) => {
+            let scale = parameter("scale").filter(|it| !it.starts_with('-'));
+            let fixed =
+                scale.and_then(|it| decimal_type(parameter("connect.decimal.precision"), it));
+            fixed.unwrap_or(DataType::Json)
         }
-        (DataType::String, Value::String(it)) => DataValue::text(it),
-        (DataType::List(item), Value::Array(all)) => {
-            items.spend(all.len() * weight(item))?;
-            DataValue::List(
-                all.into_iter()
-                    .map(|it| data_value(item, it, items))
-                    .collect::<Result<_, _>>()?,
-            )
-        }
-        (DataType::Map(_, value), Value::Object(all)) => {
-            items.spend(all.len() * weight(value))?;
-            let entries = all
-                .into_iter()
-                .map(|it| Ok((DataValue::text(it.0), data_value(value, it.1, items)?)));
-            DataValue::Map(entries.collect::<Result<_, String>>()?)
-        }
-        (DataType::Struct(fields), Value::Object(mut all)) => {
-            let values = fields.iter().map(|it| {
-                let value = data_value(
-                    &it.data_type,
-                    all.remove(&it.name).unwrap_or_default(),
-                    items,
-                );
-                value.map_err(|why| format!("at {}: {why}", super::limits::excerpt(&it.name)))
-            });
-            DataValue::Struct(values.collect::<Result<_, _>>()?)
-        }
-        _ => return Err("the value does not have the type that its schema declares".to_owned()),
-    })
+        (Some(ConnectType::VariableDecimal), [JsonType::Object], _) => VARIABLE_DECIMAL,
+        (_, [JsonType::String], _) if node.is_bytes => DataType::Binary,
+        (_, [JsonType::String], Some("date")) => DataType::Date,
+        (_, [JsonType::String], Some("date-time")) => DataType::Timestamp { is_utc: true },
+        _ => return None,
+    };
+    Some(ValueType { data_type, units })
 }

@@ -8,11 +8,12 @@
 //! - [`model`], [`compare`], [`check`]: messages and fields, for comparing schemas and checking bytes;
 //! - [`convert`], [`weight`]: from bytes to JSON, and back;
 //! - [`wire`], [`exact_render`], [`exact_encode`], [`place`]: the same for the JSON of programs, which loses nothing;
-//! - [`typed`]: from bytes to values for a table.
+//! - [`typed`], [`common_types`]: from bytes to values for a table.
 
 mod aliases;
 mod built_in;
 mod check;
+mod common_types;
 mod compare;
 mod convert;
 mod editions;

@@ -19,7 +19,7 @@ use super::{check, compare, convert, editions, limits, maps, normalize, typed};
 use crate::exact::ExactOptions;
 use crate::schema::{InvalidSchema, JsonStyle, Mismatch, ReferencedText};
 use crate::source_place::SourcePlace;
-use crate::typed::{Budget, DataType, DataValue};
+use crate::typed::{Budget, DecodedValue, Decoding, TypeRules, ValueType};
 
 pub(crate) struct ProtobufSchema {
     text: String,
@@ -189,24 +189,34 @@ impl ProtobufSchema {
         Some(&message.name)
     }
 
-    pub(crate) fn data_type(&self, mut payload: &[u8]) -> Result<DataType, String> {
-        let message = convert::descriptor(
-            self.pool().map_err(|it| it.0)?,
-            check::indexed_message(&self.model, &mut payload)?,
-        )?;
-        typed::message_type(&message, &mut Vec::new(), &mut Budget::of_types())
+    pub(crate) fn value_type(
+        &self,
+        message: Option<&str>,
+        rules: TypeRules,
+    ) -> Result<ValueType, String> {
+        let message = match message {
+            // This payload names the first message.
+            None => check::indexed_message(&self.model, &mut &[0][..])?,
+            Some(name) => {
+                let found = self.model.messages.iter().find(|it| it.name == name);
+                found.ok_or("the schema has no such message")?
+            }
+        };
+        let message = convert::descriptor(self.pool().map_err(|it| it.0)?, message)?;
+        let budget = &mut Budget::of_types();
+        typed::message_type((&message, rules), &mut Vec::new(), budget).map(Into::into)
     }
 
     pub(crate) fn data_value(
         &self,
-        data_type: &DataType,
+        value_type: &ValueType,
         payload: &[u8],
-    ) -> Result<DataValue<'static>, Mismatch> {
+    ) -> Result<DecodedValue<'static>, Mismatch> {
         self.check(payload)?;
-        let message = convert::decode(&self.model, self.pool()?, payload);
-        message
-            .and_then(|it| typed::message_value(data_type, &it, &mut Budget::of_items()))
-            .map_err(Mismatch)
+        let message = convert::decode(&self.model, self.pool()?, payload).map_err(Mismatch)?;
+        let mut decoding = Decoding::new();
+        let value = typed::message_value(&value_type.data_type, &message, &mut decoding);
+        Ok(decoding.finish(value.map_err(Mismatch)?))
     }
 
     fn pool(&self) -> Result<&DescriptorPool, Mismatch> {

@@ -4,26 +4,32 @@ use prost_reflect::{
     DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value,
 };
 
-use super::aliases;
 use super::convert::to_json;
+use super::{aliases, common_types};
+use crate::scalars::Misfit;
 use crate::schema::JsonStyle;
 use crate::typed::{
-    Budget, DataField, DataType, DataValue, JSON_BYTES_MAX, TYPE_DEPTH_MAX, weight,
+    Budget, DataField, DataType, DataValue, Decoding, JSON_BYTES_MAX, TYPE_DEPTH_MAX, TypeRules,
+    weight,
 };
+
+const WRAPPERS: &str = "google/protobuf/wrappers.proto";
 
 /// `enclosing` has the messages that lead to this one.
 pub(super) fn message_type(
-    message: &MessageDescriptor,
+    (message, rules): (&MessageDescriptor, TypeRules),
     enclosing: &mut Vec<MessageDescriptor>,
     budget: &mut Budget,
 ) -> Result<DataType, String> {
+    if let Some(common) = common_types::data_type(message).filter(|_| rules == TypeRules::Extended)
+    {
+        return Ok(common);
+    }
     let file = message.parent_file();
     match (file.name(), message.get_field(1)) {
         ("google/protobuf/timestamp.proto", _) => return Ok(DataType::Timestamp { is_utc: true }),
-        ("google/protobuf/wrappers.proto", Some(wrapped))
-            if wrapped.kind().as_message().is_none() =>
-        {
-            return field_type(&wrapped, enclosing, budget);
+        (WRAPPERS, Some(wrapped)) if wrapped.kind().as_message().is_none() => {
+            return field_type((&wrapped, rules), enclosing, budget);
         }
         ("google/protobuf/any.proto" | "google/protobuf/struct.proto", _) => {
             return Ok(DataType::Json);
@@ -36,13 +42,15 @@ pub(super) fn message_type(
         }
         _ => enclosing.push(message.clone()),
     }
+    // These are the names of the rows of Debezium, and of other structs of Kafka Connect that have no name.
+    let is_numbered_by_position =
+        message.name() == "Value" || message.name().starts_with("ConnectDefault");
     let fields = message.fields().map(|it| {
-        let tag = Some(format!("{}#{}", message.full_name(), it.number()));
         Ok(DataField {
-            tag,
+            number: (!is_numbered_by_position).then(|| it.number()),
             ..DataField::new(
                 &aliases::removed(it.name()),
-                field_type(&it, enclosing, budget)?,
+                field_type((&it, rules), enclosing, budget)?,
             )
         })
     });
@@ -52,20 +60,23 @@ pub(super) fn message_type(
 }
 
 fn field_type(
-    field: &FieldDescriptor,
+    (field, rules): (&FieldDescriptor, TypeRules),
     enclosing: &mut Vec<MessageDescriptor>,
     budget: &mut Budget,
 ) -> Result<DataType, String> {
     budget.spend(1)?;
     let single = match field.kind() {
         Kind::Message(entry) if field.is_map() => {
-            let key = field_type(&entry.map_entry_key_field(), enclosing, budget)?;
+            let key = field_type((&entry.map_entry_key_field(), rules), enclosing, budget)?;
             return Ok(DataType::Map(
                 key.into(),
-                field_type(&entry.map_entry_value_field(), enclosing, budget)?.into(),
+                field_type((&entry.map_entry_value_field(), rules), enclosing, budget)?.into(),
             ));
         }
-        Kind::Message(message) => message_type(&message, enclosing, budget)?,
+        Kind::Message(message) => match common_types::declared_decimal(field) {
+            Some(decimal) if rules == TypeRules::Extended => decimal,
+            _ => message_type((&message, rules), enclosing, budget)?,
+        },
         Kind::Bool => DataType::Boolean,
         Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => DataType::Int,
         Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 | Kind::Uint32 | Kind::Fixed32 => {
@@ -90,14 +101,22 @@ fn field_type(
 pub(super) fn message_value(
     data_type: &DataType,
     message: &DynamicMessage,
-    items: &mut Budget,
+    decoding: &mut Decoding,
 ) -> Result<DataValue<'static>, String> {
     let descriptor = message.descriptor();
     let mut value_of = |field: FieldDescriptor, data_type| {
         if field.supports_presence() && !message.has_field(&field) {
             return Ok(DataValue::Null);
         }
-        field_value(data_type, &field.kind(), &message.get_field(&field), items)
+        let was_flawless = decoding.is_flawless();
+        let value = field_value(
+            data_type,
+            &field.kind(),
+            &message.get_field(&field),
+            decoding,
+        );
+        decoding.leave_field(was_flawless, field.name());
+        value
     };
     match data_type {
         DataType::Json => {
@@ -124,9 +143,10 @@ pub(super) fn message_value(
                         .into(),
                 )
             };
-            micros()
-                .map(DataValue::Integer)
-                .ok_or_else(|| "a timestamp is out of range".to_owned())
+            Ok(decoding.fit(micros().map(DataValue::Integer).ok_or(Misfit::TimeRange)))
+        }
+        _ if descriptor.parent_file().name() != WRAPPERS => {
+            Ok(decoding.fit(common_types::data_value(data_type, message)))
         }
         _ => descriptor
             .get_field(1)
@@ -138,7 +158,7 @@ fn field_value(
     data_type: &DataType,
     kind: &Kind,
     value: &Value,
-    items: &mut Budget,
+    decoding: &mut Decoding,
 ) -> Result<DataValue<'static>, String> {
     Ok(match (value, data_type, kind) {
         (Value::Bool(it), ..) => DataValue::Boolean(*it),
@@ -157,23 +177,23 @@ fn field_value(
                 |it| aliases::removed(it.name()).into_owned(),
             ))
         }
-        (Value::Message(it), ..) => message_value(data_type, it, items)?,
+        (Value::Message(it), ..) => message_value(data_type, it, decoding)?,
         (Value::List(all), DataType::List(item), _) => {
-            items.spend(all.len() * weight(item))?;
+            decoding.items.spend(all.len() * weight(item))?;
             DataValue::List(
                 all.iter()
-                    .map(|it| field_value(item, kind, it, items))
+                    .map(|it| field_value(item, kind, it, decoding))
                     .collect::<Result<_, _>>()?,
             )
         }
         (Value::Map(all), DataType::Map(key, value), Kind::Message(entry)) => {
-            items.spend(all.len() * weight(value))?;
+            decoding.items.spend(all.len() * weight(value))?;
             let (kind, mut all) = (entry.map_entry_value_field().kind(), Vec::from_iter(all));
             all.sort_unstable_by_key(|it| it.0);
             let entries = all.into_iter().map(|it| {
                 Ok((
-                    field_value(key, &kind, &it.0.clone().into(), items)?,
-                    field_value(value, &kind, it.1, items)?,
+                    field_value(key, &kind, &it.0.clone().into(), decoding)?,
+                    field_value(value, &kind, it.1, decoding)?,
                 ))
             });
             DataValue::Map(entries.collect::<Result<_, String>>()?)

@@ -8,7 +8,7 @@ use ottla_metadata::config::{ConfigValueSource, MetricsSubscription};
 use ottla_metadata::image::{ConfigResourceId, Configs, ResourceType};
 use ottla_metadata::topic_name::TopicName;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::extensions::job_definition::WORKER_LOG;
+use ottla_protocol::extensions::job_definition::{TABLE_VIEW, WORKER_LOG};
 use ottla_protocol::extensions::tenants::{STATUS, TOPIC_DEFAULTS};
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::DescribeConfigsResult;
@@ -53,6 +53,9 @@ pub(crate) fn handle(call: RequestContext<'_>, request: DescribeConfigsRequest) 
                 entries.extend(super::jobs::log_entry(call, name)?);
             } else if kind == ConfigurableResource::Topic {
                 entries.extend(super::growth::status_entry(call, &resource));
+            }
+            if wants(TABLE_VIEW) && kind == ConfigurableResource::Group {
+                entries.extend(super::jobs::view_entry(call, name)?);
             }
             if wants(STATUS) && kind == ConfigurableResource::Tenant {
                 entries.extend(super::tenants::status_entry(call, name));

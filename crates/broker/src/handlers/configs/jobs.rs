@@ -8,8 +8,8 @@ use ottla_metadata::image::{Configs, ResourceType};
 use ottla_metadata::operations::{ConfigAlteration, KeyChange, MetadataError};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::{
-    DEFAULT_FORMAT, PUSH_SECRET_FINGERPRINT, TARGET_SCHEMAS, TEXT_BYTES_MAX, WORKER_LOG,
-    defines_job, job_source, keeps_job_user, redrive_topic,
+    DEFAULT_FORMAT, PUSH_SECRET_FINGERPRINT, TABLE_VIEW, TARGET_SCHEMAS, TEXT_BYTES_MAX,
+    WORKER_LOG, defines_job, job_source, keeps_job_user, redrive_topic,
 };
 use ottla_protocol::extensions::jobs::{
     FORWARD_DEAD_TO, FORWARD_TO, ID_PREFIX, JobState, STANDS_BY, STATUS_PREFIX, forwarded_topic,
@@ -182,6 +182,33 @@ pub(super) fn log_entry(
         WORKER_LOG.to_owned(),
         log[start..].to_owned(),
     )])
+}
+
+/// What a writer on this broker has last seen of the columns of a capture.
+pub(super) fn view_entry(
+    call: RequestContext<'_>,
+    group: &str,
+) -> Result<ConfigEntries, ConfigFailure> {
+    let image = call.metadata_image();
+    let Some(source) = job_configs(&image, group).and_then(job_source) else {
+        return Ok(Vec::new());
+    };
+    if !call.is_authorized(Operation::Read, AclResource::Topic(source)) {
+        let text = format!("the view of a capture requires the READ permission on topic {source}");
+        return Err(ConfigFailure::with_message(
+            ErrorCode::TopicAuthorizationFailed,
+            text,
+        ));
+    }
+    let statuses = call.broker.statuses.jobs.statuses.lock();
+    let of_group = statuses.range((group.to_owned(), i32::MIN)..=(group.to_owned(), i32::MAX));
+    let newest = of_group
+        .filter_map(|it| it.1.status.table.as_ref())
+        .max_by_key(|it| it.committed_ms);
+    let view = newest.and_then(|it| it.view.as_deref());
+    Ok(Vec::from_iter(
+        view.map(|it| read_only(TABLE_VIEW.to_owned(), it.to_owned())),
+    ))
 }
 
 pub(super) fn read_only(name: String, value: String) -> DescribeConfigsResourceResult {

@@ -3,17 +3,19 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use ottla_client::admin::{Job, JobDescription};
+use ottla_client::admin::{ConfigResource, Job, JobDescription};
 use ottla_client::{Client, IsolationLevel, OffsetSpec};
 use ottla_platform::clock;
 use ottla_protocol::extensions::job_definition::{
-    CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HOLD, CAPTURE_INTERVAL, CAPTURE_PARTITION_BY,
-    CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS, FLUSH, PartFormat, TimePartitioning,
+    CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HISTORY, CAPTURE_HOLD, CAPTURE_INTERVAL,
+    CAPTURE_PARTITION_BY, CAPTURE_RETENTION, CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS,
+    DEFAULT_FORMAT, FLUSH, PartFormat, TimePartitioning,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::{JobState, PAUSED};
+use ottla_protocol::extensions::jobs::{ID_PREFIX, JobState, PAUSED};
 use tokio::time::{Instant, sleep};
 
+use super::view::ViewCaptureArgs;
 use crate::commands::consume::start::ConsumeStart;
 use crate::commands::job::JobArgs;
 use crate::commands::job::definition::{JobChanges, NewJobArgs, update};
@@ -39,6 +41,7 @@ pub(crate) enum CaptureCommand {
     Update(UpdateCaptureArgs),
     /// Commit now, and wait until the table has all records that the topic has at this moment
     Flush(JobArgs),
+    View(ViewCaptureArgs),
 }
 
 /// Create a capture, which turns each committed record into exactly one row
@@ -91,7 +94,7 @@ struct CaptureOptions {
     every: Option<Duration>,
 
     /// With schema, each field becomes a column; with text or bytes, the value is one column [default: schema if the topic
-    /// has a subject, otherwise text]
+    /// has a subject, otherwise schema for the values that name one and text for the others]
     #[arg(long, value_name = "FORMAT")]
     value: Option<PartFormat>,
 
@@ -102,6 +105,27 @@ struct CaptureOptions {
     /// How much longer retention keeps records that are not captured yet [default: 24h]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     hold: Option<Duration>,
+
+    /// Delete rows from the table when their timestamps are older than this, such as 90d [default: forever]
+    #[arg(long, value_name = "DURATION", value_parser = parse_retention)]
+    retention: Option<i64>,
+
+    /// How long earlier snapshots of the table can be read; it must be longer than the longest query [default: 24h]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    history: Option<Duration>,
+}
+
+/// Returns milliseconds, or -1. A number without a unit would be seconds, and delete nearly all rows.
+fn parse_retention(text: &str) -> Result<i64, String> {
+    if text.eq_ignore_ascii_case("forever") {
+        return Ok(-1);
+    } else if text.ends_with(|it: char| it.is_ascii_digit()) {
+        return Err("give a duration with its unit, such as 90d, or the word forever".to_owned());
+    }
+    Ok(parse_duration(text)?
+        .as_millis()
+        .try_into()
+        .unwrap_or(i64::MAX))
 }
 
 /// Returns the start as the configs of a capture have it.
@@ -127,6 +151,11 @@ impl CaptureOptions {
             ),
             (CAPTURE_WRITERS, self.writers.map(|it| it.to_string())),
             (CAPTURE_HOLD, self.hold.map(|it| it.as_millis().to_string())),
+            (CAPTURE_RETENTION, self.retention.map(|it| it.to_string())),
+            (
+                CAPTURE_HISTORY,
+                self.history.map(|it| it.as_millis().to_string()),
+            ),
         ];
         configs.into_iter().filter(|it| it.1.is_some()).collect()
     }
@@ -146,6 +175,7 @@ impl CaptureCommand {
                 let (client, job) = job.open_as(JobKind::Capture).await?;
                 flush(&client, &job).await
             }
+            CaptureCommand::View(command) => command.run().await,
         }
     }
 }
@@ -197,6 +227,9 @@ impl CreateCaptureArgs {
             .create(&client, JobKind::Capture, configs.clone())
             .await?;
         eprintln!("created capture {name}");
+        if self.options.value.is_none() {
+            explain_format(&client, name, topic).await;
+        }
         let configs = configs
             .into_iter()
             .filter_map(|it| Some((it.0.to_owned(), it.1?)))
@@ -221,6 +254,26 @@ impl CreateCaptureArgs {
             }
             sleep(CHECK_INTERVAL).await;
         }
+    }
+}
+
+/// The controller has chosen the format, by whether the topic has a subject.
+async fn explain_format(client: &Client, name: &str, topic: &str) {
+    let group = ConfigResource::Group(format!("{ID_PREFIX}{name}"));
+    let configs = client
+        .admin()
+        .describe_configs(&group, false)
+        .await
+        .unwrap_or_default();
+    let chosen = configs
+        .into_iter()
+        .find(|it| it.name == DEFAULT_FORMAT)
+        .and_then(|it| it.value);
+    if chosen.is_some_and(|it| it != PartFormat::Schema.name()) {
+        eprintln!(
+            "{topic} has no schema yet, so values that name a schema will get a column for each field, and all others will be text \
+             in the column value"
+        );
     }
 }
 

@@ -2,8 +2,9 @@
 
 use ottla_client::Client;
 use ottla_iceberg::columns::TableColumns;
+use ottla_iceberg::former_names::add_former_names;
 use ottla_iceberg::rows::{
-    NamedSchemas, Row, RowDecoder, row_fields, type_of_format, value_schema,
+    MissingColumns, NamedSchemas, Row, RowDecoder, type_of_format, value_schema,
 };
 use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_record_formats::{RecordPart, SchemaName, SchemaSource};
@@ -34,17 +35,13 @@ pub(super) async fn run(
     let latest = latest_id(&mut cache, &format!("{topic}-value"))
         .await?
         .map(SchemaName::Id);
-    let format = format.unwrap_or(if latest.is_some() {
-        PartFormat::Schema
-    } else {
-        PartFormat::Text
-    });
+    let format = format.or(latest.map(|_| PartFormat::Schema));
     let mut schemas = NamedSchemas::new();
     for name in records
         .iter()
         .filter_map(|it| Some(value_schema(&it.1)?.0))
         .chain(latest)
-        .filter(|_| format == PartFormat::Schema)
+        .filter(|_| type_of_format(format).is_none())
     {
         cache.load(topic, RecordPart::Value, name).await;
         schemas.insert(
@@ -55,16 +52,37 @@ pub(super) async fn run(
                 .map_err(|it| it.to_string()),
         );
     }
-    let first = type_of_format(format)
-        .or_else(|| schemas.get(&latest?)?.as_ref().ok()?.data_type(&[0]).ok());
     let (mut columns, mut errors) = (TableColumns::default(), Vec::new());
-    let mut add_columns = |fields: &[_]| {
-        columns.bind(fields).map_err(CommandError::Failed)?;
-        Ok::<_, CommandError>(
-            RowDecoder::new(format, columns.clone()).expect("it has the columns of every row"),
+    let rules = columns.rules;
+    let type_of = |name: &SchemaName, message: Option<&str>| {
+        Some(
+            schemas
+                .get(name)?
+                .as_ref()
+                .ok()?
+                .value_type(message, rules)
+                .ok()?
+                .data_type,
         )
     };
-    let mut decoder = add_columns(&row_fields(first.as_ref()))?;
+    let mut add_columns = |mut missing: MissingColumns| {
+        // The brokers look at all versions, and this only at those of these records.
+        if let (Some(data_type), Some((name, message))) = (&mut missing.value, &missing.schema) {
+            let earlier = schemas.range(..name).rev();
+            let earlier =
+                Vec::from_iter(earlier.filter_map(|it| type_of(it.0, message.as_deref())));
+            add_former_names(data_type, &Vec::from_iter(&earlier));
+        }
+        let bound = columns.bind_row(missing.value.as_ref());
+        bound.map_err(|it| CommandError::Failed(it.to_string()))?;
+        Ok::<_, CommandError>(
+            RowDecoder::new(format, columns.clone(), 0).expect("it has the columns of every row"),
+        )
+    };
+    let mut decoder = add_columns(MissingColumns {
+        value: type_of_format(format).or_else(|| type_of(&latest?, None)),
+        schema: latest.map(|it| (it, None)),
+    })?;
     for (partition, record) in &records {
         let mut take = |row: &Row<'_>| {
             errors.extend(row.error.map(|it| {
@@ -77,7 +95,7 @@ pub(super) async fn run(
             Ok(())
         };
         while let Err(missing) = decoder.decode((*partition, record), &schemas, &mut take) {
-            decoder = add_columns(&missing.0)?;
+            decoder = add_columns(missing)?;
         }
     }
     let mut output = Output::new();

@@ -6,7 +6,7 @@ use ottla_client::admin::JobDescription;
 use ottla_client::{Client, ClientError};
 use ottla_platform::clock;
 use ottla_protocol::extensions::job_kind::JobKind;
-use ottla_protocol::extensions::jobs::JobState;
+use ottla_protocol::extensions::jobs::{JobState, TableStatus};
 use serde_json::{Value, json};
 
 use super::run::JobArgs;
@@ -96,29 +96,7 @@ impl DescribeJobArgs {
             .configs
             .iter()
             .map(|(name, value)| ("config", format!("{name}={value}")));
-        let of_table = job.table().into_iter().flat_map(|it| {
-            let rows = format!(
-                "{}, of which {} have errors",
-                or_dash(it.rows),
-                it.error_rows
-            );
-            let missed = (it.missed_offsets > 0).then(|| {
-                (
-                    "missed",
-                    format!(
-                        "{} offsets were deleted before they were captured",
-                        it.missed_offsets
-                    ),
-                )
-            });
-            [
-                ("table", it.location.clone()),
-                ("committed", due(Some(it.committed_ms))),
-                ("rows", rows),
-            ]
-            .into_iter()
-            .chain(missed)
-        });
+        let of_table = job.table().into_iter().flat_map(table_facts);
         let missed: u64 = job.statuses().map(|it| it.missed_offsets).sum();
         let missed = (missed > 0).then(|| {
             (
@@ -234,6 +212,37 @@ fn or_dash(value: Option<impl ToString>) -> String {
 
 fn due(ms: Option<i64>) -> String {
     or_dash(ms.map(|it| describe_timestamp(it, clock::system().now_ms())))
+}
+
+fn table_facts(table: &TableStatus) -> impl Iterator<Item = (&'static str, String)> {
+    let rows = format!(
+        "{}, of which {} have errors",
+        or_dash(table.rows),
+        table.error_rows
+    );
+    let counted = |count: u64, text| (count > 0).then(|| format!("{count} {text}"));
+    let facts = [
+        ("table", Some(table.location.clone())),
+        ("committed", Some(due(Some(table.committed_ms)))),
+        ("rows", Some(rows)),
+        (
+            "missed",
+            counted(
+                table.missed_offsets,
+                "offsets were deleted before they were captured",
+            ),
+        ),
+        ("files", table.data_files.map(|it| it.to_string())),
+        (
+            "expired",
+            counted(
+                table.expired_rows,
+                "rows were deleted by the retention of the table",
+            ),
+        ),
+        ("maintenance", table.maintenance_error.clone()),
+    ];
+    facts.into_iter().filter_map(|it| Some((it.0, it.1?)))
 }
 
 fn to_json(job: &JobDescription) -> Value {

@@ -31,6 +31,8 @@ pub(super) const JOBS: &[MetricDefinition] = &[
     counter("ottla_capture_missed_offsets_total", "Offsets that were deleted before a capture had read them."),
     counter("ottla_capture_bytes_total", "Bytes of the Parquet files that captures have committed."),
     counter("ottla_capture_commits_total", "Attempts to commit to a table, by outcome: committed, conflict or failed.").by(&["outcome"]),
+    counter("ottla_capture_removed_files_total", "Data files that were removed from tables, by reason: merged or expired.").by(&["reason"]),
+    counter("ottla_capture_maintenance_failures_total", "Failures to merge or delete the files of a table."),
     gauge("ottla_capture_writers", "Writers of captures that are working (limit ottla.capture.threads)."),
     gauge("ottla_capture_buffer_bytes", "Rows and parts of files that captures have in memory (limit ottla.capture.memory.bytes)."),
     counter(

@@ -143,6 +143,8 @@ pub struct LinkReport {
     pub leads_shared_topics: bool,
     /// Why newer offsets are not committed yet.
     pub offsets_obstacle: Option<String>,
+    /// If this round has left no difference in the schemas: when it began to read them, by the cluster's time.
+    pub schemas_read_ms: Option<i64>,
 }
 
 /// Something that an application would find changed after a promotion.

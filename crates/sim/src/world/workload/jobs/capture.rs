@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 use ottla_client::Client;
-use ottla_iceberg::manifest::read_list;
+use ottla_iceberg::manifest_list::read_list;
 use ottla_iceberg::metadata::TableMetadata;
 use parquet::file::reader::SerializedFileReader;
 use parquet::record::RowAccessor;
@@ -25,7 +25,9 @@ use crate::world::workload::{random_below, random_duration};
 
 const PARTITIONS: i32 = 3;
 const TOPICS: [(&str, i32, &str); 1] = [("raw", PARTITIONS, "")];
-const VALUE_COLUMN: usize = 9;
+const VALUE_COLUMN: usize = 10;
+/// With a short history, replaced files are deleted during the run.
+const SETTINGS: &str = "ottla.capture.interval.ms=700 ottla.capture.history.ms=3000";
 
 pub(in crate::world) async fn run_capture(shared: RunState, store: SharedStore) -> turmoil::Result {
     let (client, shared) = (connect(&shared).await, &shared);
@@ -33,7 +35,7 @@ pub(in crate::world) async fn run_capture(shared: RunState, store: SharedStore) 
     alter(
         &client,
         "table",
-        "ottla.capture.topic=raw ottla.capture.interval.ms=700",
+        &format!("ottla.capture.topic=raw {SETTINGS}"),
     )
     .await;
     store.lock().fault_rarity = Some([40, 100, 400][random_below(3) as usize]);
@@ -60,7 +62,7 @@ pub(in crate::world::workload) async fn capture_delivered_records(
     alter(
         client,
         "table",
-        &format!("ottla.capture.topic={TARGET} ottla.capture.interval.ms=700"),
+        &format!("ottla.capture.topic={TARGET} {SETTINGS}"),
     )
     .await;
     let expecting = async {
@@ -178,9 +180,10 @@ impl ParsedFiles {
                     manifests.into_iter().map(|it| it.manifest_path).collect(),
                 );
             }
-            self.children[list]
-                .iter()
-                .try_for_each(|it| get(it).map(drop))?;
+            for manifest in &self.children[list] {
+                let mut named = self.children[manifest].iter().chain([manifest]);
+                named.try_for_each(|it| get(it).map(drop))?;
+            }
         }
         let manifests = table
             .current_snapshot()

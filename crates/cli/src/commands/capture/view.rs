@@ -1,0 +1,98 @@
+//! `ottla capture view`.
+
+use clap::{Args, ValueEnum};
+use ottla_iceberg::view::{SqlDialect, StateView};
+use ottla_protocol::extensions::job_definition::CAPTURE_RETENTION;
+use ottla_protocol::extensions::job_kind::JobKind;
+
+use crate::commands::job::JobArgs;
+use crate::escape::escaped_lines;
+use crate::failure::CommandError;
+use crate::output::Output;
+
+/// Print the SQL view that has the newest row of each key, without the keys that were deleted
+///
+/// For the change events of Debezium, the view has the columns of the database table. Print it again when those have changed.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  ottla capture view customers > customers.sql
+  ottla capture view customers --engine spark --table kafka.ottla.customers")]
+pub(crate) struct ViewCaptureArgs {
+    #[command(flatten)]
+    job: JobArgs,
+
+    /// The engine whose SQL is printed
+    #[arg(long, value_enum, ignore_case = true, default_value = "duckdb")]
+    engine: Engine,
+
+    /// How the engine names the table, such as CATALOG.ottla.NAME; Spark needs it [default: the table's location]
+    #[arg(long, value_name = "SQL", required_if_eq("engine", "spark"))]
+    table: Option<String>,
+
+    /// The name of the view [default: the name of the capture, followed by _current]
+    #[arg(long = "name", value_name = "NAME")]
+    view_name: Option<String>,
+
+    /// If a key has rows in several partitions, choose by their timestamps; use it if `ottla topic alter --partitions` has
+    /// moved keys
+    #[arg(long)]
+    order_by_time: bool,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Engine {
+    Duckdb,
+    Spark,
+}
+
+impl ViewCaptureArgs {
+    pub(super) async fn run(self) -> Result<(), CommandError> {
+        let (client, job) = self.job.open_as(JobKind::Capture).await?;
+        let (described, name) = (client.admin().describe_job(job.clone()).await?, &job.name);
+        let writers = described
+            .partitions
+            .iter()
+            .filter_map(|it| it.leader.zip(it.status.table.as_ref()));
+        let Some((broker, table)) = writers.max_by_key(|it| it.1.committed_ms) else {
+            return Err(CommandError::Failed(format!(
+                "job {name} has not loaded its table since it has started: resume it if it is paused, or see why it waits with \
+                 `ottla job describe {name}`"
+            )));
+        };
+        let view = client.admin().table_view(&job, broker).await?;
+        let mut view: StateView = view.and_then(|it| serde_json::from_str(&it).ok()).ok_or_else(|| {
+            CommandError::Failed(format!(
+                "broker {broker} cannot describe the columns of {name}: check that it runs this release, and that the table \
+                 still has the columns that begin with an underscore"
+            ))
+        })?;
+        view.orders_by_time |= self.order_by_time;
+        let dialect = match self.engine {
+            Engine::Duckdb => SqlDialect::DuckDb,
+            Engine::Spark => SqlDialect::Spark,
+        };
+        let source = self.table.unwrap_or_else(|| table.scan());
+        if source.ends_with(".metadata.json')") {
+            eprintln!(
+                "warning: this view reads only the present snapshot: to follow the table, name it in your catalog with --table"
+            );
+        }
+        if described
+            .job
+            .configs
+            .get(CAPTURE_RETENTION)
+            .is_some_and(|it| it != "-1")
+        {
+            eprintln!(
+                "warning: the table has a retention, so the view lacks the keys that have not changed for that long"
+            );
+        }
+        let view_name = self
+            .view_name
+            .unwrap_or_else(|| format!("{}_current", name.replace(['.', '-'], "_")));
+        let mut output = Output::new();
+        output.line(&escaped_lines(&view.sql(dialect, &view_name, &source)))?;
+        Ok(output.finish()?)
+    }
+}

@@ -1,0 +1,124 @@
+//! Finds the names that fields have had in earlier versions of a schema, and makes them aliases.
+//!
+//! In Protobuf, a renamed field keeps its number. But Kafka Connect numbers fields by their positions, so a number can also pass
+//! from a dropped field to another one. A field therefore counts as renamed only from one version to the next, if its old name
+//! is gone, its new name was unknown, and no field has changed its number.
+
+use ottla_schema::{DataField, DataType};
+
+/// `earlier` has the types of the versions before this one, beginning with the newest.
+pub fn add_former_names(data_type: &mut DataType, earlier: &[&DataType]) {
+    match data_type {
+        DataType::Struct(fields) => {
+            let earlier = Vec::from_iter(earlier.iter().map_while(|it| match it {
+                DataType::Struct(fields) => Some(&fields[..]),
+                _ => None,
+            }));
+            let current = fields.clone();
+            for (field, own) in fields.iter_mut().zip(&current) {
+                let (mut later, mut types) = ((own, &current[..]), Vec::new());
+                for version in &earlier {
+                    let Some(before) = predecessor(later, version) else {
+                        break;
+                    };
+                    for name in before.aliases.iter().chain([&before.name]) {
+                        if *name != field.name && !field.aliases.contains(name) {
+                            field.aliases.push(name.clone());
+                        }
+                    }
+                    types.push(&before.data_type);
+                    later = (before, version);
+                }
+                add_former_names(&mut field.data_type, &types);
+            }
+        }
+        DataType::List(inner) | DataType::Map(_, inner) => {
+            let earlier = earlier.iter().map_while(|it| match it {
+                DataType::List(inner) | DataType::Map(_, inner) => Some(&**inner),
+                _ => None,
+            });
+            add_former_names(inner, &Vec::from_iter(earlier));
+        }
+        _ => {}
+    }
+}
+
+/// What a field, which is among `fields`, was in the version before.
+fn predecessor<'a>(
+    (field, fields): (&DataField, &[DataField]),
+    before: &'a [DataField],
+) -> Option<&'a DataField> {
+    let named = |name: &str| before.iter().find(|it| it.name == name);
+    let is_gone = |old: &&DataField| fields.iter().all(|it| it.name != old.name);
+    let by_number = || {
+        let keeps_number =
+            |it: &DataField| named(&it.name).is_none_or(|old| old.number == it.number);
+        let old = before
+            .iter()
+            .find(|it| it.number.is_some() && it.number == field.number);
+        old.filter(|it| is_gone(it) && fields.iter().all(keeps_number))
+    };
+    named(&field.name)
+        .or_else(|| {
+            field
+                .aliases
+                .iter()
+                .filter_map(|it| named(it))
+                .find(is_gone)
+        })
+        .or_else(by_number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each version is a list such as `a=1 b=2`, and the newest comes first. Returns the aliases of its last field.
+    fn aliases(versions: &[&str]) -> Vec<String> {
+        let field = |text: &str| {
+            let (name, number) = text.split_once('=').unwrap();
+            DataField {
+                number: number.parse().ok(),
+                aliases: Vec::from_iter(number.strip_prefix('~').map(str::to_owned)),
+                ..DataField::new(name, DataType::String)
+            }
+        };
+        let nested = |text: &&str| {
+            DataType::List(DataType::Struct(text.split(' ').map(field).collect()).into())
+        };
+        let (mut newest, earlier) = (
+            nested(&versions[0]),
+            Vec::from_iter(versions[1..].iter().map(nested)),
+        );
+        add_former_names(&mut newest, &Vec::from_iter(&earlier));
+        let DataType::List(item) = newest else {
+            unreachable!()
+        };
+        let DataType::Struct(mut fields) = *item else {
+            unreachable!()
+        };
+        fields.pop().unwrap().aliases
+    }
+
+    #[test]
+    fn a_field_is_followed_through_several_renames() {
+        assert_eq!(
+            aliases(&["id=1 c=2", "id=1 b=2", "id=1 b=2 x=3", "a=2"]),
+            ["b", "a"]
+        );
+        assert_eq!(aliases(&["c=~b", "b=~a", "a="]), ["b", "a"]);
+    }
+
+    #[test]
+    fn a_number_that_has_passed_to_another_field_is_no_rename() {
+        for versions in [
+            &["name=1 phone=2", "name=1 email=2 phone=3"][..],
+            &["name=1 phone=2", "name=1", "name=1 email=2"],
+            &["phone=1 city=2", "name=1 email=2 phone=3"],
+            &["email=1 phone=2", "name=1 email=2"],
+            &["phone=", "email="],
+        ] {
+            assert!(aliases(versions).is_empty(), "{versions:?}");
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! Which column a field gets.
+
+use ottla_schema::{DataField, DataType, TypeRules, UnionRole};
+use serde_json::json;
+
+use crate::columns::TableColumns;
+use crate::data_file::DataFileWriter;
+use crate::error::TableError;
+use crate::evolution::Binding;
+use crate::position::TablePosition;
+use crate::view::{NewestColumns, SqlDialect, StateView, columns_of_change};
+
+/// Returns the name and the type of the column of each field.
+fn bound(columns: &mut TableColumns, fields: &[DataField]) -> Vec<String> {
+    let Ok(Binding::Struct(bound)) = columns.bind(fields) else {
+        panic!("they fit")
+    };
+    let column_of = |position| {
+        &columns.columns[bound
+            .iter()
+            .position(|it| it.as_ref().is_some_and(|it| it.0 == position))
+            .unwrap()]
+    };
+    Vec::from_iter(
+        (0..fields.len())
+            .map(column_of)
+            .map(|it| format!("{} {}", it.name, it.column_type)),
+    )
+}
+
+#[test]
+fn a_column_is_widened_where_possible_and_added_otherwise() {
+    let (mut columns, list) = (TableColumns::default(), |it: DataType| {
+        DataType::List(it.into())
+    });
+    for (data_type, expected) in [
+        (DataType::Int, "a int"),
+        (DataType::String, "a_2 string"),
+        (DataType::Long, "a long"),
+        (DataType::Int, "a long"),
+        (list(DataType::Float), "a_3 list<float>"),
+        (list(DataType::Double), "a_3 list<double>"),
+        (
+            DataType::Decimal {
+                precision: 4,
+                scale: 2,
+            },
+            "a_4 decimal(4, 2)",
+        ),
+        (
+            DataType::Decimal {
+                precision: 9,
+                scale: 2,
+            },
+            "a_4 decimal(9, 2)",
+        ),
+        (
+            DataType::Decimal {
+                precision: 9,
+                scale: 3,
+            },
+            "a_5 decimal(9, 3)",
+        ),
+    ] {
+        assert_eq!(
+            bound(&mut columns, &[DataField::new("a", data_type)]),
+            [expected]
+        );
+    }
+    let many = Vec::from_iter((0..2001).map(|it| DataField::new(&it.to_string(), DataType::Int)));
+    assert_eq!(
+        TableColumns::default().bind(&many),
+        Err(TableError::TooManyColumns)
+    );
+}
+
+fn named(name: &str) -> DataField {
+    DataField::new(name, DataType::Int)
+}
+
+fn renamed(name: &str, alias: &str) -> DataField {
+    DataField {
+        aliases: vec![alias.to_owned()],
+        ..named(name)
+    }
+}
+
+#[test]
+fn a_field_is_matched_by_name_or_alias_and_renames_its_column_once() {
+    let mut columns = TableColumns::default();
+    assert_eq!(
+        bound(&mut columns, &[named("a"), named("b"), named("B")]),
+        ["a int", "b int", "B_2 int"]
+    );
+    assert_eq!(
+        bound(&mut columns, &[named("B"), renamed("c", "a"), named("e.f")]),
+        ["B_2 int", "c int", "e_f int"]
+    );
+    assert_eq!(bound(&mut columns, &[named("a")]), ["c int"]);
+    assert_eq!(
+        bound(&mut columns, &[named("a"), named("c")]),
+        ["a int", "c int"]
+    );
+    assert_eq!(bound(&mut columns, &[renamed("y", "x")]), ["y int"]);
+    assert_eq!(bound(&mut columns, &[named("x")]), ["y int"]);
+}
+
+#[test]
+fn a_table_of_the_last_release_keeps_its_names_and_gets_each_value_by_its_name() {
+    let mut columns = TableColumns {
+        rules: TypeRules::Basic,
+        ..TableColumns::default()
+    };
+    bound(&mut columns, &[named("email"), named("phone")]);
+    // That release has matched the renumbered field by its number.
+    columns
+        .sources
+        .get_mut(&1)
+        .unwrap()
+        .extend(["M#2", "phone"].map(str::to_owned));
+    assert_eq!(bound(&mut columns, &[named("phone")]), ["phone int"]);
+    assert_eq!(
+        bound(&mut columns, &[renamed("mobile", "email")]),
+        ["email int"]
+    );
+    columns.bind_row(None).unwrap();
+    assert!(columns.columns.iter().all(|it| it.name != "_generation"));
+}
+
+#[test]
+fn a_column_of_another_program_is_used_if_it_can_hold_the_field() {
+    let mut columns = TableColumns {
+        last_id: 3,
+        ..TableColumns::default()
+    };
+    let list = json!({"type": "list", "element-id": 3, "element": "int", "element-required": true});
+    columns.columns = serde_json::from_value(json!([
+        {"id": 1, "name": "City", "required": false, "type": "long"},
+        {"id": 2, "name": "all", "required": false, "type": list},
+    ]))
+    .unwrap();
+    let all = DataField::new("all", DataType::List(DataType::Int.into()));
+    assert_eq!(
+        bound(&mut columns, &[named("city"), all]),
+        ["City long", "all_2 list<int>"]
+    );
+    assert!(DataFileWriter::new(&columns.columns).is_ok());
+    columns.columns[1].required = true;
+    assert_eq!(
+        DataFileWriter::new(&columns.columns).err(),
+        Some(TableError::RequiredColumn("all".to_owned()))
+    );
+}
+
+#[test]
+fn a_record_that_becomes_a_branch_of_a_union_keeps_its_column() {
+    let record = DataType::Struct(vec![named("id")]);
+    let card = DataField {
+        union: UnionRole::Branch("Card".to_owned()),
+        ..DataField::new("p", record.clone())
+    };
+    let branches = ["Cash", "Card"].map(|it| DataField::new(it, record.clone()));
+    let either = DataField {
+        union: UnionRole::Union,
+        ..DataField::new("p", DataType::Struct(branches.into()))
+    };
+    for (versions, expected) in [
+        (
+            [&card, &either, &card],
+            "p struct<id: int>, p_Cash struct<id: int>",
+        ),
+        (
+            [&either, &card, &either],
+            "p struct<Cash: struct<id: int>, Card: struct<id: int>>",
+        ),
+    ] {
+        let mut columns = TableColumns::default();
+        versions
+            .into_iter()
+            .for_each(|it| drop(columns.bind(std::slice::from_ref(it)).unwrap()));
+        let shown = columns
+            .columns
+            .iter()
+            .map(|it| format!("{} {}", it.name, it.column_type));
+        assert_eq!(Vec::from_iter(shown).join(", "), expected);
+    }
+}
+
+#[test]
+fn the_view_of_change_events_has_the_newest_columns_of_the_row() {
+    let event = |fields: Vec<DataField>| {
+        let row = |name| DataField::new(name, DataType::Struct(fields.clone()));
+        DataType::Struct(vec![
+            row("before"),
+            row("after"),
+            DataField::new("op", DataType::String),
+        ])
+    };
+    let (mut columns, mut position) = (TableColumns::default(), TablePosition::default());
+    columns
+        .bind_row(Some(&event(vec![
+            named("i\"d"),
+            named("dropped"),
+            named("zip"),
+        ])))
+        .unwrap();
+    let binding = columns
+        .bind_row(Some(&event(vec![
+            named("i\"d"),
+            DataField::new("zip", DataType::String),
+        ])))
+        .unwrap();
+    position.newest_columns = columns_of_change(&columns, &binding).map(|ids| NewestColumns {
+        timestamp_ms: 0,
+        ids,
+    });
+    let sql = StateView::of(&columns, &position)
+        .unwrap()
+        .sql(SqlDialect::DuckDb, "v", "t");
+    let list = r#"select "after"."i""d", coalesce("after"."zip_2", try_cast("after"."zip" as string)) as "zip", "_error" from"#;
+    assert!(
+        Vec::from_iter(sql.split_whitespace())
+            .join(" ")
+            .contains(list),
+        "{sql}"
+    );
+    assert!(
+        sql.ends_with(r#"cast("op" as string) is distinct from 'd';"#),
+        "{sql}"
+    );
+}
+
+#[test]
+fn no_column_has_a_name_that_iceberg_reserves() {
+    let own = crate::rows::own_fields(TypeRules::Extended);
+    let mut columns = TableColumns::default();
+    columns.bind(&own).unwrap();
+    assert!(
+        own.iter()
+            .zip(&columns.columns)
+            .all(|it| it.0.name == it.1.name)
+    );
+    let deleted = DataField::new("_deleted", DataType::Int);
+    let nested = DataField::new("_File", DataType::Struct(vec![deleted.clone()]));
+    let bound = bound(&mut columns, &[deleted, nested]);
+    assert_eq!(bound[0], "_deleted_2 int");
+    assert!(bound[1].starts_with("_File_2 ") && !bound[1].contains("_deleted_2"));
+}
