@@ -57,6 +57,9 @@ struct Slot<'a> {
     union: UnionRole,
 }
 
+/// Whether a column is that of a slot, by one of the rules that are tried in turn.
+type Rank<'a> = &'a dyn Fn(&Column, &Slot<'_>) -> bool;
+
 impl<'a> Slot<'a> {
     fn of(position: usize, field: &'a DataField) -> Slot<'a> {
         Slot {
@@ -191,7 +194,7 @@ impl TableColumns {
     /// Returns the slot of each column, and the slots that have no column.
     fn choose(&self, columns: &[Column], slots: &[Slot<'_>]) -> (Vec<Option<usize>>, Vec<usize>) {
         let has_name = |column: &Column, slot: &Slot<'_>| self.has_source(column, &slot.source);
-        let ranks: [&dyn Fn(&Column, &Slot<'_>) -> bool; 4] = [
+        let ranks: [Rank<'_>; 4] = [
             // Two columns can have had the same name, one after the other.
             &|column, slot| column.name == slot.name && has_name(column, slot),
             &has_name,

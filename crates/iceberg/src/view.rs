@@ -149,9 +149,13 @@ impl StateView {
         .map(|it| quoted(it));
         let (mut order, mut source) = (Vec::from_iter(generation.clone()), source.to_owned());
         if self.orders_by_time {
-            let same_partition = [&[key.clone()], &order[..], std::slice::from_ref(&partition)]
-                .concat()
-                .join(", ");
+            let same_partition = [
+                std::slice::from_ref(&key),
+                &order[..],
+                std::slice::from_ref(&partition),
+            ]
+            .concat()
+            .join(", ");
             source = format!(
                 "(select *, max({timestamp}) over (partition by {same_partition}) as _ottla_time from {source}) as timed"
             );

@@ -18,14 +18,18 @@ fn check(schema: &Schema, json: &str, data_type: DataType, expected: Result<Data
         SchemaType::Json => json.into_bytes(),
         _ => schema
             .encode_as(JsonStyle::ReadableWithoutLogicalTypes, None, &json, 1000)
-            .unwrap(),
+            .expect("it is valid"),
     };
-    let value_type = schema.value_type(None, TypeRules::Extended).unwrap();
+    let value_type = schema
+        .value_type(None, TypeRules::Extended)
+        .expect("it is valid");
     assert!(
         matches!(&value_type.data_type, DataType::Struct(it) if it[0].data_type == data_type),
         "{value_type:?}"
     );
-    let decoded = schema.data_value(&value_type, &payload).unwrap();
+    let decoded = schema
+        .data_value(&value_type, &payload)
+        .expect("it is valid");
     assert_eq!(
         decoded.value,
         DataValue::Struct(vec![expected.clone().unwrap_or(DataValue::Null)])
@@ -42,7 +46,7 @@ fn check(schema: &Schema, json: &str, data_type: DataType, expected: Result<Data
 
 fn avro(field_type: &Value) -> Schema {
     let record = json!({"type": "record", "name": "Value", "fields": [{"name": "f", "type": ["null", field_type]}]});
-    Schema::parse(SchemaType::Avro, &record.to_string(), &[]).unwrap()
+    Schema::parse(SchemaType::Avro, &record.to_string(), &[]).expect("it is valid")
 }
 
 #[test]

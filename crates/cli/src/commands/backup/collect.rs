@@ -7,6 +7,7 @@ use ottla_client::{Client, ClientError, TopicPartition};
 use ottla_platform::clock::{Clock, SystemClock};
 use ottla_protocol::extensions::job_definition::{
     CAPTURE_VALUE_FORMAT, DEFAULT_FORMAT, FUNCTION_JQ, FUNCTION_VALUE_FORMAT, PUSH_VALUE_FORMAT,
+    PartFormat,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::{ErrorCode, Offset};
@@ -203,7 +204,10 @@ fn group_configs(entries: &[ConfigEntry]) -> ConfigValues {
             .contains_key(FUNCTION_JQ)
             .then_some(FUNCTION_VALUE_FORMAT),
         Some(JobKind::Push) => Some(PUSH_VALUE_FORMAT),
-        Some(JobKind::Capture) => Some(CAPTURE_VALUE_FORMAT),
+        // Without a subject, a capture looks at each value, which a stated format would prevent.
+        Some(JobKind::Capture) => default
+            .is_some_and(|it| it == PartFormat::Schema.name())
+            .then_some(CAPTURE_VALUE_FORMAT),
         Some(JobKind::Forward) | None => None,
     };
     if let (Some(format), Some(default)) = (format, default) {
