@@ -194,13 +194,13 @@ impl CompiledRights {
         principals.extend(roles_of(self.concerning(&own), subject(&own)));
         let administered = Vec::from_iter(self.tenants.administered_by(&own));
         let as_admin = Vec::from_iter(administered.iter().flat_map(|it| it.admin_acls(&own[0])));
-        let rights = Rights::of_subject(
-            self.concerning(&principals).chain(&as_admin),
-            subject(&principals),
-        );
+        let acls = || self.concerning(&principals).chain(&as_admin);
+        let mut rights = Rights::of_subject(acls(), subject(&principals));
         // An operator belongs to no tenant, so that suspending one cannot lock out whoever has to resume it.
         let is_operator = rights.allows(Operation::Alter, ResourceType::Cluster, CLUSTER_NAME);
         let memberships = if is_operator {
+            let binding = acls().filter(|it| self.tenants.binds_operators(it));
+            rights = Rights::of_subject(binding, subject(&principals));
             Vec::new()
         } else {
             self.tenants.memberships(&own)

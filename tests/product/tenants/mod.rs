@@ -7,6 +7,7 @@
 mod administration;
 mod isolation;
 mod limits;
+mod operators;
 mod rules;
 mod seams;
 pub(crate) mod site;
@@ -18,6 +19,7 @@ pub(crate) fn suite() -> Suite {
     isolation::add(&mut suite);
     administration::add(&mut suite);
     limits::add(&mut suite);
+    operators::add(&mut suite);
     rules::add(&mut suite);
     seams::add(&mut suite);
     suite

@@ -10,7 +10,7 @@ use imbl::{OrdMap, OrdSet};
 use ottla_protocol::extensions::tenants::own_prefix;
 
 use super::definition::{PREFIX_CHARACTERS_MAX, Tenant};
-use crate::acl::ResourceType;
+use crate::acl::{AclEntry, Permission, ResourceType};
 use crate::image::Configs;
 
 /// What the names of dead-letter topics begin with by default.
@@ -76,6 +76,16 @@ impl Tenants {
     ) -> impl Iterator<Item = &'t Arc<Tenant>> {
         self.owners_with_prefixes(kind, name)
             .map(|(tenant, _)| tenant)
+    }
+
+    /// Whether an ACL applies to operators too. The admin of a tenant must not be able to hide its resources from them, or to
+    /// make the backup of the cluster fail.
+    pub fn binds_operators(&self, acl: &AclEntry) -> bool {
+        acl.permission == Permission::Allow
+            || self
+                .owners(acl.resource_type, &acl.resource_name)
+                .next()
+                .is_none()
     }
 
     /// The owners of a user, who is named without `User:`.
@@ -151,7 +161,8 @@ impl Tenants {
 
     /// The tenant of a client, and then its namespace. `principals` are its own and those of its groups.
     ///
-    /// The prefix of a user's name decides. Otherwise it is the first one by name that lists one of the principals.
+    /// The prefix of a user's name decides. Otherwise it is the first one by name that lists one of the principals. A suspended
+    /// one comes last, so that it does not lock the client out of the others.
     pub fn memberships(&self, principals: &[String]) -> Vec<Arc<Tenant>> {
         let user = principals.first().and_then(|it| it.strip_prefix("User:"));
         let named = Vec::from_iter(self.owners_of_user(user.unwrap_or_default()));
@@ -159,7 +170,7 @@ impl Tenants {
             let listing = self.listing(principals).filter(|it| it.parent() == parent);
             let by_name = named.iter().copied().find(|it| it.parent() == parent);
             by_name
-                .or_else(|| listing.min_by_key(|it| &it.name))
+                .or_else(|| listing.min_by_key(|it| (it.is_suspended, &it.name)))
                 .cloned()
         };
         let Some(tenant) = on_level(None) else {

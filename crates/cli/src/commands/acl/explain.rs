@@ -100,6 +100,11 @@ impl ExplainArgs {
             acls.retain(|acl| acl.role().is_none());
         }
         let principals = self.principals();
+        let tenants =
+            Tenants::from_iter(client.admin().describe_tenants().await.unwrap_or_default());
+        if self.is_operator(&acls, &principals) {
+            acls.retain(|it| tenants.binds_operators(it));
+        }
         let explanation = explain(
             &acls,
             AccessQuestion {
@@ -111,8 +116,6 @@ impl ExplainArgs {
                 resource_name: &self.resource.name,
             },
         );
-        let tenants =
-            Tenants::from_iter(client.admin().describe_tenants().await.unwrap_or_default());
         let TenantFacts {
             suspended,
             administered,
@@ -158,6 +161,17 @@ impl ExplainArgs {
         Ok(())
     }
 
+    fn is_operator(&self, acls: &[AclEntry], principals: &[String]) -> bool {
+        let may_alter_cluster = AccessQuestion {
+            principals,
+            address: self.host.unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
+            operation: Operation::Alter,
+            resource_type: ResourceType::Cluster,
+            resource_name: CLUSTER_NAME,
+        };
+        explain(acls, may_alter_cluster).is_allowed
+    }
+
     fn tenant_facts<'a>(
         &self,
         tenants: &'a Tenants,
@@ -168,16 +182,9 @@ impl ExplainArgs {
             resource_type,
             name,
         } = &self.resource;
-        let may_alter_cluster = AccessQuestion {
-            principals,
-            address: self.host.unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
-            operation: Operation::Alter,
-            resource_type: ResourceType::Cluster,
-            resource_name: CLUSTER_NAME,
-        };
         let mut memberships = tenants.memberships(principals);
         // An operator of the cluster belongs to no tenant.
-        memberships.retain(|_| !explain(acls, may_alter_cluster).is_allowed);
+        memberships.retain(|_| !self.is_operator(acls, principals));
         let is_owner = |tenant: &str| {
             tenants
                 .owners(*resource_type, name)

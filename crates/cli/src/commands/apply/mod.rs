@@ -4,7 +4,7 @@
 //! - `definitions`: what the files or the cluster have;
 //! - `files`, `export`: reading and writing them as TOML;
 //! - `diff`: the changes between the two. Pure;
-//! - `dependents`: the topics that are not pruned;
+//! - `dependents`: the topics that are not pruned, and `pruning`: the same for what tenants own;
 //! - `execute`: checking and making the changes;
 //! - `schemas`: the same for schemas, which are in the registry;
 //! - `function_schemas`: the functions that must take up new schemas of their targets;
@@ -18,6 +18,7 @@ mod export;
 mod files;
 mod function_schemas;
 mod initial;
+mod pruning;
 mod run;
 mod schemas;
 mod tenants;

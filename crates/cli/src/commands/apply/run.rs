@@ -11,6 +11,7 @@ use super::definitions::{ClusterDefinitions, DefinitionKind};
 use super::dependents::dependent_topics;
 use super::diff::{PlannedChange, diff};
 use super::function_schemas::add_renewals;
+use super::pruning::PruneScope;
 use super::schemas::{self, SchemaChange};
 use super::{execute, export, files, tenants};
 use crate::commands::schema::registry::{RegistryConnection, RegistryUrlArg};
@@ -27,7 +28,8 @@ use crate::quantities::counted;
 /// override that they do not list is removed from it. Whatever is not in the files is kept, unless you use --prune.
 /// Pruning groups also removes functions, push subscriptions and captures, which are configs of groups.
 /// Pruning keeps the .handled topic of a dead-letter topic that is in the files, and the
-/// internal topics of a Kafka Streams application whose group exists.
+/// internal topics of a Kafka Streams application whose group exists. It also keeps what tenants own, unless you are
+/// their admin or name them with --tenant.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Examples:
@@ -73,6 +75,10 @@ pub(crate) struct ApplyArgs {
     #[arg(long, value_name = "KIND,…", value_delimiter = ',')]
     prune: Vec<DefinitionKind>,
 
+    /// Prune only what these tenants or namespaces own
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',', requires = "prune")]
+    tenant: Vec<String>,
+
     /// Show and validate the changes without applying them
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
@@ -112,14 +118,8 @@ impl ApplyArgs {
         if self.export {
             return export_all(&client).await;
         }
-        let mut present = ClusterDefinitions::of_cluster(&client, &wanted, &self.prune).await?;
+        let present = self.read_cluster(&client, &wanted).await?;
         tenants::add_topic_defaults(&client, &present, &mut wanted).await?;
-        let kept = dependent_topics(&client, &present, &wanted).await?;
-        for (name, owner) in kept {
-            present.topics.remove(&name);
-            let (name, owner) = (escaped(&name), escaped(&owner));
-            eprintln!("topic {name} is not pruned, because it belongs to {owner}");
-        }
         let mut changes = diff(&present, &wanted, &self.prune)
             .map_err(|reasons| CommandError::rejected(&reasons))?;
         let (mut registry, mut schema_changes) = (None, Vec::new());
@@ -179,6 +179,30 @@ impl ApplyArgs {
             })?;
         eprintln!("made {count}");
         Ok(())
+    }
+
+    /// Leaves out what must not be pruned, and says so.
+    async fn read_cluster(
+        &self,
+        client: &Client,
+        wanted: &ClusterDefinitions,
+    ) -> Result<ClusterDefinitions, CommandError> {
+        let mut present = ClusterDefinitions::of_cluster(client, wanted, &self.prune).await?;
+        if !self.prune.is_empty() {
+            let scope = PruneScope::read(client, &self.tenant).await?;
+            for (tenant, count) in scope.spare(&mut present, wanted, &self.prune) {
+                let (tenant, count) = (escaped(&tenant), counted(count, "resource"));
+                eprintln!(
+                    "not pruning {count} of tenant {tenant}, unless you add --tenant {tenant}"
+                );
+            }
+        }
+        for (name, owner) in dependent_topics(client, &present, wanted).await? {
+            present.topics.remove(&name);
+            let (name, owner) = (escaped(&name), escaped(&owner));
+            eprintln!("topic {name} is not pruned, because it belongs to {owner}");
+        }
+        Ok(present)
     }
 
     fn print(

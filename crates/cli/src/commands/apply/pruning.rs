@@ -1,0 +1,126 @@
+//! Keeps `--prune` away from what tenants own, because their admins manage that without the operator's files.
+
+use std::collections::BTreeMap;
+
+use ottla_client::Client;
+use ottla_metadata::acl::{Operation, ResourceType};
+use ottla_metadata::tenant::{Tenant, Tenants};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::extensions::tenants::parent_of;
+
+use super::definitions::{ClusterDefinitions, DefinitionKind};
+use crate::failure::CommandError;
+
+/// Whose resources are pruned.
+pub(super) struct PruneScope {
+    tenants: Tenants,
+    /// Their namespaces are not included.
+    owners: Vec<String>,
+    has_unowned: bool,
+}
+
+impl PruneScope {
+    /// Without `named` tenants, an admin prunes its own, and anybody else none.
+    pub(super) async fn read(
+        client: &Client,
+        named: &[String],
+    ) -> Result<PruneScope, CommandError> {
+        let visible = match client.admin().describe_tenants().await {
+            Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
+                BTreeMap::new()
+            }
+            tenants => tenants?,
+        };
+        if let Some(unknown) = named.iter().find(|it| !visible.contains_key(*it)) {
+            return Err(CommandError::failed(format!(
+                "tenant {unknown:?} does not exist, or you have no permission to describe it: run `ottla tenant list`"
+            )));
+        }
+        let mut owners = named.to_vec();
+        // Without this permission, a user sees only the tenants of which it is an admin, and their namespaces.
+        if named.is_empty()
+            && !visible.is_empty()
+            && client
+                .admin()
+                .cluster_operations()
+                .await
+                .denies(Operation::DescribeConfigs.code())
+        {
+            let is_highest =
+                |name: &&String| parent_of(name).is_none_or(|it| !visible.contains_key(it));
+            owners.extend(visible.keys().filter(is_highest).cloned());
+        }
+        Ok(PruneScope {
+            tenants: Tenants::from_iter(visible),
+            owners,
+            has_unowned: named.is_empty(),
+        })
+    }
+
+    /// Hides from the comparison what the files do not define and is outside the scope. Returns how many resources of the pruned
+    /// kinds each tenant keeps in this way.
+    pub(super) fn spare(
+        &self,
+        present: &mut ClusterDefinitions,
+        wanted: &ClusterDefinitions,
+        prune: &[DefinitionKind],
+    ) -> BTreeMap<String, usize> {
+        let mut spared = BTreeMap::new();
+        let mut is_compared = |kind, is_defined: bool, owner: Option<&str>| {
+            let is_in_scope = owner.map_or(self.has_unowned, |owner| {
+                self.owners.iter().any(|it| it == owner)
+            });
+            let is_spared = prune.contains(&kind) && !is_defined && !is_in_scope;
+            if let Some(owner) = owner.filter(|_| is_spared) {
+                *spared.entry(owner.to_owned()).or_default() += 1;
+            }
+            !is_spared
+        };
+        let owner = |kind, name: &str| innermost(self.tenants.owners(kind, name));
+        present.topics.retain(|name, _| {
+            is_compared(
+                DefinitionKind::Topics,
+                wanted.topics.contains_key(name),
+                owner(ResourceType::Topic, name),
+            )
+        });
+        present.groups.retain(|name, _| {
+            is_compared(
+                DefinitionKind::Groups,
+                wanted.groups.contains_key(name),
+                owner(ResourceType::Group, name),
+            )
+        });
+        present.acls.retain(|acl| {
+            is_compared(
+                DefinitionKind::Acls,
+                wanted.acls.contains(acl),
+                owner(acl.resource_type, &acl.resource_name),
+            )
+        });
+        present.quotas.retain(|entity, _| {
+            let user = entity
+                .0
+                .get("user")
+                .and_then(Option::as_deref)
+                .unwrap_or_default();
+            is_compared(
+                DefinitionKind::Quotas,
+                wanted.quotas.contains_key(entity),
+                innermost(self.tenants.owners_of_user(user)),
+            )
+        });
+        present.tenants.retain(|name, _| {
+            is_compared(
+                DefinitionKind::Tenants,
+                wanted.tenants.contains_key(name),
+                parent_of(name),
+            )
+        });
+        spared
+    }
+}
+
+fn innermost<'a>(owners: impl Iterator<Item = &'a std::sync::Arc<Tenant>>) -> Option<&'a str> {
+    owners.last().map(|it| &*it.name)
+}

@@ -1,0 +1,97 @@
+//! What an operator does to the whole cluster, and what one tenant does, leaves the tenants that are not meant alone.
+
+use ottla_tests::Suite;
+
+use super::site::{OPERATOR, TenantSite, settings};
+
+pub(crate) fn add(suite: &mut Suite) {
+    suite.standalone("pruning_spares_the_tenants_that_it_does_not_name", pruning);
+    suite.standalone(
+        "a_tenant_cannot_deny_its_topics_to_the_backup_of_an_operator",
+        denied_backup,
+    );
+    suite.standalone("a_suspension_leaves_an_admin_its_other_tenant", two_tenants);
+}
+
+fn pruning() {
+    let (site, folder) = (
+        TenantSite::with_acme(settings(), ""),
+        tempfile::tempdir().unwrap(),
+    );
+    site.run(OPERATOR, "topic create own stale");
+    site.run("ann", "tenant create acme.prod");
+    site.run("ann", "topic create acme.a acme.b dlq.acme.a acme.prod.c");
+    site.run(
+        "ann",
+        "config alter group acme.g --set share.delivery.count.limit=3",
+    );
+    site.run("ann", "quota set --user acme.app --producer-byte-rate 1M");
+    site.run(
+        "ann",
+        "acl create --allow User:bob --topic acme.a --operation read",
+    );
+    let apply = |user, text: &str, options: &str| {
+        let file = folder.path().join("cluster.toml");
+        std::fs::write(&file, text).unwrap();
+        site.tool(user, &format!("apply --yes {options}"))
+            .arg(file)
+            .succeed()
+    };
+    let topics = || {
+        let listed = site.json(OPERATOR, "topic list");
+        Vec::from_iter(listed.iter().filter_map(|it| it["name"].as_str())).join(" ")
+    };
+    let own = "[[tenant]]\nname = 'acme'\nadmin = ['User:ann']\n[[topic]]\nname = 'own'\n";
+    apply(OPERATOR, own, "--prune topics,groups,quotas,tenants")
+        .expect_error_text("not pruning 6 resources of tenant acme,")
+        .expect_error_text("not pruning 1 resource of tenant acme.prod,");
+    assert_eq!(topics(), "acme.a acme.b acme.prod.c dlq.acme.a own");
+    apply(
+        "ann",
+        "[[topic]]\nname = 'acme.a'\n[[topic]]\nname = 'acme.b'\n",
+        "--prune topics",
+    );
+    assert_eq!(topics(), "acme.a acme.b acme.prod.c own");
+    apply(
+        OPERATOR,
+        "[[topic]]\nname = 'acme.a'\n",
+        "--prune topics,acls --tenant acme",
+    )
+    .expect_text("- ACL");
+    assert_eq!(topics(), "acme.a acme.prod.c own");
+    site.run(OPERATOR, "acl list").expect_text("User:admin");
+}
+
+fn denied_backup() {
+    let (site, folder) = (
+        TenantSite::with_acme(settings(), ""),
+        tempfile::tempdir().unwrap(),
+    );
+    site.run("ann", "topic create acme.t");
+    site.produce("ann", "acme.t", "1\n2\n");
+    site.run(
+        "ann",
+        "acl create --deny User:* --operation all --topic acme.t",
+    );
+    site.wait_for("ann", "topic describe acme.t", "authorized");
+    let backup = site.json(
+        OPERATOR,
+        &format!(
+            "backup {} --data --skip schemas",
+            folder.path().join("all").display()
+        ),
+    );
+    assert_eq!(backup[0]["offsets"], 2);
+    site.run(OPERATOR, "acl explain User:admin read topic:acme.t")
+        .expect_text("allowed");
+}
+
+fn two_tenants() {
+    let site = TenantSite::with_acme(settings(), "");
+    site.run(OPERATOR, "tenant create beta --admin ann");
+    site.run(OPERATOR, "tenant suspend acme");
+    site.run("ann", "topic create beta.t");
+    site.expect_error("ann", "topic create acme.t", "authorized");
+    site.run(OPERATOR, "tenant suspend beta");
+    site.wait_for("ann", "topic list", "suspended");
+}
