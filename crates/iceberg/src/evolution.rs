@@ -1,6 +1,6 @@
 //! Finds the column for each field of a schema, and adds or widens columns where necessary.
 //!
-//! A field is matched by its name or an alias, and never by its position or its Protobuf number. If no such column can hold its
+//! A field is matched by its origin, its name or an alias, and never by its position or its Protobuf number. If no such column can hold its
 //! values, it gets a new one. Columns are never removed. A column is renamed only to a name that is new to it, so that records
 //! of older versions do not rename it back.
 
@@ -16,6 +16,8 @@ pub(crate) const COLUMNS_MAX: i32 = 2000;
 /// Among the sources, it marks a struct that has a field for each branch of a union. Any other struct of Avro is marked with
 /// `#` and the name of its record.
 const UNION_MARK: &str = "#union#";
+/// Among the sources, it stands before the origin of a field.
+const ORIGIN_MARK: &str = "#@";
 /// The names of Iceberg's metadata columns. Spark cannot rewrite a table that has one of them at its top level.
 const RESERVED_NAMES: [&str; 10] = [
     "_change_ordinal",
@@ -53,6 +55,8 @@ struct Slot<'a> {
     /// The name for a new column.
     name: String,
     aliases: &'a [String],
+    /// With its mark.
+    origin: Option<String>,
     data_type: &'a DataType,
     union: UnionRole,
 }
@@ -68,6 +72,7 @@ impl<'a> Slot<'a> {
             source: field.name.clone(),
             name: field.name.clone(),
             aliases: &field.aliases,
+            origin: field.origin.as_ref().map(|it| format!("{ORIGIN_MARK}{it}")),
             data_type: &field.data_type,
             union: field.union.clone(),
         }
@@ -182,9 +187,13 @@ impl TableColumns {
                 return own;
             }
             Slot {
-                source: format!("{first_name}|{}", branch.name),
+                source: format!(
+                    "{first_name}|{}",
+                    branch.origin.as_ref().unwrap_or(&branch.name)
+                ),
                 name: format!("{}_{}", field.name, branch.name),
                 aliases: &[],
+                origin: None,
                 ..own
             }
         };
@@ -194,10 +203,15 @@ impl TableColumns {
     /// Returns the slot of each column, and the slots that have no column.
     fn choose(&self, columns: &[Column], slots: &[Slot<'_>]) -> (Vec<Option<usize>>, Vec<usize>) {
         let has_name = |column: &Column, slot: &Slot<'_>| self.has_source(column, &slot.source);
-        let ranks: [Rank<'_>; 4] = [
+        let ranks: [Rank<'_>; 5] = [
+            &|column, slot| {
+                slot.origin
+                    .as_ref()
+                    .is_some_and(|it| self.has_source(column, it))
+            },
             // Two columns can have had the same name, one after the other.
             &|column, slot| column.name == slot.name && has_name(column, slot),
-            &has_name,
+            &|column, slot| has_name(column, slot) && !self.is_of_renamed_namesake(column, slot),
             &|column, slot| slot.aliases.iter().any(|it| self.has_source(column, it)),
             // Another program has added the column.
             &|column, slot| {
@@ -216,6 +230,15 @@ impl TableColumns {
             });
         }
         (chosen, unmatched)
+    }
+
+    /// Whether the column belongs to another field, which has had the slot's name before it was renamed.
+    fn is_of_renamed_namesake(&self, column: &Column, slot: &Slot<'_>) -> bool {
+        let has_origin = self.sources[&column.id]
+            .iter()
+            .any(|it| it.starts_with(ORIGIN_MARK));
+        let is_renamed = !column.name.starts_with(&slot.name.replace('.', "_"));
+        self.rules == TypeRules::Extended && has_origin && slot.origin.is_some() && is_renamed
     }
 
     fn fits(&self, column: &Column, slot: &Slot<'_>) -> bool {
@@ -240,8 +263,8 @@ impl TableColumns {
         slot: &Slot<'_>,
         reserved: &[&str],
     ) {
-        let is_renamed = self.sources.contains_key(&columns[index].id)
-            && !self.has_source(&columns[index], &slot.source);
+        let is_known = |name: &String| self.has_source(&columns[index], name);
+        let is_renamed = slot.aliases.iter().any(is_known) && !is_known(&slot.source);
         if is_renamed && self.rules == TypeRules::Extended {
             // It may differ from its own name only in letter case.
             columns[index].name.clear();
@@ -265,7 +288,12 @@ impl TableColumns {
             .mark()
             .filter(|_| !self.has_source(&columns[index], UNION_MARK));
         let sources = self.sources.entry(columns[index].id).or_default();
-        for source in [slot.source.clone()].into_iter().chain(aliases).chain(mark) {
+        for source in [slot.source.clone()]
+            .into_iter()
+            .chain(aliases)
+            .chain(mark)
+            .chain(slot.origin.clone())
+        {
             if !sources.contains(&source) {
                 sources.push(source);
             }

@@ -1,23 +1,65 @@
-//! Finds the names that fields have had in earlier versions of a schema, and makes them aliases.
+//! Finds the names that fields have had in earlier versions of a schema, and makes them aliases. A later field can have such a
+//! name again, so each field also gets its origin.
 //!
 //! In Protobuf, a renamed field keeps its number. But Kafka Connect numbers fields by their positions, so a number can also pass
 //! from a dropped field to another one. A field therefore counts as renamed only from one version to the next, if its old name
 //! is gone, its new name was unknown, and no field has changed its number.
 
-use ottla_schema::{DataField, DataType};
+use std::sync::Arc;
 
-/// `earlier` has the types of the versions before this one, beginning with the newest.
-pub fn add_former_names(data_type: &mut DataType, earlier: &[&DataType]) {
+use ottla_schema::{DataField, DataType, Mismatch, Schema, TypeRules, ValueType};
+
+/// A field is followed back through this many versions.
+pub const VERSIONS_MAX: usize = 50;
+
+/// A schema with its history.
+#[derive(Clone)]
+pub struct VersionedSchema {
+    pub schema: Arc<Schema>,
+    /// Its ID, unless its history is unknown.
+    pub id: Option<i32>,
+    /// The versions before it with their IDs, beginning with the newest. There are at most [`VERSIONS_MAX`].
+    pub earlier: Vec<(i32, Arc<Schema>)>,
+}
+
+impl VersionedSchema {
+    /// As [`Schema::value_type`], but the fields have their former names and their origins.
+    ///
+    /// # Errors
+    /// The schema has no such type.
+    pub fn value_type(
+        &self,
+        message: Option<&str>,
+        rules: TypeRules,
+    ) -> Result<ValueType, Mismatch> {
+        let mut found = self.schema.value_type(message, rules)?;
+        let earlier = self
+            .earlier
+            .iter()
+            .map_while(|(id, it)| Some((*id, it.value_type(message, rules).ok()?.data_type)));
+        if let Some(id) = self.id {
+            let earlier = Vec::from_iter(earlier);
+            add_history(
+                (id, &mut found.data_type),
+                &Vec::from_iter(earlier.iter().map(|it| (it.0, &it.1))),
+            );
+        }
+        Ok(found)
+    }
+}
+
+/// The origin of a field is the schema that has introduced it, and its name there.
+pub(crate) fn add_history((id, data_type): (i32, &mut DataType), earlier: &[(i32, &DataType)]) {
     match data_type {
         DataType::Struct(fields) => {
-            let earlier = Vec::from_iter(earlier.iter().map_while(|it| match it {
-                DataType::Struct(fields) => Some(&fields[..]),
+            let earlier = Vec::from_iter(earlier.iter().map_while(|(id, it)| match it {
+                DataType::Struct(fields) => Some((*id, &fields[..])),
                 _ => None,
             }));
             let current = fields.clone();
             for (field, own) in fields.iter_mut().zip(&current) {
                 let (mut later, mut types) = ((own, &current[..]), Vec::new());
-                for version in &earlier {
+                for &(id, version) in &earlier {
                     let Some(before) = predecessor(later, version) else {
                         break;
                     };
@@ -26,18 +68,25 @@ pub fn add_former_names(data_type: &mut DataType, earlier: &[&DataType]) {
                             field.aliases.push(name.clone());
                         }
                     }
-                    types.push(&before.data_type);
+                    types.push((id, &before.data_type));
                     later = (before, version);
                 }
-                add_former_names(&mut field.data_type, &types);
+                if field.origin.is_none() && types.len() < VERSIONS_MAX {
+                    field.origin = Some(format!(
+                        "{}:{}",
+                        types.last().map_or(id, |it| it.0),
+                        later.0.name
+                    ));
+                }
+                add_history((id, &mut field.data_type), &types);
             }
         }
         DataType::List(inner) | DataType::Map(_, inner) => {
-            let earlier = earlier.iter().map_while(|it| match it {
-                DataType::List(inner) | DataType::Map(_, inner) => Some(&**inner),
+            let earlier = earlier.iter().map_while(|(id, it)| match it {
+                DataType::List(inner) | DataType::Map(_, inner) => Some((*id, &**inner)),
                 _ => None,
             });
-            add_former_names(inner, &Vec::from_iter(earlier));
+            add_history((id, inner), &Vec::from_iter(earlier));
         }
         _ => {}
     }
@@ -90,7 +139,7 @@ mod tests {
             nested(&versions[0]),
             Vec::from_iter(versions[1..].iter().map(nested)),
         );
-        add_former_names(&mut newest, &Vec::from_iter(&earlier));
+        add_history((0, &mut newest), &Vec::from_iter((1..).zip(&earlier)));
         let DataType::List(item) = newest else {
             unreachable!()
         };

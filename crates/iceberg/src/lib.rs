@@ -3,7 +3,7 @@
 //! The modules, in reading order:
 //!
 //! - [`columns`] is the schema of a table, and [`evolution`] finds or adds the column for each field. [`former_names`] tells it
-//!   which fields were renamed.
+//!   which fields were renamed, and which only have the name of an earlier one.
 //! - [`rows`] decodes records, `levels` splits rows into columns, and [`data_file`] writes those as Parquet, with the
 //!   `statistics` that a manifest needs. [`stored_file`] reads such a file again.
 //! - [`manifest`] lists data files and [`manifest_list`] lists manifests, in the Avro files of `container`.

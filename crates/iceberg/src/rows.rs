@@ -1,17 +1,15 @@
 //! Turns records into rows. If a value or a part of it cannot be decoded, the row has its bytes and the reason.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_protocol::records::Record;
-use ottla_schema::{
-    DataField, DataType, DataValue, RecordPart, Schema, SchemaName, TypeRules, ValueType,
-};
+use ottla_schema::{DataField, DataType, DataValue, RecordPart, SchemaName, TypeRules, ValueType};
 
 use crate::columns::TableColumns;
 use crate::error::TableError;
 use crate::evolution::Binding;
+use crate::former_names::VersionedSchema;
 use crate::view::{NewestColumns, columns_of_change};
 
 /// The end of the year 9999.
@@ -21,7 +19,7 @@ const SHAPES_MAX: usize = 64;
 pub(crate) const TIMESTAMP_ID: i32 = 3;
 
 /// The schemas that some records name, or why they cannot be used.
-pub type NamedSchemas = BTreeMap<SchemaName, Result<Arc<Schema>, String>>;
+pub type NamedSchemas = BTreeMap<SchemaName, Result<VersionedSchema, String>>;
 
 pub struct Row<'a> {
     pub(crate) value: DataValue<'a>,
@@ -36,15 +34,12 @@ pub struct Row<'a> {
 pub struct RowTooLarge(pub usize);
 
 /// A schema, with the name of the Protobuf message.
-pub type SchemaChoice = (SchemaName, Option<String>);
+type SchemaChoice = (SchemaName, Option<String>);
 
-/// The table has to be changed before the record can become a row.
+/// The table has to be changed for a value of this type before the record can become a row. It is `None` for the columns that
+/// every row has.
 #[derive(Debug, Default)]
-pub struct MissingColumns {
-    /// It is `None` for the columns that every row has.
-    pub value: Option<DataType>,
-    pub schema: Option<SchemaChoice>,
-}
+pub struct MissingColumns(pub Option<DataType>);
 
 pub struct RowDecoder {
     /// With `None`, a value that names a schema is decoded with that, and any other is text.
@@ -243,15 +238,15 @@ impl RowDecoder {
 
     fn with_schema<'a>(
         &mut self,
-        (name, schema): (SchemaName, &'a Schema),
+        (name, versioned): (SchemaName, &'a VersionedSchema),
         payload: &'a [u8],
     ) -> Result<Decoded<'a>, MissingColumns> {
         let failed =
             |why| Decoded::failed(format!("the value cannot be decoded with {name}: {why}"));
-        let message = schema.message_name(payload);
+        let (schema, message) = (&versioned.schema, versioned.schema.message_name(payload));
         let shape = match self.known_shape(Some((name, message))) {
             Some(known) => known,
-            None => match schema.value_type(message, self.columns.rules) {
+            None => match versioned.value_type(message, self.columns.rules) {
                 Ok(found) => self.add_shape(Some((name, message.map(str::to_owned))), found)?,
                 Err(why) => return Ok(failed(why)),
             },
@@ -280,10 +275,7 @@ impl RowDecoder {
         value_type: ValueType,
     ) -> Result<usize, MissingColumns> {
         let Some(binding) = self.columns.binding_of(Some(&value_type.data_type)) else {
-            return Err(MissingColumns {
-                value: Some(value_type.data_type),
-                schema,
-            });
+            return Err(MissingColumns(Some(value_type.data_type)));
         };
         self.shapes
             .drain(..(self.shapes.len() + 1).saturating_sub(SHAPES_MAX));

@@ -36,16 +36,21 @@ pub struct StateView {
     generation: Option<String>,
     /// A column, and the value that it has in the row of a deletion.
     deletion: Option<(String, String)>,
+    error: String,
+    /// If keys can name several schemas, their IDs. They are no part of what identifies a row.
+    key_schema_ids: Vec<i32>,
+    /// The struct with the changed row, if the table has change events.
+    parent: Option<String>,
     columns: Vec<ViewColumn>,
+    /// Those that the database no longer has.
+    dropped: Vec<ViewColumn>,
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 struct ViewColumn {
     name: String,
-    /// The struct that it is in.
-    parent: Option<String>,
-    /// The columns with the values from before a change of its type, and the new type.
-    earlier: Option<(Vec<String>, String)>,
+    /// The columns of the table with its values, beginning with the current one. Each comes with its type, unless that is nested.
+    sources: Vec<(String, Option<String>)>,
 }
 
 /// If the table has change events of Debezium, returns the column with the changed row, and that with the operation.
@@ -84,22 +89,78 @@ pub(crate) fn columns_of_change(table: &TableColumns, binding: &Binding) -> Opti
 }
 
 impl ViewColumn {
-    fn plain(column: &Column) -> ViewColumn {
+    fn of(column: &Column) -> ViewColumn {
+        let is_primitive = matches!(column.column_type, ColumnType::Primitive(_));
         ViewColumn {
             name: column.name.clone(),
-            parent: None,
-            earlier: None,
+            sources: vec![(
+                column.name.clone(),
+                is_primitive.then(|| column.column_type.to_string()),
+            )],
         }
     }
 }
 
+/// Returns the columns that the database has, and those that it has dropped. The columns of one field become one.
+fn changed_row(
+    table: &TableColumns,
+    after: &Column,
+    newest: Option<&NewestColumns>,
+) -> [Vec<ViewColumn>; 2] {
+    let all = after.column_type.fields().unwrap_or_default().iter();
+    let (current, earlier): (Vec<_>, Vec<_>) =
+        all.partition(|column| newest.is_none_or(|it| it.ids.contains(&column.id)));
+    let field_of = |column: &Column| {
+        table
+            .sources
+            .get(&column.id)
+            .and_then(|it| it.first())
+            .unwrap_or(&column.name)
+            .clone()
+    };
+    let (mut shown, mut fields) = (
+        Vec::from_iter(current.iter().map(|it| ViewColumn::of(it))),
+        Vec::from_iter(current.iter().map(|it| field_of(it))),
+    );
+    for column in earlier.into_iter().rev() {
+        if let Some(known) = fields.iter().position(|it| *it == field_of(column)) {
+            shown[known].sources.extend(ViewColumn::of(column).sources);
+        } else {
+            shown.push(ViewColumn::of(column));
+            fields.push(field_of(column));
+        }
+    }
+    // A column such as `zip_2` gets the name of its field, unless engines would take that for another one's.
+    for (column, field) in shown.iter_mut().zip(&fields) {
+        let is_unique = fields
+            .iter()
+            .filter(|it| it.eq_ignore_ascii_case(field))
+            .count()
+            == 1;
+        if is_unique
+            && column
+                .name
+                .strip_prefix(field.as_str())
+                .is_some_and(|it| it.starts_with('_'))
+        {
+            column.name.clone_from(field);
+        }
+    }
+    let dropped = shown.split_off(current.len());
+    [shown, dropped]
+}
+
 impl StateView {
     /// Returns `None` if another program has dropped a column that every row has.
-    pub fn of(table: &TableColumns, position: &TablePosition) -> Option<StateView> {
+    pub fn of(
+        table: &TableColumns,
+        position: &TablePosition,
+        key_schema_ids: Vec<i32>,
+    ) -> Option<StateView> {
         let own_names = Vec::from_iter(own_fields(table.rules).into_iter().map(|it| it.name));
         let find = |name: &str| table.columns.iter().find(|it| table.has_source(it, name));
         let own = Vec::from_iter(own_names.iter().filter_map(|it| Some(find(it)?.id)));
-        let (mut columns, deletion) = if let Some((after, operation)) = envelope(table) {
+        let ([columns, dropped], deletion) = if let Some((after, operation)) = envelope(table) {
             (
                 changed_row(table, after, position.newest_columns.as_ref()),
                 Some((operation, "d")),
@@ -116,11 +177,10 @@ impl StateView {
                 .chain(values)
                 .chain([find("_timestamp")?]);
             (
-                shown.map(ViewColumn::plain).collect(),
+                [shown.map(ViewColumn::of).collect(), Vec::new()],
                 flag.map(|it| (it, "true")),
             )
         };
-        columns.push(ViewColumn::plain(find("_error")?));
         let name = |source| Some(find(source)?.name.clone());
         Some(StateView {
             orders_by_time: position.has_moved_keys,
@@ -131,14 +191,30 @@ impl StateView {
             tombstone: name("_tombstone")?,
             generation: name(GENERATION).filter(|_| own_names.iter().any(|it| it == GENERATION)),
             deletion: deletion.map(|it| (it.0.name.clone(), it.1.to_owned())),
+            error: name("_error")?,
+            key_schema_ids,
+            parent: envelope(table).map(|it| it.0.name.clone()),
             columns,
+            dropped,
         })
+    }
+
+    pub fn dropped_columns(&self) -> Vec<&str> {
+        self.dropped.iter().map(|it| it.name.as_str()).collect()
+    }
+
+    /// Takes the earlier values of a column from a dropped one. Returns whether both exist.
+    pub fn rename(&mut self, old: &str, new: &str) -> bool {
+        let old = self.dropped.iter().position(|it| it.name == old);
+        let found = self.columns.iter_mut().find(|it| it.name == new).zip(old);
+        found
+            .map(|(new, old)| new.sources.extend(self.dropped.remove(old).sources))
+            .is_some()
     }
 
     /// `source` is an expression for the table.
     pub fn sql(&self, dialect: SqlDialect, name: &str, source: &str) -> String {
-        let quoted = |name: &str| dialect.quoted(name);
-        let generation = self.generation.as_deref().map(quoted);
+        let quoted = |name: &String| dialect.quoted(name);
         let [key, partition, offset, timestamp, tombstone] = [
             &self.key,
             &self.partition,
@@ -146,24 +222,27 @@ impl StateView {
             &self.timestamp,
             &self.tombstone,
         ]
-        .map(|it| quoted(it));
-        let (mut order, mut source) = (Vec::from_iter(generation.clone()), source.to_owned());
-        if self.orders_by_time {
-            let same_partition = [
-                std::slice::from_ref(&key),
-                &order[..],
-                std::slice::from_ref(&partition),
-            ]
-            .concat()
-            .join(", ");
+        .map(quoted);
+        let (mut order, mut source) = (
+            Vec::from_iter(self.generation.as_ref().map(quoted)),
+            source.to_owned(),
+        );
+        let identity = self.identity(&key);
+        // Producers hash the schema ID with the key, so a new schema also moves it to any partition.
+        if self.orders_by_time || identity != key {
+            let in_order = if self.orders_by_time {
+                vec![identity.clone(), partition.clone()]
+            } else {
+                vec![key.clone()]
+            };
+            let in_order = [in_order, order.clone()].concat().join(", ");
             source = format!(
-                "(select *, max({timestamp}) over (partition by {same_partition}) as _ottla_time from {source}) as timed"
+                "(select *, max({timestamp}) over (partition by {in_order}) as _ottla_time from {source}) as timed"
             );
             order.push("_ottla_time".to_owned());
         }
         order.extend([partition, offset]);
         let order = Vec::from_iter(order.iter().map(|it| format!("{it} desc"))).join(", ");
-        let columns = Vec::from_iter(self.columns.iter().map(|it| it.sql(dialect))).join(",\n  ");
         let kept = self
             .deletion
             .as_ref()
@@ -179,43 +258,29 @@ impl StateView {
             ""
         };
         format!(
-            "create or replace {lifetime}view {} as\nselect\n  {columns}\nfrom (\n  \
-             select *, row_number() over (partition by {key} order by {order}) as _ottla_rank\n  \
+            "create or replace {lifetime}view {} as\nselect\n  {}\nfrom (\n  \
+             select *, row_number() over (partition by {identity} order by {order}) as _ottla_rank\n  \
              from {source}\n  where {key} is not null\n) as ranked\n\
              where _ottla_rank = 1 and not {tombstone}{kept};",
-            quoted(name)
+            dialect.quoted(name),
+            self.select_list(dialect).join(",\n  ")
         )
     }
-}
 
-/// A dropped column is left out. A column whose type has changed also has the values from before that.
-fn changed_row(
-    table: &TableColumns,
-    after: &Column,
-    newest: Option<&NewestColumns>,
-) -> Vec<ViewColumn> {
-    let all = after.column_type.fields().unwrap_or_default();
-    let is_current = |column: &&Column| newest.is_none_or(|it| it.ids.contains(&column.id));
-    let is_primitive = |it: &&Column| matches!(it.column_type, ColumnType::Primitive(_));
-    let shown = |column: &Column| {
-        let field = table.sources.get(&column.id).and_then(|it| it.first());
-        let is_earlier = |it: &&Column| {
-            !is_current(it) && field.is_some_and(|field| table.has_source(it, field))
-        };
-        let earlier = all.iter().rev().filter(is_earlier).filter(is_primitive);
-        let earlier = Vec::from_iter(earlier.map(|it| it.name.clone()));
-        ViewColumn {
-            parent: Some(after.name.clone()),
-            earlier: (is_primitive(&column) && !earlier.is_empty())
-                .then(|| (earlier, column.column_type.to_string())),
-            ..ViewColumn::plain(column)
+    /// A key without the five bytes that name its schema.
+    fn identity(&self, key: &str) -> String {
+        if self.key_schema_ids.len() < 2 {
+            return key.to_owned();
         }
-    };
-    all.iter().filter(is_current).map(shown).collect()
-}
+        let prefixes =
+            Vec::from_iter(self.key_schema_ids.iter().map(|it| format!("'00{it:08X}'"))).join(", ");
+        format!(
+            "case when substr(hex({key}), 1, 10) in ({prefixes}) then substr(hex({key}), 11) else hex({key}) end"
+        )
+    }
 
-impl ViewColumn {
-    fn sql(&self, dialect: SqlDialect) -> String {
+    /// An earlier value is converted to the current type. If that is impossible, the row gets an error.
+    fn select_list(&self, dialect: SqlDialect) -> Vec<String> {
         let path = |name: &String| {
             Vec::from_iter(
                 self.parent
@@ -225,37 +290,62 @@ impl ViewColumn {
             )
             .join(".")
         };
-        let Some((earlier, type_name)) = &self.earlier else {
-            return path(&self.name);
+        let named = |mut values: Vec<String>, name: &str| match values.len() {
+            1 if values[0].ends_with(&dialect.quoted(name)) => values.remove(0),
+            1 => format!("{} as {}", values[0], dialect.quoted(name)),
+            _ => format!(
+                "coalesce({}) as {}",
+                values.join(", "),
+                dialect.quoted(name)
+            ),
         };
-        let type_name = match (&**type_name, dialect) {
-            ("timestamp", SqlDialect::Spark) => "timestamp_ntz",
-            ("timestamptz", SqlDialect::Spark) => "timestamp",
-            (other, _) => other,
-        };
-        let converted = Vec::from_iter(
-            earlier
-                .iter()
-                .map(|it| format!("try_cast({} as {type_name})", path(it))),
-        );
-        // It has the name of the field, as the first of its columns does.
-        let name = dialect.quoted(
-            earlier
-                .iter()
-                .chain([&self.name])
-                .min_by_key(|it| it.len())
-                .unwrap_or(&self.name),
-        );
-        format!(
-            "coalesce({}, {}) as {name}",
-            path(&self.name),
-            converted.join(", ")
-        )
+        let (mut list, mut errors) = (Vec::new(), vec![dialect.quoted(&self.error)]);
+        for column in &self.columns {
+            let Some(((current, wanted), earlier)) = column.sources.split_first() else {
+                continue;
+            };
+            let mut values = vec![path(current)];
+            for (name, held) in earlier {
+                let mut is_lost = format!("{} is not null", path(name));
+                if let Some(wanted) = wanted.as_ref().filter(|_| held.is_some()) {
+                    let converted =
+                        format!("try_cast({} as {})", path(name), dialect.type_name(wanted));
+                    is_lost = format!("{is_lost} and {converted} is null");
+                    values.push(converted);
+                }
+                let name = name.replace(['\'', '\\'], "_");
+                errors.push(format!(
+                    "case when {is_lost} then 'the earlier value in {name} cannot be converted' end"
+                ));
+            }
+            list.push(named(values, &column.name));
+        }
+        let is_taken = self
+            .columns
+            .iter()
+            .any(|it| it.name.eq_ignore_ascii_case(&self.error));
+        list.push(named(
+            errors,
+            if is_taken {
+                "_capture_error"
+            } else {
+                &self.error
+            },
+        ));
+        list
     }
 }
 
 impl SqlDialect {
-    pub fn quoted(self, name: &str) -> String {
+    fn type_name(self, of_iceberg: &str) -> &str {
+        match (of_iceberg, self) {
+            ("timestamp", SqlDialect::Spark) => "timestamp_ntz",
+            ("timestamptz", SqlDialect::Spark) => "timestamp",
+            (other, _) => other,
+        }
+    }
+
+    fn quoted(self, name: &str) -> String {
         match self {
             SqlDialect::DuckDb => format!("\"{}\"", name.replace('"', "\"\"")),
             SqlDialect::Spark => format!("`{}`", name.replace('`', "``")),

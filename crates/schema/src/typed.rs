@@ -83,6 +83,8 @@ pub struct DataField {
     /// Its number in Protobuf, unless Kafka Connect has numbered the fields by their positions.
     pub number: Option<u32>,
     pub aliases: Vec<String>,
+    /// What tells it from another field that has had the same name. For a branch of a union, it is the full name of the type.
+    pub origin: Option<String>,
     pub data_type: DataType,
     pub union: UnionRole,
 }
@@ -180,6 +182,7 @@ impl DataField {
             name: name.to_owned(),
             number: None,
             aliases: Vec::new(),
+            origin: None,
             data_type,
             union: UnionRole::None,
         }

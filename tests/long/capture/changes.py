@@ -33,14 +33,17 @@ ALTER TABLE orders DROP COLUMN email;
 UPDATE orders SET phone = NULL, created = 'infinity' WHERE id % 4 = 0;
 """
 AFTER_GROWTH = """
-ALTER TABLE codes ALTER COLUMN zip TYPE text;
+ALTER TABLE codes ALTER COLUMN zip TYPE text, ALTER COLUMN id TYPE bigint;
 INSERT INTO codes VALUES (3, 'x');
 DELETE FROM codes WHERE id = 2;
 ALTER TABLE orders ADD COLUMN discount numeric(5, 3);
 UPDATE orders SET discount = id / 1000.0, rate = 12345678901234567890.5 WHERE id % 5 = 0;
 DELETE FROM orders WHERE id % 10 = 3;
 UPDATE orders SET id = id + 1000 WHERE id % 50 = 2;
-ALTER TABLE orders ALTER COLUMN zip TYPE text;
+ALTER TABLE orders ALTER COLUMN zip TYPE text, ALTER COLUMN id TYPE bigint;
+ALTER TABLE orders RENAME COLUMN pickup TO ready;
+UPDATE orders SET price = 0 WHERE id % 9 = 0;
+DELETE FROM orders WHERE id = 4;
 INSERT INTO orders (id, zip) VALUES (11, '0815'), (5000, 'last');
 """
 
@@ -84,10 +87,11 @@ def debezium(lab: Lab) -> None:
     until("the last change is captured", lambda: len(view("id", "id = 5000")) == 1)
     until("the transaction of Connect has ended", lambda: not site.ottla("transaction list --open --json"))
     view()
+    site.database.sql(site.ottla("capture view orders --renamed pickup=ready"))
 
     types = {it[0]: it[1] for it in site.database.sql("describe orders_current").fetchall() if it[0] != "_error"}
     say(f"The view has these columns: {types}")
-    expected = {"id": "INTEGER", "phone": "VARCHAR", "placed": "DATE", "pickup": "TIME", "created": "TIMESTAMP"}
+    expected = {"id": "BIGINT", "phone": "VARCHAR", "placed": "DATE", "ready": "TIME", "created": "TIMESTAMP"}
     expected |= {"paid": "TIMESTAMP WITH TIME ZONE", "price": "DECIMAL(12,2)", "rate": "DECIMAL(38,18)", "zip": "VARCHAR", "discount": "DECIMAL(5,3)"}
     check(types == expected, "they have the types of the database", types)
     dump = lab.directory / "orders.csv"

@@ -128,6 +128,8 @@ fn view() {
         .run("capture view c")
         .expect_text(r#"view "c_current""#)
         .expect_text(order);
+    broker.run("job resume c --from earliest --yes");
+    assert_eq!(lake.column(&broker, "_generation"), ["0", "1", "2"]);
     broker.run("topic alter in --partitions 3");
     broker.run("produce in -p 2 --key k --value moved");
     broker.run("capture flush c");

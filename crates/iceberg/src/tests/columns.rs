@@ -7,6 +7,7 @@ use crate::columns::TableColumns;
 use crate::data_file::DataFileWriter;
 use crate::error::TableError;
 use crate::evolution::Binding;
+use crate::former_names::add_history;
 use crate::position::TablePosition;
 use crate::view::{NewestColumns, SqlDialect, StateView, columns_of_change};
 
@@ -187,6 +188,66 @@ fn a_record_that_becomes_a_branch_of_a_union_keeps_its_column() {
 }
 
 #[test]
+fn branches_with_the_same_short_name_keep_their_columns_in_any_order() {
+    let branch = |origin: &str| DataField {
+        origin: Some(origin.to_owned()),
+        ..named("Created")
+    };
+    let (mut columns, [order, refund]) = (
+        TableColumns::default(),
+        ["order.Created", "refund.Created"].map(branch),
+    );
+    assert_eq!(
+        bound(&mut columns, &[order.clone(), refund.clone()]),
+        ["Created int", "Created_2 int"]
+    );
+    assert_eq!(
+        bound(&mut columns, &[refund, order]),
+        ["Created_2 int", "Created int"]
+    );
+}
+
+#[test]
+fn a_new_field_with_the_former_name_of_another_one_gets_a_column_of_its_own() {
+    let versions = [
+        vec![named("name")],
+        vec![renamed("full", "name")],
+        vec![named("full"), named("name")],
+        vec![named("name")],
+    ];
+    let types = versions.map(DataType::Struct);
+    let fields = |version: usize| {
+        let (mut data_type, earlier) = (
+            types[version].clone(),
+            (0..version).rev().map(|it| (it as i32, &types[it])),
+        );
+        add_history((version as i32, &mut data_type), &Vec::from_iter(earlier));
+        let DataType::Struct(fields) = data_type else {
+            unreachable!()
+        };
+        fields
+    };
+    for order in [
+        [0, 1, 2, 3],
+        [3, 2, 1, 0],
+        [2, 0, 3, 1],
+        [0, 1, 3, 2],
+        [0, 2, 1, 3],
+    ] {
+        let mut columns = TableColumns::default();
+        order
+            .into_iter()
+            .for_each(|it| drop(bound(&mut columns, &fields(it))));
+        let found = [0, 1, 2, 3].map(|it| bound(&mut columns, &fields(it)).join(", "));
+        assert_eq!(
+            found,
+            ["full int", "full int", "full int, name int", "name int"],
+            "{order:?}"
+        );
+    }
+}
+
+#[test]
 fn the_view_of_change_events_has_the_newest_columns_of_the_row() {
     let event = |fields: Vec<DataField>| {
         let row = |name| DataField::new(name, DataType::Struct(fields.clone()));
@@ -214,16 +275,18 @@ fn the_view_of_change_events_has_the_newest_columns_of_the_row() {
         timestamp_ms: 0,
         ids,
     });
-    let sql = StateView::of(&columns, &position)
-        .unwrap()
-        .sql(SqlDialect::DuckDb, "v", "t");
-    let list = r#"select "after"."i""d", coalesce("after"."zip_2", try_cast("after"."zip" as string)) as "zip", "_error" from"#;
-    assert!(
-        Vec::from_iter(sql.split_whitespace())
-            .join(" ")
-            .contains(list),
-        "{sql}"
-    );
+    let mut view = StateView::of(&columns, &position, vec![1, 26]).unwrap();
+    assert_eq!(view.dropped_columns(), ["dropped"]);
+    assert!(!view.rename("zip", "i\"d") && view.rename("dropped", "i\"d"));
+    let sql = view.sql(SqlDialect::DuckDb, "v", "t");
+    for part in [
+        r#"coalesce("after"."i""d", try_cast("after"."dropped" as int)) as "i""d","#,
+        r#"coalesce("after"."zip_2", try_cast("after"."zip" as string)) as "zip","#,
+        r#"then 'the earlier value in zip cannot be converted' end) as "_error""#,
+        "in ('0000000001', '000000001A')",
+    ] {
+        assert!(sql.contains(part), "{sql}");
+    }
     assert!(
         sql.ends_with(r#"cast("op" as string) is distinct from 'd';"#),
         "{sql}"

@@ -11,7 +11,7 @@ use proptest::test_runner::RngSeed;
 
 use super::files::{merge, rows, write};
 use crate::columns::TableColumns;
-use crate::former_names::add_former_names;
+use crate::former_names::add_history;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Language {
@@ -131,6 +131,14 @@ fn numbers(field: &Field, path: &str, to: &mut Vec<(String, i64)>) {
 fn check(language: Language, changes: &[(Change, usize)], order: &[usize]) {
     let versions = versions(language, changes);
     let types = Vec::from_iter(versions.iter().map(|it| data_type(language, it)));
+    let types = Vec::from_iter((0..types.len()).map(|version| {
+        let (mut own, earlier) = (
+            types[version].clone(),
+            (0..version).rev().map(|it| (it as i32, &types[it])),
+        );
+        add_history((version as i32, &mut own), &Vec::from_iter(earlier));
+        own
+    }));
     let order = Vec::from_iter(order.iter().map(|it| it % versions.len()));
     let (mut columns, mut files) = (TableColumns::default(), Vec::new());
     let fields_of = |it: &DataType| {
@@ -141,12 +149,6 @@ fn check(language: Language, changes: &[(Change, usize)], order: &[usize]) {
         }
     };
     for &version in &order {
-        let mut with_names = types[version].clone();
-        add_former_names(
-            &mut with_names,
-            &Vec::from_iter(types[..version].iter().rev()),
-        );
-        columns.bind(&fields_of(&with_names)).unwrap();
         files.push(write(
             &mut columns,
             &fields_of(&types[version]),

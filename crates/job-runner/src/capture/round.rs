@@ -55,7 +55,8 @@ pub(super) struct SeenTable {
 
 impl SeenTable {
     pub(super) fn look_at(&mut self, table: &Table<'_>, loaded: &LoadedTable) {
-        (self.status, self.needs_upkeep) = (loaded.status(), loaded.needs_upkeep());
+        let image = table.runner.broker.metadata_cache.current();
+        (self.status, self.needs_upkeep) = (loaded.status(image.registry()), loaded.needs_upkeep());
         self.sweep_due_ms = table.sweep_due_ms(loaded);
     }
 }

@@ -13,20 +13,21 @@ use super::table::{LoadedTable, Table};
 
 const INTERVAL_MS_MAX: i64 = 86_400_000;
 /// A writer that takes longer for a commit has to start again. The simulator sweeps all the time.
-const WRITING_MS_MAX: i64 = if cfg!(ottla_sim) { 0 } else { 600_000 };
+const WRITING_MS_MAX: i64 = if cfg!(ottla_sim) { 0 } else { 180_000 };
 
 impl Table<'_> {
     fn sweep_interval_ms(&self) -> i64 {
-        self.rules.history_ms.min(INTERVAL_MS_MAX)
+        let shortest_ms = if self.has_other_writers {
+            WRITING_MS_MAX / 3
+        } else {
+            0
+        };
+        self.rules.history_ms.min(INTERVAL_MS_MAX).max(shortest_ms)
     }
 
     /// Younger files are never deleted.
     fn swept_age_ms(&self) -> i64 {
-        (3 * self.sweep_interval_ms()).max(if self.has_other_writers {
-            WRITING_MS_MAX
-        } else {
-            0
-        })
+        3 * self.sweep_interval_ms()
     }
 
     /// Returns `None` if nothing is left to delete until the next commit.

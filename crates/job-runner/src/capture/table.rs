@@ -5,12 +5,14 @@ use ottla_iceberg::error::TableError;
 use ottla_iceberg::maintenance::MaintenanceRules;
 use ottla_iceberg::metadata::TableMetadata;
 use ottla_iceberg::view::StateView;
+use ottla_metadata::registry::RegistryState;
 use ottla_protocol::extensions::job_definition::CaptureDefinition;
 use ottla_protocol::extensions::jobs::TableStatus;
 
 use super::error::CaptureError;
 use super::folder::TableFolder;
 use super::rest::{CatalogError, RestCatalog};
+use super::schemas::key_schema_ids;
 use super::shared::folder_of;
 use crate::service::JobRunner;
 
@@ -42,11 +44,12 @@ impl LoadedTable {
             .is_some_and(|it| self.metadata.is_written_only_by_captures(it))
     }
 
-    pub(super) fn status(&self) -> TableStatus {
+    pub(super) fn status(&self, registry: &RegistryState) -> TableStatus {
         let (position, snapshot) = (
             self.metadata.position().unwrap_or_default(),
             self.metadata.current_snapshot(),
         );
+        let key_ids = key_schema_ids(registry, &position.source.topic);
         TableStatus {
             location: self.metadata.location.clone(),
             metadata_location: self.location.clone(),
@@ -60,7 +63,7 @@ impl LoadedTable {
                 "it has stopped, because another program has committed to the table".to_owned()
             }),
             view: (self.metadata.columns().ok())
-                .and_then(|it| serde_json::to_string(&StateView::of(&it, &position)?).ok())
+                .and_then(|it| serde_json::to_string(&StateView::of(&it, &position, key_ids)?).ok())
                 .map(Into::into),
         }
     }

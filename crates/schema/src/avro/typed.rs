@@ -76,7 +76,12 @@ pub(super) fn data_type(
             DataType::Struct(fields.collect::<Result<_, String>>()?)
         }
         AvroKind::Union(branches) if branches.len() > 1 => {
-            let field = |it: AvroTypeId| Ok(DataField::new(&branch_name(&types[it]), inner(it)?));
+            let field = |it: AvroTypeId| {
+                Ok(DataField {
+                    origin: Some(types[it].label()),
+                    ..DataField::new(&branch_name(&types[it]), inner(it)?)
+                })
+            };
             DataType::Struct(
                 not_null(types, branches)
                     .into_iter()

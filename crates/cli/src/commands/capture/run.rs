@@ -9,7 +9,7 @@ use ottla_platform::clock;
 use ottla_protocol::extensions::job_definition::{
     CAPTURE_CATALOG, CAPTURE_FROM, CAPTURE_HISTORY, CAPTURE_HOLD, CAPTURE_INTERVAL,
     CAPTURE_PARTITION_BY, CAPTURE_RETENTION, CAPTURE_TOPIC, CAPTURE_VALUE_FORMAT, CAPTURE_WRITERS,
-    DEFAULT_FORMAT, FLUSH, PartFormat, TimePartitioning,
+    DEFAULT_FORMAT, FLUSH, PartFormat, RESTART, TimePartitioning,
 };
 use ottla_protocol::extensions::job_kind::JobKind;
 use ottla_protocol::extensions::jobs::{ID_PREFIX, JobState, PAUSED};
@@ -39,7 +39,7 @@ const WAITING_TIME_MAX: Duration = Duration::from_secs(10);
 pub(crate) enum CaptureCommand {
     Create(CreateCaptureArgs),
     Update(UpdateCaptureArgs),
-    /// Commit now, and wait until the table has all records that the topic has at this moment
+    /// Commit now, and wait until the table has all records that the topic has at this moment, up to an open transaction
     Flush(JobArgs),
     View(ViewCaptureArgs),
 }
@@ -318,13 +318,16 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
         .partitions
         .len();
     let partitions = Vec::from_iter(scan::partitions_of(&job.topic, count as i32));
-    let ends = scan::offsets(
-        client,
-        &partitions,
-        OffsetSpec::Latest,
-        IsolationLevel::ReadCommitted,
-    )
-    .await?;
+    let latest =
+        async |isolation| scan::offsets(client, &partitions, OffsetSpec::Latest, isolation).await;
+    let (written, ends) = (
+        latest(IsolationLevel::ReadUncommitted).await?,
+        latest(IsolationLevel::ReadCommitted).await?,
+    );
+    let held = ends.iter().find(|it| written.get(it.0) > Some(it.1));
+    let exception = held.map_or(String::new(), |(partition, offset)| {
+        format!(", except for those after an open transaction, such as at offset {offset} of {partition}: flush again when it has ended")
+    });
     update(
         client,
         job,
@@ -332,12 +335,20 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
     )
     .await?;
     let (mut patience, mut progress) = (Patience::default(), None);
+    // The metadata of an offset is the time of the last restart that the table has seen.
+    let group = ConfigResource::Group(job.group());
+    let configs = client.admin().describe_configs(&group, false).await?;
+    let restart_ms = configs
+        .iter()
+        .find(|it| it.name == RESTART)
+        .and_then(|it| it.value.as_ref()?.split_once(':')?.0.parse::<i64>().ok());
     loop {
         let committed = client.admin().group_offsets(&job.group()).await?;
         let next = |partition| {
             committed
                 .get(partition)
                 .and_then(|it| it.as_ref().ok())
+                .filter(|it| it.metadata.parse().ok() >= restart_ms)
                 .map(|it| it.offset)
         };
         let left: u64 = ends
@@ -347,7 +358,10 @@ async fn flush(client: &Client, job: &Job) -> Result<(), CommandError> {
             })
             .sum();
         if left == 0 {
-            eprintln!("the table of {} has all records of {}", job.name, job.topic);
+            eprintln!(
+                "the table of {} has all records of {}{exception}",
+                job.name, job.topic
+            );
             return Ok(());
         }
         let (total, countdown) =

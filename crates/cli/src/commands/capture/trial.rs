@@ -1,13 +1,17 @@
 //! `ottla capture create --dry-run`.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use ottla_client::Client;
 use ottla_iceberg::columns::TableColumns;
-use ottla_iceberg::former_names::add_former_names;
+use ottla_iceberg::former_names::VersionedSchema;
 use ottla_iceberg::rows::{
     MissingColumns, NamedSchemas, Row, RowDecoder, type_of_format, value_schema,
 };
 use ottla_protocol::extensions::job_definition::PartFormat;
 use ottla_record_formats::{RecordPart, SchemaName, SchemaSource};
+use ottla_schema::Schema;
 
 use crate::commands::function::samples::last_records;
 use crate::commands::function::trial::latest_id;
@@ -36,7 +40,7 @@ pub(super) async fn run(
         .await?
         .map(SchemaName::Id);
     let format = format.or(latest.map(|_| PartFormat::Schema));
-    let mut schemas = NamedSchemas::new();
+    let mut found_schemas = BTreeMap::new();
     for name in records
         .iter()
         .filter_map(|it| Some(value_schema(&it.1)?.0))
@@ -44,45 +48,26 @@ pub(super) async fn run(
         .filter(|_| type_of_format(format).is_none())
     {
         cache.load(topic, RecordPart::Value, name).await;
-        schemas.insert(
-            name,
-            cache
-                .find(topic, RecordPart::Value, name)
-                .map(|it| it.schema)
-                .map_err(|it| it.to_string()),
-        );
+        let found = cache.find(topic, RecordPart::Value, name);
+        found_schemas.insert(name, found.map(|it| it.schema).map_err(|it| it.to_string()));
     }
-    let (mut columns, mut errors) = (TableColumns::default(), Vec::new());
-    let rules = columns.rules;
-    let type_of = |name: &SchemaName, message: Option<&str>| {
-        Some(
-            schemas
-                .get(name)?
-                .as_ref()
-                .ok()?
-                .value_type(message, rules)
-                .ok()?
-                .data_type,
-        )
-    };
-    let mut add_columns = |mut missing: MissingColumns| {
-        // The brokers look at all versions, and this only at those of these records.
-        if let (Some(data_type), Some((name, message))) = (&mut missing.value, &missing.schema) {
-            let earlier = schemas.range(..name).rev();
-            let earlier =
-                Vec::from_iter(earlier.filter_map(|it| type_of(it.0, message.as_deref())));
-            add_former_names(data_type, &Vec::from_iter(&earlier));
-        }
-        let bound = columns.bind_row(missing.value.as_ref());
+    let (schemas, mut columns, mut errors) = (
+        with_histories(found_schemas),
+        TableColumns::default(),
+        Vec::new(),
+    );
+    let first = type_of_format(format).or_else(|| {
+        let schema = schemas.get(&latest?)?.as_ref().ok()?;
+        Some(schema.value_type(None, columns.rules).ok()?.data_type)
+    });
+    let mut add_columns = |missing: MissingColumns| {
+        let bound = columns.bind_row(missing.0.as_ref());
         bound.map_err(|it| CommandError::Failed(it.to_string()))?;
         Ok::<_, CommandError>(
             RowDecoder::new(format, columns.clone(), 0).expect("it has the columns of every row"),
         )
     };
-    let mut decoder = add_columns(MissingColumns {
-        value: type_of_format(format).or_else(|| type_of(&latest?, None)),
-        schema: latest.map(|it| (it, None)),
-    })?;
+    let mut decoder = add_columns(MissingColumns(first))?;
     for (partition, record) in &records {
         let mut take = |row: &Row<'_>| {
             errors.extend(row.error.map(|it| {
@@ -119,4 +104,26 @@ pub(super) async fn run(
         errors.len()
     );
     Ok(())
+}
+
+/// The brokers know all versions of the subject. Here, the history is that of these schemas, in the order of their IDs.
+fn with_histories(schemas: BTreeMap<SchemaName, Result<Arc<Schema>, String>>) -> NamedSchemas {
+    let mut earlier = Vec::new();
+    let mut versioned = |name, schema: Arc<Schema>| {
+        let id = match name {
+            SchemaName::Id(id) => Some(id),
+            SchemaName::Guid(_) => None,
+        };
+        let found = VersionedSchema {
+            schema: Arc::clone(&schema),
+            id,
+            earlier: earlier.clone(),
+        };
+        earlier.splice(..0, id.map(|it| (it, schema)));
+        found
+    };
+    schemas
+        .into_iter()
+        .map(|(name, it)| (name, it.map(|it| versioned(name, it))))
+        .collect()
 }

@@ -6,7 +6,7 @@ use ottla_protocol::extensions::job_definition::CAPTURE_RETENTION;
 use ottla_protocol::extensions::job_kind::JobKind;
 
 use crate::commands::job::JobArgs;
-use crate::escape::escaped_lines;
+use crate::escape::{escaped, escaped_lines};
 use crate::failure::CommandError;
 use crate::output::Output;
 
@@ -34,10 +34,14 @@ pub(crate) struct ViewCaptureArgs {
     #[arg(long = "name", value_name = "NAME")]
     view_name: Option<String>,
 
-    /// If a key has rows in several partitions, choose by their timestamps; use it if `ottla topic alter --partitions` has
-    /// moved keys
+    /// If a key has rows in several partitions, choose by their timestamps; use it if producers have different partitioners, or
+    /// `ottla topic alter --partitions` has moved keys
     #[arg(long)]
     order_by_time: bool,
+
+    /// A column of the database has been renamed, so its earlier values belong to the new one; may be repeated
+    #[arg(long, value_name = "OLD=NEW")]
+    renamed: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -68,6 +72,23 @@ impl ViewCaptureArgs {
             ))
         })?;
         view.orders_by_time |= self.order_by_time;
+        for pair in &self.renamed {
+            if !pair
+                .split_once('=')
+                .is_some_and(|(old, new)| view.rename(old, new))
+            {
+                return Err(CommandError::Usage(format!(
+                    "--renamed {pair:?} must have the form OLD=NEW, where the newest change event has NEW but no longer has OLD"
+                )));
+            }
+        }
+        if let dropped @ [_, ..] = &view.dropped_columns()[..] {
+            eprintln!(
+                "warning: the view leaves out these columns, which the database no longer has: {}. If one was renamed, add --renamed \
+                 OLD=NEW, or else the rows that have not changed since lack its value",
+                escaped(&dropped.join(", "))
+            );
+        }
         let dialect = match self.engine {
             Engine::Duckdb => SqlDialect::DuckDb,
             Engine::Spark => SqlDialect::Spark,
@@ -85,7 +106,8 @@ impl ViewCaptureArgs {
             .is_some_and(|it| it != "-1")
         {
             eprintln!(
-                "warning: the table has a retention, so the view lacks the keys that have not changed for that long"
+                "warning: the table has a retention, so the view lacks the keys that have not changed for that long, \
+                 and can show an earlier row of a key if its timestamps are out of order"
             );
         }
         let view_name = self
