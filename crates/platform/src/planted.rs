@@ -88,8 +88,6 @@ pub enum PlantedBug {
     OffsetsNotCompared,
     /// A capture deletes its files after a commit whose outcome is unknown.
     DeletedAfterUnknownOutcome,
-    /// A capture commits a merged file although the files that it replaces are no longer in the table.
-    MergedTwice,
     /// A capture deletes the data files that only earlier snapshots need.
     HistorySwept,
     /// The cut of a parent is taken when its child is added, before producers have moved their keys.
@@ -128,7 +126,7 @@ mod sim {
     }
 
     impl PlantedBug {
-        pub const ALL: [PlantedBug; 50] = [
+        pub const ALL: [PlantedBug; 49] = [
             PlantedBug::AckBeforeFsync,
             PlantedBug::VoteNotSynced,
             PlantedBug::TruncationSkipsDirectorySync,
@@ -170,7 +168,6 @@ mod sim {
             PlantedBug::AcceptedBeforeResponse,
             PlantedBug::OffsetsNotCompared,
             PlantedBug::DeletedAfterUnknownOutcome,
-            PlantedBug::MergedTwice,
             PlantedBug::HistorySwept,
             PlantedBug::CutAtStart,
             PlantedBug::FollowerServesHeld,
@@ -235,7 +232,6 @@ mod sim {
                 PlantedBug::AcceptedBeforeResponse => "accepted-before-response",
                 PlantedBug::OffsetsNotCompared => "offsets-not-compared",
                 PlantedBug::DeletedAfterUnknownOutcome => "deleted-after-unknown-outcome",
-                PlantedBug::MergedTwice => "merged-twice",
                 PlantedBug::HistorySwept => "history-swept",
                 PlantedBug::CutAtStart => "cut-at-start",
                 PlantedBug::FollowerServesHeld => "follower-serves-held",

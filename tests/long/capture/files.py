@@ -17,7 +17,8 @@ FIRST_DAY_MS = 1_795_996_800_000
 def backfill(lab: Lab) -> None:
     """Captures records whose timestamps are spread at random over 30 days, and many more over three years."""
     site, producer = Site(lab), Producer(records.producer_settings(lab.bootstrap))
-    for name, count, days, limit in [("month", 3000, 30, 60), ("years", 300_000, 1095, 2 * 1095)]:
+    # The second input does not fit into a writer's memory, so each day gets several files.
+    for name, count, days, limit in [("month", 3000, 30, 60), ("years", 300_000, 1095, 3 * 1095)]:
         site.ottla(f"topic create {name} -p 3 -c retention.ms=-1")
         for it in range(count):
             producer.produce(name, random.randbytes(200).hex(), str(it), timestamp=FIRST_DAY_MS - 1 - random.randrange(days * DAY_MS))

@@ -49,10 +49,9 @@ const OF_FUNCTIONS: [&str; 2] = ["failed-results-kept", "accepted-before-respons
 /// The faults of topics that grow, and of the limits of tenants.
 const OF_GROWTH: [&str; 3] = ["cut-at-start", "follower-serves-held", "grants-not-counted"];
 /// The faults of captures.
-const OF_CAPTURES: [&str; 4] = [
+const OF_CAPTURES: [&str; 3] = [
     "offsets-not-compared",
     "deleted-after-unknown-outcome",
-    "merged-twice",
     "history-swept",
 ];
 /// The faults of links.

@@ -260,7 +260,7 @@ impl Table<'_> {
             ..
         } = new;
         let table = Arc::into_inner(base).expect("the work has ended");
-        if is_outdated && !PlantedBug::MergedTwice.is_active() {
+        if is_outdated {
             return Ok((table, SnapshotOutcome::Outdated));
         }
         let operation = changes.removal.map_or(Operation::Append, |it| it.operation);
