@@ -205,14 +205,19 @@ impl TableColumns {
         let has_name = |column: &Column, slot: &Slot<'_>| self.has_source(column, &slot.source);
         let ranks: [Rank<'_>; 5] = [
             &|column, slot| {
-                slot.origin
+                let has_origin = slot
+                    .origin
                     .as_ref()
-                    .is_some_and(|it| self.has_source(column, it))
+                    .is_some_and(|it| self.has_source(column, it));
+                has_origin && (has_name(column, slot) || !self.has_other_field(column, slot))
             },
             // Two columns can have had the same name, one after the other.
             &|column, slot| column.name == slot.name && has_name(column, slot),
             &|column, slot| has_name(column, slot) && !self.is_of_renamed_namesake(column, slot),
-            &|column, slot| slot.aliases.iter().any(|it| self.has_source(column, it)),
+            &|column, slot| {
+                slot.aliases.iter().any(|it| self.has_source(column, it))
+                    && !self.has_other_field(column, slot)
+            },
             // Another program has added the column.
             &|column, slot| {
                 !self.sources.contains_key(&column.id)
@@ -230,6 +235,14 @@ impl TableColumns {
             });
         }
         (chosen, unmatched)
+    }
+
+    /// Whether the column has the values of another field, such as one of another event type. A rename must not take it along.
+    fn has_other_field(&self, column: &Column, slot: &Slot<'_>) -> bool {
+        let mut sources = self.sources.get(&column.id).into_iter().flatten();
+        slot.origin
+            .as_ref()
+            .is_some_and(|own| sources.any(|it| it.starts_with(ORIGIN_MARK) && it != own))
     }
 
     /// Whether the column belongs to another field, which has had the slot's name before it was renamed.

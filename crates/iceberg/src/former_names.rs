@@ -11,6 +11,8 @@ use ottla_schema::{DataField, DataType, Mismatch, Schema, TypeRules, ValueType};
 
 /// A field is followed back through this many versions.
 pub const VERSIONS_MAX: usize = 50;
+/// A Protobuf payload begins with the index of its message.
+const FIRST_MESSAGE: &[u8] = &[0];
 
 /// A schema with its history.
 #[derive(Clone)]
@@ -44,7 +46,24 @@ impl VersionedSchema {
                 &Vec::from_iter(earlier.iter().map(|it| (it.0, &it.1))),
             );
         }
+        if let Some(message) = message.or_else(|| self.schema.message_name(FIRST_MESSAGE)) {
+            add_message(&mut found.data_type, message);
+        }
         Ok(found)
+    }
+}
+
+/// The messages of a Protobuf schema have the same ID, so their names tell the origins of their fields apart.
+fn add_message(data_type: &mut DataType, message: &str) {
+    match data_type {
+        DataType::Struct(fields) => {
+            for field in fields {
+                field.origin = field.origin.take().map(|it| format!("{it}:{message}"));
+                add_message(&mut field.data_type, message);
+            }
+        }
+        DataType::List(inner) | DataType::Map(_, inner) => add_message(inner, message),
+        _ => {}
     }
 }
 
@@ -107,15 +126,22 @@ fn predecessor<'a>(
             .find(|it| it.number.is_some() && it.number == field.number);
         old.filter(|it| is_gone(it) && fields.iter().all(keeps_number))
     };
-    named(&field.name)
-        .or_else(|| {
-            field
-                .aliases
-                .iter()
-                .filter_map(|it| named(it))
-                .find(is_gone)
-        })
-        .or_else(by_number)
+    // As in Avro, an alias takes the old field even if another field has its name now.
+    let by_alias = |new: &DataField| {
+        let old = || new.aliases.iter().filter_map(|it| named(it));
+        let found = old().find(is_gone).or_else(|| old().next());
+        found.filter(|_| named(&new.name).is_none())
+    };
+    let is_renamed = |old: &DataField| {
+        fields
+            .iter()
+            .filter_map(by_alias)
+            .any(|it| it.name == old.name)
+    };
+    match named(&field.name) {
+        Some(old) => (!is_renamed(old)).then_some(old),
+        None => by_alias(field).or_else(by_number),
+    }
 }
 
 #[cfg(test)]

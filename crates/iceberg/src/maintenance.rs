@@ -62,7 +62,7 @@ pub struct MaintenancePlan {
 pub struct MaintenancePlanner {
     rules: MaintenanceRules,
     now_ms: i64,
-    /// By partition. Rows without a partition are kept apart by their day, so that they can expire.
+    /// By partition. Rows without a partition are kept apart by their day, or by periods of a shorter retention, so that they can expire.
     small: BTreeMap<(Option<i32>, i64), Vec<LiveFile>>,
     candidates: usize,
     plan: MaintenancePlan,
@@ -112,10 +112,11 @@ impl MaintenancePlanner {
         } else if (1..self.rules.small_bytes).contains(&file.file_size_in_bytes)
             && self.candidates < CANDIDATES_MAX
         {
-            let day = newest_ms.filter(|_| file.partition.is_none() && retention_ms.is_some());
-            let group = (file.partition, day.map_or(0, |it| it / DAY_MS));
-            // A merge on a later day would make rows without a timestamp younger.
-            if day == Some(written_ms) && group.1 < self.now_ms / DAY_MS {
+            let time = newest_ms.filter(|_| file.partition.is_none() && retention_ms.is_some());
+            let period_ms = retention_ms.map_or(DAY_MS, |it| it.clamp(1, DAY_MS));
+            let group = (file.partition, time.map_or(0, |it| it / period_ms));
+            // A merge in a later period would make rows without a timestamp younger.
+            if time == Some(written_ms) && group.1 < self.now_ms / period_ms {
                 return;
             }
             self.small.entry(group).or_default().push(live());

@@ -207,6 +207,70 @@ fn branches_with_the_same_short_name_keep_their_columns_in_any_order() {
     );
 }
 
+/// The fields of each version of a subject, with their history. The first version has this ID.
+fn with_history(first_id: i32, versions: Vec<Vec<DataField>>) -> Vec<Vec<DataField>> {
+    let types = Vec::from_iter((first_id..).zip(versions.into_iter().map(DataType::Struct)));
+    let fields = |version: usize| {
+        let (id, mut data_type) = types[version].clone();
+        let earlier = types[..version].iter().rev().map(|it| (it.0, &it.1));
+        add_history((id, &mut data_type), &Vec::from_iter(earlier));
+        let DataType::Struct(fields) = data_type else {
+            unreachable!()
+        };
+        fields
+    };
+    (0..types.len()).map(fields).collect()
+}
+
+/// Binds the schemas in this order, and then returns the columns of each.
+fn columns_after(order: &[usize], schemas: &[Vec<DataField>]) -> Vec<String> {
+    let mut columns = TableColumns::default();
+    for it in order {
+        bound(&mut columns, &schemas[*it]);
+    }
+    schemas
+        .iter()
+        .map(|it| bound(&mut columns, it).join(", "))
+        .collect()
+}
+
+#[test]
+fn a_rename_leaves_the_column_of_another_event_type_alone() {
+    let user = with_history(
+        1,
+        vec![vec![named("name")], vec![named("name"), named("title")]],
+    );
+    let product = with_history(3, vec![vec![named("name")], vec![renamed("title", "name")]]);
+    let schemas = [user, product].concat();
+    for order in [
+        [0, 2, 3, 1],
+        [0, 3, 1, 2],
+        [2, 0, 3, 1],
+        [2, 3, 0, 1],
+        [3, 1, 0, 2],
+    ] {
+        let found = columns_after(&order, &schemas);
+        assert_eq!(
+            [&found[0], &found[1], &found[3]],
+            ["name int", "name int, title int", "title int"],
+            "{order:?}"
+        );
+    }
+}
+
+#[test]
+fn one_version_can_rename_a_field_and_give_its_name_to_a_new_one() {
+    let both = vec![renamed("full", "name"), named("name")];
+    let schemas = with_history(1, vec![vec![named("name")], both.clone(), both]);
+    for order in [[0, 1, 2], [2, 1, 0], [0, 2, 1]] {
+        assert_eq!(
+            columns_after(&order, &schemas),
+            ["full int", "full int, name int", "full int, name int"],
+            "{order:?}"
+        );
+    }
+}
+
 #[test]
 fn a_new_field_with_the_former_name_of_another_one_gets_a_column_of_its_own() {
     let versions = [
@@ -215,18 +279,7 @@ fn a_new_field_with_the_former_name_of_another_one_gets_a_column_of_its_own() {
         vec![named("full"), named("name")],
         vec![named("name")],
     ];
-    let types = versions.map(DataType::Struct);
-    let fields = |version: usize| {
-        let (mut data_type, earlier) = (
-            types[version].clone(),
-            (0..version).rev().map(|it| (it as i32, &types[it])),
-        );
-        add_history((version as i32, &mut data_type), &Vec::from_iter(earlier));
-        let DataType::Struct(fields) = data_type else {
-            unreachable!()
-        };
-        fields
-    };
+    let schemas = with_history(0, versions.into());
     for order in [
         [0, 1, 2, 3],
         [3, 2, 1, 0],
@@ -234,11 +287,7 @@ fn a_new_field_with_the_former_name_of_another_one_gets_a_column_of_its_own() {
         [0, 1, 3, 2],
         [0, 2, 1, 3],
     ] {
-        let mut columns = TableColumns::default();
-        order
-            .into_iter()
-            .for_each(|it| drop(bound(&mut columns, &fields(it))));
-        let found = [0, 1, 2, 3].map(|it| bound(&mut columns, &fields(it)).join(", "));
+        let found = columns_after(&order, &schemas);
         assert_eq!(
             found,
             ["full int", "full int", "full int, name int", "name int"],
