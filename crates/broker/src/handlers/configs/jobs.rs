@@ -149,22 +149,33 @@ pub(super) fn status_entries(
     chosen.chain(for_links).chain(entries).collect()
 }
 
+/// Checks the READ permission on the topic of a job. Returns false if the group is not a job.
+fn authorize_reader(
+    call: RequestContext<'_>,
+    group: &str,
+    what: &str,
+) -> Result<bool, ConfigFailure> {
+    let image = call.metadata_image();
+    let Some(source) = job_configs(&image, group).and_then(job_source) else {
+        return Ok(false);
+    };
+    if !call.is_authorized(Operation::Read, AclResource::Topic(source)) {
+        let text = format!("{what} requires the READ permission on topic {source}");
+        return Err(ConfigFailure::with_message(
+            ErrorCode::TopicAuthorizationFailed,
+            text,
+        ));
+    }
+    Ok(true)
+}
+
 /// The output of a function's workers on this broker. It can quote the records of the source.
 pub(super) fn log_entry(
     call: RequestContext<'_>,
     group: &str,
 ) -> Result<ConfigEntries, ConfigFailure> {
-    let image = call.metadata_image();
-    let Some(source) = job_configs(&image, group).and_then(job_source) else {
+    if !authorize_reader(call, group, "the output of a function")? {
         return Ok(Vec::new());
-    };
-    if !call.is_authorized(Operation::Read, AclResource::Topic(source)) {
-        let text =
-            format!("the output of a function requires the READ permission on topic {source}");
-        return Err(ConfigFailure::with_message(
-            ErrorCode::TopicAuthorizationFailed,
-            text,
-        ));
     }
     let log = Vec::from(
         call.broker
@@ -189,16 +200,8 @@ pub(super) fn view_entry(
     call: RequestContext<'_>,
     group: &str,
 ) -> Result<ConfigEntries, ConfigFailure> {
-    let image = call.metadata_image();
-    let Some(source) = job_configs(&image, group).and_then(job_source) else {
+    if !authorize_reader(call, group, "the view of a capture")? {
         return Ok(Vec::new());
-    };
-    if !call.is_authorized(Operation::Read, AclResource::Topic(source)) {
-        let text = format!("the view of a capture requires the READ permission on topic {source}");
-        return Err(ConfigFailure::with_message(
-            ErrorCode::TopicAuthorizationFailed,
-            text,
-        ));
     }
     let statuses = call.broker.statuses.jobs.statuses.lock();
     let of_group = statuses.range((group.to_owned(), i32::MIN)..=(group.to_owned(), i32::MAX));
