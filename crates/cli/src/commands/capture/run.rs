@@ -27,9 +27,9 @@ use crate::failure::CommandError;
 use crate::scan;
 use crate::topic_configs::read_topics;
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// A job that waits for less time than this may only be changing its leader, or noticing a change of its configs.
-const WAITING_TIME_MAX: Duration = Duration::from_secs(10);
+pub(super) const WAITING_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Keep a topic's records in an Apache Iceberg table, to query them with SQL
 ///

@@ -1,10 +1,15 @@
 //! `ottla capture view`.
 
 use clap::{Args, ValueEnum};
+use ottla_client::Client;
+use ottla_client::admin::{Job, JobDescription};
 use ottla_iceberg::view::{SqlDialect, StateView};
 use ottla_protocol::extensions::job_definition::CAPTURE_RETENTION;
 use ottla_protocol::extensions::job_kind::JobKind;
+use ottla_protocol::extensions::jobs::PAUSED;
+use tokio::time::{Instant, sleep};
 
+use super::run::{CHECK_INTERVAL, WAITING_TIME_MAX};
 use crate::commands::job::JobArgs;
 use crate::escape::{escaped, escaped_lines};
 use crate::failure::CommandError;
@@ -53,24 +58,8 @@ enum Engine {
 impl ViewCaptureArgs {
     pub(super) async fn run(self) -> Result<(), CommandError> {
         let (client, job) = self.job.open_as(JobKind::Capture).await?;
-        let (described, name) = (client.admin().describe_job(job.clone()).await?, &job.name);
-        let writers = described
-            .partitions
-            .iter()
-            .filter_map(|it| it.leader.zip(it.status.table.as_ref()));
-        let Some((broker, table)) = writers.max_by_key(|it| it.1.committed_ms) else {
-            return Err(CommandError::Failed(format!(
-                "job {name} has not loaded its table since it has started: resume it if it is paused, or see why it waits with \
-                 `ottla job describe {name}`"
-            )));
-        };
-        let view = client.admin().table_view(&job, broker).await?;
-        let mut view: StateView = view.and_then(|it| serde_json::from_str(&it).ok()).ok_or_else(|| {
-            CommandError::Failed(format!(
-                "broker {broker} cannot describe the columns of {name}: check that it runs this release, and that the table \
-                 still has the columns that begin with an underscore"
-            ))
-        })?;
+        let (described, scan, mut view) = wait_for_view(&client, &job).await?;
+        let name = &job.name;
         view.orders_by_time |= self.order_by_time;
         for pair in &self.renamed {
             if !pair
@@ -93,7 +82,7 @@ impl ViewCaptureArgs {
             Engine::Duckdb => SqlDialect::DuckDb,
             Engine::Spark => SqlDialect::Spark,
         };
-        let source = self.table.unwrap_or_else(|| table.scan());
+        let source = self.table.unwrap_or(scan);
         if source.ends_with(".metadata.json')") {
             eprintln!(
                 "warning: this view reads only the present snapshot: to follow the table, name it in your catalog with --table"
@@ -116,5 +105,40 @@ impl ViewCaptureArgs {
         let mut output = Output::new();
         output.line(&escaped_lines(&view.sql(dialect, &view_name, &source)))?;
         Ok(output.finish()?)
+    }
+}
+
+/// Returns the job, the SQL that scans its table, and its view. A writer that has just started needs a moment to load the table.
+async fn wait_for_view(
+    client: &Client,
+    job: &Job,
+) -> Result<(JobDescription, String, StateView), CommandError> {
+    let (begun, name) = (Instant::now(), &job.name);
+    loop {
+        let described = client.admin().describe_job(job.clone()).await?;
+        let writers = described
+            .partitions
+            .iter()
+            .filter_map(|it| it.leader.zip(it.status.table.as_ref()));
+        let problem = if let Some((broker, table)) = writers.max_by_key(|it| it.1.committed_ms) {
+            let view = client.admin().table_view(job, broker).await?;
+            if let Some(view) = view.and_then(|it| serde_json::from_str(&it).ok()) {
+                let scan = table.scan();
+                return Ok((described, scan, view));
+            }
+            format!(
+                "broker {broker} cannot describe the columns of {name}: check that it runs this release, and that the table \
+                 still has the columns that begin with an underscore"
+            )
+        } else {
+            format!(
+                "job {name} has not loaded its table since it has started: resume it if it is paused, or see why it waits with \
+                 `ottla job describe {name}`"
+            )
+        };
+        if job.configs.contains_key(PAUSED) || begun.elapsed() >= WAITING_TIME_MAX {
+            return Err(CommandError::Failed(problem));
+        }
+        sleep(CHECK_INTERVAL).await;
     }
 }
