@@ -41,7 +41,10 @@ impl DurableMode {
     /// # Errors
     /// A file cannot be written.
     pub fn measure(self, directory: &Path) -> io::Result<f64> {
-        let (files, data) = (create_files(directory)?, vec![7; APPEND_BYTES]);
+        let (files, data) = (
+            create_files(directory, APPEND_BYTES * ROUNDS)?,
+            vec![7; APPEND_BYTES],
+        );
         let begun = Instant::now();
         match self {
             Self::InTurn => in_rounds(&files, &data, || files.iter().try_for_each(File::sync_data)),
@@ -62,15 +65,10 @@ impl DurableMode {
 }
 
 /// Creates the files with their space, and prepares the machine for a measurement.
-pub(crate) fn create_files(directory: &Path) -> io::Result<Vec<File>> {
+pub(crate) fn create_files(directory: &Path, bytes_each: usize) -> io::Result<Vec<File>> {
     let create = |_| {
         let file = tempfile::tempfile_in(directory)?;
-        fallocate(
-            &file,
-            FallocateFlags::KEEP_SIZE,
-            0,
-            (APPEND_BYTES * ROUNDS) as u64,
-        )?;
+        fallocate(&file, FallocateFlags::KEEP_SIZE, 0, bytes_each as u64)?;
         Ok(file)
     };
     let files = (0..FILES).map(create).collect::<io::Result<Vec<File>>>()?;

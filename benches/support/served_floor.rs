@@ -23,6 +23,8 @@ const RECORD_BYTES: usize = 1 << 10;
 const BATCH_BYTES: usize = 61 + 63 * (RECORD_BYTES + 9);
 const REQUEST_BYTES: usize = FILES * BATCH_BYTES;
 const REQUESTS: usize = TOTAL_BYTES / REQUEST_BYTES;
+/// The default size of a segment. On ext4, a file of more than 512 MiB needs a block for its extents, which each sync has to write.
+const SEGMENT_BYTES: usize = 1 << 30;
 /// Kafka's limit for an idempotent producer.
 const IN_FLIGHT: usize = 5;
 /// The numbers of requests that a sync may wait for. Fewer let the disk work while requests arrive, and more need fewer syncs.
@@ -54,7 +56,10 @@ impl Responder {
 /// # Panics
 /// A file cannot be written.
 pub fn measure(directory: &Path, mode: DurableMode, group_size: usize) -> io::Result<f64> {
-    let (files, listener) = (create_files(directory)?, TcpListener::bind("127.0.0.1:0")?);
+    let (files, listener) = (
+        create_files(directory, SEGMENT_BYTES)?,
+        TcpListener::bind("127.0.0.1:0")?,
+    );
     let client = TcpStream::connect(listener.local_addr()?)?;
     let (server, _) = listener.accept()?;
     client.set_nodelay(true)?;
@@ -94,6 +99,14 @@ pub fn measure(directory: &Path, mode: DurableMode, group_size: usize) -> io::Re
         produce(client)
     })?;
     Ok(((REQUESTS * REQUEST_BYTES) >> 20) as f64 / begun.elapsed().as_secs_f64())
+}
+
+/// The MiB/s of the fastest way that we know: each file has a thread, which syncs whatever has arrived. Blocks.
+///
+/// # Errors
+/// The files cannot be created.
+pub fn fastest(directory: &Path) -> io::Result<f64> {
+    measure(directory, DurableMode::ThreadForEachFile, 1)
 }
 
 fn checksums(request: &[u8]) {

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use ottla_benches::durable_floor::{DurableMode, TOTAL_BYTES};
 use ottla_benches::memory::touch_free_memory;
+use ottla_benches::served_floor;
 use ottla_client::Client;
 use ottla_protocol::records::Compression;
 
@@ -21,6 +22,7 @@ pub(crate) const ZSTD: Compression = Compression::Zstd;
 const PRODUCE_SPEED: Figure = higher_is_better("produce, MiB/s");
 const PART_OF_FLOOR: Figure = higher_is_better("produce, times the speed of the floor");
 const LIGHT_PART_OF_FLOOR: Figure = higher_is_better("the same with a minimal client");
+const SERVED_PART_OF_FLOOR: Figure = higher_is_better("the same for a minimal client and server");
 pub(super) const PRODUCE_RECORDS: Figure = higher_is_better("produce, records/s");
 const PRODUCE_CPU: Figure = lower_is_better("produce, CPU s/GiB");
 const RECORD_CPU: Figure = lower_is_better("produce, CPU s per million records");
@@ -50,7 +52,7 @@ pub(crate) async fn kibibytes(brokers: &ContenderBrokers) -> Result<MeasuredFigu
 }
 
 /// The same, and how close producing comes to the fastest way to make as much durable. The floor has no client, so
-/// that is also measured with requests that take little time to make. The broker writes the floor's amount each time, because a
+/// that is also measured with requests that take little time to make, and with a minimal server instead of the broker. The broker writes the floor's amount each time, because a
 /// virtual machine becomes slower when a run needs much new memory.
 pub(crate) async fn beside_floor(brokers: &ContenderBrokers) -> Result<MeasuredFigures, String> {
     let mut turn = kibibytes(brokers).await?;
@@ -65,9 +67,11 @@ pub(crate) async fn beside_floor(brokers: &ContenderBrokers) -> Result<MeasuredF
     let records = light.send_full_batches(load.records).await?;
     let light_speed = mib(records * load.record_bytes as u64) / begun.elapsed().as_secs_f64();
     client.close();
+    let served = brokers.measure_floor(served_floor::fastest)?;
     let floor = brokers.measure_floor(DurableMode::best)?;
     turn.insert(1, (PART_OF_FLOOR, speed / floor));
     turn.insert(2, (LIGHT_PART_OF_FLOOR, light_speed / floor));
+    turn.insert(3, (SERVED_PART_OF_FLOOR, served / floor));
     Ok(turn)
 }
 
