@@ -18,7 +18,7 @@ use crate::product::common::link_site::{Site, settings, start};
 use crate::product::common::records::RecordAccess;
 use crate::product::common::run::{SETTLED_WITHIN, expect_numbers, partitions_of, produce_numbers};
 
-const QUICK: &str = "-c ottla.partitions.quiet.ms=1000";
+const QUICK: &str = "-c ottla.partitions.quiet.ms=1000 -c ottla.partitions.grace.ms=0";
 
 pub(crate) fn suite() -> Suite {
     let mut suite = Suite::new(&[]);
@@ -27,6 +27,7 @@ pub(crate) fn suite() -> Suite {
         hold,
     );
     suite.standalone("growth_ends_an_overdue_hold_and_counts_late_keys", overdue);
+    suite.standalone("growth_waits_for_a_group_that_restarts", restart);
     suite.standalone("growth_says_why_a_topic_does_not_grow", reasons);
     suite.standalone(
         "growth_waits_for_functions_and_ordered_queues",
@@ -147,6 +148,29 @@ fn hold() {
         Vec::from_iter(offsets.into_values().map(|it| it.unwrap().offset.0)),
         [5, 0, 0]
     );
+}
+
+fn restart() {
+    let (broker, site) = start_broker();
+    site.run("topic create t -p 1 -c ottla.partitions.quiet.ms=1000 -c ottla.partitions.grace.ms=3600000");
+    produce_numbers(&site.0, "t", 0..20);
+    let Member(access, membership) = Member::join(&site);
+    access
+        .runtime
+        .block_on(membership.leave(&access.client))
+        .expect("it leaves");
+    site.run("topic grow t");
+    site.wait_for(
+        "topic describe t",
+        "has not committed partition 0 up to offset 20 yet (the group is \"g\")",
+    );
+    site.run("config alter topic t --set ottla.partitions.grace.ms=0");
+    site.wait_for("topic describe t", "growth: steady");
+    until("the warning names the group", SETTLED_WITHIN, || {
+        let is_warning =
+            |it: &str| it.contains("not waited for a stopped group") && it.contains("group=\"g\"");
+        broker.log().lines().any(is_warning).then_some(())
+    });
 }
 
 fn overdue() {

@@ -1,6 +1,7 @@
 //! What this broker knows of topics that grow. Each map has entries only for such topics, and none of it is stored.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use ottla_metadata::doubling::PartitionHold;
 use ottla_metadata::image::{MetadataImage, TopicImage};
@@ -12,6 +13,9 @@ use parking_lot::Mutex;
 use crate::context::BrokerContext;
 use crate::partitions::PartitionId;
 
+/// Twice as long as most clients keep their metadata.
+const RECENT: Duration = Duration::from_secs(600);
+
 /// Only one of the locks is held at a time.
 #[derive(Default)]
 pub struct GrowthBoard {
@@ -19,6 +23,8 @@ pub struct GrowthBoard {
     pub(super) statuses: Mutex<BTreeMap<TopicId, GrowthStatus>>,
     /// For each topic, the number of parents of the last hold for which connections were closed.
     pub(super) announced: Mutex<BTreeMap<TopicId, usize>>,
+    /// When those connections were closed, on the monotonic clock, if that was recently.
+    doubled_at: Mutex<BTreeMap<TopicId, Duration>>,
     pub(super) searches: Mutex<BTreeMap<PartitionId, SearchProgress>>,
     pub(crate) doublings: Counter,
     pub(crate) overdue_releases: Counter,
@@ -50,6 +56,20 @@ impl GrowthBoard {
             status.held_partitions = hold.held_partitions().collect();
         }
         Some(status)
+    }
+
+    /// Whether a client can still have metadata from before the last doubling of a topic.
+    pub fn has_doubled_recently(&self, topic: TopicId, now: Duration) -> bool {
+        self.doubled_at
+            .lock()
+            .get(&topic)
+            .is_some_and(|it| now < *it + RECENT)
+    }
+
+    pub(super) fn note_doubling(&self, topic: TopicId, now: Duration) {
+        let mut doubled_at = self.doubled_at.lock();
+        doubled_at.retain(|_, it| now < *it + RECENT);
+        doubled_at.insert(topic, now);
     }
 
     pub(super) fn forget_other_topics(&self, image: &MetadataImage) {

@@ -27,8 +27,10 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const ROUND_BYTES_MAX: usize = 128 << 20;
 /// A producer that still uses the old number of partitions has its connection closed again this often.
 const CLOSE_INTERVAL_MS: i64 = 10_000;
-/// For how long after a doubling late keys are counted.
-const AFTERMATH_MS: i64 = 60_000;
+/// For how long after a doubling late keys are counted. Clients keep their metadata for up to ten minutes by default.
+const AFTERMATH_MS: i64 = 660_000;
+/// A late producer keeps writing, so a sample is enough to find it.
+const AFTERMATH_ROUND_BYTES_MAX: usize = 8 << 20;
 
 struct CutWatcher {
     broker: Arc<BrokerContext>,
@@ -119,13 +121,18 @@ impl CutWatcher {
     async fn search(&mut self, image: &MetadataImage) {
         let mut doublings = std::mem::take(&mut self.doublings);
         let led: usize = doublings.values().map(|it| it.led.len()).sum();
-        let bytes_max = ROUND_BYTES_MAX / led.max(1);
         let mut searches = BTreeMap::new();
         for (id, doubling) in &mut doublings {
             let topic = image
                 .topic_by_id(*id)
                 .expect("`follow` has kept only topics of this image");
             let (hold, parents) = (PartitionHold::of(&topic.configs), doubling.parents);
+            let bytes_max = if hold.is_some() {
+                ROUND_BYTES_MAX
+            } else {
+                AFTERMATH_ROUND_BYTES_MAX
+            };
+            let bytes_max = (bytes_max / led.max(1)).max(1);
             let mut before = std::mem::take(&mut doubling.led);
             for number in (0..).take(parents) {
                 let inspected =

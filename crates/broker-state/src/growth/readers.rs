@@ -1,7 +1,7 @@
 //! What the group coordinators on this broker know of the groups that read a topic.
 //!
 //! A doubling waits for consumer groups with members, for share groups with members that deliver in the order of keys, and for
-//! functions that are not paused.
+//! functions that are not paused. A group keeps counting for a while after its last member has left.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use ottla_group_coordinator::machine::{GroupInput, GroupReply};
 use ottla_group_coordinator::operations::{
     FindTopicReaders, ReaderKind, TopicNameAndId, TopicReader,
 };
+use ottla_metadata::config::GrowthConfig;
 use ottla_metadata::doubling::{GroupPosition, PartitionHold, ReaderReport};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_protocol::Offset;
@@ -38,6 +39,10 @@ pub(super) async fn report(
         },
         new_partitions: parents..count,
         known_since_ms: hold.as_ref().map(|it| it.started_ms + SPREAD_MS),
+        restarting_since_ms: broker
+            .clock
+            .now_ms()
+            .saturating_sub(GrowthConfig::of(&topic.configs).grace_ms),
     };
     let shards = broker.groups.coordinators.loaded_shards().0.into_iter();
     let asked = shards
@@ -60,6 +65,17 @@ pub(super) async fn report(
             }
             let Some(offsets) = awaited_offsets(broker, image, (topic, parents), &reader).await
             else {
+                let is_job = job_configs(image, &reader.group_id)
+                    .is_some_and(|it| !it.contains_key(FUNCTION_TOPIC));
+                for (parent, offset) in reader.offsets.range(..parents).filter(|_| !is_job) {
+                    report.add_stopped(
+                        *parent,
+                        GroupPosition {
+                            offset: *offset,
+                            group: reader.group_id.clone(),
+                        },
+                    );
+                }
                 continue;
             };
             for parent in 0..parents {
@@ -87,10 +103,13 @@ async fn awaited_offsets(
 ) -> Option<BTreeMap<i32, Offset>> {
     let group = &reader.group_id;
     if reader.kind == ReaderKind::Share {
-        return share::ordered_start_offsets(broker, group, topic.id, parents).await;
+        // A share group without members has no subscription, so only its offsets show that it reads the topic.
+        let offsets = share::ordered_start_offsets(broker, group, topic.id, parents).await;
+        return offsets.filter(|it| reader.is_active || !it.is_empty());
     }
     let source = job_configs(image, group).and_then(|it| it.get(FUNCTION_TOPIC));
     let is_running_function =
         source.is_some_and(|it| it.trim() == &*topic.name) && !is_paused(image, group);
-    (reader.is_active || is_running_function).then(|| reader.offsets.clone())
+    (reader.is_active || reader.is_restarting || is_running_function)
+        .then(|| reader.offsets.clone())
 }

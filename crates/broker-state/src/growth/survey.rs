@@ -90,6 +90,12 @@ async fn report_parents(
             .insert(topic.id, hold.parents)
             != Some(hold.parents)
     {
+        if hold.keeps_order {
+            broker
+                .statuses
+                .growth
+                .note_doubling(topic.id, broker.clock.monotonic());
+        }
         for used in [TopicUse::Produce, TopicUse::Consume] {
             broker.metrics.connections.close_users_of(topic.id, used);
         }

@@ -307,6 +307,10 @@ impl GrowthController {
             .first()
             .map_or(holding, |it| it.1.status());
         let count = plan.released.len();
+        let passed_over = plan.released.iter().find_map(|child| {
+            let parent = hold.parent_of(*child);
+            readers.as_ref()?.passed_over(parent, parents.get(&parent)?)
+        });
         // What fails now is tried again in the next round.
         if count == 0
             || self
@@ -317,6 +321,13 @@ impl GrowthController {
             return status;
         }
         tracing::info!(target: LOGGER, topic = %topic.name, count, "New partitions have become readable");
+        if let Some(group) = passed_over {
+            tracing::warn!(
+                target: LOGGER, topic = %topic.name, group,
+                "A doubling has not waited for a stopped group, so that group may read keys out of order when it continues; if \
+                 it is only restarting, raise ottla.partitions.grace.ms"
+            );
+        }
         for (partition, reason) in plan.unsafe_children.iter().filter(|_| plan.is_overdue) {
             self.broker.statuses.growth.overdue_releases.increment();
             tracing::warn!(

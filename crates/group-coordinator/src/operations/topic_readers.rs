@@ -29,6 +29,8 @@ pub struct FindTopicReaders {
     pub new_partitions: Range<i32>,
     /// An assignment from before this time may lack the new partitions.
     pub known_since_ms: Option<i64>,
+    /// A group whose last member has left after this time may only be restarting.
+    pub restarting_since_ms: i64,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -44,6 +46,8 @@ pub struct TopicReader {
     pub kind: ReaderKind,
     /// Whether it has members that subscribe to the topic.
     pub is_active: bool,
+    /// Whether it has been without members only for a short time.
+    pub is_restarting: bool,
     /// A share group has none.
     pub offsets: BTreeMap<i32, Offset>,
 }
@@ -70,7 +74,7 @@ impl FindTopicReaders {
                 context.prepare_rebalance();
                 context.put(volatile);
             }
-            let Some(reader) = self.reader(group_id, logged, volatile.group(group_id)) else {
+            let Some(reader) = self.reader(group_id, logged, volatile) else {
                 continue;
             };
             if !self.start_new_partitions(&reader, logged, now, out) {
@@ -85,9 +89,9 @@ impl FindTopicReaders {
         &self,
         group_id: &str,
         logged: &LoggedGroup,
-        classic: Option<&ClassicGroup>,
+        volatile: &GroupVolatileState,
     ) -> Option<TopicReader> {
-        let name = &self.topic.name;
+        let (name, classic) = (&self.topic.name, volatile.group(group_id));
         let committed = logged.offsets().get(name).into_iter().flatten();
         let committed = committed.filter(|(_, it)| belongs_to(it, self.topic.topic_id));
         let is_active = match logged.modern() {
@@ -105,10 +109,21 @@ impl FindTopicReaders {
             || (is_active
                 && classic.is_some_and(|it| it.protocol.as_deref() == Some(STREAMS_ASSIGNOR)))
             || committed.clone().any(|(_, it)| has_streams_metadata(it));
+        let left_ms = if logged.modern().is_some() {
+            // A new coordinator does not know when the members left, but they usually commit before they do.
+            let commits = committed.clone().filter(|it| it.1.offset > Offset::ZERO);
+            volatile
+                .emptied_ms(group_id)
+                .max(commits.map(|it| it.1.commit_timestamp_ms).max())
+        } else {
+            let empty = logged.metadata().filter(|it| it.members.is_empty());
+            empty.map(|it| it.current_state_timestamp_ms)
+        };
+        let is_restarting = !is_active && left_ms > Some(self.restarting_since_ms);
         let offsets = BTreeMap::from_iter(committed.map(|(partition, it)| (*partition, it.offset)));
         let kind = match logged.share() {
             _ if is_streams => ReaderKind::Streams,
-            Some(_) if is_active => ReaderKind::Share,
+            Some(_) if is_active || is_restarting => ReaderKind::Share,
             None if !offsets.is_empty() => ReaderKind::Consumers,
             _ => return None,
         };
@@ -116,6 +131,7 @@ impl FindTopicReaders {
             group_id: group_id.to_owned(),
             kind,
             is_active,
+            is_restarting,
             offsets,
         })
     }
@@ -178,6 +194,7 @@ mod tests {
             known_since_ms: (!new_partitions.is_empty()).then_some(i64::MAX),
             topic,
             new_partitions,
+            restarting_since_ms: 0,
         })) {
             GroupReply::TopicReaders(readers) => readers,
             other => panic!("{other:?}"),
@@ -212,6 +229,19 @@ mod tests {
         // It still counts while it rebalances because of new partitions.
         assert!(find(&mut harness, "t", 1..2).unwrap()[0].is_active);
         assert_eq!(harness.state(), "PreparingRebalance");
+    }
+
+    #[test]
+    fn a_group_whose_members_have_left_may_be_restarting() {
+        let mut harness = GroupCoordinatorHarness::new();
+        let (members, generation) = harness.stable_group(1);
+        harness
+            .commit(commit_as(&members[0], generation, 3))
+            .unwrap();
+        assert!(!find(&mut harness, "t", 0..0).unwrap()[0].is_restarting);
+        harness.leave(&[(&members[0], None)]);
+        let reader = find(&mut harness, "t", 0..0).unwrap().remove(0);
+        assert_eq!((reader.is_active, reader.is_restarting), (false, true));
     }
 
     #[test]

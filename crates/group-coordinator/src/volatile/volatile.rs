@@ -11,6 +11,8 @@ use crate::machine::GroupStateMachine;
 use crate::record::GroupMetadataValue;
 use crate::state::GroupCoordinatorState;
 
+const EMPTIED_GROUPS_MAX: usize = 1000;
+
 /// The state that only the leader of the partition keeps. A group without members, pending members
 /// and rebalance is not in here: its record in the log is complete.
 #[derive(Debug, Default)]
@@ -18,6 +20,8 @@ pub struct GroupVolatileState {
     groups: BTreeMap<String, ClassicGroup>,
     /// The consumer and streams groups that have members.
     modern: BTreeMap<String, ModernVolatile>,
+    /// When the last member left, for the consumer and share groups that have most recently become empty.
+    emptied_ms: BTreeMap<String, i64>,
     facts: Option<Arc<ClusterFacts>>,
 }
 
@@ -51,6 +55,25 @@ impl GroupVolatileState {
                 .insert(group_id.to_owned(), ModernVolatile::default());
         }
         self.modern.get_mut(group_id).expect("it was just added")
+    }
+
+    /// Call this before [`Self::end_modern`].
+    pub(crate) fn note_emptied(&mut self, group_id: &str, now_ms: i64) {
+        if self.modern.contains_key(group_id) {
+            self.emptied_ms.insert(group_id.to_owned(), now_ms);
+        }
+        if self.emptied_ms.len() > EMPTIED_GROUPS_MAX {
+            let oldest = self
+                .emptied_ms
+                .iter()
+                .min_by_key(|it| it.1)
+                .map(|it| it.0.clone());
+            self.emptied_ms.remove(&oldest.expect("there are entries"));
+        }
+    }
+
+    pub(crate) fn emptied_ms(&self, group_id: &str) -> Option<i64> {
+        self.emptied_ms.get(group_id).copied()
     }
 
     /// Forgets a consumer or streams group, and cancels its timers.

@@ -1,8 +1,8 @@
 //! The topic configs of growth.
 
 use ottla_protocol::extensions::growth::{
-    GROWTH_PREFIX, HELD_PARTITIONS, HOLD_MAX, PARTITIONS_MAX, QUIET_TIME, REQUESTED_PARTITIONS,
-    TARGET_RATE, TARGET_WINDOW,
+    GRACE_TIME, GROWTH_PREFIX, HELD_PARTITIONS, HOLD_MAX, PARTITIONS_MAX, QUIET_TIME,
+    REQUESTED_PARTITIONS, TARGET_RATE, TARGET_WINDOW,
 };
 
 use super::{ConfigType, ConfigValidator, ConfigVisibility, TopicConfigKey};
@@ -41,6 +41,14 @@ pub(super) const QUIET: TopicConfigKey = TopicConfigKey {
                     producers use the new one. It should be longer than a record can wait in a producer.",
     ..WINDOW
 };
+pub(super) const GRACE: TopicConfigKey = TopicConfigKey {
+    name: GRACE_TIME,
+    default: Some("60000"),
+    validator: ConfigValidator::AtLeast(0),
+    documentation: "How long a doubling still waits for a group after its last member has left. It should be longer than a \
+                    restart of the consumers takes.",
+    ..RATE
+};
 pub(super) const HOLD: TopicConfigKey = TopicConfigKey {
     name: HOLD_MAX,
     default: Some("300000"),
@@ -78,6 +86,7 @@ pub struct GrowthConfig {
     pub target_bytes_per_second: u64,
     pub window_ms: i64,
     pub quiet_ms: i64,
+    pub grace_ms: i64,
     /// It is `None` if partitions are held for as long as it takes.
     pub hold_ms_max: Option<i64>,
     /// A group that lags by more than this prevents a doubling.
@@ -102,6 +111,7 @@ impl GrowthConfig {
             target_bytes_per_second: number(&RATE).unsigned_abs(),
             window_ms: number(&WINDOW),
             quiet_ms: number(&QUIET),
+            grace_ms: number(&GRACE),
             hold_ms_max,
             lag_ms_max: hold_ms_max.unwrap_or_else(|| default(&HOLD)) / 2,
         }

@@ -296,6 +296,7 @@ pub const TOPIC_KEYS: &[TopicConfigKey] = &[
     super::mirror::HISTORY,
     super::mirror::ASIDE,
     super::mirror::SOURCE_ID,
+    super::growth::GRACE,
     super::growth::HELD,
     super::growth::HOLD,
     super::growth::MAX,

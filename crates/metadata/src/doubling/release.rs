@@ -20,6 +20,9 @@ pub struct ReaderReport {
     pub streams_group: Option<String>,
     /// By parent, the active group that is furthest behind.
     pub slowest: BTreeMap<i32, GroupPosition>,
+    /// The same for the groups for which a doubling does not wait.
+    #[serde(default)]
+    pub stopped: BTreeMap<i32, GroupPosition>,
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
@@ -30,9 +33,17 @@ pub struct GroupPosition {
 
 impl ReaderReport {
     pub fn add_position(&mut self, partition: i32, position: GroupPosition) {
-        if self.slowest.get(&partition).is_none_or(|it| position < *it) {
-            self.slowest.insert(partition, position);
-        }
+        keep_lowest(&mut self.slowest, partition, position);
+    }
+
+    pub fn add_stopped(&mut self, partition: i32, position: GroupPosition) {
+        keep_lowest(&mut self.stopped, partition, position);
+    }
+
+    /// A stopped group that has not read a parent up to its cut.
+    pub fn passed_over(&self, parent: i32, report: &ParentReport) -> Option<&str> {
+        let position = self.stopped.get(&parent)?;
+        (position.offset < report.cut?).then_some(&position.group)
     }
 
     pub fn merge(&mut self, other: ReaderReport) {
@@ -41,6 +52,19 @@ impl ReaderReport {
         for (partition, position) in other.slowest {
             self.add_position(partition, position);
         }
+        for (partition, position) in other.stopped {
+            self.add_stopped(partition, position);
+        }
+    }
+}
+
+fn keep_lowest(
+    positions: &mut BTreeMap<i32, GroupPosition>,
+    partition: i32,
+    position: GroupPosition,
+) {
+    if positions.get(&partition).is_none_or(|it| position < *it) {
+        positions.insert(partition, position);
     }
 }
 

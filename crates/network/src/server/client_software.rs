@@ -17,6 +17,10 @@ impl ClientSoftware {
             .get_or_init(|| [name, version].map(|it| it.chars().take(CHARACTERS_MAX).collect()));
     }
 
+    pub fn is_named(&self) -> bool {
+        self.0.get().is_some()
+    }
+
     pub fn get(&self) -> (&str, &str) {
         self.0
             .get()

@@ -31,12 +31,15 @@ struct Shared {
 }
 
 impl UsedTopics {
+    /// Returns whether this is the first such use.
     #[inline]
-    pub fn add(&self, topic: TopicId, used: TopicUse) {
+    pub fn add(&self, topic: TopicId, used: TopicUse) -> bool {
         let (word, bits) = self.place_of(topic, used);
-        if word.load(Relaxed) & bits != bits {
+        let is_first = word.load(Relaxed) & bits != bits;
+        if is_first {
             word.fetch_or(bits, Relaxed);
         }
+        is_first
     }
 
     /// If the connection has used the topic, it is closed once it has answered the requests that it has begun.

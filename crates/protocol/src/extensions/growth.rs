@@ -10,6 +10,7 @@ pub const PARTITIONS_MAX: &str = "ottla.partitions.max";
 pub const TARGET_RATE: &str = "ottla.partitions.target.bytes.per.second";
 pub const TARGET_WINDOW: &str = "ottla.partitions.target.window.ms";
 pub const QUIET_TIME: &str = "ottla.partitions.quiet.ms";
+pub const GRACE_TIME: &str = "ottla.partitions.grace.ms";
 pub const HOLD_MAX: &str = "ottla.partitions.hold.max.ms";
 /// The number of partitions that a client has asked for. The controller removes it when no further doubling fits.
 pub const REQUESTED_PARTITIONS: &str = "ottla.partitions.requested";

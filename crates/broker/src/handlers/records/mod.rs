@@ -5,6 +5,7 @@ mod commands;
 pub mod delete_records;
 pub mod describe_producers;
 pub mod fetch;
+mod growth;
 mod hints;
 pub mod init_producer_id;
 pub mod list_offsets;

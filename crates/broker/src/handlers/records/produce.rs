@@ -20,7 +20,7 @@ use ottla_broker_state::limits::{LEADER_LOOKUP_AGE_MAX, LEADER_LOOKUP_TIMEOUT};
 use ottla_broker_state::min_in_sync::{ReplicationWait, check_min_in_sync};
 use ottla_metadata::image::{MetadataImage, TopicImage};
 use ottla_metadata::topic_name::is_internal;
-use ottla_network::server::{ResponseAction, TopicUse};
+use ottla_network::server::ResponseAction;
 use ottla_platform::seed::HashSet;
 use ottla_protocol::extensions::jobs::is_job_producer;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -38,7 +38,7 @@ use tokio::time::{Instant, timeout_at};
 use super::replica_lookup::{check_leader, replica};
 use super::transactional::{self, AppendTarget, PendingAppend};
 use super::validation::validate_and_propose;
-use super::{commands, hints, mirror, restore, storage_limit};
+use super::{commands, growth, hints, mirror, restore, storage_limit};
 
 /// First version with topic ids.
 const FIRST_WITH_TOPIC_IDS: i16 = 13;
@@ -79,6 +79,7 @@ pub(crate) fn handle(call: RequestContext<'_>, request: ProduceRequest) -> Reply
     });
     submit_together(|| {
         for (topic, found) in topics {
+            let found = found.and_then(|it| growth::note_use(call, it, &topic));
             pending.add_topic(call, found, topic, &request_rules);
         }
     });
@@ -330,7 +331,6 @@ fn find_topic<'i>(
     if is_internal(&topic.name) && !is_admin {
         return Err(ErrorCode::InvalidTopicException);
     }
-    call.peer.used_topics.add(topic.id, TopicUse::Produce);
     Ok(topic)
 }
 

@@ -130,6 +130,7 @@ impl<'a, P: ModernProtocol> ModernContext<'a, P> {
                 .for_each(OperationContext::dissolve);
         }
         if self.group.members().is_empty() {
+            step.volatile.note_emptied(group_id, step.now.0);
             step.volatile.end_modern(group_id, step.out);
             return Ok(());
         }
