@@ -8,7 +8,7 @@ use ottla_metadata::config::{
     Forwarding, ThrottledReplicas, TopicCompression as Stored, TopicConfig, TopicFlushMode,
     TopicTimestampType as Stamped,
 };
-use ottla_metadata::topic_name::is_internal;
+use ottla_metadata::topic_name::{is_internal, is_repartition_topic};
 use ottla_protocol::NodeId;
 use ottla_protocol::records::commands::CommandKinds;
 use ottla_protocol::records::{CheckRules, Compression, TimestampType};
@@ -48,6 +48,7 @@ impl TopicSettings {
     #[must_use]
     pub fn of_topic(mut self, name: &str) -> Self {
         self.log_config.may_use_reserve = is_internal(name);
+        self.log_config.retains_from_append = is_repartition_topic(name);
         self
     }
 
@@ -201,6 +202,7 @@ fn log_config(config: &TopicConfig, producer_expiration: Duration) -> LogConfig 
         producer_id_expiration_ms: i64::try_from(producer_expiration.as_millis())
             .unwrap_or(i64::MAX),
         may_use_reserve: false,
+        retains_from_append: false,
         is_waiting: config.forwarding.is_some(),
         has_key_index: config.has_key_index(),
         tiering: config.remote_storage_enable.then(|| tiering_config(config)),

@@ -88,6 +88,17 @@ pub(crate) fn collision_form(name: &str) -> Option<String> {
     name.contains(['.', '_']).then(|| name.replace('.', "_"))
 }
 
+/// Whether Kafka Streams would give this name to a topic through which it repartitions records.
+pub fn is_repartition_topic(name: &str) -> bool {
+    const SUFFIXES: [&str; 3] = [
+        "-repartition",
+        "-subscription-registration-topic",
+        "-subscription-response-topic",
+    ];
+    SUFFIXES.iter().any(|it| name.ends_with(it))
+        || (name.contains("-KTABLE-FK-JOIN-SUBSCRIPTION-") && name.ends_with("-topic"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -61,6 +61,9 @@ pub struct LogConfig {
     /// Records wait until their timestamps (`ottla.forward.to`). Only [delivered](crate::DeliveredRecords) ones are deleted,
     /// and the log has runs by due time.
     pub is_waiting: bool,
+    /// A segment expires only when the next one is older than `retention_ms` too. This is for records that are passed on with their
+    /// original timestamps, which must not expire before they are read.
+    pub retains_from_append: bool,
     /// The log has runs by key, for expected offsets and for canceling waiting records.
     pub has_key_index: bool,
     /// `None` without `remote.storage.enable`.
@@ -109,6 +112,7 @@ impl Default for LogConfig {
             producer_id_expiration_ms: 24 * 3_600_000,
             may_use_reserve: false,
             is_waiting: false,
+            retains_from_append: false,
             has_key_index: false,
             tiering: None,
         }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_metadata::acl::SUBJECT_PREFIX;
+use ottla_metadata::acl::{ResourceType, SUBJECT_PREFIX};
 use ottla_metadata::registry::{
     DEFAULT_CONTEXT, RegistryState, SchemaKey, StoredSchema, SubjectName,
 };
@@ -43,6 +43,19 @@ impl SubjectRights<'_> {
     /// Whether the client could do something that it has not asked for.
     pub fn may(&self, operation: SubjectOperation, subject: &SubjectName) -> bool {
         self.broker.security.authorizer.is_trial() || self.allows(operation, subject)
+    }
+
+    /// Whether the client is an admin of a tenant that owns the subject or the context.
+    pub fn administers(&self, subject: &SubjectName) -> bool {
+        let (scope, image) = (
+            self.broker.security.authorizer.tenant_scope(self.peer),
+            self.broker.metadata_cache.current(),
+        );
+        scope.owns(
+            image.tenants(),
+            ResourceType::Topic,
+            &resource_name(subject),
+        )
     }
 
     /// Whether the client may read a subject that has the schema. Only the rejection of all is audited.

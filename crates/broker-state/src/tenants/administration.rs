@@ -1,9 +1,11 @@
 //! The requests for ACLs, users, quotas and tenants need a permission on the cluster. The admin of a tenant may send them
 //! too, for what the tenant owns.
 
+use ottla_metadata::acl::ResourceType;
 use ottla_metadata::operations::MetadataError;
-use ottla_metadata::tenant::{ManagedResources, TenantScope};
+use ottla_metadata::tenant::{ManagedResources, Tenant, TenantScope};
 use ottla_protocol::ErrorCode;
+use ottla_security::principal::Principal;
 
 use crate::access::Access;
 use crate::authorizer::{AclResource, Operation};
@@ -51,6 +53,38 @@ impl RequestContext<'_> {
             access,
             is_allowed.then_some(AdminReach::Cluster).ok_or_else(denied),
         )
+    }
+
+    /// Whether the client is this user itself, and does not act for it with a delegation token.
+    pub fn is_own_user(&self, user: &str) -> bool {
+        self.peer.may_delegate && self.peer.principal == Principal::user(user)
+    }
+
+    /// The error for a resource that the client has no permission for. A member of a tenant is told if the name is the cause.
+    pub fn denial(&self, code: ErrorCode, kind: ResourceType, name: &str) -> MetadataError {
+        let (image, mut error) = (self.metadata_image(), MetadataError::from_code(code));
+        let memberships = self.broker.security.authorizer.memberships(self.peer);
+        let is_owned = |tenant: &Tenant| {
+            image
+                .tenants()
+                .owners(kind, name)
+                .any(|it| it.name == tenant.name)
+        };
+        if let Some(tenant) = memberships.last().filter(|it| !is_owned(it)) {
+            let prefixes = Vec::from_iter(
+                tenant
+                    .prefixes
+                    .iter()
+                    .take(10)
+                    .map(|it| format!("\"{it}\"")),
+            );
+            let denied = error.message.trim_end_matches('.');
+            error.message = format!(
+                "{denied}: the names that {tenant} owns begin with {}",
+                prefixes.join(" or ")
+            );
+        }
+        error
     }
 
     /// Checks that the admin of a tenant may change the password or the quotas of a user.

@@ -10,9 +10,10 @@ use ottla_metadata::acl::ResourceType;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::tenant::{RateClaim, inflate_shares, is_storage_full};
 use ottla_network::server::TenantMeter;
+use ottla_platform::work::blocking;
 use ottla_protocol::extensions::tenants::TenantLimit;
 use ottla_replication::transport::PeerError;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::ledger::{BrokerUse, TenantTotals, UseAnswer, UseReport};
 use crate::client_quotas::milliseconds;
@@ -46,10 +47,15 @@ pub async fn exchange_tenant_use(broker: Arc<BrokerContext>) {
         reported_at = now;
         let others = take_use(&broker.clients.tenants.others, times_ms);
         let active = broker.take_tenant_use(&image, times_ms);
+        let sizes = if round == 0 {
+            Some(broker.led_sizes(&image).await)
+        } else {
+            None
+        };
         let report = UseReport {
             broker: broker.node_id,
             active: active.clone(),
-            sizes: (round == 0).then(|| broker.led_sizes(&image)),
+            sizes,
         };
         let answer = if image.tenants().is_empty() {
             None
@@ -140,7 +146,7 @@ impl BrokerContext {
     }
 
     /// The size of one copy of each partition, whether its records are local or in the object store.
-    fn led_sizes(&self, image: &MetadataImage) -> BTreeMap<u64, u64> {
+    async fn led_sizes(&self, image: &MetadataImage) -> BTreeMap<u64, u64> {
         let is_owned = |id| {
             image.topic_by_id(id).is_some_and(|it| {
                 image
@@ -152,11 +158,19 @@ impl BrokerContext {
         };
         let replicas = self.partitions.open_replicas_by_id().into_iter();
         let led = replicas.filter(|(id, replica)| replica.partition.is_leader() && is_owned(id.0));
-        let sizes = led.map(|(_, replica)| {
-            let log = replica.partition.log();
-            (log.identity().group_id, log.size_bytes_with_remote())
+        let logs = Vec::from_iter(led.map(|(_, replica)| replica.partition.log().clone()));
+        let measuring = blocking(move || {
+            BTreeMap::from_iter(
+                logs.iter()
+                    .map(|it| (it.identity().group_id, it.size_bytes_with_remote())),
+            )
         });
-        sizes.collect()
+        // A disk that does not respond must not hold up the rates. The controller then keeps the earlier sizes.
+        timeout(CONTROLLER_TIMEOUT, measuring)
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .unwrap_or_default()
     }
 
     fn apply_shares(

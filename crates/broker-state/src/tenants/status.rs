@@ -1,15 +1,19 @@
 //! The use of tenants, for `ottla tenant describe`, the console and the metrics.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use ottla_metadata::acl::ResourceType;
 use ottla_metadata::image::MetadataImage;
 use ottla_metadata::policy::TopicPolicies;
 use ottla_metadata::tenant::{COUNTED_LIMITS, Tenant, counts};
-use ottla_network::metrics::MetricsPage;
-use ottla_protocol::extensions::tenants::{TenantLimit, TenantStatus};
+use ottla_network::metrics::{MetricsPage, SeriesFilter};
+use ottla_network::server::ClientPeer;
+use ottla_protocol::extensions::jobs::ID_PREFIX;
+use ottla_protocol::extensions::tenants::{TenantLimit, TenantStatus, parent_of};
 
 use super::usage::{CONSUME, PRODUCE};
+use crate::authorizer::{AclResource, Operation};
 use crate::context::BrokerContext;
 
 /// The warnings of a status have to fit in one string of the protocol.
@@ -87,6 +91,7 @@ impl BrokerContext {
             status
                 .warnings
                 .into_iter()
+                .chain(self.definition_warnings(image, [tenant]))
                 .chain(self.broken_rules(image, is_owned)),
         );
         status
@@ -100,11 +105,29 @@ impl BrokerContext {
             .capacity_warnings(image)
             .into_iter()
             .chain(of_tenants)
+            .chain(self.definition_warnings(image, image.tenants().iter().map(|it| &**it)))
             .chain(self.broken_rules(image, |_| true));
         TenantStatus {
             warnings: shortened(warnings),
             ..TenantStatus::default()
         }
+    }
+
+    /// What is valid in the definitions of these tenants, but can hardly be meant.
+    fn definition_warnings<'a>(
+        &self,
+        image: &MetadataImage,
+        tenants: impl IntoIterator<Item = &'a Tenant>,
+    ) -> Vec<String> {
+        let defaults = self.dynamic_config.topic_defaults();
+        let (mut policies, mut warnings) = (TopicPolicies::new(image, &defaults), Vec::new());
+        for tenant in tenants {
+            warnings.extend(tenant.miswritten_principals().map(|(written, meant)| {
+                format!("{tenant} names the principal {written}, which matches no client, because letter case matters: write {meant}")
+            }));
+            warnings.extend(policies.broken_by_defaults(tenant));
+        }
+        warnings
     }
 
     fn broken_rules(&self, image: &MetadataImage, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
@@ -161,6 +184,38 @@ impl BrokerContext {
             family.sample(&[("tenant", &tenant.name)], u64::from(status.is_full));
         }
         self.write_meters(page);
+    }
+
+    /// A member of a tenant sees the series of the topics, groups and jobs that it may describe, and those of its tenant.
+    pub fn series_of_member(self: Arc<Self>, peer: &ClientPeer) -> Option<SeriesFilter> {
+        let authorizer = &self.security.authorizer;
+        let (scope, memberships, peer) = (
+            authorizer.tenant_scope(peer),
+            authorizer.memberships(peer),
+            peer.clone(),
+        );
+        if memberships.is_empty() || memberships.iter().any(|it| it.is_suspended) {
+            return None;
+        }
+        Some(SeriesFilter(Box::new(move |label, name| {
+            let may_describe = |it: AclResource<'_>| {
+                self.security
+                    .authorizer
+                    .allows(&peer, Operation::Describe, it)
+            };
+            match label {
+                "topic" => may_describe(AclResource::Topic(name)),
+                "group" => may_describe(AclResource::Group(name)),
+                "job_name" => may_describe(AclResource::Group(&[ID_PREFIX, name].concat())),
+                _ => {
+                    scope.includes(name)
+                        || memberships.last().is_some_and(|it| {
+                            *it.name == *name
+                                || it.parent().is_none() && parent_of(name) == Some(&it.name)
+                        })
+                }
+            }
+        })))
     }
 
     fn write_meters(&self, page: &mut MetricsPage) {

@@ -26,7 +26,9 @@ pub(super) fn admit_users(
     access: &MetricsAccess,
 ) {
     let weak_broker = Arc::downgrade(broker);
+    let for_filter = Arc::downgrade(broker);
     access.set_users(MetricsUsers {
+        series_filter: Box::new(move |peer| for_filter.upgrade()?.series_of_member(peer)),
         sign_in,
         is_authorized: Box::new(move |peer| {
             weak_broker.upgrade().is_some_and(|broker| {

@@ -313,6 +313,15 @@ impl RegistryCall {
         }
     }
 
+    /// For changes of a whole context, or of the whole registry.
+    pub(super) fn authorize_context(&self, context: &SubjectName) -> Result<(), RegistryError> {
+        if self.rights().administers(context) {
+            self.authorize(SubjectOperation::Configure, context)
+        } else {
+            self.authorize_in_cluster(Operation::AlterConfigs)
+        }
+    }
+
     fn denied(&self, operation: Operation, resource: &str) -> RegistryError {
         let caller = &self.admission.caller;
         let code = match caller.method {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use hyper::{Response, StatusCode};
-use ottla_broker_state::authorizer::Operation;
 use ottla_metadata::operations::RegistryChange;
 use ottla_metadata::registry::{DEFAULT_CONTEXT, RegistryState, SubjectName};
 use serde_json::json;
@@ -28,10 +27,10 @@ pub(super) fn list(call: &RegistryCall, registry: &RegistryState) -> Answer {
 }
 
 pub(super) async fn delete(call: Arc<RegistryCall>) -> Answer {
-    call.authorize_in_cluster(Operation::AlterConfigs)?;
+    let context = SubjectName::of_context(&call.context);
+    call.authorize_context(&context)?;
     let change = RegistryChange::DeleteContext(call.context.clone());
-    call.change_patiently(change, &SubjectName::of_context(&call.context))
-        .await?;
+    call.change_patiently(change, &context).await?;
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::NO_CONTENT;
     Ok(response)

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::schemas::SubjectOperation;
 use ottla_metadata::image::Configs;
 use ottla_metadata::operations::{AlterRegistrySettings, RegistryChange};
@@ -156,7 +155,7 @@ fn visible_settings(call: &RegistryCall, registry: &RegistryState) -> Option<Con
 fn authorized_scope(call: &RegistryCall) -> Result<SubjectName, RegistryError> {
     let scope = call.scope();
     if scope.name().is_empty() {
-        call.authorize_in_cluster(Operation::AlterConfigs)?
+        call.authorize_context(&scope)?
     } else {
         call.authorize(SubjectOperation::Configure, &scope)?
     }

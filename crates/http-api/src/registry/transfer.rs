@@ -13,9 +13,13 @@ use super::submitted::check_size;
 use crate::reply::{self, Answer, response, streamed};
 use crate::schemas_topic::{self, SchemasTopic};
 
-/// An export is complete or rejected: a part would be taken for the whole.
+/// An export is complete or rejected: a part would be taken for the whole. With `owned=true`, it is that of the caller's tenants.
 pub(super) fn export(call: &RegistryCall, registry: &RegistryState) -> Answer {
-    call.authorize_in_cluster(Operation::DescribeConfigs)?;
+    let is_partial = call.flag("owned");
+    if !is_partial {
+        call.authorize_in_cluster(Operation::DescribeConfigs)?;
+    }
+    let is_included = |it: &SubjectName| !is_partial || call.rights().administers(it);
     let scopes = registry
         .all_settings()
         .map(|it| it.0)
@@ -23,12 +27,12 @@ pub(super) fn export(call: &RegistryCall, registry: &RegistryState) -> Answer {
     if !registry
         .subjects()
         .chain(scopes)
-        .all(|it| call.rights().shows(it))
+        .all(|it| !is_included(it) || call.rights().shows(it))
     {
         let message = "Exporting the registry requires permission to read all subjects.";
         return Err(RegistryError::new(RegistryErrorCode::Denied, message));
     }
-    let lines = streamed(schemas_topic::export(registry));
+    let lines = streamed(schemas_topic::export(registry, &is_included));
     Ok(response("text/plain; charset=utf-8", lines))
 }
 

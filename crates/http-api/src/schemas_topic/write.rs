@@ -32,21 +32,28 @@ struct SchemasValue<'a> {
 }
 
 /// By id, so that what is referred to comes first, as it did when it was registered.
-pub(crate) fn export(registry: &RegistryState) -> impl Iterator<Item = String> + Send + use<> {
-    let versions = registry.subjects().flat_map(|subject| {
-        let versions = registry.versions(subject);
-        versions.map(move |it| {
-            (
-                subject.clone(),
-                it,
-                Arc::clone(registry.schema_of(subject, it)),
-            )
-        })
-    });
+pub(crate) fn export(
+    registry: &RegistryState,
+    is_included: &dyn Fn(&SubjectName) -> bool,
+) -> impl Iterator<Item = String> + Send + use<> {
+    let versions = registry
+        .subjects()
+        .filter(|it| is_included(it))
+        .flat_map(|subject| {
+            let versions = registry.versions(subject);
+            versions.map(move |it| {
+                (
+                    subject.clone(),
+                    it,
+                    Arc::clone(registry.schema_of(subject, it)),
+                )
+            })
+        });
     let mut versions: Vec<_> = versions.collect();
     versions.sort_by_key(|(_, version, _)| version.id);
     let settings: Vec<_> = registry
         .all_settings()
+        .filter(|it| is_included(it.0))
         .map(|(a, b)| (a.clone(), Arc::clone(b)))
         .collect();
     let versions = versions

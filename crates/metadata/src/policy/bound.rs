@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use ottla_protocol::extensions::tenants::with_unit;
+
 use crate::config::{ConfigType, ConfigValue, topic_key};
 
 pub(super) const PARTITIONS: &str = "partitions";
@@ -65,6 +67,34 @@ impl Bound {
         }
     }
 
+    /// The highest whole number that the bound allows, if there is one.
+    pub(super) fn maximum(&self) -> Option<i64> {
+        let most = match &self.relation {
+            Relation::AtLeast(_) => return None,
+            Relation::AtMost(most) => *most,
+            Relation::OneOf(allowed) => allowed
+                .iter()
+                .filter_map(|it| magnitude(&self.name, it))
+                .reduce(f64::max)?,
+        };
+        most.is_finite().then_some(most as i64)
+    }
+
+    /// What to do about a violation. It has the plain number, because Kafka's tools accept no units.
+    pub(super) fn advice(&self) -> String {
+        let relation = match self.relation {
+            Relation::AtLeast(_) => "at least ",
+            Relation::AtMost(_) => "at most ",
+            Relation::OneOf(_) => "",
+        };
+        let value = self.text.split_once('=').map_or("", |it| it.1.trim());
+        format!(
+            "set {} to {relation}{}",
+            self.name,
+            value.replace('|', " or ")
+        )
+    }
+
     /// Whether a topic that breaks the bound may still make this change: it keeps its value, or comes closer to the bound.
     pub(super) fn tolerates(&self, before: &ConfigValue, after: &ConfigValue) -> bool {
         let (old, new) = (magnitude(&self.name, before), magnitude(&self.name, after));
@@ -78,7 +108,7 @@ impl Bound {
 
 impl fmt::Display for Bound {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.text)
+        formatter.write_str(&with_unit(&self.text))
     }
 }
 

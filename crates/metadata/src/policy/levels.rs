@@ -7,34 +7,28 @@ use std::sync::Arc;
 
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::job_definition::MODULES_TOPIC;
-use ottla_protocol::extensions::links::MIRROR;
-use ottla_protocol::extensions::tenants::POLICY_CONFIGS;
+use ottla_protocol::extensions::links::{MIRROR, SET_ASIDE};
+use ottla_protocol::extensions::tenants::{POLICY_CONFIGS, own_prefix, with_unit};
 use ottla_protocol::records::restored::RESTORING;
 
-use super::bound::{PARTITIONS, REPLICATION_FACTOR};
+use super::bound::{Bound, PARTITIONS, REPLICATION_FACTOR};
 use super::rules::TopicRules;
 use crate::acl::ResourceType::Topic;
 use crate::config::{ConfigValue, TopicConfigDefaults, is_true};
 use crate::image::{ConfigResourceId, Configs, MetadataImage, ResourceType, TopicImage};
 use crate::operations::{CreationDefaults, MetadataError, TopicSpec};
-use crate::tenant::DEAD_LETTER_PREFIX;
-use crate::topic_name::is_internal;
+use crate::tenant::{DEAD_LETTER_PREFIX, Tenant};
+use crate::topic_name::{is_internal, is_repartition_topic};
 
 /// What turns the name of a tenant's rule into the broker setting for the whole cluster.
 pub const CLUSTER_POLICY_PREFIX: &str = "ottla.";
 
-/// Kafka Streams chooses these names itself.
-const STREAMS_SUFFIXES: [&str; 4] = [
-    "-changelog",
-    "-repartition",
-    "-subscription-registration-topic",
-    "-subscription-response-topic",
-];
-const STREAMS_JOIN_INFIX: &str = "-KTABLE-FK-JOIN-SUBSCRIPTION-";
-/// `ottla retry create` adds these to the name of a group.
-const RETRY_SUFFIXES: [&str; 2] = [".retry", ".again"];
+/// Kafka Streams adds the first to the name of a store, and `ottla retry create` adds the others to the name of a group.
+const DERIVED_SUFFIXES: [&str; 3] = ["-changelog", ".retry", ".again"];
 /// The ledger of a dead-letter topic has that topic's name and this suffix.
 const LEDGER_SUFFIX: &str = ".handled";
+const RETENTION: [&str; 2] = ["retention.ms", "retention.bytes"];
+const CLEANUP_POLICY: &str = "cleanup.policy";
 
 /// The rules of all levels in one image. It compiles the rules of a level once.
 pub struct TopicPolicies<'a> {
@@ -57,6 +51,8 @@ pub(crate) struct TopicFacts<'a> {
 pub struct Violation {
     /// A sentence that names the topic and the rule.
     pub message: String,
+    /// What the bound limits; `None` for the naming rule.
+    pub config: Option<String>,
     /// Whether the rule is only tried out.
     pub is_trial: bool,
 }
@@ -79,8 +75,14 @@ impl<'a> TopicFacts<'a> {
         }
     }
 
+    /// Returns `None` for the retention of a topic that is only compacted, on which it has no effect.
     fn value(&self, name: &str, defaults: &TopicConfigDefaults) -> Option<ConfigValue> {
+        let is_only_compacted = || {
+            defaults.value_with(self.configs, CLEANUP_POLICY)
+                == Some(ConfigValue::List(vec!["compact".to_owned()]))
+        };
         match name {
+            _ if is_retention(name) && is_only_compacted() => None,
             PARTITIONS => Some(ConfigValue::Long(self.partitions as i64)),
             REPLICATION_FACTOR => Some(ConfigValue::Long(self.replication_factor as i64)),
             _ => match (
@@ -104,9 +106,92 @@ impl<'a> TopicPolicies<'a> {
         }
     }
 
-    /// All rules that an existing topic breaks.
+    /// All rules that an existing topic breaks, including those that wait for the end of its restore.
     pub fn violations_of(&mut self, topic: &TopicImage) -> Vec<Violation> {
-        self.violations(None, TopicFacts::of(topic))
+        let mut configs = Configs::clone(&topic.configs);
+        let is_restoring = is_true(configs.remove(RESTORING));
+        let mut violations = self.violations(
+            None,
+            TopicFacts {
+                configs: &configs,
+                ..TopicFacts::of(topic)
+            },
+        );
+        for violation in violations.iter_mut().filter(|_| is_restoring) {
+            violation.message.push_str(&format!(
+                ". It has {RESTORING}=true: finish its restore, or remove that config"
+            ));
+        }
+        violations
+    }
+
+    /// The rules that a new topic would break. A number of -1 is taken from the defaults.
+    pub fn violations_of_new(&mut self, topic: &TopicSpec, brokers: usize) -> Vec<Violation> {
+        let topic = self.with_defaults(topic);
+        let configs = Configs::from_iter(
+            topic
+                .configs
+                .into_iter()
+                .filter_map(|(name, value)| Some((name, value?))),
+        );
+        let or_default = |count: i32, default: i32| {
+            if count < 0 { default } else { count }.unsigned_abs() as usize
+        };
+        let facts = TopicFacts {
+            name: &topic.name,
+            partitions: or_default(topic.num_partitions, self.defaults.partitions),
+            replication_factor: or_default(
+                topic.replication_factor.into(),
+                self.defaults.replication_factor_for(brokers).into(),
+            ),
+            configs: &configs,
+        };
+        self.violations(None, facts)
+    }
+
+    /// Warnings about the bounds of a tenant that a topic breaks unless it sets a value itself.
+    pub fn broken_by_defaults(&mut self, tenant: &Tenant) -> Vec<String> {
+        let name = own_prefix(&tenant.name);
+        let (configs, brokers) = (
+            self.defaults_of(&name),
+            self.image.surviving_brokers().count(),
+        );
+        let count = |config: &str, default: i32| {
+            configs
+                .get(config)
+                .and_then(|it| it.parse().ok())
+                .unwrap_or(default.unsigned_abs() as usize)
+        };
+        let facts = TopicFacts {
+            name: &name,
+            partitions: count(PARTITIONS, self.defaults.partitions),
+            replication_factor: count(
+                REPLICATION_FACTOR,
+                self.defaults.replication_factor_for(brokers).into(),
+            ),
+            configs: &configs,
+        };
+        let rules = self
+            .levels(&name)
+            .pop()
+            .map(|it| it.rules)
+            .unwrap_or_default();
+        let broken = self.broken_bounds(&rules, facts).into_iter().map(|(bound, value)| {
+            let default = with_unit(&format!("{}={value}", bound.name));
+            format!(
+                "the default {default} breaks the rule {bound} of {tenant}, so each new topic has to set its own value: add a default \
+                 with `ottla tenant alter {} --default {}=VALUE`",
+                tenant.name, bound.name
+            )
+        });
+        broken.collect()
+    }
+
+    /// Whether a bound is enforced on the topic.
+    pub fn has_bounds(&mut self, topic: &str) -> bool {
+        self.levels(topic)
+            .iter()
+            .any(|it| !it.rules.is_trial && !it.rules.bounds.is_empty())
     }
 
     /// The rules that the change of a topic has broken.
@@ -149,7 +234,32 @@ impl<'a> TopicPolicies<'a> {
                 _ => topic.configs.push((name, Some(value))),
             }
         }
+        if is_repartition_topic(&topic.name) {
+            self.lower_retention(&mut topic);
+        }
         topic
+    }
+
+    /// Kafka Streams asks for an unlimited retention, and deletes the records itself when it has read them.
+    fn lower_retention(&mut self, topic: &mut TopicSpec) {
+        let levels = self.levels(&topic.name);
+        for (name, value) in topic
+            .configs
+            .iter_mut()
+            .filter(|it| is_retention(&it.0) && it.1.as_deref() == Some("-1"))
+        {
+            let enforced = levels
+                .iter()
+                .filter(|it| !it.rules.is_trial)
+                .flat_map(|it| &it.rules.bounds);
+            if let Some(most) = enforced
+                .filter(|it| it.name == *name)
+                .filter_map(Bound::maximum)
+                .min()
+            {
+                *value = Some(most.to_string());
+            }
+        }
     }
 
     /// Checks a new topic, or the change of one.
@@ -172,8 +282,8 @@ impl<'a> TopicPolicies<'a> {
         before: Option<TopicFacts<'_>>,
         after: TopicFacts<'_>,
     ) -> Vec<Violation> {
-        // A mirror has the name and the configs of its source.
-        if after.configs.contains_key(MIRROR) {
+        // A mirror has the name and the configs of its source, and the records that a link sets aside must not expire.
+        if after.configs.contains_key(MIRROR) || after.configs.contains_key(SET_ASIDE) {
             return Vec::new();
         }
         let checks_name = before.is_none() && !self.has_derived_name(after.name);
@@ -188,9 +298,10 @@ impl<'a> TopicPolicies<'a> {
             rules,
         } in self.levels(name)
         {
-            let mut add = |message| {
+            let mut add = |config, message| {
                 violations.push(Violation {
                     message,
+                    config,
                     is_trial: rules.is_trial,
                 })
             };
@@ -204,26 +315,27 @@ impl<'a> TopicPolicies<'a> {
                 } else {
                     format!("the part after \"{prefix}\"")
                 };
-                add(format!(
-                    "topic {name} breaks the naming rule of {owner}: {part} must match {}, as in {prefix}{}",
-                    pattern.text, pattern.example
-                ));
+                add(
+                    None,
+                    format!(
+                        "topic {name} breaks the naming rule of {owner}: {part} must match {}, as in {prefix}{}",
+                        pattern.text, pattern.example
+                    ),
+                );
             }
-            for bound in &rules.bounds {
+            for (bound, value) in self.broken_bounds(&rules, after) {
                 let is_deferred = is_restoring(&after)
                     && ![PARTITIONS, REPLICATION_FACTOR].contains(&&*bound.name);
-                let Some(value) = after
-                    .value(&bound.name, defaults)
-                    .filter(|it| !is_deferred && !bound.allows(it))
-                else {
-                    continue;
-                };
                 let old = before.and_then(|it| it.value(&bound.name, defaults));
-                if !old.is_some_and(|it| bound.tolerates(&it, &value)) {
-                    add(format!(
-                        "topic {name} breaks the rule {bound} of {owner} with {}={value}",
-                        bound.name
-                    ));
+                if !is_deferred && !old.is_some_and(|it| bound.tolerates(&it, &value)) {
+                    let own = with_unit(&format!("{}={value}", bound.name));
+                    add(
+                        Some(bound.name.clone()),
+                        format!(
+                            "topic {name} breaks the rule {bound} of {owner} with {own}: {}",
+                            bound.advice()
+                        ),
+                    );
                 }
             }
         }
@@ -271,15 +383,38 @@ impl<'a> TopicPolicies<'a> {
     /// Whether a program derives the name from another one, so that no user could make it fit a pattern.
     fn has_derived_name(&self, name: &str) -> bool {
         name.starts_with(DEAD_LETTER_PREFIX)
-            || name
-                .strip_suffix(LEDGER_SUFFIX)
-                .is_some_and(|it| self.image.topic(it).is_some())
-            || STREAMS_SUFFIXES
-                .iter()
-                .chain(&RETRY_SUFFIXES)
-                .any(|it| name.ends_with(it))
-            || (name.contains(STREAMS_JOIN_INFIX) && name.ends_with("-topic"))
+            || self.is_ledger(name)
+            || is_repartition_topic(name)
+            || DERIVED_SUFFIXES.iter().any(|it| name.ends_with(it))
     }
+
+    fn is_ledger(&self, name: &str) -> bool {
+        name.strip_suffix(LEDGER_SUFFIX)
+            .is_some_and(|it| self.image.topic(it).is_some())
+    }
+
+    /// The bounds of one level that a topic breaks, with its values.
+    fn broken_bounds<'r>(
+        &self,
+        rules: &'r TopicRules,
+        topic: TopicFacts<'_>,
+    ) -> Vec<(&'r Bound, ConfigValue)> {
+        // A ledger needs one order for its entries, and a record whose entry has expired could be redriven again.
+        let is_ledger = topic.partitions == 1 && self.is_ledger(topic.name);
+        let is_exempt = |name: &str| {
+            is_ledger && (is_retention(name) || [PARTITIONS, CLEANUP_POLICY].contains(&name))
+        };
+        let bounds = rules.bounds.iter().filter(|it| !is_exempt(&it.name));
+        let values =
+            bounds.filter_map(|it| Some((it, topic.value(&it.name, &self.defaults.configs)?)));
+        values
+            .filter(|(bound, value)| !bound.allows(value))
+            .collect()
+    }
+}
+
+fn is_retention(config: &str) -> bool {
+    RETENTION.contains(&config.strip_prefix("local.").unwrap_or(config))
 }
 
 /// Whether a broker setting is a rule for the topics of the whole cluster.

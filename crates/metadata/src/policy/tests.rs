@@ -186,3 +186,44 @@ fn bounds_apply_to_effective_values_and_tolerate_older_topics() {
     define(&mut harness, "acme", "topic.policy.mode=log").unwrap();
     create_one(&mut harness, with_configs("acme.tried", "")).unwrap();
 }
+
+#[test]
+fn bounds_on_the_retention_leave_the_topics_of_programs_working() {
+    let mut harness = cluster(1);
+    define(
+        &mut harness,
+        "acme",
+        "topic.policy.bounds=retention.ms<=1000;partitions>=2",
+    )
+    .unwrap();
+    let mut create = |name, partitions, text| {
+        create_one(
+            &mut harness,
+            TopicSpec {
+                num_partitions: partitions,
+                ..with_configs(name, text)
+            },
+        )
+    };
+    let lowered = create("acme.app-words-repartition", 2, "retention.ms=-1").unwrap();
+    assert_eq!(lowered.configs, configs("retention.ms=1000"));
+    assert!(create("acme.app-other-repartition", 2, "retention.ms=1001").is_err());
+    create("acme.compacted", 2, "cleanup.policy=compact").unwrap();
+    create("dlq.acme.g", 2, "retention.ms=5").unwrap();
+    assert!(create("dlq.acme.g.handled", 2, "retention.ms=-1").is_err());
+    assert!(create("dlq.acme.absent.handled", 1, "retention.ms=-1").is_err());
+    create("dlq.acme.g.handled", 1, "retention.ms=-1").unwrap();
+    let error = alter(
+        &mut harness,
+        ResourceType::Topic,
+        "acme.compacted",
+        "cleanup.policy=delete",
+    )
+    .unwrap_err();
+    assert!(
+        error.message.ends_with(
+            "retention.ms<=1s of tenant acme with retention.ms=7d: set retention.ms to at most 1000"
+        ),
+        "{error:?}"
+    );
+}

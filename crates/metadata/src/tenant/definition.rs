@@ -9,7 +9,7 @@ use ottla_protocol::extensions::tenants::{
     parent_of,
 };
 
-use super::table::{RESERVED_PREFIXES, wrappers};
+use super::table::{RESERVED_PREFIXES, SUBJECT_FRAMES, wrappers};
 use crate::acl::{
     AclEntry, AclHost, EVERYBODY, Operation, PatternType, Permission, ROLE_PREFIX, ResourceType,
 };
@@ -96,17 +96,42 @@ impl Tenant {
         let wrapped = ResourceType::ALL
             .iter()
             .flat_map(|kind| wrappers(*kind).iter().map(|it| (*kind, *it)));
-        wrapped.flat_map(move |(resource_type, wrapper)| {
-            self.prefixes.iter().map(move |prefix| AclEntry {
+        let prefixed = wrapped.flat_map(|(kind, wrapper)| {
+            self.prefixes
+                .iter()
+                .map(move |it| (kind, format!("{wrapper}{it}")))
+        });
+        let subjects = SUBJECT_FRAMES.map(|(before, after)| {
+            (
+                ResourceType::Topic,
+                format!("{before}{}{}", self.name, char::from(after)),
+            )
+        });
+        prefixed
+            .chain(subjects)
+            .map(move |(resource_type, resource_name)| AclEntry {
                 resource_type,
                 pattern_type: PatternType::Prefixed,
-                resource_name: format!("{wrapper}{prefix}"),
+                resource_name,
                 principal: principal.to_owned(),
                 host: AclHost::new("*"),
                 operation: Operation::All,
                 permission: Permission::Allow,
             })
-        })
+    }
+
+    /// The admins and members whose type differs from a usual one only in letter case, so that they match no client.
+    pub fn miswritten_principals(&self) -> impl Iterator<Item = (&str, String)> {
+        self.admins
+            .iter()
+            .chain(&self.members)
+            .filter_map(|principal| {
+                let (kind, name) = principal.split_once(':')?;
+                let meant = ["User", "Group"]
+                    .into_iter()
+                    .find(|it| *it != kind && it.eq_ignore_ascii_case(kind))?;
+                Some((&**principal, format!("{meant}:{name}")))
+            })
     }
 }
 

@@ -18,10 +18,19 @@ pub const DEAD_LETTER_PREFIX: &str = "dlq.";
 /// A name that begins with one of these could belong to another tenant, which [`wrappers`] would find behind it.
 pub(super) const RESERVED_PREFIXES: [&str; 3] = [DEAD_LETTER_PREFIX, "ottla.", "forward."];
 
+/// What stands before and after a tenant's name in the subjects of its registry context, and in those of its Protobuf imports.
+pub(super) const SUBJECT_FRAMES: [(&str, u8); 2] = [("subject::.", b':'), ("subject:", b'/')];
+
 /// What can stand before a tenant's prefix in a name that it owns, the longest first.
 pub(super) fn wrappers(kind: ResourceType) -> &'static [&'static str] {
     match kind {
-        ResourceType::Topic => &["subject:dlq.", "subject:", DEAD_LETTER_PREFIX, ""],
+        ResourceType::Topic => &[
+            "subject:dlq.",
+            "subject::.",
+            "subject:",
+            DEAD_LETTER_PREFIX,
+            "",
+        ],
         ResourceType::Group | ResourceType::TransactionalId => &[
             "ottla.job.forward.dlq.",
             "ottla.job.forward.",
@@ -114,12 +123,16 @@ impl Tenants {
             PREFIX_CHARACTERS_MAX
         };
         let bytes = name.bytes().enumerate().skip(start).take(length);
-        bytes
-            .filter(|(_, it)| b".-".contains(it))
-            .filter_map(move |(last, _)| {
-                let owner = self.prefixes.get(&name[start..=last])?.get_min()?;
-                Some((self.get(owner)?, &name[..=last]))
-            })
+        bytes.filter_map(move |(last, byte)| {
+            let owner = if b".-".contains(&byte) {
+                self.get(self.prefixes.get(&name[start..=last])?.get_min()?)
+            } else if SUBJECT_FRAMES.contains(&(&name[..start], byte)) {
+                self.get(&name[start..last])
+            } else {
+                None
+            };
+            Some((owner?, &name[..=last]))
+        })
     }
 
     /// The owners of the prefixes that begin with this text.

@@ -100,7 +100,11 @@ impl Pages {
                 let authorization = request.headers.get(AUTHORIZATION);
                 let authorization = authorization.map(HeaderValue::as_bytes);
                 match self.metrics_access.check(client, authorization).await {
-                    Ok(()) => page(StatusCode::OK, METRICS, self.metrics.render()),
+                    Ok(filter) => page(
+                        StatusCode::OK,
+                        METRICS,
+                        self.metrics.render_filtered(filter),
+                    ),
                     Err(rejection) => rejected(&rejection),
                 }
             }

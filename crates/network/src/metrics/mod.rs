@@ -35,7 +35,7 @@ pub use history::{HistoryPoints, HistoryQuery, HistorySpan, MetricHistory, SAMPL
 pub use http::HttpMetrics;
 pub use kafka_names::{KAFKA_NAMES, KafkaName, write_kafka_names};
 pub use network::{AuthenticationFailure, ConnectionRefusal, MemoryMetrics, NetworkMetrics};
-pub use page::{MetricFamily, MetricType, MetricsPage};
+pub use page::{MetricFamily, MetricType, MetricsPage, SeriesFilter};
 pub use registry::Metrics;
 pub use requests::RequestMetrics;
 pub use throttling::ThrottlingMetrics;

@@ -12,11 +12,26 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::fmt::{Display, Write};
+use std::fmt::{self, Display, Write};
 
 use super::catalog::{MetricDefinition, definition};
 use super::histogram::HistogramSnapshot;
 use super::history::is_recorded;
+
+/// The labels that name something that a tenant can own.
+const OWNED_LABELS: [&str; 4] = ["topic", "group", "job_name", "tenant"];
+
+/// Chooses the series that a member of a tenant may see. It gets each label that names a topic, a group, a job or a tenant, with
+/// its value. Series without such a label are left out.
+pub struct SeriesFilter(pub Box<IsVisible>);
+
+type IsVisible = dyn Fn(&str, &str) -> bool + Send;
+
+impl fmt::Debug for SeriesFilter {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("SeriesFilter")
+    }
+}
 
 /// A page under construction.
 #[derive(Debug, Default)]
@@ -25,6 +40,7 @@ pub struct MetricsPage {
     names: BTreeSet<&'static str>,
     /// Whether it has only the metrics that the history records.
     is_for_history: bool,
+    filter: Option<SeriesFilter>,
 }
 
 /// The type of a metric.
@@ -53,6 +69,13 @@ impl MetricsPage {
         }
     }
 
+    pub(super) fn filtered(filter: Option<SeriesFilter>) -> MetricsPage {
+        MetricsPage {
+            filter,
+            ..MetricsPage::default()
+        }
+    }
+
     /// The page ignores the samples of other metrics. A collector asks this before it does expensive work.
     pub fn includes(&self, name: &str) -> bool {
         !self.is_for_history || is_recorded(name)
@@ -69,12 +92,14 @@ impl MetricsPage {
     fn start_family(&mut self, metric: &'static MetricDefinition) -> MetricFamily<'_> {
         let name = metric.name;
         debug_assert!(self.names.insert(name), "{name} is on the page already");
-        if !self.is_for_history {
+        let is_visible =
+            self.filter.is_none() || metric.labels.iter().any(|it| OWNED_LABELS.contains(it));
+        if is_visible && !self.is_for_history {
             self.line(format_args!("# HELP {name} {}", escape(metric.help, false)));
             self.line(format_args!("# TYPE {name} {}", metric.kind.name()));
         }
         MetricFamily {
-            is_included: self.includes(name),
+            is_included: is_visible && self.includes(name),
             page: self,
             metric,
         }
@@ -152,7 +177,7 @@ impl MetricFamily<'_> {
     /// Adds a sample. The value has to be finite: leave out the sample of one that is not.
     pub fn sample(&mut self, labels: &[(&str, &str)], value: impl Display) -> &mut Self {
         self.check_labels(labels);
-        if self.is_included {
+        if self.includes(labels) {
             self.write(self.metric.name, labels, value);
         }
         self
@@ -165,7 +190,7 @@ impl MetricFamily<'_> {
         snapshot: &HistogramSnapshot,
     ) -> &mut Self {
         self.check_labels(labels);
-        if !self.is_included {
+        if !self.includes(labels) {
             return self;
         }
         let name = self.metric.name;
@@ -181,6 +206,16 @@ impl MetricFamily<'_> {
         self.write(&format!("{name}_sum"), labels, snapshot.sum_seconds);
         self.write(&format!("{name}_count"), labels, count);
         self
+    }
+
+    fn includes(&self, labels: &[(&str, &str)]) -> bool {
+        let mut owned = labels.iter().filter(|it| OWNED_LABELS.contains(&it.0));
+        self.is_included
+            && self
+                .page
+                .filter
+                .as_ref()
+                .is_none_or(|filter| owned.all(|it| filter.0(it.0, it.1)))
     }
 
     fn check_labels(&self, labels: &[(&str, &str)]) {
@@ -246,6 +281,23 @@ mod tests {
              # TYPE b gauge\n\
              b{x=\"1\",y=\"q\\\"\\\\\\n\"} -2\n\
              b{x=\"2\",y=\"\"} 0.5\n"
+        );
+    }
+
+    #[test]
+    fn a_filtered_page_has_only_the_series_whose_owned_labels_are_all_visible() {
+        const LAG: MetricDefinition =
+            MetricDefinition::new("d", MetricType::Gauge, "Lag.").by(&["group", "topic", "x"]);
+        let mut page =
+            MetricsPage::filtered(Some(SeriesFilter(Box::new(|_, value| value == "own"))));
+        page.start_family(&THINGS).sample(&[], 3);
+        let mut family = page.start_family(&LAG);
+        for (group, topic) in [("own", "own"), ("own", "other"), ("other", "own")] {
+            family.sample(&[("group", group), ("topic", topic), ("x", "1")], 1);
+        }
+        assert_eq!(
+            page.into_text(),
+            "# HELP d Lag.\n# TYPE d gauge\nd{group=\"own\",topic=\"own\",x=\"1\"} 1\n"
         );
     }
 

@@ -49,7 +49,11 @@ impl Metrics {
 
     /// All metrics in the Prometheus text format.
     pub fn render(&self) -> String {
-        let mut page = self.fill(MetricsPage::default());
+        self.render_filtered(None)
+    }
+
+    pub(crate) fn render_filtered(&self, filter: Option<super::SeriesFilter>) -> String {
+        let mut page = self.fill(MetricsPage::filtered(filter));
         aliases::write(&mut page);
         page.into_text()
     }

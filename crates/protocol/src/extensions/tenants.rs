@@ -166,3 +166,31 @@ pub fn list_items(text: &str) -> impl Iterator<Item = &str> {
         .map(str::trim)
         .filter(|it| !it.is_empty())
 }
+
+/// A default or a bound as people write it: `retention.ms<=2592000000` becomes `retention.ms<=30d`.
+pub fn with_unit(rule: &str) -> String {
+    const TIMES: [(char, i64); 4] = [
+        ('d', 86_400_000),
+        ('h', 3_600_000),
+        ('m', 60_000),
+        ('s', 1000),
+    ];
+    const SIZES: [(char, i64); 4] = [
+        ('T', 1 << 40),
+        ('G', 1 << 30),
+        ('M', 1 << 20),
+        ('K', 1 << 10),
+    ];
+    let shortened = rule.split_once('=').and_then(|(left, value)| {
+        let mut words = left.trim_end_matches(['<', '>', ' ']).split('.');
+        let units = match words.clone().next_back() {
+            Some("ms") => TIMES,
+            _ if words.any(|it| it == "bytes") => SIZES,
+            _ => return None,
+        };
+        let number = value.trim().parse::<i64>().ok().filter(|it| *it > 0)?;
+        let (unit, factor) = units.into_iter().find(|it| number % it.1 == 0)?;
+        Some(format!("{left}={}{unit}", number / factor))
+    });
+    shortened.unwrap_or_else(|| rule.to_owned())
+}

@@ -8,7 +8,7 @@ use ottla_protocol::Offset;
 
 use super::handle::Log;
 use super::shared::LogInner;
-use crate::segment::Segment;
+use crate::segment::{Segment, SegmentView};
 use crate::{REMOTE_SEGMENTS_MAX, Retention, TieringConfig};
 
 /// A local or remote segment.
@@ -75,7 +75,10 @@ impl Log {
             newest_ms: it.newest_ms,
         });
         let local = extents_from(&segments, list.end_offset().unwrap_or(Offset::NONE));
-        let extents = Vec::from_iter(remote.chain(local));
+        let mut extents = Vec::from_iter(remote.chain(local));
+        if self.shared.inner.lock().config.retains_from_append {
+            date_from_append(&mut extents);
+        }
         let has_room = self
             .shared
             .dir
@@ -179,17 +182,48 @@ impl Log {
         Ok(is_due.then_some(from..end))
     }
 
-    /// The size of one copy of the log's records, whether they are local or in the object store.
+    /// The size of one copy of the log's records from its start offset on, whether they are local or in the object store. Blocks.
     pub fn size_bytes_with_remote(&self) -> u64 {
-        let remote_bytes = self.remote_list().size_bytes();
-        let inner = self.shared.inner.lock();
-        let from = first_uncopied(&inner);
+        let (list, inner) = (self.remote_list(), self.shared.inner.lock());
+        let (from, start) = (first_uncopied(&inner), inner.log_start_offset);
         let local = inner
             .segments
             .iter()
             .rev()
-            .take_while(|it| it.next_offset > from);
-        remote_bytes + local.map(|it| u64::from(it.len)).sum::<u64>()
+            .take_while(|it| it.next_offset > from.max(start));
+        let local_bytes = local.clone().map(|it| u64::from(it.len)).sum::<u64>();
+        let cut = local.last().filter(|it| it.header.base_offset < start);
+        let view =
+            cut.map(|it| SegmentView::for_offset(it, inner.config.segment_bytes.into(), start));
+        drop(inner);
+        // After an error, the deleted records of the segment still count.
+        let deleted_bytes = view
+            .and_then(|it| self.bytes_before(&it, start).ok())
+            .unwrap_or(0);
+        // The index of an object is not at hand, so its records are taken to be equal in size.
+        let remote = list.segments_from(start).iter().map(|it| {
+            let (left, all) = (
+                it.next_offset - start,
+                it.next_offset - it.object.base_offset,
+            );
+            (it.size_bytes as f64 * (left as f64 / all as f64).min(1.0)) as u64
+        });
+        remote.sum::<u64>() + local_bytes.saturating_sub(deleted_bytes)
+    }
+
+    /// The bytes of a segment before a record. The records of its batch are taken to be equal in size.
+    fn bytes_before(&self, view: &SegmentView, offset: Offset) -> io::Result<u64> {
+        let bytes = view.bytes(&self.shared.dir.mappings)?;
+        let mut cursor = view.seek_offset(&bytes, offset, |_| {})?;
+        let found = cursor.find(|it| !it.is_raft_only() && it.header.next_offset() > offset)?;
+        Ok(found.map_or(cursor.position().into(), |it| {
+            let (before, all) = (
+                offset - it.header.base_offset,
+                it.header.next_offset() - it.header.base_offset,
+            );
+            u64::from(it.position)
+                + u64::from(it.len()) * before.max(0).unsigned_abs() / all.max(1).unsigned_abs()
+        }))
     }
 
     /// The size of the closed segments that the remote list lacks.
@@ -249,6 +283,14 @@ fn extents_from(segments: &[Segment], from: Offset) -> Vec<Extent<'_>> {
             newest_ms: segments.get(n + 1).unwrap_or(segment).header.created_ms,
         })
         .collect()
+}
+
+/// Makes each local segment as old as the next one, whatever its timestamps are. The active segment does not expire.
+fn date_from_append(extents: &mut [Extent<'_>]) {
+    if let Some(active) = extents.last_mut().filter(|it| it.local.is_some()) {
+        active.newest_ms = i64::MAX;
+    }
+    extents.iter_mut().for_each(|it| it.local = None);
 }
 
 /// The end, at most `below`, of the oldest segments whose records are all too old, or without which the rest is still as

@@ -306,3 +306,35 @@ fn the_last_records_are_purged_only_when_the_segment_after_them_is_durable() {
         assert_eq!(log.state().log_end_offset, Offset(1));
     }
 }
+
+#[test]
+fn deleted_records_do_not_count_although_their_segment_is_kept() {
+    let harness = StorageHarness::new(1);
+    let log = harness.log(&LogConfig::default());
+    append_at(&log, NOW, 90_000);
+    accepted(append(&log, batch(10, 1000, NOW)));
+    commit(&harness, &log);
+    assert!(log.size_bytes_with_remote() > 100_000);
+    for (start, expected) in [(1, 10_000..11_000), (6, 5000..5500), (11, 0..1)] {
+        delete_records_before(&harness, &log, start);
+        let size = log.size_bytes_with_remote();
+        assert!(expected.contains(&size), "{size} from {start}");
+    }
+}
+
+#[test]
+fn records_with_old_timestamps_can_be_kept_from_their_append_on() {
+    let harness = StorageHarness::new(1);
+    let log = harness.log(&LogConfig {
+        retention_ms: Some(HOUR),
+        segment_ms: HOUR,
+        retains_from_append: true,
+        ..LogConfig::default()
+    });
+    (0..2).for_each(|n| append_at(&log, NOW - (100 - 10 * n) * HOUR, 10));
+    commit(&harness, &log);
+    assert_eq!(base_offsets(&harness), [0, 1]);
+    let target = |now_ms| log.retention_target(now_ms, Offset(2)).unwrap();
+    assert_eq!(target(NOW + HOUR / 2), None);
+    assert_eq!(target(NOW + 2 * HOUR), Some(Offset(1)));
+}

@@ -1,13 +1,17 @@
 //! DescribeLogDirs: the partitions in each log directory with their sizes, those that are being moved there, and the
 //! free space of its volume. A directory that has failed has only the error KAFKA_STORAGE_ERROR.
+//!
+//! The admin of a tenant gets only the partitions that the tenant owns, and nothing about the volumes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ottla_broker_state::access::Reply;
-use ottla_broker_state::authorizer::{AclResource, Operation};
+use ottla_broker_state::authorizer::Operation;
 use ottla_broker_state::context::RequestContext;
 use ottla_broker_state::partitions::{LogMove, OpenReplica};
+use ottla_broker_state::tenants::AdminReach;
+use ottla_metadata::acl::ResourceType;
 use ottla_platform::work::blocking;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::extensions::delay_report::{DELAY_REPORT_TAG, DelayReport};
@@ -23,15 +27,25 @@ use ottla_protocol::messages::{
 use ottla_storage::{DiskCondition, LogDir};
 
 pub(crate) fn handle(call: RequestContext<'_>, request: DescribeLogDirsRequest) -> Reply {
-    let (access, allowed) = call.authorize(Operation::Describe, AclResource::Cluster);
-    if !allowed {
+    let (access, reach) = call.authorize_administration(Operation::Describe);
+    let Ok(reach) = reach else {
         return access.now(DescribeLogDirsResponse {
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
             ..DescribeLogDirsResponse::default()
         });
-    }
+    };
     let directories = call.broker.storage.directories.clone();
-    let topics = topics(call, request.0.topics.as_deref());
+    let topics = topics(call, request.0.topics.as_deref(), &reach);
+    if reach.scope().is_some() {
+        let results = topics
+            .into_iter()
+            .enumerate()
+            .map(|(at, topics)| without_volume(&directories[at], topics));
+        return access.now(DescribeLogDirsResponse {
+            results: results.collect(),
+            ..DescribeLogDirsResponse::default()
+        });
+    }
     let mut unknown_tagged_fields = BTreeMap::new();
     if request
         .0
@@ -130,27 +144,33 @@ fn disk_report(directory: &LogDir, first: &LogDir) -> Option<Vec<u8>> {
     serde_json::to_vec(&report).ok()
 }
 
-/// Blocks: it queries the disk, unless that is known not to respond.
-fn describe(directory: &LogDir, topics: Vec<DescribeLogDirsTopic>) -> DescribeLogDirsResult {
+fn without_volume(directory: &LogDir, topics: Vec<DescribeLogDirsTopic>) -> DescribeLogDirsResult {
     let path = std::path::absolute(directory.path());
     let path = path.unwrap_or_else(|_| directory.path().to_owned());
     let result = DescribeLogDirsResult {
         log_dir: StrBytes::from_string(path.display().to_string()),
         ..DescribeLogDirsResult::default()
     };
-    let volume = match directory.condition() {
-        DiskCondition::Failed => {
-            return DescribeLogDirsResult {
-                error_code: ErrorCode::KafkaStorageError.code(),
-                ..result
-            };
+    if matches!(directory.condition(), DiskCondition::Failed) {
+        DescribeLogDirsResult {
+            error_code: ErrorCode::KafkaStorageError.code(),
+            ..result
         }
+    } else {
+        DescribeLogDirsResult { topics, ..result }
+    }
+}
+
+/// Blocks: it queries the disk, unless that is known not to respond.
+fn describe(directory: &LogDir, topics: Vec<DescribeLogDirsTopic>) -> DescribeLogDirsResult {
+    let result = without_volume(directory, topics);
+    let volume = match directory.condition() {
+        DiskCondition::Failed => return result,
         DiskCondition::Stalled { .. } => Ok(directory.last_volume()),
         DiskCondition::Healthy | DiskCondition::Slow { .. } => directory.volume().map(Some),
     };
     match volume {
         Ok(volume) => DescribeLogDirsResult {
-            topics,
             total_bytes: volume.map_or(-1, |it| size(it.total_bytes)),
             usable_bytes: volume.map_or(-1, |it| size(it.usable_bytes)),
             ..result
@@ -159,6 +179,7 @@ fn describe(directory: &LogDir, topics: Vec<DescribeLogDirsTopic>) -> DescribeLo
             tracing::warn!(%error, "Could not describe the log directory");
             DescribeLogDirsResult {
                 error_code: ErrorCode::KafkaStorageError.code(),
+                topics: Vec::new(),
                 ..result
             }
         }
@@ -169,6 +190,7 @@ fn describe(directory: &LogDir, topics: Vec<DescribeLogDirsTopic>) -> DescribeLo
 fn topics(
     call: RequestContext<'_>,
     requested: Option<&[DescribableLogDirTopic]>,
+    reach: &AdminReach,
 ) -> Vec<Vec<DescribeLogDirsTopic>> {
     let requested: Option<BTreeSet<(&str, i32)>> = requested.map(|topics| {
         let partitions = topics.iter().flat_map(|topic| {
@@ -193,6 +215,7 @@ fn topics(
         if requested
             .as_ref()
             .is_some_and(|requested| !requested.contains(&(name, id.1)))
+            || !reach.covers(|it| it.owns(image.tenants(), ResourceType::Topic, name))
         {
             continue;
         }

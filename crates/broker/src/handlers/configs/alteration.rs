@@ -19,7 +19,7 @@ use ottla_protocol::ErrorCode;
 use tokio::time::timeout;
 
 use super::resource::{ConfigFailure, ConfigurableResource, check_broker};
-use super::{jobs, key_stores, links, tenants};
+use super::{jobs, key_stores, links, restoring, tenants};
 
 /// A resource with the requested change.
 pub(super) struct ResourceAlteration<T> {
@@ -123,7 +123,9 @@ pub(super) fn apply_changes(
             if kind == ResourceType::Tenant {
                 tenants::check_change(call, &change)?;
             }
+            let mut must_be_empty = false;
             if kind == ResourceType::Topic {
+                must_be_empty = restoring::lifts_bounds(call, &name, &change);
                 if let ConfigAlteration::Update(changes) = &change {
                     links::authorize_mirror(call, changes.keys())?;
                 }
@@ -140,6 +142,7 @@ pub(super) fn apply_changes(
                 change: ResourceChange { resource, change },
                 key_stores,
                 job,
+                must_be_empty,
             });
             Ok(())
         }));
@@ -148,10 +151,10 @@ pub(super) fn apply_changes(
         return Either::Left(std::future::ready(outcomes));
     }
     let broker = Arc::clone(call.broker);
-    // Unless key stores or jobs have to be checked first, changes reach the controller in the order of their requests.
+    // Unless key stores, jobs or records have to be checked first, changes reach the controller in the order of their requests.
     let storing = if changes
         .iter()
-        .all(|it| it.key_stores.is_none() && it.job.is_none())
+        .all(|it| it.key_stores.is_none() && it.job.is_none() && !it.must_be_empty)
     {
         Either::Left(store(&broker, changes, outcomes, validate_only))
     } else {
@@ -172,9 +175,11 @@ struct PendingChange {
     key_stores: Option<Box<Config>>,
     /// The next configs of a function or a push subscription, if the change concerns its definition.
     job: Option<Configs>,
+    /// The change is allowed only for a topic that has never had a record.
+    must_be_empty: bool,
 }
 
-/// Returns the changes whose key stores and jobs are usable, and records why the others fail.
+/// Returns the changes whose key stores, jobs and topics are usable, and records why the others fail.
 async fn check_locally(
     broker: &BrokerContext,
     changes: Vec<PendingChange>,
@@ -203,6 +208,12 @@ async fn check_locally(
                     .map_err(|why| ConfigFailure::with_message(ErrorCode::InvalidConfig, why)),
                 Err(_elapsed) => Err(ErrorCode::RequestTimedOut.into()),
             };
+        }
+        if pending.must_be_empty {
+            let checking = restoring::check_empty(broker, &pending.change.resource.name);
+            outcomes[pending.position] = timeout(ALTER_CONFIGS_TIMEOUT, checking)
+                .await
+                .unwrap_or_else(|_| Err(ErrorCode::RequestTimedOut.into()));
         }
         if outcomes[pending.position].is_ok() {
             usable.push(pending);

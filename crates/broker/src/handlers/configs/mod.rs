@@ -16,6 +16,7 @@ mod key_stores;
 pub(super) mod links;
 pub mod list_config_resources;
 mod resource;
+mod restoring;
 mod tenants;
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::RequestContext;
+use ottla_metadata::acl::ResourceType;
 use ottla_metadata::operations::MetadataError;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::StrBytes;
@@ -86,8 +87,12 @@ impl ConfigurableResource {
         ) {
             Ok(())
         } else {
-            let message = MetadataError::from_code(rejection).message;
-            Err(ConfigFailure::with_message(rejection, message))
+            Err(match resource {
+                AclResource::Topic(_) => call.denial(rejection, ResourceType::Topic, name),
+                AclResource::Group(_) => call.denial(rejection, ResourceType::Group, name),
+                _ => MetadataError::from_code(rejection),
+            }
+            .into())
         }
     }
 }

@@ -50,13 +50,25 @@ pub(crate) fn handle(
         return access.now(rejection(users, &rejected));
     }
     let managed = reach.scope().map(|it| it.in_image(&image));
+    // An admin may replace its own password. One that authenticates in another way must not get a password in addition.
+    let replaces_own = |user: &StrBytes| {
+        let mut upsertions = request.upsertions.iter().filter(|it| it.name == *user);
+        let credentials = image.scram_user(user).filter(|_| call.is_own_user(user));
+        request.deletions.iter().all(|it| it.name != *user)
+            && credentials.is_some_and(|all| upsertions.all(|it| all.contains_key(&it.mechanism)))
+    };
     let denial = |user: &StrBytes| {
         Some((
             user.to_string(),
             call.check_managed_user(managed.as_ref()?, user).err()?,
         ))
     };
-    let denied = BTreeMap::from_iter(users.iter().filter_map(denial));
+    let denied = BTreeMap::from_iter(
+        users
+            .iter()
+            .filter(|it| !replaces_own(it))
+            .filter_map(denial),
+    );
     request
         .deletions
         .retain(|it| !denied.contains_key(&*it.name));

@@ -38,7 +38,9 @@ pub(crate) fn handle(
     };
     let image = call.broker.metadata_cache.current();
     // To the admin of a tenant, the users of others do not exist.
-    let is_shown = |user: &str| reach.covers(|it| it.owns_user(image.tenants(), user));
+    let is_shown = |user: &str| {
+        reach.covers(|it| it.owns_user(image.tenants(), user) || call.is_own_user(user))
+    };
     let results = if asked.is_empty() {
         all(&image, is_shown)
     } else {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use ottla_broker_state::access::Reply;
 use ottla_broker_state::authorizer::{AclResource, Operation};
 use ottla_broker_state::context::{BrokerContext, RequestContext};
+use ottla_metadata::acl::ResourceType;
 use ottla_metadata::config::{DescribedConfig, JOB_PRINCIPAL};
 use ottla_metadata::operations::{
     CLONE_CONFIG, CloneSource, CreateTopicOutcome, CreateTopics, CreatedTopicDescription,
@@ -43,7 +44,11 @@ pub(crate) fn handle(call: RequestContext<'_>, request: CreateTopicsRequest) -> 
         let source = if allowed {
             clone_source(call, &topic)
         } else {
-            Err(unauthorized())
+            Err(call.denial(
+                ErrorCode::TopicAuthorizationFailed,
+                ResourceType::Topic,
+                &topic.name,
+            ))
         };
         let name = topic.name.clone();
         match source.and_then(|it| with_job_principal(call, new_topic(call, topic, it))) {
@@ -154,10 +159,6 @@ fn may_read(call: RequestContext<'_>, name: &str) -> bool {
     call.may(Operation::DescribeConfigs, AclResource::Topic(name))
 }
 
-fn unauthorized() -> MetadataError {
-    MetadataError::from_code(ErrorCode::TopicAuthorizationFailed)
-}
-
 /// A clone shows its owner the records and the settings of its source.
 fn clone_source(
     call: RequestContext<'_>,
@@ -173,6 +174,14 @@ fn clone_source(
             ErrorCode::TopicAuthorizationFailed,
             "cloning a topic requires the READ and DESCRIBE_CONFIGS permissions on the source topic",
         ));
+    }
+    if let Some(full) = call
+        .broker
+        .clients
+        .tenants
+        .storage_rejection(&call.metadata_image(), &topic.name)
+    {
+        return Err(MetadataError::new(ErrorCode::PolicyViolation, full));
     }
     // An older controller would create an empty topic.
     check_brokers_read_tiering(&call.metadata_image())?;

@@ -66,6 +66,7 @@ fn access_with(
     access.set_users(MetricsUsers {
         sign_in: Arc::new(sign_in(settings, Arc::clone(&users) as _)),
         is_authorized: Box::new(|peer| peer.address.ip().to_string() != UNAUTHORIZED),
+        series_filter: Box::new(|_| None),
     });
     (access, users)
 }
@@ -83,7 +84,7 @@ async fn check(
     let checked = access
         .check(&connection(client), header.map(str::as_bytes))
         .await;
-    assert_eq!(checked, expected, "{header:?} from {client}");
+    assert_eq!(checked.map(drop), expected, "{header:?} from {client}");
 }
 
 fn rejected(why: SignInRejection) -> Result<(), MetricsRejection> {
